@@ -28,6 +28,18 @@ func (r reservation) afterChange(c *Call, slack time.Duration) (may []reservatio
 	return may
 }
 
+// firstAttempt is when a refusal may have been decided at the earliest. That of a change is recorded: it may be the answer to an
+// earlier attempt, which was lost.
+func firstAttempt(refused *Call, calls []Call) time.Duration {
+	first := refused.Begin
+	for i := range calls {
+		if c := &calls[i]; refused.Kind == Change && c.Kind == Change && c.Op == refused.Op && c.open() {
+			first = min(first, c.Begin)
+		}
+	}
+	return first
+}
+
 // parts returns a hold as several, if its cart was changed: what came later, and what left before the rest, are holds
 // of their own. Their sum is right at any time.
 func (h hold) parts(calls []Call) []hold {

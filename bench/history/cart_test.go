@@ -42,6 +42,9 @@ func TestChangedCarts(t *testing.T) {
 		"refused, although there is one": {calls: []Call{
 			two, recart("x", 1, 10, 11, Short, 0),
 		}, wrong: "1 units of s were refused"},
+		"refused while there was none, and told so later": {calls: []Call{
+			one, reserve("b", 2, 3, 4, Held, "r2"), recart("x", 1, 5, 6, Unknown, 0), act(Cancel, "b", "r2", 7, 8, Canceled), recart("x", 1, 20, 21, Short, 0),
+		}},
 		"refused, and all is lost": {calls: []Call{
 			two, reserve("b", 1, 3, 4, Held, "r2"), recart("x", 1, 5, 6, Short, 0), has(7, 8, Canceled, 0),
 		}, wrong: "key a"},

@@ -191,7 +191,7 @@ func (c *checker) key(key string, calls []Call, final *Final) {
 	for _, call := range calls {
 		if call.Outcome == Short {
 			c.report.Refusals++
-			c.refusals[call.SKU] = append(c.refusals[call.SKU], refusal{call, call.Begin - c.rules.Stale})
+			c.refusals[call.SKU] = append(c.refusals[call.SKU], refusal{call, firstAttempt(&call, calls) - c.rules.Stale})
 		}
 	}
 }
