@@ -115,6 +115,7 @@ func (e *Endpoint) keep(p *Peer) {
 			c.fail(errUnwanted)
 		}
 		if err == nil {
+			p.noteRefused(false) // also when the node has dialed
 			e.note("opened")
 			e.cfg.Log.Info("connected to a node", "peer", p.name, "dialled", c.dialled)
 			<-c.life.Done()

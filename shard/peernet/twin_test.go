@@ -57,3 +57,25 @@ func TestTwoProcessesOfOneNode(t *testing.T) {
 		}
 	})
 }
+
+// TestRefusalEndsWithAConnection: a process was refused just after its start, while the others were still connected with the one
+// before, and then one of them connects. When it is cut off much later, that refusal must not end it.
+func TestRefusalEndsWithAConnection(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := memnet.NewWires(func() time.Duration { return time.Microsecond }, nil)
+		defer w.Wait()
+		n := memnet.NewOver(w)
+		c := openAt(t, n, "c", Config{Self: "c", Log: slog.New(slog.DiscardHandler), Twin: func(err error) { t.Error(err) }})
+		_, _ = c.Peer("a").Conn(t.Context()) // nobody listens yet
+		c.Peer("a").noteRefused(true)
+		a := open(t, n, "a")
+		_, err := a.Peer("c").Conn(t.Context())
+		check(t, err)
+		<-time.After(twinPatience)
+		w.Pause("a", true)
+		<-time.After(2 * silenceLimit)
+		w.Resume()
+		c.shut()
+		a.shut()
+	})
+}
