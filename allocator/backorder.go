@@ -4,23 +4,44 @@ import "slices"
 
 // With a backorder limit that many units of a SKU are for sale before they are there. They are the opposite of safety
 // stock: the anchor adds them to what is for sale, as if they had come in, and counts them in bucket.short. Whatever
-// comes in is for sale beside them, so a restock pays what was sold ahead by itself:
+// comes in is for sale beside them, so a restock pays what was sold ahead by itself. The same number has the units that a
+// count did not find. Above the limit nothing is sold, and what comes free or comes in pays first; see settle.
 //
-//	sold ahead == short, less all that is for sale
+// A shard sells first what is there. A line that gets other units is marked with how many it lacks. Between shards they
+// travel in messages of their own, and bucket.short of a shard that is not the anchor counts those that are for sale there.
 //
-// The same number has the units that a count did not find. Above the limit nothing is sold, and what comes free or
-// comes in pays first; see settle.
+// Since BeginFacts the anchor counts all that it has handed out like this, in bucket.promised. So it knows without asking:
 //
-// A shard sells first what is there. So that others know it too, units that are not there are sent in messages of
-// their own, and bucket.short of a shard that is not the anchor counts those that are for sale there.
+//	units that are there and nobody's == available + promised - short
+//
+// These go to the lines that lack some: see backlog.go.
 
 // backordered is how many of q units that are taken from those for sale are not there.
 func (b *bucket) backordered(q Quantity) Quantity {
 	return max(0, min(q, b.short-b.accounts[accountAvailable]+q))
 }
 
+// there is how many units are for sale that are there.
+func (b *bucket) there() Quantity { return max(0, b.accounts[accountAvailable]-b.short) }
+
 // owed is how many units are held or sold beyond what is there and what may be sold ahead.
 func (b *bucket) owed() Quantity { return max(0, b.short-b.policy.BackorderLimit) }
+
+// spare is how many units at the anchor are there and nobody's. It is negative when buyers lack units that count as there.
+func (b *bucket) spare() Quantity {
+	return b.accounts[accountAvailable] + Quantity(b.kept) + b.promised - b.short
+}
+
+// missing is how many units count as there, and are not: a count did not find them, or they left before they came.
+func (s *data) missing(b *bucket) Quantity {
+	switch {
+	case !b.anchor:
+		return 0
+	case s.facts == 0:
+		return b.owed()
+	}
+	return max(0, -b.spare())
+}
 
 // lend has as many units for sale before they are there as the policy allows, or takes them back as far as nobody has
 // them.
@@ -32,8 +53,42 @@ func (s *State) lend(no uint32) {
 	}
 }
 
-// noteBackordered keeps how many units of a line were not there when it was reserved, and returns by how many these
-// are fewer now.
+// handOut is for q units that are about to be taken from those for sale. It returns how many of them are not there.
+func (s *State) handOut(no uint32, q Quantity) Quantity {
+	late := s.stock.at(no).backordered(q)
+	if late > 0 && s.facts != 0 {
+		if b := s.stock.edit(no); b.anchor {
+			b.promised += late
+		} else {
+			b.short -= late
+		}
+	}
+	return late
+}
+
+// handBack notes that so many of the units that are for sale again are not there.
+func (s *State) handBack(no uint32, late Quantity) {
+	switch {
+	case late <= 0:
+	case !s.stock.at(no).anchor:
+		s.stock.edit(no).short += late
+	case s.facts != 0:
+		s.stock.edit(no).promised -= late
+	}
+}
+
+// promise changes what a SKU's anchor counts as handed out.
+func (s *State) promise(no uint32, change Quantity) {
+	switch b := s.stock.at(no); {
+	case change == 0 || b.policy.Deleted:
+	case b.anchor:
+		s.stock.edit(no).promised += change
+	default:
+		s.toAnchor(b).push(outboxEntry{kind: MessagePromised, bucket: no, quantity: change})
+	}
+}
+
+// noteBackordered keeps how many units a line lacks, and returns by how many these are fewer now.
 func (s *State) noteBackordered(all *moves, place uint8, line int, units Quantity) (less Quantity) {
 	at, ok := all.search(place, line)
 	if !ok && units == 0 {
@@ -49,20 +104,18 @@ func (s *State) noteBackordered(all *moves, place uint8, line int, units Quantit
 	return less
 }
 
-// keepBackordered is for a line that has fewer units now: at most those can be backordered. The others are for sale
-// again.
-func (s *State) keepBackordered(all *moves, place uint8, line int, bucket uint32, units Quantity) {
-	if len(*all) > 0 {
-		if was := Quantity(all.of(place, line).backordered); was > units {
-			s.free(bucket, s.noteBackordered(all, place, line, units))
-		}
+// stillLacks is how many units a line lacks when it gives up some and keeps the rest: those that are not there go first.
+func (s *data) stillLacks(lacks, less, rest Quantity) Quantity {
+	if s.facts == 0 {
+		return min(lacks, rest)
 	}
+	return max(0, lacks-less)
 }
 
-// free notes at a shard that is not the anchor that so many units for sale are not there.
-func (s *State) free(bucket uint32, units Quantity) {
-	if units > 0 && !s.stock.at(bucket).anchor {
-		s.stock.edit(bucket).short += units
+// giveUp is for a line of which some units are for sale again.
+func (s *State) giveUp(all *moves, place uint8, line int, bucket uint32, less, rest Quantity) {
+	if lacks := Quantity(all.of(place, line).backordered); lacks > 0 {
+		s.handBack(bucket, s.noteBackordered(all, place, line, s.stillLacks(lacks, less, rest)))
 	}
 }
 

@@ -45,19 +45,22 @@ type bucket struct {
 	counted       Quantity // at the anchor: what counts have added to what was booked; may be negative
 	countedAt     Millis   // at the anchor: the time of the last count that told it
 	short         Quantity // units for sale, held or sold that are not there; see backorder.go
+	promised      Quantity // at the anchor: units that it has handed out as not there
 	quiet         Millis   // until then no event tells that there is more; see supply.go
 	supply        supply   // at the anchor: what was told last
 	telling       bool     // a message to the anchor about it is in the outbox
 
 	listed  bool     // at the anchor: there is a waiting list
 	waiting uint32   // reservations that were made here and wait
-	pulled  Quantity // elsewhere: units for sale that the anchor sent although the SKU is short, since they were of no use there
+	kept    uint32   // at the anchor: reserved units that gather for the first on the list
+	pulled  Quantity // elsewhere: units for sale that stay although the SKU is short: the anchor had no use for them
 
 	created  Millis
 	updated  Millis
 	flows    uint32 // first of its flows in stock.flows, plus one; 0: none
 	metadata uint32 // its metadata in stock.metadata, plus one; 0: none
 	journal  uint32 // its journal in stock.journals, plus one; 0: none
+	backlog  uint32 // its backlog in stock.backlogs, plus one; 0: none
 	anchor   bool
 	nameLen  uint8
 	name     [MaxSKULen]byte
@@ -87,8 +90,8 @@ func (b *bucket) onHand() Quantity {
 	return max(0, b.booked()+b.counted)
 }
 
-func (b *bucket) stock() SKUStock {
-	return SKUStock{OnHand: b.onHand(), Booked: b.booked(), Short: b.owed()}
+func (s *data) stockOf(b *bucket) SKUStock {
+	return SKUStock{OnHand: b.onHand(), Booked: b.booked(), Short: s.missing(b)}
 }
 
 // booked is what came in, less what has left, without the corrections of counts.
@@ -119,6 +122,7 @@ type stock struct {
 	flows    paged[flow]
 	metadata paged[[]byte]
 	journals paged[journal]
+	backlogs paged[backlog]
 	byName   index
 	epoch    uint64
 	accounts [accountCount]Quantity // totals over all buckets
@@ -137,7 +141,10 @@ func newStock() stock { return stock{byName: newIndex()} }
 
 // freeze is for a view, as those of records, receipts and purchases: it leaves out what views don't need.
 func (s *stock) freeze() stock {
-	return stock{buckets: s.buckets.freeze(), flows: s.flows.freeze(), metadata: s.metadata.freeze(), journals: s.journals.freeze(), sends: s.sends, sent: s.sent}
+	return stock{
+		buckets: s.buckets.freeze(), flows: s.flows.freeze(), metadata: s.metadata.freeze(), journals: s.journals.freeze(), backlogs: s.backlogs.freeze(),
+		sends: s.sends, sent: s.sent,
+	}
 }
 
 // hash is where byName has the bucket. Deleted ones of the same name are apart, however many there are.
@@ -343,7 +350,7 @@ func (s *stock) checkTouched() error {
 
 // bytes estimates the memory of buckets, flows and metadata.
 func (s *stock) bytes() int64 {
-	const bucketSize, flowSize, sliceSize, journalSize = 440, 40, 24, 32
+	const bucketSize, flowSize, sliceSize, journalSize = 472, 40, 24, 32
 	return int64(len(s.buckets.chunks))*chunkItems*bucketSize + int64(len(s.flows.chunks))*chunkItems*flowSize +
 		int64(len(s.metadata.chunks))*chunkItems*sliceSize + int64(len(s.journals.chunks))*chunkItems*journalSize + s.meta + s.byName.bytes()
 }

@@ -26,7 +26,7 @@ func (s *State) change(v *Change) (final bool) {
 		s.refuseLine(code, &c, &c.lines[worst])
 		return s.finalize(v.Left) && !v.Choice && code != CodeSKUComposed
 	}
-	s.writeLines(h, s.moveUnits(&c))
+	s.writeLines(h, s.moveUnits(&c, v.ID.Seq))
 	s.writeTexts(h, v, &c)
 	if until := s.clock.now + c.asked; c.asked != 0 && uint64(until) > s.records.pages[h.slot].expires[h.at] {
 		s.records.extend(h, until)
@@ -82,7 +82,7 @@ func (s *State) planChange(p *page, r *record, at int, v *Change) (c changePlan)
 			l.wants = l.has
 		}
 	}
-	for _, a := range v.Lines {
+	for n, a := range v.Lines {
 		i := slices.IndexFunc(c.lines, func(l changeLine) bool { return l.SKU == a.SKU })
 		if i < 0 {
 			i = len(c.lines)
@@ -90,7 +90,7 @@ func (s *State) planChange(p *page, r *record, at int, v *Change) (c changePlan)
 			l.bucket, l.known = s.stock.findAgain(a.SKU)
 			c.lines = append(c.lines, l)
 		}
-		c.lines[i].wants = a.Quantity
+		c.lines[i].wants, c.lines[i].inStock = a.Quantity, v.InStock>>n&1 != 0
 		c.lines[i].Quantity = max(0, a.Quantity-c.lines[i].has)
 	}
 	slices.SortFunc(c.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
@@ -171,13 +171,14 @@ func (s *State) refuseLine(code Code, c *changePlan, l *changeLine) {
 
 // moveUnits gives back what the lines don't want any more, and takes what they lack. It returns those that the
 // reservation keeps: what was taken out stays with 0 units, as far as there is room.
-func (s *State) moveUnits(c *changePlan) []changeLine {
+func (s *State) moveUnits(c *changePlan, seq uint64) []changeLine {
 	for i := range c.lines {
 		if l := &c.lines[i]; l.wants < l.has {
 			s.putBack(&l.held, accountReserved, l.has-l.wants, l.wants)
 			l.held.units = uint32(l.wants)
-			s.free(l.bucket, l.backordered-l.wants)
-			l.backordered = min(l.backordered, l.wants)
+			lacks := s.stillLacks(l.backordered, l.has-l.wants, l.wants)
+			s.handBack(l.bucket, l.backordered-lacks)
+			l.backordered = lacks
 		}
 		if l := &c.lines[i].held; c.moves && l.purchase != 0 { // it was counted while the SKU had a limit
 			s.purchases.sub(l.purchase, Quantity(l.units))
@@ -188,7 +189,7 @@ func (s *State) moveUnits(c *changePlan) []changeLine {
 		l := &c.lines[i]
 		switch {
 		case l.Quantity > 0:
-			s.takeMore(l, &c.terms.Buyer)
+			s.takeMore(l, &c.terms.Buyer, seq)
 		case c.moves && c.here && l.wants > 0 && s.stock.at(l.bucket).policy.MaxPerBuyer != 0:
 			l.held.purchase = s.countFor(&c.terms.Buyer, l.bucket, l.wants)
 		}
@@ -204,8 +205,10 @@ func (s *State) moveUnits(c *changePlan) []changeLine {
 
 // takeMore takes what a line lacks, and counts it for the buyer as take does: with all that the line has, if that did
 // not count before.
-func (s *State) takeMore(l *changeLine, buyer *Buyer) {
-	l.backordered += s.stock.at(l.bucket).backordered(l.Quantity)
+func (s *State) takeMore(l *changeLine, buyer *Buyer, seq uint64) {
+	late := s.handOut(l.bucket, l.Quantity)
+	l.backordered += late
+	s.claim(MessageHeldAhead, l.bucket, seq, late)
 	s.stock.move(l.bucket, accountAvailable, accountReserved, l.Quantity)
 	l.held.bucket, l.held.units = l.bucket, uint32(l.wants)
 	limited := s.stock.at(l.bucket).policy.MaxPerBuyer != 0 && *buyer != (Buyer{})

@@ -58,6 +58,7 @@ type reservationView struct {
 	revision  uint64
 
 	backordered []Line
+	ready       Millis
 }
 
 // refusalView is the part of a result that explains a refusal.
@@ -170,6 +171,9 @@ func (a *answer) appendRefusal(b []byte) []byte {
 // statusMoved is a bit of the statuses of a reservation of which something was shipped, returned or not there.
 const statusMoved = 0x80
 
+// noLines stands where the number of lines would, when a time follows instead: what is ready lacks nothing.
+const noLines = 0x7f
+
 // hasRevision is a bit of the statuses: a revision follows the lines.
 const hasRevision = 8
 
@@ -177,7 +181,7 @@ const hasRevision = 8
 // faster to encode and hardly longer. Both statuses share a byte.
 func (v *reservationView) appendTo(b []byte) []byte {
 	statuses := byte(v.status | v.now<<4)
-	if len(v.shipped)+len(v.returned)+len(v.backordered) > 0 {
+	if len(v.shipped)+len(v.returned)+len(v.backordered) > 0 || v.ready != 0 {
 		statuses |= statusMoved
 	}
 	if v.revision != 0 {
@@ -192,7 +196,11 @@ func (v *reservationView) appendTo(b []byte) []byte {
 	b = appendText(b, v.reference)
 	b = appendLines(b, v.lines)
 	if statuses&statusMoved != 0 {
-		b = appendLines(appendLines(appendLines(b, v.shipped), v.returned), v.backordered)
+		if b = appendLines(appendLines(b, v.shipped), v.returned); v.ready != 0 {
+			b = appendMillis(append(b, noLines), v.ready)
+		} else {
+			b = appendLines(b, v.backordered)
+		}
 	}
 	if v.revision != 0 {
 		b = binary.AppendUvarint(b, v.revision)
@@ -237,7 +245,7 @@ func (r Result) AppendTo(b []byte) []byte {
 }
 
 func (r *Reservation) empty() bool {
-	return r.ID == ReservationID{} && r.Status == 0 && r.StatusNow == 0 && r.Created == 0 && r.Expires == 0 && r.Ended == 0 && r.Revision == 0 &&
+	return r.ID == ReservationID{} && r.Status == 0 && r.StatusNow == 0 && r.Created == 0 && r.Expires == 0 && r.Ended == 0 && r.Revision == 0 && r.Ready == 0 &&
 		len(r.Lines)+len(r.BuyerID)+len(r.Reference)+len(r.Shipped)+len(r.Returned)+len(r.Backordered) == 0
 }
 
@@ -245,7 +253,7 @@ func (r *Reservation) view() reservationView {
 	v := reservationView{
 		id: r.ID, status: r.Status, buyerID: r.BuyerID, reference: r.Reference,
 		created: r.Created, expires: r.Expires, ended: r.Ended, now: r.StatusNow, revision: r.Revision,
-		lines: r.Lines, shipped: r.Shipped, returned: r.Returned, backordered: r.Backordered,
+		lines: r.Lines, shipped: r.Shipped, returned: r.Returned, backordered: r.Backordered, ready: r.Ready,
 	}
 	return v
 }
@@ -311,8 +319,13 @@ func (c *cursor) reservation(r *Reservation) {
 	r.Reference = string(c.text(MaxReferenceLen, "reference too long"))
 	r.Lines = c.shownLines()
 	if statuses&statusMoved != 0 {
-		r.Shipped, r.Returned, r.Backordered = c.shownLines(), c.shownLines(), c.shownLines()
-		c.check(len(r.Shipped)+len(r.Returned)+len(r.Backordered) > 0, "empty part")
+		if r.Shipped, r.Returned = c.shownLines(), c.shownLines(); c.at < len(c.b) && c.b[c.at] == noLines {
+			c.u8()
+			r.Ready = Millis(c.positive())
+		} else {
+			r.Backordered = c.shownLines()
+		}
+		c.check(len(r.Shipped)+len(r.Returned)+len(r.Backordered) > 0 || r.Ready != 0, "empty part")
 	}
 	if statuses&hasRevision != 0 {
 		r.Revision = c.positive()

@@ -90,7 +90,7 @@ func (x *coder) flags(all ...*bool) {
 }
 
 // number codes a number from low to high.
-func number[T ~int | ~int64 | ~uint64 | ~uint16 | ~uint8](x *coder, v *T, low, high T) {
+func number[T ~int | ~int64 | ~uint64 | ~uint32 | ~uint16 | ~uint8](x *coder, v *T, low, high T) {
 	if x.writes {
 		x.out = binary.AppendUvarint(x.out, uint64(*v))
 		return
@@ -104,7 +104,7 @@ func number[T ~int | ~int64 | ~uint64 | ~uint16 | ~uint8](x *coder, v *T, low, h
 }
 
 // optional codes a number that is left out when it is zero, as has says.
-func optional[T ~int64 | ~uint64](x *coder, has byte, v *T, high T) {
+func optional[T ~int64 | ~uint64 | ~uint32](x *coder, has byte, v *T, high T) {
 	if has != 0 {
 		number(x, v, 1, high)
 	}

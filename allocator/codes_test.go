@@ -325,6 +325,19 @@ var codeRows = []struct {
 		p.SaleStarts, p.SaleEnds = s.Now(), s.Now()+1
 		return &allocator.Reserve{Key: s.key(), Lines: []allocator.Line{{SKU: s.stock("a", 5, p), Quantity: 1}}}
 	}},
+	{allocator.CodeNotThere, "reserve only what is there", func(s *shop) allocator.Command {
+		p := openPolicy()
+		p.BackorderLimit = 1
+		return &allocator.Reserve{Key: s.key(), Lines: []allocator.Line{{SKU: s.stock("a", 0, p), Quantity: 1}}, Choice: true, InStock: 1}
+	}},
+	{allocator.CodeReservationBackordered, "ship all of a pre-order", func(s *shop) allocator.Command {
+		p := openPolicy()
+		p.BackorderLimit = 1
+		s.ok(&allocator.BeginFacts{})
+		id := s.held(s.stock("a", 0, p), 1, 9)
+		s.ok(&allocator.Confirm{ID: id})
+		return &allocator.Ship{ID: id}
+	}},
 	{allocator.CodeQuantityLimitExceeded, "reserve", func(s *shop) allocator.Command {
 		p := openPolicy()
 		p.MaxPerReservation = 2

@@ -32,6 +32,7 @@ const (
 	KindMoveStock
 	// Since format 5.
 	KindBeginFacts
+	KindTurn
 )
 
 // Command is one of the command types below. It is encoded once, where it is
@@ -58,11 +59,20 @@ type Reserve struct {
 	// Choice: the request allows other lines too, which follow when these have no units. So a lack of units comes before
 	// the limits of what would not be taken. Since format 4.
 	Choice bool
+	// InStock, with Choice: bits for the lines that take only units which are there. Since format 5.
+	InStock uint32
+	// Behind, of a Wait: requests that came before it wait in line until this time. See Turn. Since format 5.
+	Behind Millis
 }
 
 // Wait puts a buyer on the waiting list of the only line's SKU. The result is a reservation that holds nothing until its
 // units have come, and then for TTL, which is set like the Buyer.
 type Wait Reserve
+
+// Turn says that nobody is in line any more who came before a Wait. Until then that gets no units.
+type Turn struct {
+	ID ReservationID
+}
 
 // Confirm sells what a reservation holds. If there are Lines, only these are
 // sold, and the rest becomes available again.
@@ -100,6 +110,7 @@ type Change struct {
 	Reference    string
 	Lines        []Line // everything that it shall hold; empty: as it is
 	Choice       bool   // as in Reserve. A refusal is not recorded: the last attempt is made without Choice
+	InStock      uint32 // as in Reserve
 	Left         Left
 }
 
@@ -462,3 +473,9 @@ func (*BeginFacts) Kind() Kind { return KindBeginFacts }
 
 // AppendTo implements Command.
 func (c BeginFacts) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
+
+// Kind implements Command.
+func (*Turn) Kind() Kind { return KindTurn }
+
+// AppendTo implements Command.
+func (c Turn) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }

@@ -52,7 +52,7 @@ func (s *data) AfterCount(sku SKU, c Counted) Quantity {
 	}
 	b, at := s.stock.at(no), s.whenOf(c.At)
 	if at < b.countedAt {
-		return b.stock().OnHand
+		return b.onHand()
 	}
 	return max(0, c.Units+b.booked()-s.bookedAt(no, at))
 }
@@ -61,7 +61,7 @@ func (s *data) AfterCount(sku SKU, c Counted) Quantity {
 func (s *State) showCounted(no uint32) {
 	b := s.stock.at(no)
 	s.answer.setVersion(b.policy.Version)
-	s.answer.stock = b.stock()
+	s.answer.stock = s.stockOf(b)
 }
 
 // counts is by how much a count at some time corrects what is booked. It refuses what can't be.
@@ -103,6 +103,7 @@ func (s *State) correct(no uint32, change Quantity) {
 // settle pays what a SKU owes with units that came free, or has more of them sold ahead, and gives the rest to who waits.
 // Other shards send theirs to the anchor.
 func (s *State) settle(no uint32) {
+	s.letGo(no)
 	b := s.stock.at(no)
 	if b.policy.Deleted {
 		s.bury(no)
@@ -116,8 +117,9 @@ func (s *State) settle(no uint32) {
 	}
 	s.lend(no)
 	s.serve(no)
+	s.allot(no)
 	b = s.stock.at(no)
-	short := b.owed() > 0 || b.listed && s.homes > 1
+	short := b.owed() > 0 || s.homes > 1 && (b.listed || s.stock.queued(b) || s.missing(b) > 0)
 	if policy := b.policy; policy.Short != short && !s.outboxesFull() {
 		policy.Version, policy.Short = policy.Version+1, short
 		s.announce(no, policy)
@@ -142,7 +144,7 @@ func (s *State) settleAway(no uint32, b *bucket) {
 // settleTouched settles all SKUs of which the command at hand has changed something.
 func (s *State) settleTouched() {
 	for _, no := range s.stock.touched {
-		if b := s.stock.at(no); b.policy.Short || b.policy.Deleted || b.short != 0 || b.policy.BackorderLimit != 0 || b.listed {
+		if b := s.stock.at(no); b.policy.Short || b.policy.Deleted || b.short != 0 || b.policy.BackorderLimit != 0 || b.listed || b.kept != 0 || b.backlog != 0 {
 			s.settle(no)
 		}
 	}

@@ -67,7 +67,7 @@ func (h *house) move() {
 }
 
 func (h *house) policy(sku allocator.SKU) allocator.Policy {
-	p := allocator.Policy{MaxPerBuyer: h.limits[sku], MaxTTL: 3 * day}
+	p := allocator.Policy{MaxPerBuyer: h.limits[sku], BackorderLimit: h.ahead[sku], MaxTTL: 3 * day}
 	if sku == "shirt" {
 		p.SafetyStock = 2
 	}
@@ -78,8 +78,12 @@ func (h *house) policy(sku allocator.SKU) allocator.Policy {
 func (h *house) limit() {
 	sku := h.drawSKU()
 	h.limits[sku] = []allocator.Quantity{0, 3, 6}[h.rnd.IntN(3)]
+	h.setPolicy(sku, fmt.Sprintf("at most %d %s for each", h.limits[sku], sku))
+}
+
+func (h *house) setPolicy(sku allocator.SKU, what string) {
 	c := &allocator.PutSKU{Key: h.key(), SKU: sku, Policy: h.policy(sku)}
-	if r := h.do(fmt.Sprintf("at most %d %s for each", h.limits[sku], sku), h.anchor(sku), c); r.Code != allocator.CodeOK {
+	if r := h.do(what, h.anchor(sku), c); r.Code != allocator.CodeOK {
 		h.failf(string(sku), "refused: %v", r.Code)
 	}
 }
@@ -99,16 +103,22 @@ type shopOrder struct {
 	name  string
 	shard int
 	cmd   *allocator.Reserve
+	waits bool                      // it joins the waiting list
 	ids   []allocator.ReservationID // of all its reservations: one that came to nothing is forgotten after some time
 	// Of the last one:
 	buyer    allocator.Buyer
 	cart     units
 	revision uint64
+	waiting  bool
 
 	paid   units // what was sold; nil: nothing
 	sold   units // and not returned
 	soldAt allocator.Millis
 	away   units // the part of it that has left the house
+
+	lacks units // what had not come one step before
+	acted bool  // since then something has happened to it
+	due   bool  // it has got its last unit
 }
 
 func (o *shopOrder) id() allocator.ReservationID { return o.ids[len(o.ids)-1] }
@@ -187,7 +197,11 @@ func (h *house) order() {
 // ask sends the reservation of an order. If it was sold, that is known.
 func (h *house) ask(o *shopOrder) {
 	before := h.picture()
-	r := h.do(fmt.Sprintf("%s of %v: %v", o.name, o.cmd.BuyerID, o.cmd.Lines), o.shard, o.cmd)
+	var cmd allocator.Command = o.cmd
+	if o.waits {
+		cmd = (*allocator.Wait)(o.cmd)
+	}
+	r := h.do(fmt.Sprintf("%s of %v: %v, waits %v", o.name, o.cmd.BuyerID, o.cmd.Lines, o.waits), o.shard, cmd)
 	if r.Code == allocator.CodeBuyerLimitExceeded && len(h.shards) == 1 && !h.untold(nil) {
 		if has := h.has(purchase{o.cmd.Buyer, r.SKU}, true); has+r.Requested <= r.Limit {
 			h.failf(string(r.SKU), "%s is refused, but its buyer has only %d of %d", o.name, has, r.Limit)
@@ -202,6 +216,9 @@ func (h *house) ask(o *shopOrder) {
 	default:
 		o.ids = append(o.ids, id)
 		o.buyer, o.cart, o.revision = o.cmd.Buyer, cartOf(o.cmd.Lines), 1
+		if o.waiting = r.Reservation.Status == allocator.StatusWaiting; !o.waiting {
+			h.checkServed(o)
+		}
 	}
 }
 
@@ -257,6 +274,7 @@ func (h *house) confirm(o *shopOrder, c *allocator.Confirm) {
 		h.failf(o.name, "%v is sold with %v, not %v", c.ID, got, o.sold)
 	}
 	h.sold.add(o.sold, 1)
+	h.sales, o.lacks = append(h.sales, o), cartOf(r.Reservation.Backordered)
 }
 
 // change gives an order another cart, or to a buyer who logs in.
@@ -317,7 +335,7 @@ func (h *house) has(who purchase, old bool) (units allocator.Quantity) {
 		case !h.known(o) && old, h.known(o) && o.sold != nil:
 			units += o.sold[who.sku]
 		case h.known(o):
-			if r, _ := h.shards[o.shard].Reservation(o.id()); r.Status == allocator.StatusReserved {
+			if r, _ := h.shards[o.shard].Reservation(o.id()); r.Status == allocator.StatusReserved || r.Status == allocator.StatusWaiting {
 				units += o.cart[who.sku]
 			}
 		}
@@ -343,7 +361,7 @@ func (h *house) pack(o *shopOrder, box units) *fact {
 	if len(box) == 0 {
 		return nil
 	}
-	whole := o.sold["mug"] == 0 && slices.Equal(box.lines(), o.house().lines()) && !h.untold(o)
+	whole := o.sold["mug"] == 0 && slices.Equal(box.lines(), o.house().lines()) && !h.untold(o) && h.read(o).Backordered == nil
 	o.away.add(box, 1)
 	c := &allocator.Ship{Key: h.key(), KeyTime: h.now, ID: o.id(), Lines: box.lines(), At: h.now}
 	if whole && h.rnd.IntN(2) == 0 {
@@ -373,7 +391,7 @@ func (h *house) hurry() {
 	}
 }
 
-// truck takes all mugs that are sold, if they are there. Of the one before it is told now at the latest, because what a truck has
+// truck takes all mugs that are sold and not backordered, if they are there. Of the one before it is told now at the latest, because what a truck has
 // taken counts as taken by the first that is told.
 func (h *house) truck() {
 	for _, f := range h.facts {
@@ -382,18 +400,19 @@ func (h *house) truck() {
 		}
 	}
 	all, mugs := allocator.Quantity(0), make([]allocator.Quantity, len(h.shards))
-	for _, o := range h.orders {
-		mugs[o.shard] += o.house()["mug"]
-		all += o.house()["mug"]
+	load := map[*shopOrder]allocator.Quantity{}
+	for _, o := range h.sales {
+		load[o] = o.house()["mug"] - cartOf(h.read(o).Backordered)["mug"]
+		mugs[o.shard] += load[o]
+		all += load[o]
 	}
 	if all > h.shelf["mug"] {
 		return
 	}
-	for _, o := range h.orders {
-		if o.sold != nil {
-			o.away["mug"] = o.sold["mug"]
-		}
+	for o, q := range load {
+		o.away["mug"] += q
 	}
+	h.pass(1)
 	for i, q := range mugs {
 		c := &allocator.ShipSold{SKU: "mug", Before: h.now, At: h.now}
 		h.happens(&fact{deed: deed{what: fmt.Sprintf("the truck takes %d mug of shard %d", q, i), shard: i, cmd: c}, shelf: units{"mug": -q}, sold: units{"mug": -q}})
@@ -453,6 +472,7 @@ func (h *house) refund() {
 	if r := h.do(fmt.Sprintf("%s wants less: %v", o.name, c.Lines), o.shard, c); r.Code != allocator.CodeOK {
 		h.failf(o.name, "refused: %v", r.Code)
 	}
+	o.acted = true
 	o.sold.add(less, -1)
 	h.sold.add(less, -1)
 }

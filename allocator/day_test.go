@@ -11,7 +11,7 @@ package allocator_test
 //   - An order is sold once, and no buyer gets more than the limit.
 //   - What was accepted changes nothing when it comes again.
 //
-// day_acts_test.go has what happens.
+// day_acts_test.go has what happens, day_ahead_test.go what is sold ahead and who waits.
 
 import (
 	"bytes"
@@ -91,9 +91,12 @@ type house struct {
 	now     allocator.Millis
 	keys    uint32
 
-	shelf  units // what lies there
-	sold   units // what is sold and lies there, by what was told
-	limits units // of buyers
+	shelf  units                           // what lies there
+	sold   units                           // what is sold and lies there, by what was told
+	limits units                           // of buyers
+	ahead  units                           // that may be sold before they are there
+	ready  map[allocator.ReservationID]int // events
+	sales  []*shopOrder                    // in their order
 	bought map[purchase]allocator.Quantity
 	facts  []*fact
 	orders []*shopOrder
@@ -124,7 +127,7 @@ func TestDays(t *testing.T) {
 func openHouse(t testing.TB, seed uint64, shards int) *house {
 	h := &house{
 		TB: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, uint64(shards))), now: 1_800_000_000_000,
-		shelf: units{}, sold: units{}, limits: units{}, bought: map[purchase]allocator.Quantity{},
+		shelf: units{}, sold: units{}, limits: units{}, ahead: units{}, ready: map[allocator.ReservationID]int{}, bought: map[purchase]allocator.Quantity{},
 	}
 	for i := range shards {
 		s, err := allocator.New(allocator.Config{Shard: allocator.ShardID(i), Shards: shards})
@@ -152,7 +155,7 @@ func (h *house) step() {
 	acts := []func(){
 		h.order, h.order, h.order, h.askAgain, h.askAgain, h.pay, h.pay, h.pay, h.change, h.cancel, h.extend,
 		h.parcel, h.parcel, h.parcel, h.hurry, h.truck, h.back, h.back, h.refund, h.spoil,
-		h.deliver, h.deliver, h.adjust, h.vanish, h.count, h.move, h.limit, h.pause, h.crowd, h.restart,
+		h.deliver, h.deliver, h.adjust, h.vanish, h.count, h.move, h.limit, h.pause, h.crowd, h.restart, h.sellAhead, h.join,
 		h.tellSome, h.tellSome, h.tellSome, h.repeat, h.repeat, h.repeat, h.repeat,
 	}
 	spans := []allocator.Millis{minute, minute, minute, 20 * minute, 180 * minute, 2 * day}[:3+h.seed%4] // some houses are busy
@@ -161,12 +164,14 @@ func (h *house) step() {
 	h.trade()
 	acts[h.rnd.IntN(len(acts))]()
 	h.check()
+	h.checkOrder()
 }
 
 // pass lets time pass. Between a count and all else it is more than a second.
 func (h *house) pass(span allocator.Millis) {
 	h.now += span
-	for _, s := range h.shards {
+	for i, s := range h.shards {
+		h.listen(i)
 		if err := s.Begin(h.now); err != nil {
 			h.failf("", "Begin: %v", err)
 		}
@@ -191,6 +196,9 @@ func (h *house) close() {
 	h.catchUp()
 	h.deliverAll()
 	h.checkBooks()
+	h.checkOrder()
+	h.pass(1)
+	h.checkReady()
 	sold := units{}
 	for _, o := range h.orders {
 		sold.add(o.house(), 1)
@@ -227,10 +235,12 @@ func (h *house) checkBooks() {
 	for _, sku := range daySKUs {
 		all, onHand := h.stock(sku)
 		told, _ := h.allTold(sku)
-		free := max(0, told-all.Reserved-all.Committed-all.Safety)
+		notThere := all.Reserved + all.Committed + all.Safety - told
+		free := max(0, h.ahead[sku]-notThere)
 		if onHand != max(0, told) || all.Committed != h.sold[sku] || all.Available != free {
 			h.failf(string(sku), "%d on hand, %d sold, %d for sale; by what was told %d, %d, %d", onHand, all.Committed, all.Available, told, h.sold[sku], free)
 		}
+		h.checkLacking(sku, notThere)
 	}
 }
 
@@ -279,7 +289,9 @@ func (h *house) happens(f *fact) {
 // count that was made since has done so.
 func (h *house) tell(f *fact) {
 	if r := h.do(f.what, f.shard, f.cmd); r.Code == allocator.CodeOK {
-		f.told = true
+		if f.told = true; f.order != nil {
+			f.order.acted = true
+		}
 		h.sold.add(f.sold, 1)
 	} else if c, ok := f.cmd.(*allocator.Adjust); ok {
 		if _, since := h.allTold(c.SKU); f.at <= since {
@@ -370,7 +382,7 @@ func (h *house) do(what string, shard int, cmd allocator.Command) allocator.Resu
 		}
 		r = h.apply(shard, cmd)
 	}
-	_, reserves := cmd.(*allocator.Reserve)
+	reserves := cmd.Kind() == allocator.KindReserve || cmd.Kind() == allocator.KindWait
 	if !reserves && len(r.Shortages) > 0 {
 		short := r.Shortages[0]
 		r = h.send(shard, allocator.Left{SKU: short.SKU, Units: short.Available}.AppendTo(cmd.AppendTo(nil)))
@@ -457,6 +469,7 @@ func (h *house) crowd() {
 // restart replaces a shard's state by what its snapshot has.
 func (h *house) restart() {
 	i := h.rnd.IntN(len(h.shards))
+	h.listen(i)
 	var image bytes.Buffer
 	_, err := h.shards[i].Freeze().WriteTo(&image)
 	if err == nil {

@@ -42,6 +42,7 @@ func (s *State) deleteSKU(v *DeleteSKU) {
 	policy.Version++
 	s.stock.deleted.note(policy)
 	s.closeList(no)
+	s.closeBacklog(no)
 	s.publish(no, policy.deleted())
 	s.loans = slices.Delete(s.loans, first, end)
 	s.tellSKU(EventSKUDeleted, no, 0, "")

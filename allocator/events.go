@@ -65,6 +65,8 @@ const (
 	EventBuyerErased
 	// EventMoved: units went to another SKU or came from it, which the Reference names.
 	EventMoved
+	// EventReady: the last unit of a reservation has come that was sold ahead. Its Reservation may be a Receipt.
+	EventReady
 
 	eventEnd
 )
@@ -106,6 +108,11 @@ func (s *State) tell(kind EventKind, result []byte) {
 func (s *State) tellOf(kind EventKind, h handle) {
 	s.answer.reset(s.clock.now)
 	s.show(h)
+	s.tellAnswer(kind)
+}
+
+// tellAnswer adds an event with the reservation in the answer.
+func (s *State) tellAnswer(kind EventKind) {
 	s.events = append(s.events, byte(kind), 0, 0, 0, 0)
 	start := len(s.events)
 	s.events = s.answer.appendTo(s.events)
@@ -117,25 +124,29 @@ func (s *State) tellOf(kind EventKind, h handle) {
 func (s *State) tellLate(kind EventKind, id ReservationID, lines []Line) {
 	now := &s.answer.reservation
 	a := answer{flags: hasReservation, at: s.clock.now}
-	a.reservation = reservationView{id: id, status: StatusConfirmed, lines: lines, shipped: now.shipped, returned: now.returned}
+	a.reservation = reservationView{id: id, status: StatusConfirmed, lines: lines, shipped: now.shipped, returned: now.returned, backordered: now.backordered, ready: now.ready}
 	s.tell(kind, a.appendTo(nil))
 }
 
 // tellSKU adds the event of a SKU as it is now.
 func (s *State) tellSKU(kind EventKind, no uint32, change Quantity, reference string) {
-	s.tell(kind, s.stock.at(no).appendEvent(nil, s.clock.now, change, reference))
+	b := s.stock.at(no)
+	s.tell(kind, b.appendEvent(nil, s.clock.now, s.stockOf(b), change, reference))
 }
 
 // appendEvent appends what an event tells of a SKU.
-func (b *bucket) appendEvent(to []byte, at Millis, change Quantity, reference string) []byte {
+func (b *bucket) appendEvent(to []byte, at Millis, now SKUStock, change Quantity, reference string) []byte {
 	for _, v := range [...]uint64{uint64(at), uint64(b.created), uint64(b.updated), uint64(b.onHand()), uint64(change)} {
 		to = binary.LittleEndian.AppendUint64(to, v)
 	}
 	to = b.policy.appendFixed(to)
 	to = appendText(appendText(to, b.sku()), reference)
-	if now := b.stock(); now.Booked != now.OnHand || now.Short != 0 || b.policy.BackorderLimit|b.policy.LowAt != 0 { // since format 4
+	if now.Booked != now.OnHand || now.Short != 0 || b.policy.BackorderLimit|b.policy.LowAt != 0 || b.policy.ExpectedAt != 0 { // since format 4
 		to = appendQuantity(binary.AppendVarint(to, int64(now.Booked)), now.Short)
 		to = appendQuantity(appendQuantity(to, b.policy.BackorderLimit), b.policy.LowAt)
+	}
+	if b.policy.ExpectedAt != 0 { // since format 5
+		to = appendMillis(to, b.policy.ExpectedAt)
 	}
 	return to
 }
@@ -149,6 +160,9 @@ func (c *cursor) skuEvent(e *Event) {
 	e.SKU.Booked = e.SKU.OnHand
 	if c.at < len(c.b) {
 		e.SKU.Booked, e.SKU.Short, e.SKU.Policy.BackorderLimit, e.SKU.Policy.LowAt = c.signed(), Quantity(c.uvarint()), Quantity(c.uvarint()), Quantity(c.uvarint())
+	}
+	if c.at < len(c.b) {
+		e.SKU.Policy.ExpectedAt = Millis(c.uvarint())
 	}
 }
 

@@ -28,7 +28,7 @@ func (s *State) expire(e pageEvent) error {
 	s.history.expired(e.at, s.records.pages[h.slot].seq(h.at))
 	s.tellOf(kind, h)
 	s.settleTouched()
-	s.tellOffered()
+	s.tellServed()
 	return s.stock.checkTouched()
 }
 
@@ -47,7 +47,11 @@ func (s *State) releaseDue() {
 		if at, ok := s.receipts.due(); !ok || at > s.clock.now {
 			return
 		}
-		s.dropReceipts()
+		if t := &s.receipts; s.waitsForUnits(t.pages[t.spared]) {
+			t.spared++
+		} else {
+			s.dropReceipts(t.spared)
+		}
 		s.clock.released++
 	}
 }
@@ -64,10 +68,10 @@ func (s *data) NextDue() (Millis, bool) {
 	if at, ok := s.receipts.due(); ok {
 		due = min(due, at)
 	}
-	if s.waits.opens != 0 {
-		due = min(due, s.waits.opens)
+	if s.waits.due != 0 {
+		due = min(due, s.waits.due)
 	}
-	if len(s.recount.buckets)+len(s.recount.waiting) > 0 {
+	if len(s.recount.buckets)+len(s.recount.waiting) > 0 || s.behind && s.clock.allotted == allotsPerStamp {
 		due = s.clock.now
 	}
 	return max(due, s.clock.now+1), due != maxMoment

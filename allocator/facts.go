@@ -6,6 +6,7 @@ package allocator
 //   - What was done is known by its key for as long as units can be returned, so that it never counts twice (receipts.go).
 //   - No fact is refused for its age, and a refusal of one is not kept: what was missing may be told later.
 //   - A fact may say when it happened (journal.go).
+//   - What has not come can't have left (preorder.go), and who waits goes first (backlog.go, waitlist.go).
 //
 // Before that replicas of older versions may apply the same log, so that all of it depends on facts.
 
@@ -22,30 +23,39 @@ func (s *State) beginFacts() {
 	}
 	for no := range uint32(s.stock.buckets.n) {
 		s.reportGone(no, 0) // what has gathered while a message without a time is on its way
-		if s.stock.at(no).listed {
-			s.stock.edit(no) // settles it: who waits may get more from now on
+	}
+	s.beginBacklogs()
+	for no := range uint32(s.stock.buckets.n) {
+		if b := s.stock.at(no); b.anchor && (b.listed || b.short != 0 || b.backlog != 0) {
+			s.settle(no) // who waits may get more from now on
 		}
 	}
 }
 
-// happened is when what a command tells has happened; 0: it does not say so. Commands that do are newer than BeginFacts, and may come
-// before it.
-func happened(c Command) Millis {
+// needsFacts reports whether a command says something that is newer than BeginFacts, such as when something has happened. It may come
+// before that.
+func needsFacts(c Command) bool {
 	switch c := c.(type) {
 	case *Ship:
-		return c.At
+		return c.At != 0
 	case *ShipSold:
-		return c.At
+		return c.At != 0
 	case *Return:
-		return c.At
+		return c.At != 0
 	case *Restock:
-		return c.At
+		return c.At != 0
 	case *Adjust:
-		return c.At
+		return c.At != 0
 	case *Count:
-		return c.At
+		return c.At != 0
+	case *Wait:
+		return c.Behind != 0
+	case *PutSKU:
+		return c.Policy.ExpectedAt != 0
+	case *MoveStock:
+		return c.Policy.ExpectedAt != 0
 	}
-	return 0
+	return false
 }
 
 // Facts reports whether the shard goes by facts.go.

@@ -11,7 +11,7 @@ var commands = [...]func(old Command) Command{
 	KindAudit: empty[Audit], KindCountBuyer: empty[CountBuyer], KindKeepReceipts: empty[KeepReceipts], KindShip: empty[Ship],
 	KindShipSold: empty[ShipSold], KindCount: empty[Count], KindChange: empty[Change], KindDeleteSKU: empty[DeleteSKU],
 	KindWait: empty[Wait], KindNoteSupply: empty[NoteSupply], KindEraseBuyer: empty[EraseBuyer], KindMoveStock: empty[MoveStock],
-	KindBeginFacts: empty[BeginFacts],
+	KindBeginFacts: empty[BeginFacts], KindTurn: empty[Turn],
 }
 
 // empty gives an empty command, in the memory of an old one if there is one.
@@ -37,12 +37,13 @@ const (
 	reserveReference
 	reserveToken  // has no bytes of its own
 	reserveChoice // nor this
+	reserveInStock
 )
 
 func (c *Reserve) fields(x *coder) {
 	x.key(&c.Key, &c.Body)
 	x.check(c.Key != Key{}, "no key")
-	has := x.has(c.KeyTime != 0, c.TTL != 0, c.Buyer != Buyer{}, c.BuyerID != "", c.Reference != "", c.Token, c.Choice)
+	has := x.has(c.KeyTime != 0, c.TTL != 0, c.Buyer != Buyer{}, c.BuyerID != "", c.Reference != "", c.Token, c.Choice, c.InStock != 0)
 	optional(x, has&reserveKeyTime, &c.KeyTime, maxMoment)
 	optional(x, has&reserveTTL, &c.TTL, MaxTTL)
 	if has&reserveBuyer != 0 {
@@ -55,6 +56,7 @@ func (c *Reserve) fields(x *coder) {
 		x.text(&c.Reference, 1, MaxReferenceLen)
 	}
 	c.Token, c.Choice = has&reserveToken != 0, has&reserveChoice != 0
+	optional(x, has&reserveInStock, &c.InStock, 1<<MaxLines-1)
 	x.lines(&c.Lines)
 	x.check(len(c.Lines) > 0, "no lines")
 	x.check(!c.Token || len(c.Lines) == 1, "a token for several SKUs")
@@ -62,8 +64,11 @@ func (c *Reserve) fields(x *coder) {
 
 func (c *Wait) fields(x *coder) {
 	(*Reserve)(c).fields(x)
-	x.check(len(c.Lines) == 1 && c.TTL != 0 && c.Buyer != Buyer{} && !c.Choice, "incomplete")
+	x.check(len(c.Lines) == 1 && c.TTL != 0 && c.Buyer != Buyer{} && !c.Choice && c.InStock == 0, "incomplete")
+	x.when(&c.Behind)
 }
+
+func (c *Turn) fields(x *coder) { x.id(&c.ID) }
 
 func (c *Confirm) fields(x *coder) {
 	x.id(&c.ID)
@@ -86,13 +91,14 @@ const (
 	changeBuyer
 	changeReference
 	changeChoice // has no bytes of its own
+	changeInStock
 )
 
 func (c *Change) fields(x *coder) {
 	x.key(&c.Key, &c.Body)
 	x.check(c.Key != Key{}, "no key")
 	x.id(&c.ID)
-	has := x.has(c.KeyTime != 0, c.IfMatch != 0, c.TTL != 0, c.Buyer != Buyer{}, c.HasReference, c.Choice)
+	has := x.has(c.KeyTime != 0, c.IfMatch != 0, c.TTL != 0, c.Buyer != Buyer{}, c.HasReference, c.Choice, c.InStock != 0)
 	optional(x, has&changeKeyTime, &c.KeyTime, maxMoment)
 	optional(x, has&changeIfMatch, &c.IfMatch, 1<<64-1)
 	optional(x, has&changeTTL, &c.TTL, MaxTTL)
@@ -104,6 +110,7 @@ func (c *Change) fields(x *coder) {
 		x.text(&c.Reference, 0, MaxReferenceLen)
 	}
 	c.Choice = has&changeChoice != 0
+	optional(x, has&changeInStock, &c.InStock, 1<<MaxLines-1)
 	x.lines(&c.Lines)
 	x.left(&c.Left)
 }
@@ -239,20 +246,21 @@ func (x *coder) letters(n int) []Message {
 }
 
 func (m *Message) fields(x *coder) {
-	number(x, &m.Kind, MessageUnits, MessageLeft)
+	number(x, &m.Kind, MessageUnits, messageEnd-1)
 	x.sku(&m.SKU)
 	switch m.Kind {
-	case MessageGone, MessageLeft:
+	case MessageGone, MessageLeft, MessagePromised:
 		x.difference(&m.Quantity)
 		x.check(m.Quantity != 0, "quantity out of range")
 		if number(x, &m.Policy.Born, 0, maxMoment); m.Kind == MessageLeft {
 			number(x, &m.Ticket, 1, uint64(maxMoment))
 		}
 		return
-	case MessageWaits, MessageOffer:
+	case MessageWaits, MessageOffer, MessageOfferAhead, MessageHeldAhead, MessageSoldAhead, MessageCame:
 		number(x, &m.Quantity, 0, MaxQuantity)
 		number(x, &m.Ticket, 1, 1<<64-1)
-		if m.Kind == MessageWaits {
+		x.check(m.Quantity > 0 || !m.Kind.ahead(), "quantity out of range")
+		if m.Kind.word() {
 			number(x, &m.Policy.Born, 0, maxMoment)
 			return
 		}
@@ -350,7 +358,7 @@ func (x *coder) beforeLeft(there bool) bool {
 	return there
 }
 
-// when codes the time when something happened, as an optional last part.
+// when codes a time as an optional last part.
 func (x *coder) when(v *Millis) {
 	if x.more(*v != 0) {
 		number(x, v, 1, maxMoment)
@@ -380,7 +388,10 @@ func (x *coder) policy(p *Policy) {
 	number(x, &p.SaleStarts, 0, maxMoment)
 	number(x, &p.SaleEnds, 0, maxMoment)
 	reject, born, ahead := p.LateConfirm == LateConfirmReject, p.Born != 0, p.BackorderLimit|p.LowAt != 0
-	x.flags(&reject, &p.Composed)
+	expected := p.ExpectedAt != 0
+	if x.flags(&reject, &p.Composed, &expected); expected {
+		number(x, &p.ExpectedAt, 1, maxMoment)
+	}
 	x.flags(&p.Paused, &p.Watch, &p.RequireToken, &p.Short, &p.BuyerRequired, &p.Deleted, &born, &ahead)
 	if reject && !x.writes {
 		p.LateConfirm = LateConfirmReject

@@ -171,7 +171,7 @@ func (s *State) confirm(v *Confirm) {
 		sold := lines[i].Quantity
 		s.stock.move(l.bucket, accountReserved, accountCommitted, sold)
 		s.putBack(l, accountReserved, Quantity(l.units)-sold, sold)
-		s.keepBackordered(&page.moves, uint8(h.at), i, l.bucket, sold)
+		s.giveUp(&page.moves, uint8(h.at), i, l.bucket, Quantity(l.units)-sold, sold)
 		l.units = uint32(sold)
 	}
 	s.end(h, StatusConfirmed)
@@ -216,6 +216,9 @@ func (s *State) notePart(p *page, r *record, sold []planned) {
 // end finishes a reservation and adds it to the answer.
 func (s *State) end(h handle, status Status) {
 	s.records.finish(h, status, s.clock.now)
+	if p := s.records.pages[h.slot]; status == StatusConfirmed && len(p.moves) > 0 && s.facts != 0 {
+		s.sellAhead(s.saleOfRecord(ReservationID{s.cfg.Shard, p.seq(h.at)}, h))
+	}
 	s.event = EventKind(status)
 	s.show(h)
 }
@@ -315,7 +318,7 @@ func (s *State) putBackAll(h handle) {
 	for i := range int(r.lines) {
 		l := page.line(r, i)
 		s.putBack(l, accountReserved, Quantity(l.units), 0)
-		s.keepBackordered(&page.moves, uint8(h.at), i, l.bucket, 0)
+		s.giveUp(&page.moves, uint8(h.at), i, l.bucket, Quantity(l.units), 0)
 	}
 }
 

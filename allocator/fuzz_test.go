@@ -92,6 +92,14 @@ func someCommands() []allocator.Command {
 		&allocator.Adjust{SKU: "a", Delta: 1, At: 1}, &allocator.Adjust{SKU: "a", Delta: -5, At: 9000, Left: allocator.Left{SKU: "a", Units: 4}},
 		&allocator.Count{SKU: "a", Counted: 7, At: 9000}, &allocator.Count{SKU: "a", At: 1, Left: allocator.Left{SKU: "a"}},
 		&allocator.TransferIn{From: 1, First: 1, Messages: []allocator.Message{{Kind: allocator.MessageLeft, SKU: "a", Quantity: -2, Ticket: 9999}}},
+		&allocator.Turn{ID: id}, &allocator.Wait{Key: allocator.Key{3}, TTL: 1, Buyer: allocator.Buyer{2}, Lines: lines[:1], Behind: 9999},
+		&allocator.Reserve{Key: allocator.Key{3}, Lines: lines, Choice: true, InStock: 1<<32 - 1}, &allocator.Change{Key: allocator.Key{3}, ID: id, Lines: lines, Choice: true, InStock: 1},
+		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{ExpectedAt: 9999}},
+		&allocator.TransferIn{From: 1, First: 1, Messages: []allocator.Message{
+			{Kind: allocator.MessageAhead, SKU: "a", Quantity: 2}, {Kind: allocator.MessageOfferAhead, SKU: "a", Quantity: 2, Ticket: 1},
+			{Kind: allocator.MessageHeldAhead, SKU: "a", Quantity: 2, Ticket: 1}, {Kind: allocator.MessageSoldAhead, SKU: "a", Quantity: 2, Ticket: 1},
+			{Kind: allocator.MessageCame, SKU: "a", Quantity: 2, Ticket: 1}, {Kind: allocator.MessagePromised, SKU: "a", Quantity: -2},
+		}},
 	}
 }
 
@@ -157,8 +165,8 @@ func TestCommandRoundTrip(t *testing.T) {
 		}
 		checkCommand(t, append(bytes.Clone(wire), 0))
 	}
-	if len(kinds) != int(allocator.KindBeginFacts) {
-		t.Errorf("%d kinds tried of %d", len(kinds), allocator.KindBeginFacts)
+	if len(kinds) != int(allocator.KindTurn) {
+		t.Errorf("%d kinds tried of %d", len(kinds), allocator.KindTurn)
 	}
 }
 

@@ -15,6 +15,7 @@ func (s *data) CheckInvariants() error {
 		func() error { return s.checkReceipts(&sums) },
 		func() error { return s.checkHolds(&sums) },
 		func() error { return s.checkPurchases(&sums) },
+		func() error { return s.checkBacklogs(&sums) },
 		s.checkLists,
 		s.checkLoans,
 		s.checkQueues,
@@ -32,6 +33,8 @@ type recordSums struct {
 	reserved  []Quantity // by bucket
 	committed []Quantity // by bucket
 	away      []Quantity // by bucket: sold, and shipped
+	ahead     []Quantity // by bucket: the part of committed that is of pre-orders
+	lacking   []Quantity // by bucket: held or sold, and not come
 	purchased []Quantity // by counter
 	odd       bool       // more was shipped of a line than sold
 }
@@ -42,6 +45,8 @@ func (s *data) newRecordSums() recordSums {
 		reserved:  make([]Quantity, s.stock.buckets.n),
 		committed: make([]Quantity, s.stock.buckets.n),
 		away:      make([]Quantity, s.stock.buckets.n),
+		ahead:     make([]Quantity, s.stock.buckets.n),
+		lacking:   make([]Quantity, s.stock.buckets.n),
 		purchased: make([]Quantity, s.purchases.entries.n),
 	}
 }
@@ -192,14 +197,20 @@ func (sums *recordSums) addReceipts(t *receipts) {
 		for i := range p.receipts {
 			r := &p.receipts[i]
 			for j, l := range p.linesOf(r) {
-				sums.sell(l.bucket, l.units, sums.stock.away(l.bucket, l.units, p.endedAt(r), p.moves.of(r.place, j)))
+				sums.sell(l.bucket, l.units, p.endedAt(r), p.moves.of(r.place, j))
 			}
 		}
 	}
 }
 
 // sell adds a sold line.
-func (sums *recordSums) sell(bucket, units uint32, away Quantity) {
+func (sums *recordSums) sell(bucket, units uint32, sold Millis, m move) {
+	away := sums.stock.away(bucket, units, sold, m)
+	if m.ahead {
+		sums.ahead[bucket] += Quantity(units) - away
+		sums.odd = sums.odd || Quantity(m.backordered) > Quantity(units)-away || sums.stock.at(bucket).backlog == 0
+	}
+	sums.lacking[bucket] += Quantity(m.backordered)
 	sums.committed[bucket] += Quantity(units) - away
 	sums.away[bucket] += away
 	sums.odd = sums.odd || away > Quantity(units) || away < 0
@@ -235,8 +246,9 @@ func (sums *recordSums) add(p *page, at int) {
 		switch r.status {
 		case StatusReserved:
 			sums.reserved[l.bucket] += Quantity(l.units)
+			sums.lacking[l.bucket] += Quantity(p.moves.of(uint8(at), i).backordered)
 		case StatusConfirmed:
-			sums.sell(l.bucket, l.units, sums.stock.away(l.bucket, l.units, r.ended, p.moves.of(uint8(at), i)))
+			sums.sell(l.bucket, l.units, r.ended, p.moves.of(uint8(at), i))
 		}
 		if l.purchase != 0 {
 			sums.purchased[l.purchase-1] += Quantity(l.units)
@@ -251,7 +263,7 @@ func (s *data) checkHolds(sums *recordSums) error {
 	}
 	for no := range sums.reserved {
 		b := s.stock.at(uint32(no))
-		if b.accounts[accountReserved] != sums.reserved[no] || b.forgotten < 0 ||
+		if b.accounts[accountReserved] != sums.reserved[no]+Quantity(b.kept) || b.forgotten < 0 ||
 			b.accounts[accountCommitted] != sums.committed[no]+b.forgotten || b.gone < sums.away[no]+b.forgottenAway {
 			return broken("bucket of %s: reserved %d, committed %d, %d of them forgotten, gone %d, %d of them forgotten; the records say %d, %d, %d",
 				b.sku(), b.accounts[accountReserved], b.accounts[accountCommitted], b.forgotten, b.gone, b.forgottenAway,
@@ -300,6 +312,30 @@ func (s *data) checkPurchases(sums *recordSums) error {
 	return nil
 }
 
+// checkBacklogs compares what is kept of pre-orders with the records. A shard that sells alone has all that were promised.
+func (s *data) checkBacklogs(sums *recordSums) error {
+	backlogs := 0
+	for no := range uint32(s.stock.buckets.n) {
+		b := s.stock.at(no)
+		if alone := s.facts != 0 && b.anchor && b.flows == 0 && !b.policy.Deleted; alone && b.promised != sums.lacking[no] {
+			return broken("bucket of %s: %d promised, the records lack %d", b.sku(), b.promised, sums.lacking[no])
+		}
+		if b.backlog == 0 {
+			continue
+		}
+		if backlogs++; int(b.backlog) > s.stock.backlogs.n {
+			return broken("bucket of %s: no backlog %d", b.sku(), b.backlog)
+		}
+		if l := s.stock.backlogs.at(b.backlog - 1); l.bucket != no || l.house != sums.ahead[no] {
+			return broken("bucket of %s: backlog of bucket %d with %d units; the records say %d", b.sku(), l.bucket, l.house, sums.ahead[no])
+		}
+	}
+	if backlogs != s.stock.backlogs.n {
+		return broken("%d backlogs of %d", backlogs, s.stock.backlogs.n)
+	}
+	return nil
+}
+
 // checkLists checks that whoever waits is counted, and has a place on the SKU's list if that is here.
 func (s *data) checkLists() error {
 	waiting, total := make([]uint32, s.stock.buckets.n), 0
@@ -309,10 +345,10 @@ func (s *data) checkLists() error {
 			return broken("bad waiting list %d of bucket %d", at, l.bucket)
 		}
 		for _, t := range l.tickets {
-			if t.units < l.least || t.home == s.cfg.Shard && listed[t] {
+			if t.units < l.least || t.home == s.cfg.Shard && listed[t.ticket] {
 				return broken("bucket %d: bad place on the waiting list: %+v, least %d", l.bucket, t, l.least)
 			}
-			listed[t] = t.home == s.cfg.Shard
+			listed[t.ticket] = t.home == s.cfg.Shard
 		}
 	}
 	for _, p := range s.records.pages {

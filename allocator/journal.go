@@ -103,11 +103,20 @@ func (s *State) dropBookings(no uint32) {
 }
 
 // dropRested does that for SKUs of which nothing comes or goes, one after the other: each second has its own. Other shards keep what
-// their SKU's anchor was not told yet.
+// their SKU's anchor was not told yet. What is left of pre-orders goes in the same way.
 func (s *State) dropRested() {
-	if n := s.stock.buckets.n; s.facts != 0 && n > 0 {
-		if no := uint32(s.clock.now / 1000 % Millis(n)); s.stock.at(no).anchor {
-			s.dropBookings(no)
+	if s.facts == 0 || s.stock.buckets.n == 0 {
+		return
+	}
+	second := s.clock.now / 1000
+	no := uint32(second % Millis(s.stock.buckets.n))
+	if s.stock.at(no).anchor {
+		s.dropBookings(no)
+	}
+	s.dropArrivals(no)
+	if t := &s.receipts; t.spared > 0 {
+		if at := int(second % Millis(t.spared)); s.returnsOver(t.pages[at].lastEnded) && !s.waitsForUnits(t.pages[at]) {
+			s.dropReceipts(at)
 		}
 	}
 }

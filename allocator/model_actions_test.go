@@ -88,7 +88,9 @@ func (w *world) reserve() {
 		c.KeyTime = w.drawKeyTime(shard)
 	}
 	c.Token = len(c.Lines) == 1 && w.pick(4, "token") > 0
-	c.Choice = w.pick(4, "choice") == 3
+	if c.Choice = w.pick(4, "choice") == 3; c.Choice {
+		c.InStock = uint32(w.pick(4, "inStock"))
+	}
 	w.keyed = append(w.keyed, c)
 	w.do(shard, c)
 }
@@ -101,8 +103,30 @@ func (w *world) wait() {
 		Buyer: allocator.Buyer{byte(who)}, BuyerID: string([]byte{'b', byte('0' + who)}),
 		Lines: []allocator.Line{{SKU: w.drawSKU(), Quantity: allocator.Quantity(1 + w.pick(4, "quantity"))}},
 	}
+	if m := w.shards[shard].model; m.facts != 0 && w.pick(3, "inLine") == 2 {
+		c.Behind = m.now + w.drawSpan("behind")
+	}
 	w.keyed = append(w.keyed, c)
 	w.do(shard, c)
+}
+
+func (w *world) turn() {
+	id := w.drawID(allocator.StatusWaiting)
+	w.do(w.at(id), &allocator.Turn{ID: id})
+}
+
+// preorder takes all or most of what a shard has of a SKU, so that some is not there, and mostly buys it.
+func (w *world) preorder() {
+	shard, sku := w.pick(len(w.shards), "shard"), w.drawSKU()
+	b := w.shards[shard].model.buckets[sku]
+	if b == nil || b.Available == 0 {
+		return
+	}
+	qty := min(b.Available, max(0, b.Available-b.Short)+allocator.Quantity(1+w.pick(4, "ahead")))
+	r := w.do(shard, &allocator.Reserve{Key: w.newKey(), Lines: []allocator.Line{{SKU: sku, Quantity: qty}}})
+	if r.Code == allocator.CodeOK && w.pick(4, "buys") > 0 {
+		w.do(shard, &allocator.Confirm{ID: r.Reservation.ID})
+	}
 }
 
 func (w *world) drawKeyTime(shard int) allocator.Millis {
@@ -158,7 +182,9 @@ func (w *world) change() {
 	c := &allocator.Change{Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body")), ID: id, Left: w.drawLeft(w.drawSKU())}
 	if w.pick(4, "lines") > 0 {
 		c.Lines = w.drawLines(4, 9)
-		c.Choice = w.pick(4, "choice") == 3
+		if c.Choice = w.pick(4, "choice") == 3; c.Choice && len(c.Lines) > 0 {
+			c.InStock = uint32(w.pick(4, "inStock"))
+		}
 	}
 	if w.pick(4, "ownTTL") == 3 {
 		c.TTL = w.drawSpan("ttl")
@@ -226,7 +252,7 @@ func (w *world) shipSold() {
 		before = m.holds[w.pick(len(m.holds), "hold")].Ended
 	}
 	for _, h := range m.receipts {
-		if max(h.Ended, h.shippedAt)+1000 > m.now {
+		if max(h.Ended, h.shippedAt, h.ready)+1000 > m.now {
 			return
 		}
 	}
@@ -409,6 +435,8 @@ func (w *world) drawPolicy(now allocator.Millis) allocator.Policy {
 		p.SaleStarts = now + w.drawSpan("starts")
 	case 5:
 		p.SaleEnds = now + w.drawSpan("ends")
+	case 11:
+		p.ExpectedAt = now + 1
 	}
 	return p
 }
@@ -447,7 +475,7 @@ func (w *world) noteSupply() {
 }
 
 func (w *world) restock() {
-	c := &allocator.Restock{Key: w.newKey(), SKU: w.drawSKU(), Quantity: allocator.Quantity(1 + w.pick(30, "quantity")), Reference: "truck"}
+	c := &allocator.Restock{Key: w.newKey(), SKU: w.drawSKU(), Quantity: allocator.Quantity(1 + w.pick(30, "quantity")>>w.pick(4, "small")), Reference: "truck"}
 	c.At = w.drawAt(w.anchor(c.SKU))
 	w.keyed = append(w.keyed, c)
 	w.do(w.anchor(c.SKU), c)

@@ -150,6 +150,7 @@ func (w *world) deliverAll() {
 // checkStock: when all is told, an anchor knows what is on hand in all shards.
 func (w *world) checkStock() {
 	for _, sku := range worldSKUs {
+		w.checkPromised(sku)
 		m := w.shards[w.anchor(sku)]
 		if b := m.model.buckets[sku]; b != nil {
 			var held allocator.Quantity

@@ -18,9 +18,10 @@ func (m *model) reserve(c *allocator.Reserve, id allocator.ReservationID) alloca
 	}
 	v := m.verdictOn(c.Choice, c.Lines, nil)
 	ttl := m.ttl(c)
-	for _, l := range c.Lines {
+	for i, l := range c.Lines {
 		m.judge(v, c.Buyer, l)
 		m.judgeTTL(v, l.SKU, ttl)
+		m.judgeThere(v, l, c.InStock>>i&1 != 0)
 		if b := m.buckets[l.SKU]; b != nil && b.Policy.RequireToken && (!c.Token || c.KeyTime+1000 < b.Policy.Born) {
 			v.refuse(allocator.Result{Code: allocator.CodeTokenRequired, SKU: l.SKU})
 		}
@@ -31,6 +32,7 @@ func (m *model) reserve(c *allocator.Reserve, id allocator.ReservationID) alloca
 	h := m.newHold(c, id, allocator.StatusReserved, ttl)
 	for _, l := range c.Lines {
 		m.take(h, l)
+		m.claim(allocator.MessageHeldAhead, h, l.SKU, h.backordered[l.SKU])
 	}
 	return allocator.Result{Reservation: h.view()}
 }
@@ -41,7 +43,7 @@ func (m *model) newHold(c *allocator.Reserve, id allocator.ReservationID, status
 		key: c.Key, buyer: c.Buyer, counted: map[allocator.SKU]bool{}, shipped: map[allocator.SKU]allocator.Quantity{},
 		returned: map[allocator.SKU]allocator.Quantity{}, back: map[allocator.SKU]allocator.Quantity{},
 		allAway: map[allocator.SKU]bool{}, buried: map[allocator.SKU]allocator.SKU{}, chosen: c.Choice,
-		backordered: map[allocator.SKU]allocator.Quantity{},
+		backordered: map[allocator.SKU]allocator.Quantity{}, ahead: map[allocator.SKU]bool{}, come: map[allocator.SKU][]modelArrival{},
 	}
 	h.Reservation = allocator.Reservation{
 		ID: id, Status: status, Lines: slices.Clone(c.Lines),
@@ -109,6 +111,13 @@ func (m *model) judgeUnknown(v *verdict, l allocator.Line) {
 	v.short = append(v.short, allocator.Shortage{SKU: l.SKU, Requested: l.Quantity})
 }
 
+// judgeThere is for a line that may take only units which are there.
+func (m *model) judgeThere(v *verdict, l allocator.Line, only bool) {
+	if b := m.buckets[l.SKU]; only && b != nil && l.Quantity > b.Available-b.Short && l.Quantity <= b.Available {
+		v.refuse(allocator.Result{Code: allocator.CodeNotThere, SKU: l.SKU})
+	}
+}
+
 func (m *model) judgeTTL(v *verdict, sku allocator.SKU, ttl allocator.Millis) {
 	if b := m.buckets[sku]; b != nil && ttl > b.Policy.MaxTTL {
 		v.refuse(allocator.Result{Code: allocator.CodeTTLLimitExceeded, SKU: b.SKU,
@@ -147,7 +156,7 @@ func (m *model) take(h *modelHold, l allocator.Line) {
 	b := m.buckets[l.SKU]
 	b.Available -= l.Quantity
 	b.Reserved += l.Quantity
-	h.backordered[l.SKU] = b.late(l.Quantity)
+	h.backordered[l.SKU] = m.handOut(b, l.Quantity)
 	m.countLine(h, l)
 }
 
@@ -225,9 +234,12 @@ func (m *model) confirm(c *allocator.Confirm) allocator.Result {
 		b.Available += l.Quantity - qty
 		m.uncount(h, l.SKU, l.Quantity-qty)
 		h.Lines[i].Quantity = qty
-		m.keepBackordered(h, l.SKU, qty)
+		m.giveUp(h, l.SKU, l.Quantity-qty, qty)
 	}
 	m.end(h, allocator.StatusConfirmed)
+	for _, l := range h.Lines {
+		m.sellAhead(h, l.SKU)
+	}
 	return allocator.Result{Reservation: h.view()}
 }
 
@@ -378,7 +390,7 @@ func (m *model) refuseChange(h *modelHold, c *allocator.Change, lines []allocato
 	if moves {
 		buyer = c.Buyer
 	}
-	for _, l := range lines {
+	for i, l := range lines {
 		b, has := m.buckets[l.SKU], heldOf(h.Lines, l.SKU)
 		if b == nil {
 			m.judgeUnknown(v, l)
@@ -419,6 +431,7 @@ func (m *model) refuseChange(h *modelHold, c *allocator.Change, lines []allocato
 		if !unknown {
 			m.judgeBuyer(v, buyer, more, uncounted)
 		}
+		m.judgeThere(v, more, c.InStock>>i&1 != 0)
 		m.judgeStock(v, more)
 	}
 	return v.result()
@@ -443,7 +456,7 @@ func (m *model) shrink(h *modelHold, lines []allocator.Line, moves bool) {
 		b.Reserved -= l.Quantity - wants
 		b.Available += l.Quantity - wants
 		m.uncount(h, l.SKU, l.Quantity-wants)
-		m.keepBackordered(h, l.SKU, wants)
+		m.giveUp(h, l.SKU, l.Quantity-wants, wants)
 		h.Lines[i].Quantity = wants
 		if moves {
 			m.uncount(h, l.SKU, wants)
@@ -461,7 +474,9 @@ func (m *model) grow(h *modelHold, lines []allocator.Line) {
 		}
 		b.Available -= l.Quantity - has
 		b.Reserved += l.Quantity - has
-		h.backordered[l.SKU] += b.late(l.Quantity - has)
+		late := m.handOut(b, l.Quantity-has)
+		h.backordered[l.SKU] += late
+		m.claim(allocator.MessageHeldAhead, h, l.SKU, late)
 		switch who := (purchase{h.buyer, l.SKU}); {
 		case h.counted[l.SKU]:
 			m.bought[who] += l.Quantity - has

@@ -24,13 +24,13 @@ func sameResult(a, b allocator.Result) bool {
 func sameReservation(a, b allocator.Reservation) bool {
 	return a.ID == b.ID && a.Status == b.Status && slices.Equal(a.Lines, b.Lines) &&
 		a.BuyerID == b.BuyerID && a.Reference == b.Reference &&
-		a.Created == b.Created && a.Expires == b.Expires && a.Ended == b.Ended && a.Revision == b.Revision && a.StatusNow == b.StatusNow && a.Place == b.Place &&
+		a.Created == b.Created && a.Expires == b.Expires && a.Ended == b.Ended && a.Revision == b.Revision && a.Ready == b.Ready && a.StatusNow == b.StatusNow && a.Place == b.Place &&
 		slices.Equal(a.Shipped, b.Shipped) && slices.Equal(a.Returned, b.Returned) && slices.Equal(a.Backordered, b.Backordered)
 }
 
 func sameReport(a, b *allocator.BucketReport) bool {
 	return a.Shard == b.Shard && a.Shards == b.Shards && a.SKU == b.SKU && a.Known == b.Known && a.Anchor == b.Anchor &&
-		a.Policy == b.Policy && a.Counting == b.Counting && a.Created == b.Created && a.Updated == b.Updated &&
+		a.Policy == b.Policy && a.Counting == b.Counting && a.Facts == b.Facts && a.Missing == b.Missing && a.Created == b.Created && a.Updated == b.Updated &&
 		a.Deposited == b.Deposited && a.Adjusted == b.Adjusted && a.Gone == b.Gone && a.Elsewhere == b.Elsewhere && a.Counted == b.Counted && a.Short == b.Short && a.Waiting == b.Waiting && a.Shipping == b.Shipping && a.Available == b.Available &&
 		a.Reserved == b.Reserved && a.Committed == b.Committed && a.Safety == b.Safety &&
 		slices.Equal(a.Flows, b.Flows) && slices.Equal(a.Outbox, b.Outbox) && slices.Equal(a.Loans, b.Loans) && bytes.Equal(a.Metadata, b.Metadata) &&

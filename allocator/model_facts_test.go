@@ -24,8 +24,14 @@ func (m *model) beginFacts() {
 	if m.facts = 1; m.applied > 1 { // else it is the first command
 		m.facts, m.restored = m.now, max(0, m.now-m.cfg.Retention)
 	}
-	for _, b := range m.buckets {
+	for _, b := range m.inOrder() {
 		m.reportGone(b, 0)
+	}
+	m.beginBacklogs()
+	for _, b := range m.inOrder() {
+		if b.Anchor && !b.Policy.Deleted && (len(b.list)+len(b.tickets) > 0 || b.Short != 0) {
+			m.settleOne(b)
+		}
 	}
 }
 
@@ -34,22 +40,30 @@ var isFact = map[allocator.Kind]bool{
 	allocator.KindReturn: true, allocator.KindShip: true, allocator.KindRestock: true, allocator.KindAdjust: true, allocator.KindCount: true,
 }
 
-func happened(cmd allocator.Command) allocator.Millis {
+// newerThanFacts reports whether a command says what only a shard with facts can keep.
+func newerThanFacts(cmd allocator.Command) bool {
+	var at allocator.Millis
 	switch c := cmd.(type) {
 	case *allocator.Ship:
-		return c.At
+		at = c.At
 	case *allocator.ShipSold:
-		return c.At
+		at = c.At
 	case *allocator.Return:
-		return c.At
+		at = c.At
 	case *allocator.Restock:
-		return c.At
+		at = c.At
 	case *allocator.Adjust:
-		return c.At
+		at = c.At
 	case *allocator.Count:
-		return c.At
+		at = c.At
+	case *allocator.Wait:
+		at = c.Behind
+	case *allocator.PutSKU:
+		at = c.Policy.ExpectedAt
+	case *allocator.MoveStock:
+		at = c.Policy.ExpectedAt
 	}
-	return 0
+	return at != 0
 }
 
 // tooOld reports whether a new key was made so long ago that it may have been used.
@@ -116,6 +130,7 @@ func (m *model) left(h *modelHold, r allocator.Result) allocator.Result {
 	if m.facts == 0 {
 		return r
 	}
+	r.Reservation.Backordered, r.Reservation.Ready = now.Backordered, now.Ready
 	r.Reservation.Created, r.Reservation.Expires, r.Reservation.Ended, r.Reservation.Revision = h.Created, h.sold, h.sold, h.Revision
 	if !h.keyed {
 		r.Reservation.Created, r.Reservation.Revision = h.sold, 0

@@ -41,7 +41,10 @@ func (h *modelHold) away(sku allocator.SKU) allocator.Quantity {
 // overNow reports whether the time for returns is over. That may be a second late when something was shipped, and for
 // a sale without a record: then the answer shows it.
 func (m *model) overNow(h *modelHold, got allocator.Result) bool {
-	ends := max(h.Ended, h.shippedAt) + m.returnsFor
+	if _, lacks := h.lacks(); lacks {
+		return false
+	}
+	ends := max(h.Ended, h.shippedAt, h.ready) + m.returnsFor
 	if late := h.shippedAt > 0 || m.receipts[h.ID] != nil; late && got.Code != allocator.CodeReturnPeriodOver {
 		ends += 1000
 	}
@@ -131,9 +134,13 @@ func (h *modelHold) chooseBack(c *allocator.Return) (house, away map[allocator.S
 // takeBack takes sold units of a reservation back.
 func (m *model) takeBack(h *modelHold, house, away map[allocator.SKU]allocator.Quantity, c *allocator.Return) {
 	for i, l := range h.Lines {
-		qty := house[l.SKU] + away[l.SKU]
+		qty, left := house[l.SKU]+away[l.SKU], l.Quantity-h.away(l.SKU)-house[l.SKU]
 		h.Lines[i].Quantity -= qty
-		m.keepBackordered(h, l.SKU, h.Lines[i].Quantity)
+		if c.WriteOff && m.facts != 0 {
+			m.believe(h, l.SKU, left)
+		} else {
+			m.giveUp(h, l.SKU, house[l.SKU], h.Lines[i].Quantity)
+		}
 		m.returned(h.sku(l.SKU), house[l.SKU], away[l.SKU], c.WriteOff, notBefore(h.sold, c.At))
 		if m.receipts[h.ID] != nil {
 			m.uncountOnce(purchase{h.buyer, h.sku(l.SKU)}, qty)
@@ -210,6 +217,9 @@ func (m *model) ship(c *allocator.Ship, got allocator.Result) allocator.Result {
 	case m.facts == 0 && m.overNow(h, got):
 		return show(allocator.Result{Code: allocator.CodeReturnPeriodOver})
 	}
+	if l, lacks := h.lacks(); lacks && len(c.Lines) == 0 {
+		return show(allocator.Result{Code: allocator.CodeReservationBackordered, SKU: l.SKU, Requested: l.Quantity})
+	}
 	has := map[allocator.SKU]allocator.Quantity{}
 	for _, l := range h.Lines {
 		if has[l.SKU] = l.Quantity; m.facts == 0 || !h.allAway[l.SKU] { // else it has left with everything
@@ -272,6 +282,7 @@ func (m *model) leave(h *modelHold, sku allocator.SKU, qty allocator.Quantity, a
 	b.Shipping = true
 	h.shipped[sku] += qty
 	h.shippedAt = m.now
+	m.believe(h, sku, heldOf(h.Lines, sku)-h.away(sku))
 	m.reportGone(b, at)
 }
 
@@ -286,7 +297,11 @@ func (m *model) shipSold(c *allocator.ShipSold) allocator.Result {
 	b.Shipping = true
 	for _, h := range slices.Concat(m.holds, slices.Collect(maps.Values(m.receipts))) {
 		for _, l := range h.Lines {
-			if h.sku(l.SKU) == c.SKU && h.Status == allocator.StatusConfirmed && h.Ended < before {
+			switch {
+			case h.sku(l.SKU) != c.SKU || h.Status != allocator.StatusConfirmed:
+			case h.ahead[l.SKU] && !h.gone:
+				m.shipCome(h, l.SKU, before)
+			case h.Ended < before:
 				b.gone(l.Quantity - h.away(l.SKU))
 				h.allAway[c.SKU] = true
 			}
@@ -376,7 +391,7 @@ func (b *modelBucket) correct(change allocator.Quantity) {
 
 func (b *modelBucket) stock() allocator.SKUStock {
 	booked := b.Deposited + b.Adjusted - b.Counted - b.Short - b.Gone - b.Elsewhere
-	return allocator.SKUStock{OnHand: max(0, booked+b.Counted), Booked: booked, Short: max(0, b.Short-b.Policy.BackorderLimit)}
+	return allocator.SKUStock{OnHand: max(0, booked+b.Counted), Booked: booked, Short: b.missing()}
 }
 
 // settle gives what is for sale of SKUs that are short to their anchor, where it pays for that.
@@ -390,7 +405,7 @@ func (m *model) settle(skus []allocator.SKU) {
 		}
 	}
 	for _, sku := range skus {
-		if b := m.buckets[sku]; b != nil && (b.Anchor || b.Policy.Short) {
+		if b := m.buckets[sku]; b != nil && !b.Policy.Deleted && (b.Anchor || b.Policy.Short) {
 			m.settleOne(b)
 		}
 	}
@@ -405,30 +420,18 @@ func (m *model) settleOne(b *modelBucket) {
 		}
 		return
 	}
+	b.letGo()
 	more := max(b.Policy.BackorderLimit-b.Short, -b.Available)
 	b.Short += more
 	b.Available += more
 	b.Adjusted += more
 	m.serve(b)
-	if short := b.Short > b.Policy.BackorderLimit || len(b.list) > 0 && m.cfg.Shards > 1; b.Policy.Short != short {
+	m.allot(b)
+	waits := len(b.list)+len(b.tickets[allocator.MessageSoldAhead])+len(b.tickets[allocator.MessageHeldAhead]) > 0
+	if short := b.Short > b.Policy.BackorderLimit || (waits || b.missing() > 0) && m.cfg.Shards > 1; b.Policy.Short != short {
 		b.Policy.Short = short
 		b.Policy.Version++
 		m.spread(b.SKU)
-	}
-}
-
-// late is how many of the units that were just taken are not there: the first ones are.
-func (b *modelBucket) late(taken allocator.Quantity) allocator.Quantity {
-	return min(taken, max(0, b.Short-b.Available))
-}
-
-// keepBackordered is for a line that keeps so many units.
-func (m *model) keepBackordered(h *modelHold, sku allocator.SKU, units allocator.Quantity) {
-	if less := h.backordered[sku] - units; less > 0 {
-		h.backordered[sku] = units
-		if b := m.buckets[h.sku(sku)]; !b.Anchor {
-			b.Short += less
-		}
 	}
 }
 
@@ -511,6 +514,7 @@ func (h *modelHold) sku(name allocator.SKU) allocator.SKU {
 
 // leaveHouse has the units of a deleted SKU leave.
 func (m *model) leaveHouse(b *modelBucket) {
+	b.letGo()
 	b.Gone += b.Available + b.Safety
 	b.Available, b.Safety = 0, 0
 }
@@ -522,7 +526,7 @@ func (m *model) bucketOf(msg allocator.Message) *modelBucket {
 			return b
 		}
 	}
-	if msg.Kind == allocator.MessageGone || msg.Kind == allocator.MessageLeft || msg.Kind == allocator.MessageWaits {
+	if word(msg.Kind) {
 		return nil
 	}
 	live := m.buckets[msg.SKU]

@@ -111,6 +111,8 @@ func (w *world) actions() map[string]func(*rapid.T) {
 	add(7, "reserve", w.reserve)
 	add(3, "confirm", w.confirm)
 	add(2, "wait", w.wait)
+	add(2, "pre-order", w.preorder)
+	add(1, "turn", w.turn)
 	add(2, "change", w.change)
 	add(2, "return", w.giveBack)
 	add(2, "return late", w.returnLate)
@@ -242,7 +244,7 @@ func (w *world) begin(shard int, stamp allocator.Millis) {
 		if sale, there := m.real.Sale(id); there {
 			h.sold = sale.Ended
 		} else if !h.gone {
-			if h.gone = true; max(h.Ended, h.shippedAt)+m.model.returnsFor >= m.model.now {
+			if h.gone = true; max(h.Ended, h.shippedAt, h.ready)+m.model.returnsFor >= m.model.now {
 				w.Fatalf("shard %d at %d: the receipt of %v is gone too early", shard, m.real.Now(), id)
 			}
 		}
@@ -259,6 +261,7 @@ func (w *world) check(shard int) {
 	if m.real.Now() != m.model.now || m.real.Applied() != m.model.applied {
 		w.Fatalf("shard %d: now %d, applied %d; want %d, %d", shard, m.real.Now(), m.real.Applied(), m.model.now, m.model.applied)
 	}
+	w.checkOutbox(m)
 	for _, sku := range worldSKUs {
 		w.checkBucket(m, sku)
 	}
@@ -271,7 +274,6 @@ func (w *world) check(shard int) {
 	for _, h := range m.model.receipts {
 		w.checkSale(m, h)
 	}
-	w.checkOutbox(m)
 	w.checkTotals(m)
 	w.checkNextDue(m)
 }
@@ -280,7 +282,10 @@ func (w *world) check(shard int) {
 func (w *world) checkSale(m *member, h *modelHold) {
 	got, ok := m.real.Sale(h.ID)
 	want := h.read()
-	if want.BuyerID, want.Reference, want.Backordered = "", "", nil; !h.keyed {
+	if m.model.facts == 0 {
+		want.Backordered = nil
+	}
+	if want.BuyerID, want.Reference = "", ""; !h.keyed {
 		want.Revision = 0
 	}
 	want.Created, want.Expires, want.Ended = got.Created, got.Ended, got.Ended

@@ -15,7 +15,7 @@ func (m *model) anchors(sku allocator.SKU) bool {
 // open makes an empty bucket.
 func (m *model) open(sku allocator.SKU, p allocator.Policy) *modelBucket {
 	b := &modelBucket{
-		no:       len(m.buckets),
+		m: m, no: len(m.buckets), tickets: map[allocator.MessageKind][]modelTicket{},
 		sent:     map[allocator.ShardID]allocator.Quantity{},
 		acked:    map[allocator.ShardID]allocator.Quantity{},
 		received: map[allocator.ShardID]allocator.Quantity{},
@@ -216,12 +216,15 @@ func (m *model) transferOut(c *allocator.TransferOut) allocator.Result {
 	case grant > 0:
 		b.Available -= grant
 		b.sent[c.To] += grant
-		late := b.late(grant)
+		late, kind := m.handOut(b, grant), allocator.MessageAhead
+		if m.facts == 0 {
+			kind = allocator.MessageBackordered
+		}
 		if grant > late {
 			m.send(int(c.To), modelMessage{kind: allocator.MessageUnits, sku: c.SKU, name: c.SKU, qty: grant - late})
 		}
 		if late > 0 {
-			m.send(int(c.To), modelMessage{kind: allocator.MessageBackordered, sku: c.SKU, name: c.SKU, qty: late})
+			m.send(int(c.To), modelMessage{kind: kind, sku: c.SKU, name: c.SKU, qty: late})
 		}
 		m.stats.Transfers++
 		m.stats.UnitsSent += grant
@@ -246,9 +249,16 @@ func (m *model) transferIn(c *allocator.TransferIn) allocator.Result {
 }
 
 func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
+	if msg.Kind >= allocator.MessageAhead || msg.Policy.ExpectedAt != 0 {
+		m.beginFacts()
+	}
 	b := m.bucketOf(msg)
 	if b != nil && msg.Kind == allocator.MessageWaits {
 		m.hearWaits(b, from, msg)
+		return
+	}
+	if b != nil && msg.Kind >= allocator.MessageHeldAhead {
+		m.hearAhead(b, from, msg)
 		return
 	}
 	left := msg.Kind == allocator.MessageGone || msg.Kind == allocator.MessageLeft
@@ -269,8 +279,11 @@ func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
 	m.follow(b, msg.Policy)
 	b.Available += msg.Quantity
 	b.received[from] += msg.Quantity
-	if msg.Kind == allocator.MessageBackordered && !b.Anchor {
-		b.Short += msg.Quantity
+	if msg.Kind == allocator.MessageBackordered && m.facts != 0 {
+		m.promise(b, msg.Quantity)
+	}
+	if msg.Kind == allocator.MessageBackordered || msg.Kind >= allocator.MessageAhead {
+		m.handBack(b, msg.Quantity)
 	}
 	switch {
 	case msg.Kind == allocator.MessageMoved && b.Policy.Deleted:
@@ -280,9 +293,9 @@ func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
 		m.hearMoved(b, msg.Quantity, msg.From, msg.BackAt)
 	case msg.Kind == allocator.MessagePolicy:
 		b.pulled = 0
-	case msg.Kind == allocator.MessageOffer:
+	case msg.Kind == allocator.MessageOffer, msg.Kind == allocator.MessageOfferAhead:
 		m.fulfil(b, msg.Ticket, msg.Quantity)
-	case b.Policy.Short && from == allocator.Anchor(msg.SKU, m.cfg.Shards):
+	case b.Policy.Short && !b.Anchor && (from == allocator.Anchor(msg.SKU, m.cfg.Shards) || msg.Kind == allocator.MessageAhead):
 		b.pulled += msg.Quantity
 	}
 	if b.Policy.Deleted {
@@ -323,10 +336,15 @@ func (m *model) transferAck(c *allocator.TransferAck) allocator.Result {
 
 // units is how many units the message moves.
 func (msg *modelMessage) units() allocator.Quantity {
-	if msg.tells() || msg.kind == allocator.MessageWaits {
+	if word(msg.kind) {
 		return 0
 	}
 	return msg.qty
+}
+
+// word reports whether messages of a kind have neither units nor a policy.
+func word(k allocator.MessageKind) bool {
+	return k == allocator.MessageGone || k == allocator.MessageLeft || k == allocator.MessageWaits || k >= allocator.MessageHeldAhead
 }
 
 // tells reports whether the message tells the anchor what has left the house.
@@ -348,6 +366,7 @@ func (m *model) report(sku allocator.SKU) allocator.BucketReport {
 	r := allocator.BucketReport{}
 	if b := m.buckets[sku]; b != nil {
 		r = b.BucketReport
+		r.Facts, r.Missing = m.facts != 0, b.missing()
 		for peer := range allocator.ShardID(m.cfg.Shards) {
 			if f := (allocator.Flow{Peer: peer, Sent: b.sent[peer], Acked: b.acked[peer], Received: b.received[peer]}); f.Sent+f.Received > 0 {
 				r.Flows = append(r.Flows, f)
@@ -378,7 +397,7 @@ func (m *model) messages(to allocator.ShardID, after uint64, most int) []allocat
 	for _, msg := range m.outbox[to] {
 		if msg.seq > after && len(all) < most {
 			next := allocator.Message{Kind: msg.kind, SKU: msg.name, Quantity: msg.qty, Ticket: msg.ticket, From: msg.from, BackAt: msg.backAt}
-			if next.Policy = m.buckets[msg.sku].Policy; msg.tells() || msg.kind == allocator.MessageWaits {
+			if next.Policy = m.buckets[msg.sku].Policy; word(msg.kind) {
 				next.Policy = allocator.Policy{Born: next.Policy.Born}
 			}
 			all = append(all, next)

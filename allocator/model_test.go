@@ -34,6 +34,12 @@ type modelBucket struct {
 	pulled                allocator.Quantity // what the anchor had no use for although the SKU is short
 	no                    int                // in the order of making
 	list                  []modelTicket      // at the anchor: who waits
+	gathers               bool               // what comes is kept for the first of them
+	until                 allocator.Millis   // for so long
+	kept                  allocator.Quantity
+	promised              allocator.Quantity                      // at the anchor: handed out as not there
+	tickets               map[allocator.MessageKind][]modelTicket // at the anchor: who lacks them
+	m                     *model
 }
 
 // modelHold is a reservation with its internal state.
@@ -54,8 +60,11 @@ type modelHold struct {
 
 	shipped, returned, back map[allocator.SKU]allocator.Quantity // since it was sold; back: returned after it was shipped
 	shippedAt               allocator.Millis
-	backordered             map[allocator.SKU]allocator.Quantity // not there when it was reserved
-	allAway                 map[allocator.SKU]bool               // everything that was sold by then has left
+	backordered             map[allocator.SKU]allocator.Quantity // not come yet
+	ahead                   map[allocator.SKU]bool               // pre-orders
+	come                    map[allocator.SKU][]modelArrival
+	ready                   allocator.Millis       // when one of them got its last unit
+	allAway                 map[allocator.SKU]bool // everything that was sold by then has left
 	buried                  map[allocator.SKU]allocator.SKU
 
 	waited bool             // it was on a waiting list
@@ -224,7 +233,7 @@ func (m *model) release(h *modelHold) {
 		b.Reserved -= l.Quantity
 		b.Available += l.Quantity
 		m.uncount(h, l.SKU, l.Quantity)
-		m.keepBackordered(h, l.SKU, 0)
+		m.giveUp(h, l.SKU, l.Quantity, 0)
 	}
 }
 
@@ -255,7 +264,7 @@ func (m *model) apply(cmd allocator.Command, got allocator.Result) allocator.Res
 }
 
 func (m *model) decide(cmd allocator.Command, got allocator.Result) allocator.Result {
-	if happened(cmd) != 0 {
+	if newerThanFacts(cmd) {
 		m.beginFacts()
 	}
 	switch c := cmd.(type) {
@@ -287,6 +296,8 @@ func (m *model) decide(cmd allocator.Command, got allocator.Result) allocator.Re
 	case *allocator.BeginFacts:
 		m.beginFacts()
 		return allocator.Result{}
+	case *allocator.Turn:
+		m.turn(c.ID)
 	case *allocator.CountBuyer:
 		return m.countBuyer(c)
 	case *allocator.EraseBuyer:
@@ -388,6 +399,7 @@ func (m *model) keyed(k requestKey, got allocator.Result, do func() allocator.Re
 				first.Reservation.Status = allocator.StatusWaiting
 			}
 			first.Reservation.StatusNow, first.Reservation.Backordered = rec.hold.Status, rec.hold.view().Backordered
+			first.Reservation.Ready = rec.hold.view().Ready
 		}
 		return first
 	}
@@ -455,7 +467,7 @@ func (m *model) forget(gone func(allocator.ReservationID) bool) (early allocator
 	}
 	m.holds = kept
 	for _, h := range m.receipts {
-		h.over = h.over || max(h.Ended, h.shippedAt)+m.returnsFor < m.now
+		h.over = h.over || max(h.Ended, h.shippedAt, h.ready)+m.returnsFor < m.now
 	}
 	return early, ok
 }
@@ -496,6 +508,9 @@ func (h *modelHold) read() allocator.Reservation {
 	}
 	r.Lines = slices.Clone(h.Lines)
 	r.Shipped, r.Returned, r.Backordered = h.listed(shipped), h.listed(h.returned), h.listed(h.backordered)
+	if len(r.Backordered) == 0 {
+		r.Ready = h.ready
+	}
 	return r
 }
 

@@ -11,8 +11,9 @@ import (
 
 // modelTicket is a place on a waiting list.
 type modelTicket struct {
-	id  allocator.ReservationID
-	qty allocator.Quantity
+	id     allocator.ReservationID
+	qty    allocator.Quantity
+	behind allocator.Millis // until then others are in line before it
 }
 
 func (h *modelHold) open() bool {
@@ -37,18 +38,28 @@ func (m *model) wait(c *allocator.Wait, id allocator.ReservationID) allocator.Re
 	h.waited, h.ttl = true, c.TTL
 	m.countLine(h, l)
 	b.Waiting++
-	m.tellAnchor(b, id, l.Quantity)
+	m.tellAnchor(b, modelTicket{id, l.Quantity, c.Behind})
 	m.settleOne(b)
 	return allocator.Result{Reservation: h.view()}
 }
 
 // tellAnchor has a reservation stand on the list for some units; 0: no longer.
-func (m *model) tellAnchor(b *modelBucket, id allocator.ReservationID, qty allocator.Quantity) {
+func (m *model) tellAnchor(b *modelBucket, t modelTicket) {
 	if b.Anchor {
-		b.enlist(modelTicket{id, qty})
+		b.enlist(t)
 		return
 	}
-	m.send(int(allocator.Anchor(b.SKU, m.cfg.Shards)), modelMessage{kind: allocator.MessageWaits, sku: m.nameOf(b), name: b.SKU, qty: qty, ticket: id.Seq})
+	m.toAnchor(b, allocator.MessageWaits, t.qty, t.id.Seq)
+}
+
+func (m *model) turn(id allocator.ReservationID) {
+	for _, b := range m.buckets {
+		for i := range b.list {
+			if b.list[i].id == id && id.Shard == m.cfg.Shard {
+				b.list[i].behind = 0
+			}
+		}
+	}
 }
 
 // nameOf is the model's name of a SKU, which is another one when it was deleted.
@@ -62,6 +73,9 @@ func (m *model) nameOf(b *modelBucket) allocator.SKU {
 }
 
 func (b *modelBucket) enlist(t modelTicket) {
+	if len(b.list) == 0 {
+		b.gathers, b.until = false, 0
+	}
 	if t.qty > 0 {
 		b.list = append(b.list, t)
 		return
@@ -74,7 +88,7 @@ func (m *model) hearWaits(b *modelBucket, from allocator.ShardID, msg allocator.
 	id := allocator.ReservationID{Shard: from, Seq: msg.Ticket}
 	switch {
 	case !b.Policy.Deleted:
-		b.enlist(modelTicket{id, msg.Quantity})
+		b.enlist(modelTicket{id: id, qty: msg.Quantity})
 	case msg.Quantity > 0:
 		m.offer(b, modelTicket{id: id})
 	}
@@ -86,30 +100,45 @@ func (m *model) stopWaiting(h *modelHold, s allocator.Status) {
 	b := m.buckets[h.sku(l.SKU)]
 	m.uncount(h, l.SKU, l.Quantity)
 	b.Waiting--
-	m.tellAnchor(b, h.ID, 0)
+	m.tellAnchor(b, modelTicket{id: h.ID})
 	h.refused = true
 	m.end(h, s)
 }
 
-// serve gives what is for sale to the first for whom it is enough.
+// serve gives what is for sale to the first for whom it is enough. What comes while a SKU is sold out waits an hour for the very first.
 func (m *model) serve(b *modelBucket) {
 	p := &b.Policy
 	if p.Paused || m.now < p.SaleStarts || p.SaleEnds != 0 && m.now >= p.SaleEnds {
 		return
 	}
-	list := b.list
+	list, inLine := b.list, false
 	b.list = nil
 	for _, t := range list {
-		there := b.Available - b.Short
-		if m.facts != 0 && t.id.Shard == m.cfg.Shard { // as a newcomer could have them
-			there = b.Available
+		free := b.Available
+		if m.facts == 0 {
+			free -= b.Short
 		}
-		if t.qty > there {
-			b.list = append(b.list, t)
+		inLine = inLine || m.now < t.behind
+		if !inLine && t.qty <= free {
+			b.until = 0
+			m.offer(b, t)
 			continue
 		}
-		m.offer(b, t)
+		b.list = append(b.list, t)
+		if !inLine && b.gathers && free > 0 {
+			b.until = cmp.Or(b.until, m.now+allocator.MaxGather)
+			if b.gathers = m.now < b.until; b.gathers {
+				b.kept, b.Reserved, b.Available = free, b.Reserved+free, 0
+			}
+		}
 	}
+	if b.gathers = m.facts != 0 && b.Available == 0; b.kept == 0 {
+		b.until = 0
+	}
+}
+
+func (b *modelBucket) letGo() {
+	b.kept, b.Reserved, b.Available = 0, b.Reserved-b.kept, b.Available+b.kept
 }
 
 // offer gives units to a reservation; 0: there will be none.
@@ -118,13 +147,18 @@ func (m *model) offer(b *modelBucket, t modelTicket) {
 		m.fulfil(b, t.id.Seq, t.qty)
 		return
 	}
+	kind := allocator.MessageOffer
+	if t.qty > 0 && t.qty > b.Available-b.Short {
+		kind = allocator.MessageOfferAhead
+		b.promised += t.qty
+	}
 	if t.qty > 0 {
 		b.Available -= t.qty
 		b.sent[t.id.Shard] += t.qty
 		m.stats.Transfers++
 		m.stats.UnitsSent += t.qty
 	}
-	m.send(int(t.id.Shard), modelMessage{kind: allocator.MessageOffer, sku: m.nameOf(b), name: b.SKU, qty: t.qty, ticket: t.id.Seq})
+	m.send(int(t.id.Shard), modelMessage{kind: kind, sku: m.nameOf(b), name: b.SKU, qty: t.qty, ticket: t.id.Seq})
 }
 
 func (m *model) fulfil(b *modelBucket, seq uint64, qty allocator.Quantity) {
@@ -139,7 +173,8 @@ func (m *model) fulfil(b *modelBucket, seq uint64, qty allocator.Quantity) {
 	b.Available -= qty
 	b.Reserved += qty
 	if m.facts != 0 {
-		h.backordered[b.SKU] = b.late(qty)
+		h.backordered[b.SKU] = m.handOut(b, qty)
+		m.claim(allocator.MessageHeldAhead, h, b.SKU, h.backordered[b.SKU])
 	}
 	b.Waiting--
 	h.Status, h.Expires = allocator.StatusReserved, m.now+h.ttl
@@ -156,14 +191,9 @@ func (m *model) closeList(b *modelBucket) {
 
 // openSales serves the lists of sales that have begun, in the order of their SKUs' making.
 func (m *model) openSales() {
-	var all []*modelBucket
-	for _, b := range m.buckets {
+	for _, b := range m.inOrder() {
 		if len(b.list) > 0 {
-			all = append(all, b)
+			m.settleOne(b)
 		}
-	}
-	slices.SortFunc(all, func(a, b *modelBucket) int { return cmp.Compare(a.no, b.no) })
-	for _, b := range all {
-		m.settleOne(b)
 	}
 }

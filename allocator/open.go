@@ -14,6 +14,31 @@ type OpenFilter struct {
 	Reference string
 	Sold      bool // also those that were sold, for as long as units can be returned; by Reference as long as there is a record
 	Ended     bool // also those that ended in any way, as long as there is a record or a receipt
+
+	Preorders Preorders // with Sold. Since format 5
+}
+
+// Preorders chooses sales that lacked units.
+type Preorders uint8
+
+const (
+	// PreordersWaiting are those that still do.
+	PreordersWaiting Preorders = iota + 1
+	// PreordersReady have got all, and not all have left.
+	PreordersReady
+)
+
+// allows reports whether the reservation at a place may be chosen, by what became of its lines. That costs less than to read it.
+func (c Preorders) allows(all moves, place uint8) bool {
+	if c == 0 {
+		return true
+	}
+	for at, _ := all.search(place, 0); at < len(all) && all[at].place == place; at++ {
+		if all[at].ahead {
+			return (all.readyAt(place) != 0) == (c == PreordersReady)
+		}
+	}
+	return false
 }
 
 // OfKey gives the reservation that was made with the filter's Key, if the filter allows it.
@@ -36,11 +61,11 @@ func (s *data) OfKey(f OpenFilter) (found []Reservation) {
 // some milliseconds for a hundred thousand.
 func (v *View) Open(f OpenFilter, limit int) (found []Reservation) {
 	sold := v.receipts.pages
-	if f.Buyer == (Buyer{}) || !f.Sold && !f.Ended { // else they are listed only to who asks for a buyer: there may be millions
+	if f.Buyer == (Buyer{}) && f.Preorders == 0 || !f.Sold && !f.Ended { // else they are listed only to who asks for some: there may be millions
 		sold = nil
 	}
 	receipts := func(before uint64) {
-		for ; len(sold) > 0 && sold[0].number < before; sold = sold[1:] {
+		for ; len(sold) > 0 && sold[0].number < before && len(found) < limit; sold = sold[1:] {
 			for at := range sold[0].receipts {
 				found = f.takeReceipt(found, &v.stock, v.cfg.Shard, sold[0], at)
 			}
@@ -63,35 +88,50 @@ func (v *View) Open(f OpenFilter, limit int) (found []Reservation) {
 func (f *OpenFilter) take(found []Reservation, s *stock, shard ShardID, p *page, at int) []Reservation {
 	r := &p.records[at]
 	if r.kind != KindReserve || !r.status.open() && !f.Ended && !(f.Sold && r.status == StatusConfirmed) || f.Before != 0 && p.created(r) > f.Before ||
-		f.Key != (Key{}) && r.key != f.Key || p.seq(at) <= f.After {
+		f.Key != (Key{}) && r.key != f.Key || p.seq(at) <= f.After || !f.Preorders.allows(p.moves, uint8(at)) {
 		return found
 	}
 	buyer, reference := p.textsOf(r)
 	if f.BuyerID != "" && buyer != f.BuyerID || f.Reference != "" && reference != f.Reference {
 		return found
 	}
+	var lines chosenLines
 	for i := range int(r.lines) {
-		if l := p.line(r, i); f.SKU == "" || l.units != 0 && s.at(l.bucket).sku() == f.SKU {
-			return append(found, p.reservation(s, ReservationID{Shard: shard, Seq: p.seq(at)}, at))
-		}
+		l := p.line(r, i)
+		lines.add(f, s, receiptLine{l.bucket, l.units}, r.ended, p.moves.of(uint8(at), i))
 	}
-	return found
+	if !lines.fit(f) {
+		return found
+	}
+	return append(found, p.reservation(s, ReservationID{Shard: shard, Seq: p.seq(at)}, at))
 }
 
 // takeReceipt is take for a sale that has only a receipt.
 func (f *OpenFilter) takeReceipt(found []Reservation, s *stock, shard ShardID, p *receiptPage, at int) []Reservation {
 	r := &p.receipts[at]
 	if !f.Sold && !f.Ended || f.Reference != "" || f.Before != 0 && p.createdAt(r) > f.Before || f.Key != (Key{}) && r.key != f.Key ||
-		f.Buyer != (Buyer{}) && r.buyer != f.Buyer || p.number*pageRecords+uint64(r.place) < f.After {
+		f.Buyer != (Buyer{}) && r.buyer != f.Buyer || p.seq(r) <= f.After || !f.Preorders.allows(p.moves, r.place) {
 		return found
 	}
-	for _, l := range p.linesOf(r) {
-		if f.SKU == "" || l.units != 0 && s.at(l.bucket).sku() == f.SKU {
-			return append(found, p.reservation(s, shard, at))
-		}
+	var lines chosenLines
+	for i, l := range p.linesOf(r) {
+		lines.add(f, s, l, p.endedAt(r), p.moves.of(r.place, i))
 	}
-	return found
+	if !lines.fit(f) {
+		return found
+	}
+	return append(found, p.reservation(s, shard, at))
 }
+
+// chosenLines is what a filter finds in the lines of a reservation.
+type chosenLines struct{ named, inHouse bool }
+
+func (c *chosenLines) add(f *OpenFilter, s *stock, l receiptLine, sold Millis, m move) {
+	c.named = c.named || f.SKU == "" || l.units != 0 && s.at(l.bucket).sku() == f.SKU
+	c.inHouse = c.inHouse || Quantity(l.units) > s.away(l.bucket, l.units, sold, m)
+}
+
+func (c *chosenLines) fit(f *OpenFilter) bool { return c.named && (c.inHouse || f.Preorders == 0) }
 
 // reservation is the record at a place of the page, as others read it.
 func (p *page) reservation(s *stock, id ReservationID, at int) Reservation {
@@ -99,16 +139,15 @@ func (p *page) reservation(s *stock, id ReservationID, at int) Reservation {
 	buyerID, reference := p.textsOf(r)
 	res := Reservation{
 		ID: id, Status: r.status, Lines: make([]Line, 0, r.lines), BuyerID: strings.Clone(buyerID), Reference: strings.Clone(reference),
-		Created: p.created(r), Expires: Millis(p.expires[at] &^ endedBit), Ended: r.ended, Revision: p.revision(r),
+		Created: p.created(r), Expires: Millis(p.expires[at] &^ endedBit), Ended: r.ended, Revision: p.revision(r), Ready: p.moves.readyAt(uint8(at)),
 	}
 	sold := r.ended
 	if r.status != StatusConfirmed {
 		sold = maxMoment // nothing of it can have left
 	}
 	for i := range int(r.lines) {
-		l, m := p.line(r, i), p.moves.of(uint8(at), i)
-		res.addLine(s, l.bucket, l.units, sold, m)
-		res.Backordered = Line{SKU: res.Lines[i].SKU}.addTo(res.Backordered, m.backordered)
+		l := p.line(r, i)
+		res.addLine(s, l.bucket, l.units, sold, p.moves.of(uint8(at), i))
 	}
 	return res
 }

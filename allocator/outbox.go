@@ -21,14 +21,34 @@ const (
 	MessageMoved
 	// MessageLeft is MessageGone with the time when that happened, the Ticket.
 	MessageLeft
+	// MessageAhead is MessageBackordered for units that the anchor counts as promised. Since format 5, like those below.
+	MessageAhead
+	// MessageOfferAhead is MessageOffer for such units.
+	MessageOfferAhead
+	// MessageHeldAhead tells a SKU's anchor that the reservation with Ticket holds units that have not come.
+	MessageHeldAhead
+	// MessageSoldAhead is the same when it is sold.
+	MessageSoldAhead
+	// MessageCame is the anchor's answer: so many of them have come.
+	MessageCame
+	// MessagePromised changes what a SKU's anchor counts as promised.
+	MessagePromised
+
+	messageEnd
 )
+
+// ahead reports whether messages of that kind are about units that the anchor counts as promised.
+func (k MessageKind) ahead() bool { return k >= MessageAhead }
+
+// word reports whether messages of that kind only tell something, and have neither units nor a policy.
+func (k MessageKind) word() bool { return k.gone() || k == MessageWaits || k >= MessageHeldAhead }
 
 // gone reports whether messages of that kind tell the anchor what has left the house.
 func (k MessageKind) gone() bool { return k == MessageGone || k == MessageLeft }
 
 // Units reports whether messages of that kind move units.
 func (k MessageKind) Units() bool {
-	return k == MessageUnits || k == MessageBackordered || k == MessageMoved
+	return k == MessageUnits || k == MessageBackordered || k == MessageAhead || k == MessageMoved
 }
 
 // Message is an outbox entry as it is delivered.
@@ -36,7 +56,7 @@ type Message struct {
 	Kind     MessageKind
 	SKU      SKU
 	Quantity Quantity // units; 0 for MessagePolicy; negative when units came back
-	Policy   Policy   // the sender's, at the time of delivery; of a MessageGone, MessageLeft and MessageWaits only Born
+	Policy   Policy   // the sender's, at the time of delivery; of a word only Born
 	Ticket   uint64   // the sequence number of a reservation; of a MessageMoved the Policy.Born of From
 	From     SKU
 	BackAt   Millis
@@ -45,7 +65,7 @@ type Message struct {
 // MaxOutbox limits the messages waiting for one destination, to a megabyte each,
 // so that an hour's outage of a shard does not fill the others' memory. Beyond
 // it transfers and policy changes are refused with CodeOutboxFull. What has left the house is told all the
-// same, which is one message for each SKU at most, and so are units that go back because a SKU was deleted.
+// same, which is one message for each SKU at most, and so are units that go back because a SKU was deleted, and what was sold ahead.
 const MaxOutbox = 65536
 
 // outboxChunk messages share an allocation of 6 KiB.
@@ -62,7 +82,7 @@ type outboxEntry struct {
 
 // units is how many units the message moves.
 func (l *outboxEntry) units() Quantity {
-	if l.kind.gone() || l.kind == MessageWaits {
+	if l.kind.word() {
 		return 0
 	}
 	return l.quantity
@@ -79,6 +99,9 @@ type outbox struct {
 func (o *outbox) len() int { return int(o.sent - o.acked) }
 
 func (o *outbox) full() bool { return o.len() >= MaxOutbox }
+
+// crowded reports whether messages should wait that can, so that there is room for transfers and policies.
+func (o *outbox) crowded() bool { return o.len() >= MaxOutbox/2 }
 
 // toAnchor is the outbox for the shard that anchors a SKU.
 func (s *data) toAnchor(b *bucket) *outbox { return &s.outboxes[Anchor(b.sku(), s.cfg.InUse)] }

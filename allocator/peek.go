@@ -1,5 +1,7 @@
 package allocator
 
+import "encoding/binary"
+
 // CommandKind reads the kind of an encoded command; 0 if it is empty.
 func CommandKind(encoded []byte) Kind {
 	if len(encoded) == 0 {
@@ -15,6 +17,18 @@ func ReserveKey(cmd []byte) (key Key, ok bool) {
 		return key, false
 	}
 	return Key(cmd[1 : 1+len(key)]), true
+}
+
+// AttemptKey is ReserveKey, but another one for each cart that a request with a Choice allows: these may wait side by side.
+func AttemptKey(cmd []byte) (key Key, ok bool) {
+	const flags = 1 + 16 + 8
+	if key, ok = ReserveKey(cmd); !ok || len(cmd) <= flags || cmd[flags]&reserveChoice == 0 {
+		return key, ok
+	}
+	if c, err := DecodeCommand(cmd); err == nil {
+		binary.LittleEndian.PutUint64(key[:], hashBytes(keyNumber(key), appendLines(nil, c.(*Reserve).Lines)))
+	}
+	return key, true
 }
 
 // SameRequest reports whether two encoded Reserves are attempts of one request: they have the same key and body. Their lines

@@ -69,7 +69,7 @@ func (p *Preview) Reserve(s *State, now Millis) (o Outlook) {
 	lines := p.plan[:len(v.Lines)]
 	for i := range lines {
 		l := &lines[i]
-		l.Line, l.purchase = v.Lines[i], 0
+		l.Line, l.purchase, l.inStock = v.Lines[i], 0, v.InStock>>i&1 != 0
 		l.bucket, l.known = s.stock.find(l.SKU)
 	}
 	code, worst := s.judgeAll(v, lines)

@@ -36,10 +36,15 @@ func (p *receiptPage) reservation(s *stock, shard ShardID, at int) Reservation {
 	r := &p.receipts[at]
 	sold := p.endedAt(r)
 	res := Reservation{
-		ID: ReservationID{shard, p.number*pageRecords + uint64(r.place) + 1}, Status: StatusConfirmed, Created: p.createdAt(r), Expires: sold, Ended: sold, Revision: uint64(r.revision),
+		ID: ReservationID{shard, p.seq(r)}, Status: StatusConfirmed, Created: p.createdAt(r), Expires: sold, Ended: sold, Revision: uint64(r.revision),
+		Ready: p.moves.readyAt(r.place),
 	}
 	for i, l := range p.linesOf(r) {
-		res.addLine(s, l.bucket, l.units, sold, p.moves.of(r.place, i))
+		m := p.moves.of(r.place, i)
+		if !m.ahead { // marks from before BeginFacts never fell
+			m.backordered = 0
+		}
+		res.addLine(s, l.bucket, l.units, sold, m)
 	}
 	return res
 }
@@ -50,6 +55,7 @@ func (r *Reservation) addLine(s *stock, bucket, units uint32, sold Millis, m mov
 	r.Lines = append(r.Lines, Line{sku, Quantity(units)})
 	r.Shipped = Line{SKU: sku}.addTo(r.Shipped, s.shipped(bucket, units, sold, m))
 	r.Returned = Line{SKU: sku}.addTo(r.Returned, m.returned)
+	r.Backordered = Line{SKU: sku}.addTo(r.Backordered, m.backordered)
 }
 
 // FirstOf gives the reservation that was made with the key of an encoded Reserve, as it was first answered but for its
@@ -124,7 +130,7 @@ func (s *data) level(sku SKU) (report BucketReport, no uint32) {
 	no, ok := s.stock.find(sku)
 	if ok {
 		s.stock.report(no, &report)
-		report.Counting = s.counting(no)
+		report.Counting, report.Facts, report.Missing = s.counting(no), s.facts != 0, s.missing(s.stock.at(no))
 	}
 	return report, no
 }
@@ -279,7 +285,7 @@ func (s *data) message(l outboxEntry) Message {
 	case l.kind == MessageMoved:
 		from := s.stock.at(uint32(l.ticket))
 		m.Ticket, m.From, m.BackAt = uint64(from.policy.Born), from.sku().clone(), Millis(l.ticket>>32)*backAtUnit
-	case l.kind.gone(), l.kind == MessageWaits:
+	case l.kind.word():
 		m.Policy = Policy{Born: b.policy.Born}
 	case l.kind == 0 && l.quantity > 0:
 		m.Kind = MessageUnits

@@ -67,7 +67,9 @@ type receipts struct {
 	pages []*receiptPage // by number
 	keep  Millis         // how long sold units can be returned; 0: no receipts are made
 	from  uint64         // after this sequence number no sale is without a receipt
-	over  uint64         // below this page, what has no receipt was sold too long ago; 0: nothing yet
+	// spared are so many of the first pages: their time was over, and they had pre-orders that lacked units.
+	spared int
+	over   uint64 // below this page, what has no receipt was sold too long ago; 0: nothing yet
 	// settled is when the last of the units were sold that have neither a record nor a receipt, or later.
 	settled Millis
 	epoch   uint64
@@ -164,7 +166,9 @@ func (t *receipts) dropped(seq uint64) bool {
 // add puts a page in its place.
 func (t *receipts) add(p *receiptPage) {
 	at, _ := t.search(p.number)
-	t.pages = slices.Insert(t.pages, at, p)
+	if t.pages = slices.Insert(t.pages, at, p); at < t.spared {
+		t.spared++
+	}
 	t.count += len(p.receipts)
 	t.lines += len(p.lines)
 	t.done += len(p.done)
@@ -186,17 +190,20 @@ func (t *receipts) edit(page int) *receiptPage {
 
 // due is when the next page may be dropped; false if there is none.
 func (t *receipts) due() (Millis, bool) {
-	if len(t.pages) == 0 {
+	if len(t.pages) == t.spared {
 		return 0, false
 	}
-	return min(t.pages[0].lastEnded+t.keep+1, maxMoment), true
+	return min(t.pages[t.spared].lastEnded+t.keep+1, maxMoment), true
 }
 
-// dropFirst removes the page with the lowest number.
-func (t *receipts) dropFirst() {
-	p := t.pages[0]
+// drop removes a page that was spared, or the first one behind these.
+func (t *receipts) drop(at int) {
+	p := t.pages[at]
+	copy(t.pages[1:], t.pages[:at])
 	t.pages[0] = nil
-	t.pages = t.pages[1:]
+	if t.pages = t.pages[1:]; at < t.spared {
+		t.spared--
+	}
 	t.over = max(t.over, p.number+1, t.from/pageRecords+1) // units of what is dropped are none of older sales
 	t.count -= len(p.receipts)
 	t.lines -= len(p.lines)
@@ -220,9 +227,12 @@ func (t *receipts) keys() (n int) {
 
 // bytes estimates the memory of the receipts.
 func (t *receipts) bytes() int64 {
-	const pageBytes, receiptBytes, lineBytes, doneBytes, moveBytes = 144 + 8, 56, 8, 32, 24
+	const pageBytes, receiptBytes, lineBytes, doneBytes, moveBytes = 144 + 8, 56, 8, 32, 28
 	return int64(len(t.pages))*pageBytes + int64(t.count)*receiptBytes + int64(t.lines)*lineBytes + int64(t.done)*doneBytes + int64(t.moves)*moveBytes
 }
+
+// seq is the sequence number of a receipt's reservation.
+func (p *receiptPage) seq(r *receipt) uint64 { return p.number*pageRecords + uint64(r.place) + 1 }
 
 // linesOf returns the lines of a receipt.
 func (p *receiptPage) linesOf(r *receipt) []receiptLine {
@@ -319,23 +329,27 @@ func (s *State) leaveReceipt(left *receiptPage, p *page, at int) {
 	for j := range int(r.lines) {
 		l := p.line(r, j)
 		left.lines = append(left.lines, receiptLine{l.bucket, l.units})
-		if before := s.stock.at(l.bucket).shippedBefore; r.ended < before && ended >= before {
+		if before := s.stock.at(l.bucket).shippedBefore; r.ended < before && ended >= before && !p.moves.of(e.place, j).ahead {
 			left.moves.edit(e.place, j).all = true // a receipt is not as exact
 		}
 	}
 }
 
-// dropReceipts drops the page with the lowest number. What it has sold can't be returned any more.
-func (s *State) dropReceipts() {
-	p := s.receipts.pages[0]
+// dropReceipts drops a page. What it has sold can't be returned any more.
+func (s *State) dropReceipts(at int) {
+	p := s.receipts.pages[at]
 	for i := range p.receipts {
 		for j, l := range p.linesOf(&p.receipts[i]) {
 			r := &p.receipts[i]
-			s.stock.forget(l.bucket, Quantity(l.units)-s.stock.away(l.bucket, l.units, p.endedAt(r), p.moves.of(r.place, j)))
+			m := p.moves.of(r.place, j)
+			house := Quantity(l.units) - s.stock.away(l.bucket, l.units, p.endedAt(r), m)
+			if s.stock.forget(l.bucket, house); m.ahead {
+				s.stock.backlogs.edit(s.stock.at(l.bucket).backlog-1, s.stock.epoch).house -= house
+			}
 		}
 	}
 	s.records.forgetKeys(p)
-	s.receipts.dropFirst()
+	s.receipts.drop(at)
 }
 
 // disownDone is disown for what remains of a keyed operation.

@@ -40,6 +40,8 @@ type BucketReport struct {
 	Adjusted  Quantity // total of adjustments, counts and moves from and to other SKUs, may be negative
 	Counted   Quantity // what counts have added to what was booked, may be negative (anchor)
 	Short     Quantity // units for sale, held or sold that are not there; see backorder.go
+	Missing   Quantity // the part of Short that was not sold ahead (anchor), with Facts; see Lost
+	Facts     bool     // the shard goes by facts.go
 	Gone      Quantity // units that have left the house from here, less those that came back
 	Elsewhere Quantity // the same of all other shards, as far as they have told (anchor)
 	Shipping  bool     // somebody has told that units were shipped
@@ -73,6 +75,14 @@ type BucketReport struct {
 // Held is the sum of units in the bucket itself.
 func (r *BucketReport) Held() Quantity {
 	return r.Available + r.Reserved + r.Committed + r.Safety
+}
+
+// Lost is how many units of the anchor's SKU count as there, and are not.
+func (r *BucketReport) Lost() Quantity {
+	if r.Facts {
+		return r.Missing
+	}
+	return max(0, r.Short-r.Policy.BackorderLimit)
 }
 
 // Stocked is what came into the house here, less what left it.

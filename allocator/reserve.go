@@ -12,6 +12,7 @@ type planned struct {
 	bucket   uint32
 	purchase uint32 // the buyer's counter, plus one; 0: none yet
 
+	inStock     bool     // it takes only units that are there
 	backordered Quantity // units that were not there when they were taken
 
 	// Of a line that a change lets grow. The quantity comes on top.
@@ -37,7 +38,7 @@ func (s *State) reserve(v *Reserve, holds Millis) error {
 	lines := s.plan[:len(v.Lines)]
 	for i := range lines {
 		p := &lines[i]
-		p.Line, p.purchase = v.Lines[i], 0
+		p.Line, p.purchase, p.inStock = v.Lines[i], 0, v.InStock>>i&1 != 0
 		p.bucket, p.known = s.stock.findAgain(p.SKU)
 	}
 	code, worst := s.judgeAll(v, lines)
@@ -107,7 +108,7 @@ func (s *State) answerReserved(v *Reserve, seq uint64, created, ttl Millis) {
 	r.status = StatusReserved
 	r.lines, r.buyerID, r.reference = v.Lines, v.BuyerID, v.Reference
 	r.created, r.expires, r.ended = created, created+ttl, 0
-	r.now, r.shipped, r.returned, r.backordered, r.revision = 0, nil, nil, nil, 0
+	r.now, r.shipped, r.returned, r.backordered, r.revision, r.ready = 0, nil, nil, nil, 0, 0
 }
 
 // judgeAll returns the refusal with the highest precedence over all lines, and
@@ -141,6 +142,8 @@ func (s *data) judge(t *Reserve, p *planned) Code {
 		return CodeSaleNotOpen
 	case t.Choice && p.Quantity > b.accounts[accountAvailable] && !b.policy.Composed:
 		return CodeInsufficientStock
+	case p.inStock && p.Quantity > b.there() && p.Quantity <= b.accounts[accountAvailable]:
+		return CodeNotThere
 	case b.policy.MaxPerReservation != 0 && p.has+p.Quantity > b.policy.MaxPerReservation:
 		return CodeQuantityLimitExceeded
 	case t.TTL > b.policy.maxTTL():
@@ -242,6 +245,7 @@ func (s *State) hold(v *Reserve, place *probe, lines []planned) error {
 	for i := range lines {
 		if late := lines[i].backordered; late > 0 {
 			s.noteBackordered(&page.moves, uint8(h.at), i, late)
+			s.claim(MessageHeldAhead, lines[i].bucket, page.seq(h.at), late)
 			s.showMoves(page.moves, uint8(h.at), v.Lines)
 		}
 	}
@@ -289,11 +293,15 @@ func (s *data) holdTime(v *Reserve, lines []planned) Millis {
 	return ttl
 }
 
-// take moves a line's available units to another account, and counts them for
-// the buyer if the SKU has a limit now.
+// take moves a line's available units to another account.
 func (s *State) take(p *planned, buyer *Buyer, to account) held {
-	p.backordered = s.stock.at(p.bucket).backordered(p.Quantity)
+	p.backordered = s.handOut(p.bucket, p.Quantity)
 	s.stock.move(p.bucket, accountAvailable, to, p.Quantity)
+	return s.heldBy(p, buyer)
+}
+
+// heldBy is a line as its record has it. It counts for the buyer if the SKU has a limit now.
+func (s *State) heldBy(p *planned, buyer *Buyer) held {
 	l := held{bucket: p.bucket, units: uint32(p.Quantity)}
 	if s.stock.at(p.bucket).policy.MaxPerBuyer != 0 && *buyer != (Buyer{}) {
 		l.purchase = s.purchases.add(p.purchase, buyer, p.bucket, p.Quantity)

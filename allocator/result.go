@@ -33,6 +33,8 @@ const (
 	// CodeFromRequired: some of the units were shipped and some were not, and the return
 	// does not say which come back.
 	CodeFromRequired
+	// CodeReservationBackordered: everything is to have left, and some units have not come.
+	CodeReservationBackordered
 	// CodeReservationExpired: too late. With Shortages, a retry after a transfer may succeed.
 	CodeReservationExpired
 	// CodeSKUNotFound: the anchor does not know the SKU.
@@ -59,6 +61,8 @@ const (
 	CodeSKUPaused
 	// CodeSaleNotOpen: the sale has not begun or is over.
 	CodeSaleNotOpen
+	// CodeNotThere (internal): a line takes only units that are there, and would get others. Routers try the next SKU.
+	CodeNotThere
 	// CodeQuantityLimitExceeded: more than MaxPerReservation, or a deposit that
 	// would exceed MaxOnHand.
 	CodeQuantityLimitExceeded
@@ -103,6 +107,7 @@ var codeNames = [codeEnd]string{
 	CodeReturnPeriodOver:        "return-period-over",
 	CodeLinesExceedReservation:  "lines-exceed-reservation",
 	CodeFromRequired:            "from-required",
+	CodeReservationBackordered:  "reservation-backordered",
 	CodeReservationExpired:      "reservation-expired",
 	CodeSKUNotFound:             "sku-not-found",
 	CodeSKUUnknown:              "sku-unknown",
@@ -115,6 +120,7 @@ var codeNames = [codeEnd]string{
 	CodeBuyerRequired:           "buyer-required",
 	CodeSKUPaused:               "sku-paused",
 	CodeSaleNotOpen:             "sale-not-open",
+	CodeNotThere:                "not-there",
 	CodeQuantityLimitExceeded:   "quantity-limit-exceeded",
 	CodeTTLLimitExceeded:        "ttl-limit-exceeded",
 	CodeBuyerLimitExceeded:      "buyer-limit-exceeded",
@@ -137,6 +143,7 @@ var encodedCodes = [codeEnd]Code{
 	CodeBuyerLimitExceeded, CodeInsufficientStock, CodeBelowReserved, CodeTransferGap, CodeOutboxFull, CodeTokenRequired,
 	CodeReturnPeriodOver, CodeFromRequired, CodeBuyerRequired, CodeSKUOnSale,
 	CodeMoved, CodeReservationWaiting, CodeWaitlistFull, CodeBuyerHolds, CodeSKUComposed, CodeBookedTooHigh, CodeCountTooOld, CodeBuyerElsewhere,
+	CodeReservationBackordered, CodeNotThere,
 }
 
 // codeBytes is the inverse of encodedCodes.
@@ -211,7 +218,7 @@ type Result struct {
 type SKUStock struct {
 	OnHand Quantity
 	Booked Quantity // what came in less what has left, without the corrections of counts
-	Short  Quantity // units that are held or sold and were not found
+	Short  Quantity // units that are held or sold as being there, and are not
 }
 
 // Shortage is what a command needs of a SKU in this shard's bucket.

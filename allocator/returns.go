@@ -74,8 +74,10 @@ func (s *State) takeBack(t *sale, writeOff bool, at Millis) {
 		if q == 0 {
 			continue
 		}
-		*l.units -= uint32(q)
-		s.keepBackordered(t.moves, t.place, i, l.bucket, Quantity(*l.units))
+		s.lessInHouse(t, i, l.take, writeOff)
+		if *l.units -= uint32(q); s.facts == 0 {
+			s.giveUp(t.moves, t.place, i, l.bucket, q, Quantity(*l.units))
+		}
 		s.stock.takeBack(l.bucket, l.take, l.takeAway, writeOff)
 		s.uncount(t, l, q)
 		if s.receipts.keep != 0 {

@@ -52,7 +52,7 @@ func (s *State) findSale(id ReservationID, late bool) (t *sale, final bool) {
 
 // periodOver reports whether the time for returns of a sale is over, and sets the answer if so.
 func (s *State) periodOver(t *sale) bool {
-	if !s.returnsOver(t.ended) {
+	if !s.returnsOver(t.ended) || s.facts != 0 && t.lacks() >= 0 {
 		return false
 	}
 	s.answer.code = CodeReturnPeriodOver
@@ -122,7 +122,8 @@ func (s *State) showSale(t *sale) {
 	v := &s.answer.reservation
 	*v = reservationView{id: t.id, status: StatusConfirmed, lines: lines}
 	s.showMoves(*t.moves, t.place, lines)
-	if v.backordered = nil; s.facts == 0 {
+	if s.facts == 0 {
+		v.backordered = nil
 		return
 	}
 	v.created, v.expires, v.ended, v.revision, v.shipped = t.made, t.sold, t.sold, t.revision, s.movedLines[0][:0]
@@ -139,13 +140,14 @@ func (s *State) move(t *sale, line int) *move {
 	return m
 }
 
-// showMoves adds to the answer's reservation what was shipped and returned of its lines, and what was not there.
+// showMoves adds to the answer's reservation what was shipped and returned of its lines, and what has not come.
 func (s *State) showMoves(all moves, place uint8, lines []Line) {
 	if len(all) == 0 {
 		return
 	}
 	v := &s.answer.reservation
 	v.shipped, v.returned, v.backordered = s.movedLines[0][:0], s.movedLines[1][:0], s.movedLines[2][:0]
+	v.ready = all.readyAt(place)
 	for i, l := range lines {
 		m := all.of(place, i)
 		v.shipped = l.addTo(v.shipped, m.shipped)

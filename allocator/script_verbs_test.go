@@ -16,9 +16,9 @@ func init() {
 		"begin":   (*script).begin,   // stamp
 		"restart": (*script).restart,
 		"bucket":  (*script).bucket, // SKU
-		"get":     (*script).get,    // #id
+		"get":     (*script).get,    // #id [late]
 		"place":   (*script).place,  // SKU #id of=
-		"open":    (*script).open,   // SKU
+		"open":    (*script).open,   // SKU preorders=
 		"stats":   (*script).stats,
 		"due":     (*script).due,
 		"stock":   (*script).stock,   // SKU
@@ -35,17 +35,20 @@ func init() {
 
 // scriptCommands make commands of the state machine.
 var scriptCommands = map[string]func(sc *script, a *arguments) Command{
-	"reserve": func(sc *script, a *arguments) Command { // key= body= keytime= ttl= buyer= ref= [token] [choice] SKU=quantity...
+	"reserve": func(sc *script, a *arguments) Command { // key= body= keytime= ttl= buyer= ref= [token] [choice] in_stock= SKU=quantity...
 		c := &Reserve{
 			Key: key16(a.text("key")), Body: Fingerprint(a.number("body")), KeyTime: Millis(a.number("keytime")),
 			TTL: Millis(a.number("ttl")), Buyer: key16(a.text("buyer")), BuyerID: a.text("buyer"), Reference: a.text("ref"),
 		}
 		c.Token, c.Choice = a.flag("token"), a.flag("choice")
+		c.InStock = uint32(a.number("in_stock"))
 		c.Lines = a.lines()
 		return c
 	},
-	"wait": func(sc *script, a *arguments) Command { // key= ttl= buyer= SKU=quantity
+	"turn": func(sc *script, a *arguments) Command { return &Turn{ID: a.id(sc)} },
+	"wait": func(sc *script, a *arguments) Command { // key= ttl= buyer= behind= SKU=quantity
 		c := &Wait{Key: key16(a.text("key")), TTL: max(1, Millis(a.number("ttl"))), Buyer: key16(a.text("buyer")), BuyerID: a.text("buyer")}
+		c.Behind = Millis(a.number("behind"))
 		c.Lines = a.lines()
 		return c
 	},
@@ -148,7 +151,7 @@ func (a *arguments) policy() Policy {
 		SafetyStock: Quantity(a.number("safety")), MaxPerReservation: Quantity(a.number("most")),
 		MaxPerBuyer: Quantity(a.number("per_buyer")), DefaultTTL: Millis(a.number("ttl")), MaxTTL: Millis(a.number("max_ttl")),
 		SaleStarts: Millis(a.number("starts")), SaleEnds: Millis(a.number("ends")), RequireToken: a.flag("tokens"),
-		Composed: a.flag("bundle"),
+		Composed: a.flag("bundle"), BackorderLimit: Quantity(a.number("ahead")),
 	}
 	if a.flag("reject") {
 		p.LateConfirm = LateConfirmReject
@@ -238,6 +241,12 @@ func printReservation(r *Reservation) string {
 	for _, l := range r.Returned {
 		text += fmt.Sprintf(" returned=%s:%d", l.SKU, l.Quantity)
 	}
+	for _, l := range r.Backordered {
+		text += fmt.Sprintf(" backordered=%s:%d", l.SKU, l.Quantity)
+	}
+	if r.Ready != 0 {
+		text += fmt.Sprintf(" ready=%d", r.Ready)
+	}
 	if r.Revision != 0 {
 		text += fmt.Sprintf(" revision=%d", r.Revision)
 	}
@@ -307,7 +316,7 @@ func (sc *script) stock(a *arguments) string {
 	if !ok {
 		return "no bucket"
 	}
-	return printStock(sc.state().stock.at(no).stock())
+	return printStock(sc.state().stockOf(sc.state().stock.at(no)))
 }
 
 func (sc *script) loans(a *arguments) string {
@@ -322,7 +331,7 @@ func (sc *script) loans(a *arguments) string {
 var eventNames = map[EventKind]string{
 	EventConfirmed: "confirmed", EventCanceled: "canceled", EventExpired: "expired", EventReturned: "returned", EventReturnedLate: "returned late",
 	EventRestocked: "restocked", EventAdjusted: "adjusted", EventSKUShipped: "sku shipped", EventCounted: "counted", EventShipped: "shipped",
-	EventShippedLate: "shipped late",
+	EventShippedLate: "shipped late", EventReady: "ready",
 }
 
 func (sc *script) events(*arguments) string {
@@ -350,16 +359,20 @@ func (sc *script) place(a *arguments) string {
 
 func (sc *script) get(a *arguments) string {
 	r, ok := sc.state().Reservation(a.id(sc))
+	if a.flag("late") {
+		r, ok = sc.state().Sale(a.id(sc))
+	}
 	if !ok {
 		return "no reservation"
 	}
 	return printReservation(&r)
 }
 
-// open lists the reservations that hold a SKU.
+// open lists the reservations that hold a SKU, or have bought it ahead.
 func (sc *script) open(a *arguments) string {
 	text := "open:"
-	for _, r := range sc.state().Freeze().Open(OpenFilter{SKU: SKU(a.bare[0])}, 10) {
+	preorders := map[string]Preorders{"waiting": PreordersWaiting, "ready": PreordersReady}[a.text("preorders")]
+	for _, r := range sc.state().Freeze().Open(OpenFilter{SKU: SKU(a.bare[0]), Sold: preorders != 0, Preorders: preorders}, 10) {
 		text += fmt.Sprintf(" #%d", r.ID.Seq)
 	}
 	return text

@@ -39,6 +39,11 @@ func (s *State) ship(v *Ship) (final bool) {
 
 // chooseShipped notes what a command ships of each line. Of a line that has left with everything, a parcel tells nothing new.
 func (s *State) chooseShipped(t *sale, asked []Line) bool {
+	if i := t.lacks(); i >= 0 && len(asked) == 0 && s.facts != 0 { // else a repetition would ship what has come since
+		s.answer.code = CodeReservationBackordered
+		s.answer.explain(refusalView{sku: s.stock.at(t.lines[i].bucket).sku(), requested: t.lacking(i)})
+		return false
+	}
 	has := s.lines[:t.n]
 	known := func(i int) bool {
 		return s.facts != 0 && s.stock.leftWithAll(t.lines[i].bucket, t.sold, t.moves.of(t.place, i))
@@ -62,6 +67,7 @@ func (s *State) shipLine(t *sale, i int) {
 	if l.take == 0 {
 		return
 	}
+	s.lessInHouse(t, i, l.take, true)
 	s.stock.leave(l.bucket, accountCommitted, l.take)
 	s.stock.edit(l.bucket).shipping = true
 	m := s.move(t, i)
@@ -133,6 +139,7 @@ func (s *State) shipSold(v *ShipSold) {
 	}
 	s.startReceipts()
 	before := min(v.Before, s.clock.now) // what is sold from now on has not left
+	s.shipCome(no, before)
 	q := s.unshipped(no, before)
 	b := s.stock.edit(no)
 	if before > s.receipts.settled {
@@ -144,16 +151,19 @@ func (s *State) shipSold(v *ShipSold) {
 	s.reportGone(no, notBefore(before, v.At))
 }
 
-// unshipped is what was sold of a SKU before a time and is in the house, without what is forgotten: all but what was sold
+// unshipped is what was sold of a SKU before a time and is in the house, without pre-orders and what is forgotten: all but what was sold
 // since. So only the records and receipts since then are looked at, and none for a SKU of which nothing is left.
 func (s *data) unshipped(no uint32, before Millis) Quantity {
 	b := s.stock.at(no)
 	rest := b.accounts[accountCommitted] - b.forgotten
+	if b.backlog != 0 {
+		rest -= s.stock.backlogs.at(b.backlog - 1).house
+	}
 	for _, p := range s.records.pages { // their order differs between replicas, and does not matter
 		for i := 0; rest > 0 && p != nil && p.lastEnded >= before && i < p.count; i++ {
 			if r := &p.records[i]; r.sold() && r.ended >= before {
 				for j := range int(r.lines) {
-					if l := p.line(r, j); l.bucket == no {
+					if l := p.line(r, j); l.bucket == no && !p.moves.of(uint8(i), j).ahead {
 						rest -= Quantity(l.units) - s.stock.away(no, l.units, r.ended, p.moves.of(uint8(i), j))
 					}
 				}
@@ -164,7 +174,7 @@ func (s *data) unshipped(no uint32, before Millis) Quantity {
 		for i := 0; rest > 0 && p.lastEnded >= before && i < len(p.receipts); i++ {
 			if r := &p.receipts[i]; p.endedAt(r) >= before {
 				for j, l := range p.linesOf(r) {
-					if l.bucket == no {
+					if l.bucket == no && !p.moves.of(r.place, j).ahead {
 						rest -= Quantity(l.units) - s.stock.away(no, l.units, p.endedAt(r), p.moves.of(r.place, j))
 					}
 				}

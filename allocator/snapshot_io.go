@@ -159,3 +159,14 @@ func (r *snapshotReader) end() {
 		r.err = fmt.Errorf("allocator: read snapshot: %w", err)
 	}
 }
+
+// flag writes a word that is 0 or 1.
+func (w *snapshotWriter) flag(set bool) {
+	if set {
+		w.words(1)
+	} else {
+		w.words(0)
+	}
+}
+
+func (r *snapshotReader) flag() bool { return r.upTo(1, "flag") != 0 }

@@ -17,7 +17,7 @@ func Restore(r io.Reader) (*State, error) {
 	}
 	parts := []func(*State){in.buckets, in.flows, in.metadata, in.journals, in.purchases, in.outboxes, in.records}
 	if in.version > 2 {
-		parts = append(parts, in.receipts, in.recount, in.waitlists, in.loans)
+		parts = append(parts, in.receipts, in.recount, in.waitlists, in.loans, in.backlogs)
 	}
 	for _, part := range parts {
 		if part(s); in.err != nil {
@@ -128,7 +128,9 @@ func (r *snapshotReader) bucket(b *bucket) {
 	}
 	if r.version > 3 {
 		c := cursor{b: r.take(countedBytes)}
-		b.countedAt, b.journal = Millis(c.u64()), c.u32()
+		b.countedAt, b.policy.ExpectedAt, b.promised = Millis(c.u64()), Millis(c.u64()), Quantity(c.u64())
+		b.journal, b.backlog, b.kept = c.u32(), c.u32(), c.u32()
+		r.check(b.policy.ExpectedAt >= 0 && b.policy.ExpectedAt <= maxMoment, "bad bucket")
 	}
 }
 
@@ -225,7 +227,7 @@ func (r *snapshotReader) outboxes(s *State) {
 	for to := range s.outboxes {
 		box := &s.outboxes[to]
 		acked, sent := r.upTo(MaxSeq, "message number"), r.upTo(MaxSeq, "message number")
-		r.check(acked <= sent && sent-acked <= 2*MaxOutbox+uint64(s.stock.buckets.n), "outbox too long")
+		r.check(acked <= sent && sent-acked <= maxIndexed, "outbox too long")
 		box.acked, box.sent = acked, acked
 		for box.sent < sent && r.err == nil {
 			c := cursor{b: r.take(letterBytes)}
@@ -233,7 +235,7 @@ func (r *snapshotReader) outboxes(s *State) {
 			if r.version > 2 {
 				r.letter(&l, s.stock.buckets.n)
 			}
-			r.check(int(l.bucket) < s.stock.buckets.n && (l.quantity >= 0 || l.kind.gone()), "bad message")
+			r.check(int(l.bucket) < s.stock.buckets.n && (l.quantity >= 0 || l.kind.gone() || l.kind == MessagePromised), "bad message")
 			if l.kind.gone() && r.err == nil {
 				s.stock.buckets.edit(l.bucket, s.stock.epoch).telling = true
 			}
@@ -242,24 +244,30 @@ func (r *snapshotReader) outboxes(s *State) {
 	}
 }
 
-// letter reads what kind of message it is.
+// letter reads what kind of message it is, and its ticket.
 func (r *snapshotReader) letter(l *outboxEntry, n int) {
-	for kind, bit := range letterBits {
-		if l.bucket&bit != 0 {
-			l.kind = MessageKind(kind)
+	if r.version > 3 {
+		c := cursor{b: r.take(4 + 8)}
+		kind := c.u32()
+		l.kind, l.ticket = MessageKind(kind), c.u64()
+		r.check(kind < uint32(messageEnd), "bad message")
+	} else {
+		for kind, bit := range letterBits {
+			if l.bucket&bit != 0 {
+				l.kind = MessageKind(kind)
+			}
+		}
+		l.bucket &^= letterGone | letterBackordered | letterWaits | letterOffer | letterMoved
+		if l.kind == MessageWaits || l.kind == MessageOffer || l.kind == MessageMoved {
+			l.ticket = r.u64()
 		}
 	}
-	l.bucket &^= letterGone | letterBackordered | letterWaits | letterOffer | letterMoved | letterLeft
 	switch l.kind {
-	case MessageWaits, MessageOffer:
-		l.ticket = r.upTo(MaxSeq, "sequence number")
-		r.check(l.ticket != 0, "no ticket")
+	case MessageWaits, MessageOffer, MessageOfferAhead, MessageHeldAhead, MessageSoldAhead, MessageCame:
+		r.check(l.ticket != 0 && l.ticket <= MaxSeq, "no ticket")
 	case MessageLeft:
-		l.ticket = r.upTo(uint64(maxMoment), "time")
-		r.check(l.ticket != 0, "no time")
-	}
-	if l.kind == MessageMoved {
-		l.ticket = r.u64()
+		r.check(l.ticket != 0 && l.ticket <= uint64(maxMoment), "no time")
+	case MessageMoved:
 		r.check(l.ticket&(1<<32-1) < uint64(n), "bad message")
 	}
 }
@@ -303,7 +311,7 @@ func (r *snapshotReader) receipts(s *State) {
 }
 
 func (r *snapshotReader) waitlists(s *State) {
-	s.waits.opens = Millis(r.upTo(uint64(maxMoment), "begin of a sale"))
+	s.waits.due = Millis(r.upTo(uint64(maxMoment), "time to serve the lists"))
 	for n := r.upTo(uint64(s.stock.buckets.n), "waiting lists"); n > 0 && r.err == nil; n-- {
 		r.waitlist(s)
 	}
@@ -324,16 +332,50 @@ func (r *snapshotReader) waitlist(s *State) {
 	l := waitlist{bucket: uint32(r.upTo(uint64(s.stock.buckets.n-1), "bucket")), least: 1<<32 - 1}
 	r.check(len(s.waits.lists) == 0 || s.waits.lists[len(s.waits.lists)-1].bucket < l.bucket, "waiting lists out of order")
 	for n := r.upTo(MaxWaiting*MaxShards, "places of a waiting list"); n > 0 && r.err == nil; n-- {
-		t := ticket{seq: r.upTo(MaxSeq, "sequence number")}
-		rest := r.u64()
-		t.home, t.units = ShardID(rest>>32), uint32(rest)
-		r.check(t.units != 0 && rest>>32 < uint64(s.cfg.Shards), "bad place on a waiting list")
+		t := wish{ticket: r.ticket(s)}
+		if r.version > 3 {
+			t.behind = Millis(r.upTo(uint64(maxMoment), "end of a line"))
+		}
 		l.tickets, l.least = append(l.tickets, t), min(l.least, t.units)
+	}
+	if r.version > 3 {
+		l.until, l.gathers = Millis(r.upTo(uint64(maxMoment), "end of gathering")), r.flag()
 	}
 	if r.check(len(l.tickets) > 0, "empty waiting list"); r.err == nil {
 		s.stock.buckets.edit(l.bucket, s.stock.epoch).listed = true
 		s.waits.lists = append(s.waits.lists, l)
 	}
+}
+
+func (r *snapshotReader) ticket(s *State) ticket {
+	seq, rest := r.upTo(MaxSeq, "sequence number"), r.u64()
+	r.check(seq != 0 && uint32(rest) != 0 && uint32(rest) <= MaxQuantity && rest>>32 < uint64(s.cfg.Shards), "bad ticket")
+	return ticket{seq: seq, home: ShardID(rest >> 32), units: uint32(rest)}
+}
+
+func (r *snapshotReader) backlogs(s *State) {
+	if r.version < 4 {
+		return
+	}
+	s.behind, s.clock.allotted = r.flag(), int(r.upTo(allotsPerStamp, "tickets served"))
+	s.receipts.spared = int(r.upTo(uint64(len(s.receipts.pages)), "pages with pre-orders"))
+	for n := r.upTo(uint64(s.stock.buckets.n), "backlogs"); n > 0 && r.err == nil; n-- {
+		l := s.stock.backlogs.edit(s.stock.backlogs.grow(s.stock.epoch), s.stock.epoch)
+		l.bucket, l.house = uint32(r.upTo(uint64(s.stock.buckets.n-1), "bucket")), Quantity(r.u64())
+		for m := r.upTo(maxIndexed, "arrivals"); m > 0 && r.err == nil; m-- {
+			l.come = append(l.come, arrival{r.upTo(MaxSeq, "sequence number"), Millis(r.u64()), uint32(r.upTo(1<<32-1, "units"))})
+		}
+		l.sold, l.held = r.queue(s), r.queue(s)
+	}
+}
+
+func (r *snapshotReader) queue(s *State) (q queue) {
+	n := r.upTo(maxIndexed, "tickets")
+	for q.given = uint32(r.upTo(MaxQuantity, "units")); n > 0 && r.err == nil; n-- {
+		q.tickets = append(q.tickets, r.ticket(s))
+	}
+	r.check(q.given == 0 || len(q.tickets) > 0 && q.given < q.tickets[0].units, "bad ticket")
+	return q
 }
 
 // receiptPage reads the receipts of one page.
@@ -395,8 +437,13 @@ func (r *snapshotReader) done(s *State, p *receiptPage) {
 func (r *snapshotReader) moves(lines func(place uint8) int) (all moves) {
 	for n := r.upTo(pageRecords*MaxLines, "moves of a page"); n > 0 && r.err == nil; n-- {
 		c := cursor{b: r.take(moveBytes)}
-		m := move{place: c.u8(), line: c.u8(), all: c.bits(1) != 0, at: c.u32(), shipped: c.u32(), returned: c.u32(), back: c.u32(), backordered: c.u32()}
-		r.check(c.done() == "", "bad move")
+		m, bits := move{place: c.u8(), line: c.u8()}, c.bits(2)
+		m.all, m.ahead = bits&1 != 0, bits&2 != 0
+		m.at, m.shipped, m.returned, m.back, m.backordered = c.u32(), c.u32(), c.u32(), c.u32(), c.u32()
+		if r.check(c.done() == "" && (r.version > 3 || !m.ahead), "bad move"); m.ahead {
+			c = cursor{b: r.take(4)}
+			m.ready = c.u32()
+		}
 		at, twice := all.search(m.place, int(m.line))
 		r.check(!twice && at == len(all) && int(m.line) < lines(m.place) && m.back <= m.returned, "bad move")
 		all = append(all, m)

@@ -24,25 +24,24 @@ const (
 	goneBytes     = 12*8 + 2 // of a bucket, since version 3
 	letterBytes   = 8 + 4
 	heldBytes     = 4 + 4 + 4
-	recordBytes   = 64 + 8 // with its expiry
-	countedBytes  = 8 + 4  // of a bucket, since version 4
+	recordBytes   = 64 + 8    // with its expiry
+	countedBytes  = 3*8 + 3*4 // of a bucket, since version 4
 	receiptBytes  = 16 + 4 + 1 + 1
 	keyedBytes    = 16 + 8 + 4 + 2 + 1 // of a receipt, since version 4
 	doneBytes     = 16 + 8 + 4 + 1 + 1
 	moveBytes     = 1 + 1 + 1 + 5*4
 )
 
-// The kinds of an outbox's messages, as bits of their bucket's number. A ticket follows those of waiting lists, and of units of other SKUs.
+// The kinds of an outbox's messages in version 3, as bits of their bucket's number. A ticket follows those of waiting lists, and of units of other SKUs.
 const (
 	letterGone = 1 << (31 - iota)
 	letterBackordered
 	letterWaits
 	letterOffer
 	letterMoved
-	letterLeft
 )
 
-var letterBits = [...]uint32{MessageGone: letterGone, MessageBackordered: letterBackordered, MessageWaits: letterWaits, MessageOffer: letterOffer, MessageMoved: letterMoved, MessageLeft: letterLeft}
+var letterBits = [...]uint32{MessageGone: letterGone, MessageBackordered: letterBackordered, MessageWaits: letterWaits, MessageOffer: letterOffer, MessageMoved: letterMoved}
 
 // WriteTo writes a snapshot for Restore. It returns the number of bytes written,
 // and the error of out.
@@ -64,6 +63,9 @@ func (v *View) WriteTo(out io.Writer) (int64, error) {
 		v.recount.writeTo(w, v.clock.recounted)
 		v.waits.writeTo(w)
 		v.loans.writeTo(w)
+	}
+	if w.version > 3 {
+		v.writeBacklogs(w)
 	}
 	w.words(snapshotEnd)
 	w.flush()
@@ -100,7 +102,10 @@ func (v *View) writeStock(w *snapshotWriter) {
 		}
 		if w.version > 3 {
 			w.room(countedBytes)
-			w.buf = binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(w.buf, uint64(b.countedAt)), b.journal)
+			w.words(uint64(b.countedAt), uint64(b.policy.ExpectedAt), uint64(b.promised))
+			for _, n := range [...]uint32{b.journal, b.backlog, b.kept} {
+				w.buf = binary.LittleEndian.AppendUint32(w.buf, n)
+			}
 		}
 	}
 	w.words(uint64(v.stock.flows.n))
@@ -149,6 +154,10 @@ func (v *View) writeOutboxes(w *snapshotWriter) {
 		w.words(box.acked, box.sent)
 		for seq := box.acked + 1; seq <= box.sent; seq++ {
 			l := box.at(seq)
+			if w.version > 3 {
+				w.words(uint64(l.quantity), uint64(l.kind)<<32|uint64(l.bucket), l.ticket)
+				continue
+			}
 			w.room(letterBytes)
 			w.buf = binary.LittleEndian.AppendUint64(w.buf, uint64(l.quantity))
 			w.buf = binary.LittleEndian.AppendUint32(w.buf, l.bucket|letterBits[l.kind])
@@ -221,11 +230,37 @@ func (p *receiptPage) writeDone(w *snapshotWriter) {
 }
 
 func (w *waitlists) writeTo(out *snapshotWriter) {
-	out.words(uint64(w.opens), uint64(len(w.lists)))
+	out.words(uint64(w.due), uint64(len(w.lists)))
 	for _, l := range w.lists {
 		out.words(uint64(l.bucket), uint64(len(l.tickets)))
 		for _, t := range l.tickets {
-			out.words(t.seq, uint64(t.home)<<32|uint64(t.units))
+			if t.writeTo(out); out.version > 3 {
+				out.words(uint64(t.behind))
+			}
+		}
+		if out.version > 3 {
+			out.words(uint64(l.until))
+			out.flag(l.gathers)
+		}
+	}
+}
+
+func (t ticket) writeTo(w *snapshotWriter) { w.words(t.seq, uint64(t.home)<<32|uint64(t.units)) }
+
+func (v *View) writeBacklogs(w *snapshotWriter) {
+	w.flag(v.behind)
+	w.words(uint64(v.clock.allotted), uint64(v.receipts.spared), uint64(v.stock.backlogs.n))
+	for no := range uint32(v.stock.backlogs.n) {
+		l := v.stock.backlogs.at(no)
+		w.words(uint64(l.bucket), uint64(l.house), uint64(len(l.come)))
+		for _, a := range l.come {
+			w.words(a.seq, uint64(a.at), uint64(a.had))
+		}
+		for _, q := range [...]queue{l.sold, l.held} {
+			w.words(uint64(len(q.tickets)), uint64(q.given))
+			for _, t := range q.tickets {
+				t.writeTo(w)
+			}
 		}
 	}
 }
@@ -241,10 +276,13 @@ func (l loans) writeTo(w *snapshotWriter) {
 func (m moves) writeTo(w *snapshotWriter) {
 	w.words(uint64(len(m)))
 	for _, e := range m {
-		w.room(moveBytes)
-		w.buf = appendBits(append(w.buf, e.place, e.line), e.all)
+		w.room(moveBytes + 4)
+		w.buf = appendBits(append(w.buf, e.place, e.line), e.all, e.ahead)
 		for _, v := range [...]uint32{e.at, e.shipped, e.returned, e.back, e.backordered} {
 			w.buf = binary.LittleEndian.AppendUint32(w.buf, v)
+		}
+		if e.ahead {
+			w.buf = binary.LittleEndian.AppendUint32(w.buf, e.ready)
 		}
 	}
 }

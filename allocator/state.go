@@ -101,10 +101,11 @@ type State struct {
 	movedLines   [3][MaxLines]Line // see showMoves
 	sale         sale
 	changed      [2 * MaxLines]changeLine
-	event        EventKind // what the command has changed; 0: nothing that Events tells
-	offered      []handle  // reservations that have waited and got an answer
-	events       []byte    // see Events
-	prefetchSink uint64    // keeps the compiler from removing the reads of Warm
+	event        EventKind       // what the command has changed; 0: nothing that Events tells
+	offered      []handle        // reservations that have waited and got an answer
+	ready        []ReservationID // pre-orders that lack nothing any more
+	events       []byte          // see Events
+	prefetchSink uint64          // keeps the compiler from removing the reads of Warm
 }
 
 // data is what a state keeps from one command to the next. Its methods only read.
@@ -124,6 +125,7 @@ type data struct {
 	homes     int      // how many shards decide reservations, see Split
 	restored  Millis   // keys from before may have been used; see Restored and beginFacts
 	facts     Millis   // since when it goes by facts.go; 0: it does not, 1: from the start
+	behind    bool     // there are units for tickets that were not served yet; see allot
 }
 
 // clock is log time, and the work done at the current stamp.
@@ -131,6 +133,7 @@ type clock struct {
 	now      Millis
 	expired  int
 	released int
+	allotted int
 	// recounted are the pages that a recount has looked through.
 	recounted int
 }
@@ -166,15 +169,18 @@ func (s *State) Begin(stamp Millis) error {
 	if stamp > maxMoment {
 		return s.fail(fmt.Errorf("%w: %d", ErrStamp, stamp))
 	}
+	s.events = s.events[:0]
 	if stamp > s.clock.now {
 		s.clock = clock{now: stamp}
 		s.dropRested()
+		if err := s.allotRest(); err != nil {
+			return s.fail(err)
+		}
 	}
-	s.events = s.events[:0]
 	if err := s.expireDue(); err != nil {
 		return s.fail(err)
 	}
-	if err := s.openSales(); err != nil {
+	if err := s.serveDue(); err != nil {
 		return s.fail(err)
 	}
 	if s.countBuyers() {
@@ -210,15 +216,15 @@ func (s *State) Apply(cmd []byte, out []byte) ([]byte, error) {
 	if s.event != 0 {
 		s.tell(s.event, out[start:])
 	}
-	if len(s.offered) > 0 {
-		s.tellOffered()
+	if len(s.offered)+len(s.ready) > 0 {
+		s.tellServed()
 	}
 	return out, nil
 }
 
 // dispatch runs a command and sets s.answer.
 func (s *State) dispatch(c Command) error {
-	if happened(c) != 0 {
+	if needsFacts(c) {
 		s.beginFacts()
 	}
 	switch c := c.(type) {
@@ -228,6 +234,8 @@ func (s *State) dispatch(c Command) error {
 		holds := c.TTL
 		c.TTL = 0 // which no policy limits
 		return s.reserve((*Reserve)(c), holds)
+	case *Turn:
+		s.turn(c.ID)
 	case *Confirm:
 		s.confirm(c)
 	case *Cancel:

@@ -28,7 +28,10 @@ func (s *State) transferOut(v *TransferOut) {
 
 // send puts a message with units into the outbox to a peer; without any it has the policy only.
 func (s *State) send(no uint32, to ShardID, units Quantity) {
-	late := s.stock.at(no).backordered(units)
+	late, ahead := s.handOut(no, units), MessageAhead
+	if s.facts == 0 {
+		ahead = MessageBackordered
+	}
 	if units > 0 {
 		s.stock.send(no, to, units)
 	}
@@ -36,7 +39,7 @@ func (s *State) send(no uint32, to ShardID, units Quantity) {
 		s.outboxes[to].push(outboxEntry{bucket: no, quantity: units - late})
 	}
 	if late > 0 {
-		s.outboxes[to].push(outboxEntry{kind: MessageBackordered, bucket: no, quantity: late})
+		s.outboxes[to].push(outboxEntry{kind: ahead, bucket: no, quantity: late})
 	}
 }
 
@@ -75,7 +78,10 @@ func (s *State) transferIn(v *TransferIn) {
 // receive accepts one message. The anchor keeps its own policy, which is always
 // the newest.
 func (s *State) receive(from ShardID, m *Message) {
-	if m.Kind.gone() || m.Kind == MessageWaits {
+	if m.Kind.ahead() || m.Policy.ExpectedAt != 0 {
+		s.beginFacts()
+	}
+	if m.Kind.word() {
 		s.hear(from, m)
 		return
 	}
@@ -86,8 +92,11 @@ func (s *State) receive(from ShardID, m *Message) {
 	if m.Quantity > 0 {
 		s.stock.receive(no, from, m.Quantity)
 	}
-	if m.Kind == MessageBackordered {
-		s.free(no, m.Quantity)
+	if m.Kind == MessageBackordered && s.facts != 0 { // from before: the anchor has not counted them
+		s.promise(no, m.Quantity)
+	}
+	if m.Kind == MessageBackordered || m.Kind.ahead() {
+		s.handBack(no, m.Quantity)
 	}
 	switch b := s.stock.at(no); {
 	case m.Kind == MessageMoved && b.policy.Deleted:
@@ -95,11 +104,11 @@ func (s *State) receive(from ShardID, m *Message) {
 	case m.Kind == MessageMoved:
 		s.stock.edit(no).elsewhere -= m.Quantity
 		s.hearMoved(no, m.Quantity, m.From, m.BackAt)
-	case m.Kind == MessageOffer:
+	case m.Kind == MessageOffer, m.Kind == MessageOfferAhead:
 		s.fulfil(no, m.Ticket, m.Quantity)
 	case m.Kind == MessagePolicy:
 		s.stock.edit(no).pulled = 0
-	case b.policy.Short && from == Anchor(m.SKU, s.cfg.InUse):
+	case b.policy.Short && !b.anchor && (from == Anchor(m.SKU, s.cfg.InUse) || m.Kind == MessageAhead):
 		s.stock.edit(no).pulled += m.Quantity
 	}
 }
@@ -111,6 +120,8 @@ func (s *State) hear(from ShardID, m *Message) {
 	case !known:
 	case m.Kind == MessageWaits:
 		s.hearWaits(no, from, m)
+	case m.Kind.ahead():
+		s.hearAhead(no, from, m)
 	case !s.stock.at(no).policy.Deleted:
 		s.hearGone(no, m.Quantity, Millis(m.Ticket))
 	}

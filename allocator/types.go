@@ -166,6 +166,7 @@ type Policy struct {
 	RequireToken      bool     // reserved only with a purchase token
 	BuyerRequired     bool     // reserved only by a buyer with an id
 	BackorderLimit    Quantity // so many may be sold before they are there
+	ExpectedAt        Millis   // when more units are to come, as the shop says; 0: it does not. Since format 5
 	LowAt             Quantity // with so many left the SKU runs low; 0: no event tells that
 	Short             bool     // a count found fewer units than are held and sold, or buyers wait for some; see count.go
 	Deleted           bool
@@ -194,8 +195,10 @@ type Reservation struct {
 	// What was shipped and what was returned so far of a reservation that was sold; nil: nothing.
 	Shipped  []Line
 	Returned []Line
-	// Backordered are the units that were not there yet when they were reserved.
+	// Backordered are the units that have not come yet.
 	Backordered []Line
+	// Ready is when the last of them came, to the second, if it was sold before; else 0.
+	Ready Millis
 
 	// Place is where it stands on the waiting list of its SKU, from 1 on. It is not part of the state of its shard: routers
 	// find it out.

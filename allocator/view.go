@@ -18,10 +18,10 @@ func (s *State) Freeze() *View {
 	v := &View{
 		cfg: s.cfg, clock: s.clock, history: s.history,
 		stock: s.stock.freeze(), records: s.records.freeze(), receipts: s.receipts.freeze(), purchases: s.purchases.freeze(),
-		recount: s.recount.freeze(), loans: slices.Clone(s.loans), waits: waitlists{slices.Clone(s.waits.lists), s.waits.opens},
+		recount: s.recount.freeze(), loans: slices.Clone(s.loans), waits: waitlists{slices.Clone(s.waits.lists), s.waits.due},
 		outboxes: slices.Clone(s.outboxes), received: slices.Clone(s.received),
 	}
-	v.facts = s.facts
+	v.facts, v.behind = s.facts, s.behind
 	if s.facts != 0 || s.restored+s.cfg.Retention >= s.clock.now { // else all such keys are too old
 		v.restored = s.restored
 	}
@@ -50,7 +50,7 @@ func (v *View) SKUs(prefix string, after SKU, limit int) []SKUSummary {
 	all := make([]SKUSummary, len(found))
 	for i, no := range found {
 		b := v.stock.buckets.at(no)
-		all[i] = SKUSummary{SKU: b.sku().clone(), Policy: b.policy, Created: b.created, Updated: b.updated, SKUStock: b.stock()}
+		all[i] = SKUSummary{SKU: b.sku().clone(), Policy: b.policy, Created: b.created, Updated: b.updated, SKUStock: (*data)(v).stockOf(b)}
 	}
 	return all
 }

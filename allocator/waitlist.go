@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// Who comes too late can wait for units that are there. A Wait makes a reservation that holds none yet, at the buyer's home: there it has
-// its key and counts for the buyer's limit. Its place on the waiting list is at the SKU's anchor. Whatever is for sale
-// there goes to the first for whom it is enough, in the same step in which it came, so that nobody can take it before. While
-// there is a list the SKU counts as short at all shards: what comes free elsewhere goes to the anchor too.
+// Who comes too late can wait. A Wait makes a reservation that holds nothing yet, at the buyer's home: there it has its key and counts
+// for the buyer's limit. Its place on the waiting list is at the SKU's anchor. Whatever a newcomer could have goes to the list in the
+// same step in which it came, so that nobody can take it before: see serve. While there is a list the SKU counts as short at all shards:
+// what comes free elsewhere goes to the anchor too.
 
 const (
 	// MaxWaiting bounds the waiting list of a SKU. Each shard that decides reservations has an equal part of it. The one that
@@ -16,21 +16,31 @@ const (
 	MaxWaiting = 10_000
 	// MaxWait is how long somebody stays on it.
 	MaxWait = MaxTTL
+	// MaxGather is how long units that are too few for the first on a list wait for more.
+	MaxGather = Millis(3600 * 1000)
 )
 
 // waitlists are those of the SKUs that are anchored here.
 type waitlists struct {
 	lists []waitlist // by bucket
-	opens Millis     // when the next sale begins for which somebody waits; 0: none
+	due   Millis     // when time alone changes who is served; 0: never
 }
 
 type waitlist struct {
 	bucket  uint32
 	least   uint32 // nobody on it wants fewer units
-	tickets []ticket
+	tickets []wish
+	gathers bool   // nothing is for sale, so what comes is kept for the first
+	until   Millis // when what is kept goes to others; 0: nothing is
 }
 
-// ticket is the place of a reservation on the list. Tickets never change, so that a view can share them.
+// wish is a ticket on a waiting list.
+type wish struct {
+	ticket
+	behind Millis // until then others are in line who came before it; see Turn
+}
+
+// ticket is the place of a reservation in a queue. Tickets never change, so that a view can share them.
 type ticket struct {
 	seq   uint64 // of the reservation
 	units uint32
@@ -43,7 +53,7 @@ func (w *waitlists) find(no uint32) (at int, ok bool) {
 }
 
 // put adds a ticket to the list of a SKU. One without units takes the reservation off. It reports whether there is a list then.
-func (w *waitlists) put(no uint32, t ticket) bool {
+func (w *waitlists) put(no uint32, t wish) bool {
 	at, ok := w.find(no)
 	if t.units == 0 {
 		if i := w.place(no, t.seq, t.home); i >= 0 {
@@ -66,11 +76,11 @@ func (w *waitlists) place(no uint32, seq uint64, home ShardID) int {
 	if !ok {
 		return -1
 	}
-	return slices.IndexFunc(w.lists[at].tickets, func(t ticket) bool { return t.seq == seq && t.home == home })
+	return slices.IndexFunc(w.lists[at].tickets, func(t wish) bool { return t.seq == seq && t.home == home })
 }
 
 // keep leaves two parts of a list. It reports whether there is somebody on it.
-func (w *waitlists) keep(at int, first, rest []ticket) bool {
+func (w *waitlists) keep(at int, first, rest []wish) bool {
 	l := &w.lists[at]
 	if l.tickets = rest; len(first) > 0 {
 		l.tickets = slices.Concat(first, rest)
@@ -84,10 +94,16 @@ func (w *waitlists) keep(at int, first, rest []ticket) bool {
 
 // open reports whether a sale is open. It notes when one begins for which somebody waits.
 func (w *waitlists) open(p *Policy, now Millis) bool {
-	if now < p.SaleStarts && (w.opens == 0 || p.SaleStarts < w.opens) {
-		w.opens = p.SaleStarts
-	}
+	w.before(now, p.SaleStarts)
 	return !p.Paused && !p.Deleted && now >= p.SaleStarts && !p.ended(now)
+}
+
+// before reports whether a time is still to come, and has the lists served again then.
+func (w *waitlists) before(now, at Millis) bool {
+	if now < at && (w.due == 0 || at < w.due) {
+		w.due = at
+	}
+	return now < at
 }
 
 // wait puts a buyer on the waiting list of a SKU. code is what speaks against a reservation.
@@ -110,10 +126,10 @@ func (s *State) wait(v *Reserve, holds Millis, place *probe, code Code) error {
 	s.startReceipts()
 	h, page, r := s.newReservation(v, place, holds, 1)
 	r.status, r.flags = StatusWaiting, r.flags|recordWaited
-	r.first = s.take(p, &v.Buyer, accountAvailable) // where they stay
+	r.first = s.heldBy(p, &v.Buyer)
 	s.records.opened(h, page, s.clock.now+MaxWait)
 	s.stock.wait(p.bucket, 1)
-	s.tellAnchor(p.bucket, page.seq(h.at), p.Quantity)
+	s.tellAnchor(p.bucket, page.seq(h.at), p.Quantity, v.Behind)
 	s.settle(p.bucket)
 	s.show(h)
 	if s.answer.reservation.status == StatusWaiting {
@@ -136,10 +152,11 @@ func (s *data) roomToWait(no uint32) Code {
 
 // tellAnchor has a reservation stand on the list for some units, or with 0 no longer. Who can't be taken off it because the
 // outbox is full will be offered units, and they come back.
-func (s *State) tellAnchor(no uint32, seq uint64, units Quantity) {
+func (s *State) tellAnchor(no uint32, seq uint64, units Quantity, behind Millis) {
 	b := s.stock.at(no)
 	if b.anchor {
-		s.stock.edit(no).listed = s.waits.put(no, ticket{seq: seq, units: uint32(units), home: s.cfg.Shard})
+		s.waits.before(s.clock.now, behind)
+		s.stock.edit(no).listed = s.waits.put(no, wish{ticket{seq: seq, units: uint32(units), home: s.cfg.Shard}, behind})
 		return
 	}
 	if box := s.toAnchor(b); !box.full() {
@@ -157,7 +174,7 @@ func (s *State) stopWaiting(h handle, status Status) {
 		l.purchase = 0
 	}
 	s.stock.wait(r.first.bucket, -1)
-	s.tellAnchor(r.first.bucket, p.seq(h.at), 0)
+	s.tellAnchor(r.first.bucket, p.seq(h.at), 0, 0)
 	s.records.finish(h, status, s.clock.now)
 }
 
@@ -176,20 +193,22 @@ func (s *State) fulfil(no uint32, seq uint64, units Quantity) {
 		s.stopWaiting(h, StatusCanceled)
 		return
 	}
-	late := s.stock.at(no).backordered(units)
+	late := s.handOut(no, units)
 	s.stock.move(no, accountAvailable, accountReserved, units)
 	s.stock.wait(no, -1)
 	p := s.records.edit(h.slot)
 	r := &p.records[h.at]
 	if s.facts != 0 {
 		s.noteBackordered(&p.moves, uint8(h.at), 0, late)
+		s.claim(MessageHeldAhead, no, seq, late)
 	}
 	r.status = StatusReserved
 	s.records.expire(h, s.clock.now+Millis(r.ttl))
 }
 
-// tellOffered adds the events of reservations that have waited and got an answer. That uses s.answer.
-func (s *State) tellOffered() {
+// tellServed adds the events of reservations that have waited and got an answer, or their units. That uses s.answer.
+func (s *State) tellServed() {
+	s.tellReady()
 	for _, h := range s.offered {
 		kind := EventOffered
 		if _, r := s.records.at(h); r.status != StatusReserved {
@@ -200,20 +219,17 @@ func (s *State) tellOffered() {
 	s.offered = s.offered[:0]
 }
 
-// there is how many units are for sale that are there.
-func (b *bucket) there() Quantity { return max(0, b.accounts[accountAvailable]-b.short) }
-
-// offers is how many units a ticket may get: all that a newcomer could have, also ahead of their delivery. Only to another shard go
-// none that are not there.
-func (s *data) offers(no uint32, t ticket) Quantity {
+// offers is how many units who waits may get: all that a newcomer could have. Before BeginFacts only those that are there.
+func (s *data) offers(no uint32) Quantity {
 	b := s.stock.at(no)
-	if s.facts == 0 || t.home != s.cfg.Shard {
+	if s.facts == 0 {
 		return b.there()
 	}
 	return b.accounts[accountAvailable]
 }
 
-// serve gives what is for sale of a SKU to the first on its list for whom it is enough, as long as the sale is open.
+// serve gives what is for sale of a SKU to its list, as long as the sale is open. Who came first goes first, also if that is somebody in
+// line. What is too little for the first is kept while the SKU is sold out, for MaxGather at most, and then goes to those behind.
 func (s *State) serve(no uint32) {
 	b := s.stock.at(no)
 	if !b.listed || !s.waits.open(&b.policy, s.clock.now) {
@@ -221,23 +237,70 @@ func (s *State) serve(no uint32) {
 	}
 	at, _ := s.waits.find(no)
 	l := &s.waits.lists[at]
-	if b.accounts[accountAvailable] < Quantity(l.least) {
-		return
-	}
-	var passed []ticket
-	least := uint32(1<<32 - 1)
-	next := 0
-	for ; next < len(l.tickets) && s.stock.at(no).accounts[accountAvailable] > 0; next++ {
+	var passed []wish
+	next, least := 0, uint32(1<<32-1)
+	for ; next < len(l.tickets) && s.offers(no) > 0 && (l.gathers || s.offers(no) >= Quantity(l.least)); next++ {
 		t := l.tickets[next]
-		if units := Quantity(t.units); units > s.offers(no, t) || !s.offer(no, t, units) {
-			passed, least = append(passed, t), min(least, t.units)
+		if s.clock.now < t.behind {
+			break
 		}
+		units := Quantity(t.units)
+		if units <= s.offers(no) && s.offer(no, t.ticket, units) {
+			l.until = 0
+			continue
+		}
+		if units > s.offers(no) && l.gathers {
+			s.gather(no, l)
+		}
+		passed, least = append(passed, t), min(least, t.units)
 	}
 	if next == len(l.tickets) { // else somebody behind may want fewer
 		l.least = least
 	}
+	if l.gathers = s.facts != 0 && s.offers(no) == 0; s.stock.at(no).kept == 0 {
+		l.until = 0
+	}
 	if len(passed) < next {
 		s.stock.edit(no).listed = s.waits.keep(at, passed, l.tickets[next:])
+	}
+}
+
+// gather keeps all that is for sale of a SKU for the first on its list, unless the time for that is over.
+func (s *State) gather(no uint32, l *waitlist) {
+	l.until = cmp.Or(l.until, min(s.clock.now+MaxGather, maxMoment))
+	if l.gathers = s.waits.before(s.clock.now, l.until); l.gathers {
+		b := s.stock.edit(no)
+		s.waits.before(s.clock.now, b.policy.SaleEnds)
+		b.kept = uint32(b.accounts[accountAvailable])
+		s.stock.move(no, accountAvailable, accountReserved, Quantity(b.kept))
+	}
+}
+
+// letGo has what was kept for sale again, until serve has looked at it.
+func (s *State) letGo(no uint32) {
+	if kept := s.stock.at(no).kept; kept > 0 {
+		s.stock.move(no, accountReserved, accountAvailable, Quantity(kept))
+		s.stock.edit(no).kept = 0
+	}
+}
+
+// turn is a Turn.
+func (s *State) turn(id ReservationID) {
+	h, ok := s.records.byID(id.Seq)
+	if !ok || id.Shard != s.cfg.Shard {
+		return
+	}
+	_, r := s.records.at(h)
+	if r.status != StatusWaiting {
+		return
+	}
+	no := r.first.bucket
+	if i := s.waits.place(no, id.Seq, id.Shard); i >= 0 {
+		at, _ := s.waits.find(no)
+		l := &s.waits.lists[at]
+		l.tickets = slices.Clone(l.tickets)
+		l.tickets[i].behind = 0
+		s.stock.edit(no) // settles it
 	}
 }
 
@@ -248,27 +311,34 @@ func (s *State) offer(no uint32, t ticket, units Quantity) bool {
 		s.fulfil(no, t.seq, units)
 		return true
 	}
-	box := &s.outboxes[t.home]
+	box, kind := &s.outboxes[t.home], MessageOffer
 	if box.full() {
 		return false
+	}
+	if s.stock.at(no).backordered(units) > 0 { // all count as not there: those that are follow with the reservation's ticket
+		kind = MessageOfferAhead
+		s.promise(no, units)
 	}
 	if units > 0 {
 		s.stock.send(no, t.home, units)
 	}
-	box.push(outboxEntry{kind: MessageOffer, bucket: no, quantity: units, ticket: t.seq})
+	box.push(outboxEntry{kind: kind, bucket: no, quantity: units, ticket: t.seq})
 	return true
 }
 
-// openSales serves the lists of sales that have begun.
-func (s *State) openSales() error {
-	if s.waits.opens == 0 || s.clock.now < s.waits.opens {
+// serveDue serves the lists when a sale begins, or something else for which they have waited.
+func (s *State) serveDue() error {
+	if s.waits.due == 0 || s.clock.now < s.waits.due {
 		return nil
 	}
-	s.waits.opens = 0
+	s.waits.due = 0
 	for _, l := range slices.Clone(s.waits.lists) { // serving one may remove it
 		s.settle(l.bucket)
+		for _, t := range l.tickets {
+			s.waits.before(s.clock.now, t.behind)
+		}
 	}
-	s.tellOffered()
+	s.tellServed()
 	return s.stock.checkTouched()
 }
 
@@ -281,7 +351,7 @@ func (s *State) closeList(no uint32) {
 	all := s.waits.lists[at].tickets
 	s.stock.edit(no).listed = s.waits.keep(at, nil, nil)
 	for _, t := range all {
-		s.offer(no, t, 0)
+		s.offer(no, t.ticket, 0)
 	}
 }
 
@@ -292,7 +362,7 @@ func (s *State) hearWaits(no uint32, from ShardID, m *Message) {
 	t := ticket{seq: m.Ticket, units: uint32(m.Quantity), home: from}
 	switch {
 	case !b.policy.Deleted:
-		b.listed = s.waits.put(no, t)
+		b.listed = s.waits.put(no, wish{ticket: t})
 	case m.Quantity != 0:
 		s.offer(no, t, 0)
 	}

@@ -79,7 +79,10 @@ func (r *reservations) changeCommand(a *api.Action, id allocator.ReservationID, 
 	}
 	cmd := &allocator.Change{
 		Key: r.hash.key(domainChange, id.String(), a.IdempotencyKey), KeyTime: keyTime(a.IdempotencyKey), ID: id, IfMatch: uint64(a.Revision),
-		TTL: allocator.Millis(a.TTLSeconds) * 1000, Buyer: r.hash.buyer(a.BuyerID), BuyerID: a.BuyerID, HasReference: a.Reference != nil, Lines: lines, Choice: choice != nil,
+		TTL: allocator.Millis(a.TTLSeconds) * 1000, Buyer: r.hash.buyer(a.BuyerID), BuyerID: a.BuyerID, HasReference: a.Reference != nil, Lines: lines,
+	}
+	if choice != nil {
+		cmd.Choice, cmd.InStock = true, choice.there(lines)
 	}
 	if cmd.HasReference {
 		cmd.Reference = *a.Reference

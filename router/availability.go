@@ -164,12 +164,16 @@ func (r *stock) availability(sku allocator.SKU, units allocator.Quantity, all sh
 	if p.SaleStarts > now {
 		a.OpensAt = api.Time(p.SaleStarts)
 	}
+	if p.ExpectedAt > now {
+		a.ExpectedAt = api.Time(p.ExpectedAt)
+	}
 	switch {
 	case a.Status != api.SaleOn, p.Composed:
 	case a.SoldOut:
 		a.Status = api.SaleSoldOut
 	default:
 		a.Available = int64(s.Available() / units)
+		a.InStock = min(a.Available, int64(max(0, s.Units()-s.Anchor.Short)/units))
 	}
 	return a, nil
 }

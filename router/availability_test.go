@@ -144,7 +144,7 @@ func TestSaleStatus(t *testing.T) {
 	}
 	c.Waiting = map[allocator.ShardID]int{1: 1} // only a strong answer depends on it
 	for sku, want := range map[string]api.Availability{
-		"open":   {Status: api.SaleOn, Available: 3, EndsAt: now + 1},
+		"open":   {Status: api.SaleOn, Available: 3, InStock: 3, EndsAt: now + 1},
 		"later":  {Status: api.SaleNotOpen, OpensAt: now + 1, EndsAt: now + 2},
 		"over":   {Status: api.SaleEnded, EndsAt: now},
 		"paused": {Status: api.SalePaused, OpensAt: now + 1},

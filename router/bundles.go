@@ -159,7 +159,7 @@ func (r *stock) assemble(ctx context.Context, all bundles, strong bool) (err err
 		return err
 	}
 	for _, b := range all {
-		b.of.Available, b.of.SoldOut, b.of.MayReturn = math.MaxInt64, false, true
+		b.of.Available, b.of.InStock, b.of.SoldOut, b.of.MayReturn = math.MaxInt64, math.MaxInt64, false, true
 		for _, c := range b.components {
 			part, err := r.availability(allocator.SKU(c.SKU), allocator.Quantity(c.Quantity), parts[allocator.SKU(c.SKU)], asOf)
 			if err != nil { // it was deleted since
@@ -181,6 +181,9 @@ func include(a, part *api.Availability) {
 	a.Available = min(a.Available, part.Available)
 	if a.Status != api.SaleOn {
 		a.Available = 0
+	}
+	if a.InStock = min(a.InStock, part.InStock, a.Available); part.InStock == 0 {
+		a.ExpectedAt = max(a.ExpectedAt, part.ExpectedAt)
 	}
 	a.SoldOut = a.SoldOut || part.SoldOut
 	a.MayReturn = a.MayReturn && (part.MayReturn || !part.SoldOut)

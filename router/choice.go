@@ -16,11 +16,15 @@ import (
 // choice is what a cart with any_of leaves open. The router tries the SKUs of a line one after the other, each as an ordinary
 // cart with the key of the request. So the home shard sees whatever was taken at an earlier attempt, and answers with
 // that; and a SKU is passed over only when the shard has refused it, with units of all other shards in view.
+//
+// A line goes round twice: first for units that are there, then for those that can be sold ahead. When there are none it waits for
+// all its SKUs at once, see anywhere.go.
 type choice struct {
 	picks []pick
 	parts map[string][]api.Component // what SKUs of the picks consist of, as far as that has turned out
 	until time.Time                  // how long the request may wait for units, once nothing is there; zero: not at all, or not any more
 
+	inStock bool // shards can be asked for units that are there
 	settled bool // a change was asked for as if there were nothing else
 }
 
@@ -30,7 +34,9 @@ type pick struct {
 	skus    []string // in the order of any_of; one for an ordinary line
 	at      int
 	refused []allocator.Shortage // the first ones of skus, as they were refused
-	short   int                  // the first of skus that only lacked units, plus one; 0: none
+	short   []int                // those of them that only lacked units
+	ahead   int                  // the first that can be sold ahead, plus one; 0: none
+	second  bool                 // it takes those too
 }
 
 func newChoice() *choice { return &choice{parts: make(map[string][]api.Component)} }
@@ -83,6 +89,19 @@ func (c *choice) lines() ([]allocator.Line, error) {
 
 func (p *pick) sku() string { return p.skus[p.at] }
 
+// picky reports whether a line takes only units that are there, as long as another of its SKUs may have some.
+func (c *choice) picky(p *pick) bool { return c.inStock && len(p.skus) > 1 && !p.second }
+
+// there has a bit for each line of a command that does so.
+func (c *choice) there(lines []allocator.Line) (bits uint32) {
+	for i, l := range lines {
+		if !c.settled && slices.ContainsFunc(c.picks, func(p pick) bool { return c.picky(&p) && c.takes(p.sku(), string(l.SKU)) }) {
+			bits |= 1 << i
+		}
+	}
+	return bits
+}
+
 // takes reports whether a SKU is asked for with another one: it is the same, or a component.
 func (c *choice) takes(of, sku string) bool {
 	return of == sku || slices.ContainsFunc(c.parts[of], func(part api.Component) bool { return part.SKU == sku })
@@ -105,32 +124,39 @@ func (b body) choice(c *choice) body {
 // place shall not go on at the next.
 func passes(code allocator.Code) bool {
 	switch code {
-	case allocator.CodeSKUNotFound, allocator.CodeSKUPaused, allocator.CodeSaleNotOpen, allocator.CodeInsufficientStock:
+	case allocator.CodeSKUNotFound, allocator.CodeSKUPaused, allocator.CodeSaleNotOpen, allocator.CodeNotThere, allocator.CodeInsufficientStock:
 		return true
 	}
 	return false
 }
 
-// next goes on after a refusal; false: it stands. Once nothing is left it goes back to the first SKU that only lacked
-// units. If the request may wait, it does so there, and then looks at those behind it again.
-func (c *choice) next(no *Refusal) (until time.Time, more bool) {
+// next goes on after a refusal; false: it stands. Once nothing is left a line goes back to the first SKU that only lacked units, if
+// there is one, and is returned as short.
+func (c *choice) next(no *Refusal) (short *pick, more bool) {
 	p := c.pickOf(string(no.SKU))
 	if p == nil || !passes(no.Code) {
-		return until, c.allows(string(no.SKU)) // the answer to another attempt of the same request, which is elsewhere in the list
+		return nil, c.allows(string(no.SKU)) // a leader of format 4 gives the answer to another attempt, which is elsewhere in the list
 	}
 	p.refused = append(p.refused[:p.at], c.shortage(p, no))
-	if no.Code == allocator.CodeInsufficientStock && p.short == 0 {
-		p.short = p.at + 1
+	if no.Code == allocator.CodeInsufficientStock && !slices.Contains(p.short, p.at) {
+		p.short = append(p.short, p.at)
 	}
-	if p.at+1 < len(p.skus) {
+	if no.Code == allocator.CodeNotThere && p.ahead == 0 {
+		p.ahead = p.at + 1
+	}
+	switch {
+	case p.at+1 < len(p.skus):
 		p.at++
-		return until, true
+	case p.ahead > 0 && !p.second:
+		p.at, p.second = p.ahead-1, true
+	case len(p.short) > 0:
+		slices.Sort(p.short)
+		p.at, p.second = p.short[0], true
+		return p, false
+	default:
+		return nil, false
 	}
-	if p.short == 0 {
-		return until, false
-	}
-	p.at, until, c.until = p.short-1, c.until, until
-	return until, !until.IsZero()
+	return nil, true
 }
 
 // shortage is what a refusal says of the SKU that a line tries, also if it is of a component.
@@ -147,7 +173,7 @@ func (c *choice) shortage(p *pick, no *Refusal) allocator.Shortage {
 // pickOf finds the line that tries a SKU, if possible one that has others.
 func (c *choice) pickOf(sku string) (found *pick) {
 	for i := range c.picks {
-		if p := &c.picks[i]; c.takes(p.sku(), sku) && (found == nil || p.at+1 < len(p.skus)) {
+		if p := &c.picks[i]; c.takes(p.sku(), sku) && (found == nil || p.at+1 < len(p.skus) || c.picky(p)) {
 			found = p
 		}
 	}
@@ -179,8 +205,8 @@ func (c *choice) explain(err error) {
 	if len(p.refused) == len(p.skus) { // else it was refused before, and this is the first answer again
 		no.Shortages = p.refused
 	}
-	if p.short > 0 {
-		first := p.refused[p.short-1]
+	if len(p.short) > 0 && p.short[0] < len(p.refused) {
+		first := p.refused[p.short[0]]
 		no.Code, no.SKU, no.Requested, no.Available = allocator.CodeInsufficientStock, first.SKU, first.Requested, first.Available
 	}
 }
@@ -208,12 +234,16 @@ func (p *proposal) goesOn(resp shardrpc.Response) bool {
 	if changes && p.choice.settled {
 		return false
 	}
-	until, more := p.choice.next(no)
-	if !more && !changes {
+	short, more := p.choice.next(no)
+	switch {
+	case short != nil && !p.choice.until.IsZero():
+		p.waitAnywhere(command, short)
+	case more || changes:
+		p.choice.settled = !more // the same once more, so that the refusal is recorded
+		p.tryNext(command)
+	default:
 		return false
 	}
-	p.choice.settled = changes && !more // the same once more, so that the refusal is recorded
-	p.tryNext(command, until)
 	return true
 }
 
@@ -258,24 +288,32 @@ func (p *proposal) takeApart(sku string, command allocator.Command) {
 		}
 	}
 	p.choice.parts[sku] = components
-	p.tryNext(command, time.Time{})
+	p.tryNext(command)
 }
 
 // tryNext sends a command with the lines that are to be tried now.
-func (p *proposal) tryNext(command allocator.Command, until time.Time) {
-	lines, err := p.choice.lines()
+func (p *proposal) tryNext(command allocator.Command) {
+	next, err := p.attempt(command)
 	if err != nil {
 		p.fails(err)
 		return
 	}
-	switch command := command.(type) {
+	p.r.dispatch.Propose(next)
+}
+
+// attempt is the proposal for these lines. The error is an *Invalid.
+func (p *proposal) attempt(command allocator.Command) (*shardrpc.Proposal, error) {
+	lines, err := p.choice.lines()
+	switch first := command.(type) {
 	case *allocator.Reserve:
-		command.Lines, command.Choice = lines, true
-		command.Token = command.Token && p.choice.picks[0].at == 0 // it is for the first SKU, and what that consists of
+		next := *first
+		next.Lines, next.Choice, next.InStock = lines, true, p.choice.there(lines)
+		next.Token = next.Token && p.choice.picks[0].at == 0 // it is for the first SKU, and what that consists of
+		command = &next
 	case *allocator.Change:
-		command.Lines, command.Choice = lines, !p.choice.settled
+		first.Lines, first.Choice, first.InStock = lines, !p.choice.settled, p.choice.there(lines)
 	}
-	p.r.dispatch.Propose(&shardrpc.Proposal{
-		Shard: p.Shard, Command: encode(command), Deadline: p.Deadline, WaitUntil: until, Unkeyed: p.Unkeyed, Abandoned: p.Abandoned, Done: p.Done, Span: p.Span,
-	})
+	return &shardrpc.Proposal{
+		Shard: p.Shard, Command: encode(command), Deadline: p.Deadline, Unkeyed: p.Unkeyed, Abandoned: p.Abandoned, Done: p.Done, Span: p.Span,
+	}, err
 }

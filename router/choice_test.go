@@ -9,6 +9,7 @@ import (
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/fakeshards"
+	"stockade/shard/shardrpc"
 )
 
 // newest is a router of a cluster that uses the newest format.
@@ -59,6 +60,59 @@ func TestAnyOf(t *testing.T) {
 		}
 		if text != step.want {
 			t.Errorf("%s %+v: %s (%v), not %s", step.key, step.lines, text, err, step.want)
+		}
+	}
+}
+
+// TestAnyOfTakesStockFirst: units that are there come before those that can be sold ahead, whatever the order of the places.
+func TestAnyOfTakesStockFirst(t *testing.T) {
+	c := newFakeCluster(t, 1)
+	r := c.router(t, func(r *Router) { r.members.(*fakeMembers).cluster.Format = format.Facts })
+	put(t, r, "empty", 0)
+	put(t, r, "ahead", 0, func(p *api.PatchSKURequest) { p.BackorderLimit = 1 })
+	put(t, r, "there", 1)
+	put(t, r, "screw", 0, func(p *api.PatchSKURequest) { p.BackorderLimit = 9 })
+	for i, want := range []string{"[{screw 1} {there 1}]", "[{ahead 1} {screw 1}]", "refused: insufficient-stock"} {
+		res, err := r.Reserve(t.Context(), cart(fmt.Sprint(i), anyOf(1, "empty", "ahead", "there"), api.Line{SKU: "screw", Quantity: 1}))
+		got := fmt.Sprint(res.Reservation.Lines)
+		if err != nil {
+			got = err.Error()
+		}
+		if got != want {
+			t.Errorf("buyer %d gets %s, not %s", i, got, want)
+		}
+	}
+}
+
+// TestAnyOfWaitsEverywhere: a request waits for each place that only lacks units, and is refused when all have refused it.
+func TestAnyOfWaitsEverywhere(t *testing.T) {
+	for _, delivered := range []string{"b", ""} {
+		c := newFakeCluster(t, 1)
+		r := c.newest(t)
+		put(t, r, "a", 0)
+		put(t, r, "b", 0)
+		waiting := make(chan struct{}, 2)
+		c.Misbehave(func(p *shardrpc.Proposal) fakeshards.Fault {
+			if p.WaitUntil.IsZero() {
+				return fakeshards.Fine
+			}
+			waiting <- struct{}{}
+			return fakeshards.Hold
+		})
+		req, answer := cart("k", anyOf(1, "a", "nowhere", "b")), make(chan Outcome, 1)
+		req.WaitMS = 20_000
+		r.ReserveAsync(t.Context(), &req, func(res allocator.Result, err error) { answer <- Outcome{res, err} })
+		<-waiting
+		<-waiting
+		if delivered != "" {
+			if _, err := r.Restock(t.Context(), delivered, "d", &api.RestockRequest{Quantity: 1}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.Release()
+		got := <-answer
+		if delivered != "" && (got.Err != nil || c.Reserved("b") != 1) || delivered == "" && !refusedWith(got.Err, allocator.CodeInsufficientStock) {
+			t.Errorf("a unit comes to %q: %+v", delivered, got)
 		}
 	}
 }

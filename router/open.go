@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/shard/shardrpc"
 )
 
@@ -18,10 +19,11 @@ type OpenQuery struct {
 	BuyerID   string
 	Key       string // Idempotency-Key of the request; with the BuyerID that it had
 	Reference string
-	Sold      bool          // also those that were sold
-	Ended     bool          // also those that ended in any way
-	Age       time.Duration // made at least so long ago
-	Cursor    string        // of the page before
+	Sold      bool                // also those that were sold
+	Ended     bool                // also those that ended in any way
+	Preorders allocator.Preorders // of those that were sold, only these
+	Age       time.Duration       // made at least so long ago
+	Cursor    string              // of the page before
 	Limit     int
 }
 
@@ -31,6 +33,9 @@ func (r *stock) OpenReservations(ctx context.Context, ask OpenQuery) (found []al
 	after, err := decodePlaces(ask.Cursor, r.shards)
 	if err == nil && (ask.Sold || ask.Ended) {
 		err = r.upgraded()
+	}
+	if err == nil && ask.Preorders != 0 {
+		err = r.knows(format.Facts)
 	}
 	if err != nil {
 		return nil, "", err
@@ -42,6 +47,7 @@ func (r *stock) OpenReservations(ctx context.Context, ask OpenQuery) (found []al
 	defer end()
 	filter := allocator.OpenFilter{
 		SKU: allocator.SKU(ask.SKU), BuyerID: ask.BuyerID, Buyer: r.hash.buyer(ask.BuyerID), Reference: ask.Reference, Sold: ask.Sold, Ended: ask.Ended,
+		Preorders: ask.Preorders,
 	}
 	if ask.Age > 0 {
 		filter.Before = allocator.Millis(r.now().Add(-ask.Age).UnixMilli())

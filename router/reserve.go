@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -43,7 +44,10 @@ func (r *reservations) reserve(req *api.ReserveBatchItem) (*proposal, error) {
 	if len(lines) == 0 {
 		lines = []allocator.Line{{SKU: allocator.SKU(req.SKU), Quantity: allocator.Quantity(req.Quantity)}}
 	}
-	cmd := allocator.Reserve{TTL: allocator.Millis(req.TTLSeconds) * 1000, BuyerID: req.BuyerID, Reference: req.Reference, Lines: lines, Choice: choice != nil}
+	cmd := allocator.Reserve{TTL: allocator.Millis(req.TTLSeconds) * 1000, BuyerID: req.BuyerID, Reference: req.Reference, Lines: lines}
+	if choice != nil {
+		cmd.Choice, cmd.InStock = true, choice.there(lines)
+	}
 	p := &proposal{wait: time.Duration(req.WaitMS) * time.Millisecond, cart: len(req.Lines) > 0, choice: choice}
 	p.Unkeyed = req.IdempotencyKey == ""
 	if p.Unkeyed && req.BuyerID == "" { // any shard may decide
@@ -149,7 +153,7 @@ func Document(ids allocator.IDMark, r *allocator.Reservation) api.Reservation {
 	for i, l := range r.Lines {
 		view.Lines[i] = api.Line{SKU: string(l.SKU), Quantity: int64(l.Quantity)}
 	}
-	view.Revision, view.Place = int64(r.Revision), int64(r.Place)
+	view.Revision, view.Place, view.ReadyAt = int64(r.Revision), int64(r.Place), api.Time(r.Ready)
 	for _, l := range r.Shipped {
 		view.Shipped = append(view.Shipped, api.Line{SKU: string(l.SKU), Quantity: int64(l.Quantity)})
 	}
@@ -181,6 +185,7 @@ func (r *core) cart(lines []api.Line) ([]allocator.Line, *choice, error) {
 	if err := r.upgraded(); err != nil {
 		return nil, nil, err
 	}
+	c.inStock = r.knows(format.Facts) == nil
 	merged, err := c.lines()
 	return merged, c, err
 }

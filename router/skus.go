@@ -70,6 +70,11 @@ func (r *skus) StoreSKU(ctx context.Context, req *PutSKURequest) (Changed, error
 			return Changed{}, err
 		}
 	}
+	if req.ExpectedAt != 0 {
+		if err := r.knows(format.Facts); err != nil {
+			return Changed{}, err
+		}
+	}
 	metadata, err := describe(&req.PatchSKURequest)
 	if err == nil {
 		err = r.checkComponents(ctx, req.Components)
@@ -98,6 +103,7 @@ func policyOf(want *api.PatchSKURequest) allocator.Policy {
 	return allocator.Policy{
 		SafetyStock:       allocator.Quantity(want.SafetyStock),
 		BackorderLimit:    allocator.Quantity(want.BackorderLimit),
+		ExpectedAt:        allocator.Millis(want.ExpectedAt),
 		LowAt:             allocator.Quantity(want.LowAt),
 		MaxPerReservation: allocator.Quantity(want.MaxPerReservation),
 		MaxPerBuyer:       allocator.Quantity(want.MaxPerBuyer),
@@ -125,6 +131,9 @@ func putBody(c *allocator.PutSKU) body {
 	}
 	if p.Composed {
 		b = b.flags(true)
+	}
+	if p.ExpectedAt != 0 {
+		b = b.number(int64(p.ExpectedAt))
 	}
 	return b
 }

@@ -101,9 +101,11 @@ func (s *Stock) lacks(units allocator.Quantity) bool {
 func (s *Stock) Sums() api.Sums {
 	a := s.Anchor
 	onHand := int64(s.OnHand() - a.Short) // negative when more has left than was there, by a wrong count
+	notThere := max(0, a.Short-s.Units())
+	short := min(a.Lost(), notThere) // its anchor does not know yet what is on the way there
 	sums := api.Sums{
-		OnHand: max(0, onHand), Booked: onHand - int64(a.Counted), Short: max(0, int64(a.Short-a.Policy.BackorderLimit)),
-		Available: int64(s.Available()), Reserved: int64(s.Reserved()), InTransit: int64(s.InTransit()), Backordered: max(0, int64(a.Short-s.Units())),
+		OnHand: max(0, onHand), Booked: onHand - int64(a.Counted), Short: int64(short),
+		Available: int64(s.Available()), Reserved: int64(s.Reserved()), InTransit: int64(s.InTransit()), Backordered: int64(notThere - short),
 	}
 	for i := range s.Cut {
 		sums.Committed += int64(s.Cut[i].Committed)
@@ -184,6 +186,7 @@ func Policy(p *allocator.Policy) api.Policy {
 	}
 	return api.Policy{
 		BackorderLimit:    int64(p.BackorderLimit),
+		ExpectedAt:        api.Time(p.ExpectedAt),
 		LowAt:             int64(p.LowAt),
 		MaxPerReservation: int64(p.MaxPerReservation),
 		MaxPerBuyer:       int64(p.MaxPerBuyer),

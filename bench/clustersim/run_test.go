@@ -231,9 +231,7 @@ func (r *run) create() {
 	defer put(pairOfA, map[string]any{"components": []map[string]any{{"sku": "a", "quantity": 2}}})
 	for _, sku := range r.skus {
 		body := map[string]any{"on_hand": r.stock, "default_ttl_seconds": 86_400, "max_ttl_seconds": 86_400, "late_confirm": "reject"}
-		if sku == "b" {
-			body["on_hand"], body["backorder_limit"] = r.stock-r.stock/2, r.stock/2
-		}
+		body["on_hand"], body["backorder_limit"] = r.stock-r.ahead(sku), r.ahead(sku)
 		put(sku, body)
 		r.eventually("the SKU is shipped", startLimit, func() error {
 			a, err := r.hosts[0].call(true, http.MethodPost, "/v1/skus/"+sku+"/ship", "", map[string]any{"sold_before": longAgo})
@@ -243,6 +241,14 @@ func (r *run) create() {
 			return err
 		})
 	}
+}
+
+// ahead is how many units of a SKU are sold before they are there.
+func (r *run) ahead(sku string) int {
+	if sku == "b" {
+		return r.stock / 2
+	}
+	return 0
 }
 
 // trouble makes faults, one to three at a time.
@@ -413,7 +419,8 @@ func (r *run) look() {
 		if !got.Balanced || got.InTransit != 0 {
 			r.t.Errorf("%s: the cluster says %+v", sku, got)
 		}
-		r.final.Taken[sku], r.final.OnHand[sku] = got.Reserved+got.Committed, got.Available+got.Reserved+got.Committed+got.Withheld-got.Short
+		owed := max(0, got.Short+got.Backordered-r.ahead(sku))
+		r.final.Taken[sku], r.final.OnHand[sku] = got.Reserved+got.Committed, got.Available+got.Reserved+got.Committed+got.Withheld-owed
 	}
 }
 
@@ -496,13 +503,14 @@ func (r *run) late() map[history.Outcome]int {
 
 // sums are what the audit says of a SKU.
 type sums struct {
-	Available int  `json:"available"`
-	Withheld  int  `json:"safety_stock"`
-	Short     int  `json:"short"`
-	Reserved  int  `json:"reserved"`
-	Committed int  `json:"committed"`
-	InTransit int  `json:"in_transit"`
-	Balanced  bool `json:"balanced"`
+	Available   int  `json:"available"`
+	Withheld    int  `json:"safety_stock"`
+	Short       int  `json:"short"`
+	Backordered int  `json:"backordered"`
+	Reserved    int  `json:"reserved"`
+	Committed   int  `json:"committed"`
+	InTransit   int  `json:"in_transit"`
+	Balanced    bool `json:"balanced"`
 }
 
 func (r *run) audit(sku string) (s sums) {

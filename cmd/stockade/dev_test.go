@@ -171,6 +171,27 @@ func TestFreshClone(t *testing.T) {
 	}
 }
 
+// checkPreorders follows the life of a pre-order in what the commands of docs/checkout.md print.
+func checkPreorders(t *testing.T, out string) {
+	t.Helper()
+	rest := out
+	for _, step := range []string{
+		`"available":3,"in_stock":0,[^}]*"expected_at":"2030-03-01T`,
+		`"status":"confirmed"[^\n]*?"buyer_id":"b-40"[^\n]*?"backordered":\[{"sku":"game","quantity":1}`,
+		`"status":"waiting","lines":\[{"sku":"game"`,
+		`{"data":\[{[^\]]*\],"buyer_id":"b-40"[^}]*"ready_at":"[^"]*"}\],"next_cursor":null`,
+		`"shipped":\[{"sku":"game","quantity":1}`,
+		`"status":"reserved","lines":\[{"sku":"game","quantity":1}\],"buyer_id":"b-42"[^}]*"backordered"`,
+		`"sku":"game"[^}]*"short":0,"on_hand":1,"available":1,"reserved":1,"committed":2,[^}]*"backordered":2`,
+	} {
+		at := regexp.MustCompile(step).FindStringIndex(rest)
+		if at == nil {
+			t.Fatalf("the life of a pre-order has no %s in %s", step, rest)
+		}
+		rest = rest[at[1]:]
+	}
+}
+
 // TestDev starts dev, pastes the commands of its banner, looks at the stock with the command line, and
 // stops it.
 func TestDev(t *testing.T) {
@@ -194,6 +215,7 @@ func TestDev(t *testing.T) {
 		!strings.Contains(out, `"status":"waiting","lines":[{"sku":"poster","quantity":1}]`) || !strings.Contains(out, `"status":"reserved","lines":[{"sku":"poster","quantity":1}]`) {
 		t.Errorf("the commands of docs/checkout.md print %s", out)
 	}
+	checkPreorders(t, out)
 	dir := regexp.MustCompile(`data in (\S+)`).FindStringSubmatch(r.stdout.String())
 	r.stop(t, exitOK)
 	if _, err := os.Stat(dir[1]); !errors.Is(err, fs.ErrNotExist) {
@@ -225,7 +247,7 @@ func checkCommandLine(t *testing.T, ops string) {
 		{"set shoes --sale-starts-at= --max-per-buyer 0 --watch=false", "max per buyer        no limit\n"},
 		{"set shoes --sale-starts-at 2040-01-01T00:00:00Z", "sale                 from 2040-01-01T00:00:00.000Z\n"},
 		{"put shoes --replace", "sale                 open\n"},
-		{"set shoes --backorder-limit 5", "  backordered        0 (held or sold, and still to come; at most 5)\n"},
+		{"set shoes --backorder-limit 5", "  backordered        0 (held or sold ahead, and still to come; the limit is 5)\n"},
 		{"set shoes --backorder-limit 0", "available          50\n"},
 		{"restock shoes 10 --reference delivery-1", "on hand              60\n"},
 		{"adjust shoes --delta -3 --reason broken", "on hand              57\n"},

@@ -30,8 +30,8 @@ happens: a JSON document a line. With --to it goes elsewhere, until the command
 is stopped:
 
   postgres://…   tables stockade_reservations, stockade_lines and stockade_skus,
-                 which equal the cluster, and stockade_movements with a row for
-                 each change. They are made if there are none.
+                 which equal the cluster, stockade_movements with a row for each
+                 change, and stockade_preorders. They are made if there are none.
   https://…      each event in a request, signed as Standard Webhooks says with
                  the secrets in --secrets (whsec_…, one a line; two while they
                  rotate). --state keeps how far it is.

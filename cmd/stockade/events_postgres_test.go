@@ -191,6 +191,25 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 		}
 	})
 
+	t.Run("pre-orders", func(t *testing.T) {
+		db.do(t, "postgres", `CREATE DATABASE ahead`)
+		s, lines := open(t, db.to("postgres", "ahead")), []api.Line{{SKU: "a", Quantity: 1}}
+		sold := func(id string, backordered []api.Line) api.Event {
+			r := &api.Reservation{ID: id, Status: api.StatusConfirmed, BuyerID: "ann", Lines: lines, Backordered: backordered}
+			return api.Event{ID: id, Type: api.EventConfirmed, Data: api.EventData{Reservation: r}}
+		}
+		ready := api.Event{ID: "e", Type: api.EventReady, Data: api.EventData{Receipt: &api.Receipt{ID: "r2", Lines: lines, ReadyAt: 7000}}}
+		for _, events := range [][]api.Event{{sold("r1", nil), sold("r2", lines), sold("r3", lines)}, {ready}} {
+			if _, err := s.Write(t.Context(), events, "c"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := one[string](t, db.to("postgres", "ahead"), `SELECT string_agg(concat_ws(' ', id, buyer_id, extract(epoch FROM ready_at)::int), ', ' ORDER BY id)
+			FROM stockade_preorders JOIN stockade_reservations ON id = reservation`); got != "r2 ann 7, r3 ann" {
+			t.Errorf("the pre-orders are %s", got)
+		}
+	})
+
 	t.Run("a server that hangs", func(t *testing.T) {
 		db.do(t, "postgres", `CREATE DATABASE hangs`)
 		s := open(t, db.to("postgres", "hangs"))

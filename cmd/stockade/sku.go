@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -37,7 +38,7 @@ and errors as problem documents, one line each, on standard error.`,
 	}
 	group.AddCommand(
 		newSKUPutCommand(), newSKUSetCommand(), newSKUGetCommand(), newSKUListCommand(), newSKUAvailabilityCommand(),
-		newSKURestockCommand(), newSKUAdjustCommand(), newSKUMoveCommand(), newSKUCountCommand(), newSKUShipCommand(),
+		newSKURestockCommand(), newSKUAdjustCommand(), newSKUMoveCommand(), newSKUCountCommand(), newSKUShipCommand(), newSKUPreordersCommand(),
 		newSKUPauseCommand("pause", "Stop selling a SKU", `Stop selling a SKU, and say since when no shard sells it. Open reservations
 can still be confirmed, canceled and extended.`),
 		newSKUPauseCommand("resume", "Sell a paused SKU again", `Sell a paused SKU again, and say since when all shards do.`),
@@ -337,51 +338,47 @@ it is known.`,
 	})
 	cmd.Flags().StringVar(&prefix, "prefix", "", "only SKUs that begin with this `TEXT`")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		var all []api.SKUSummary
-		err := eachSKU(cmd, prefix, func(sku api.SKUSummary) error {
-			if wantsJSON(cmd) {
-				return output(cmd, sku, nil)
-			}
-			all = append(all, sku)
-			return nil
-		})
-		if err != nil || wantsJSON(cmd) {
-			return err
-		}
-		return output(cmd, all, showSKUs)
+		return listAll(cmd, "/v1/skus", map[string]string{"limit": strconv.Itoa(listPage), "with": "available", "prefix": prefix}, showSKUs)
 	}
 	return cmd
 }
 
-func eachSKU(cmd *cobra.Command, prefix string, visit func(api.SKUSummary) error) error {
+// listAll shows all pages of a list. As JSON each row is printed as soon as it is known.
+func listAll[T any](cmd *cobra.Command, path string, query map[string]string, show func(io.Writer, []T)) error {
 	client, err := clientFor(cmd)
 	if err != nil {
 		return err
 	}
-	query := map[string]string{"limit": strconv.Itoa(listPage), "with": "available", "prefix": prefix}
 	header := map[string]string{"X-Timeout-Ms": strconv.FormatInt(listTimeout.Milliseconds(), 10)}
-	for {
-		body, err := client.Do(cmd.Context(), admin.Request{Method: http.MethodGet, Path: "/v1/skus", Query: query, Header: header})
+	var all []T
+	for more := true; more; {
+		body, err := client.Do(cmd.Context(), admin.Request{Method: http.MethodGet, Path: path, Query: query, Header: header})
 		if err != nil {
 			return translate(cmd, "", err)
 		}
-		var page api.SKUPage
+		var page struct {
+			Data       []T    `json:"data"`
+			NextCursor string `json:"next_cursor"`
+		}
 		if err := decode(body, &page); err != nil {
 			return err
 		}
-		for _, sku := range page.Data {
-			if err := visit(sku); err != nil {
+		for _, row := range page.Data {
+			if !wantsJSON(cmd) {
+				all = append(all, row)
+			} else if err := output(cmd, row, nil); err != nil {
 				return err
 			}
 		}
-		if page.NextCursor == nil {
-			return nil
+		if more = page.NextCursor != ""; more && page.NextCursor == query["cursor"] {
+			return fmt.Errorf("the server gave the same page twice, with the cursor %q: report it", page.NextCursor)
 		}
-		if *page.NextCursor == query["cursor"] {
-			return fmt.Errorf("the server gave the same page of SKUs twice, with the cursor %q: report it", *page.NextCursor)
-		}
-		query["cursor"] = *page.NextCursor
+		query["cursor"] = page.NextCursor
 	}
+	if wantsJSON(cmd) {
+		return nil
+	}
+	return output(cmd, all, show)
 }
 
 const (

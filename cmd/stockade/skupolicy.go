@@ -103,6 +103,7 @@ func newPolicyFlags(cmd *cobra.Command) policyFlags {
 	f := pflag.NewFlagSet("policy", pflag.ContinueOnError)
 	f.Int64("safety-stock", 0, "units withheld from sale")
 	f.Int64("backorder-limit", 0, "units that may be sold before they are there")
+	f.String("expected-at", "", "`TIME` when more units are to come, for the shop window")
 	f.Int64("low-at", 0, "tell by an event when so few units are left (0: never)")
 	f.Int64("max-per-reservation", 0, "most units in one reservation (0: no limit)")
 	f.Int64("max-per-buyer", 0, "most units one buyer may hold and have bought (0: no limit)")

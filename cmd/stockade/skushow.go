@@ -50,10 +50,13 @@ func showStock(w io.Writer, sku *api.SKU) {
 	fmt.Fprintf(w, "  in transit\t%d%s\n", sku.InTransit, arriving(sku.InTransit))
 	fmt.Fprintf(w, "  safety stock\t%d\n", sku.SafetyStock)
 	if sku.Short != 0 {
-		fmt.Fprintf(w, "  short\t%d (held or sold, and not found by a count: what comes in pays this first)\n", sku.Short)
+		fmt.Fprintf(w, "  short\t%d (not found by a count, or shipped before their delivery was told: what comes in pays this first)\n", sku.Short)
 	}
 	if sku.BackorderLimit != 0 || sku.Backordered != 0 {
-		fmt.Fprintf(w, "  backordered\t%d (held or sold, and still to come; at most %d)\n", sku.Backordered, sku.BackorderLimit)
+		fmt.Fprintf(w, "  backordered\t%d (held or sold ahead, and still to come; the limit is %d)\n", sku.Backordered, sku.BackorderLimit)
+	}
+	if sku.ExpectedAt != 0 {
+		fmt.Fprintf(w, "  more expected\t%s\n", sku.ExpectedAt)
 	}
 	for _, b := range sku.Borrowed {
 		fmt.Fprintf(w, "  borrowed\t%d (of %s; those that are not sold go back at %s)\n", b.Quantity, b.From, b.BackAt)
@@ -99,7 +102,11 @@ func showBuyer(w io.Writer, b *api.Buyer) {
 }
 
 func showAvailability(w io.Writer, a *api.Availability) {
-	fmt.Fprintf(w, "%s: %s, as of %s\n", a.SKU, saleStatus(a), a.AsOf)
+	expected := ""
+	if a.ExpectedAt != 0 {
+		expected = ", more expected at " + a.ExpectedAt.String()
+	}
+	fmt.Fprintf(w, "%s: %s%s, as of %s\n", a.SKU, saleStatus(a), expected, a.AsOf)
 	if len(a.Shards) > 0 {
 		fmt.Fprintf(w, "\nSHARD\tAPPLIED\tAVAILABLE\tIN TRANSIT\tWAITING\n")
 	}
@@ -121,6 +128,8 @@ func saleStatus(a *api.Availability) string {
 		return "all units are held or sold; some may come back"
 	case a.Status == api.SaleSoldOut:
 		return "sold out"
+	case a.InStock < a.Available:
+		return fmt.Sprintf("%d for sale, of which %d are in stock", a.Available, a.InStock)
 	}
 	return fmt.Sprintf("%d for sale", a.Available)
 }

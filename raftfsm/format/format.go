@@ -21,7 +21,8 @@ type Version uint8
 //	4     receipts: what a reservation has sold outlives its record, until the time for returns is over;
 //	      the first log entry of a term has a kind of its own; outcome.MemoryFull;
 //	      SKUs that are not plain; shards without stock, and splits
-//	5     what was done is known for as long as units can be returned; facts say when they happened
+//	5     what was done is known for as long as units can be returned; facts say when they happened;
+//	      orders that lack units, and their turns; the first of a waiting list gathers units
 const Newest Version = 5
 
 // First is the first format that was released. Every program reads it, so it is for processes that don't

@@ -15,17 +15,17 @@ type Audit struct {
 }
 
 // Sums are a SKU's units over all shards. OnHand = Available + Reserved +
-// Committed + InTransit + SafetyStock - Short, less the policy's BackorderLimit.
+// Committed + InTransit + SafetyStock, less the policy's BackorderLimit or, if that is more, Backordered + Short.
 type Sums struct {
 	Booked      int64 `json:"booked"` // what came in less what has left, without corrections by counts
-	Short       int64 `json:"short"`  // units that are held or sold, and that a count did not find
+	Short       int64 `json:"short"`  // units that should be there and are not: a count did not find them, or they left before their delivery was told
 	OnHand      int64 `json:"on_hand"`
 	Available   int64 `json:"available"`
 	Reserved    int64 `json:"reserved"`
 	Committed   int64 `json:"committed"`
 	InTransit   int64 `json:"in_transit"`
 	SafetyStock int64 `json:"safety_stock"`
-	Backordered int64 `json:"backordered"` // held or sold, and still to come
+	Backordered int64 `json:"backordered"` // held or sold ahead, and still to come
 }
 
 // AuditShard is one shard's part of an audit.

@@ -16,6 +16,7 @@ const (
 	EventReturnedLate EventType = "reservation.returned_late" // see EventData
 	EventShipped      EventType = "reservation.shipped"
 	EventShippedLate  EventType = "reservation.shipped_late" // see EventData
+	EventReady        EventType = "reservation.ready"        // it was sold ahead, and its last unit has come; it has a Receipt
 	EventWaiting      EventType = "reservation.waiting"      // on a waiting list
 	EventOffered      EventType = "reservation.offered"      // units have come for one that was waiting, which holds them now
 	EventUnlisted     EventType = "reservation.unlisted"     // it was waiting, and has ended before any units came
@@ -59,10 +60,11 @@ type EventData struct {
 	Reference   string       `json:"reference,omitempty"` // of a restock, the reason of an adjustment or a count, or the other SKU of a move
 }
 
-// Receipt is what is known of a sale after the retention.
+// Receipt is what is known of a sale also after the retention.
 type Receipt struct {
 	ID       string `json:"id"`
-	Lines    []Line `json:"lines"` // the units that were shipped or returned now
+	Lines    []Line `json:"lines"` // the units that were shipped or returned now; with EventReady all that are sold
 	Shipped  []Line `json:"shipped,omitempty"`
 	Returned []Line `json:"returned,omitempty"`
+	ReadyAt  Time   `json:"ready_at,omitzero"`
 }

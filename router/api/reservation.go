@@ -17,8 +17,8 @@ const (
 type Line struct {
 	SKU      string `json:"sku,omitempty"`
 	Quantity int64  `json:"quantity"`
-	// AnyOf, instead of SKU in a request to reserve or change, names several: the first that has all units is taken, and
-	// the answer has it as SKU. It is a pointer so that lines can be compared.
+	// AnyOf, instead of SKU in a request to reserve or change, names several: the first that has all units in stock is taken, else the first
+	// that can sell them ahead. The answer has it as SKU. It is a pointer so that lines can be compared.
 	AnyOf *[]string `json:"any_of,omitempty"`
 }
 
@@ -76,8 +76,10 @@ type Reservation struct {
 	// Shipped and Returned are the units of a sold reservation that were shipped, and returned, so far.
 	Shipped  []Line `json:"shipped,omitempty"`
 	Returned []Line `json:"returned,omitempty"`
-	// Backordered are the units that were not there yet when they were reserved.
+	// Backordered are the units that have not come yet.
 	Backordered []Line `json:"backordered,omitempty"`
+	// ReadyAt is when the last of them came, to the second, if the reservation was sold before. Since then it can go out.
+	ReadyAt Time `json:"ready_at,omitzero"`
 	// StatusNow is only in the answer to a repeated ReserveRequest, which is the
 	// first answer again: what the reservation is by now.
 	StatusNow Status `json:"status_now,omitempty"`
@@ -282,15 +284,17 @@ const (
 
 // Availability says whether a SKU can be bought, and how many units.
 type Availability struct {
-	SKU       string              `json:"sku"`
-	Status    SaleStatus          `json:"status"`
-	Available int64               `json:"available"`  // units that can be reserved now; 0 unless on sale
-	SoldOut   bool                `json:"sold_out"`   // no unit is left, whatever the status
-	MayReturn bool                `json:"may_return"` // no unit is left, but some are only held and may come back
-	OpensAt   Time                `json:"opens_at,omitzero"`
-	EndsAt    Time                `json:"ends_at,omitzero"`
-	AsOf      Time                `json:"as_of"`
-	Shards    []AvailabilityShard `json:"shards,omitempty"` // what a strong answer stands on
+	SKU        string              `json:"sku"`
+	Status     SaleStatus          `json:"status"`
+	Available  int64               `json:"available"`  // units that can be reserved now; 0 unless on sale
+	InStock    int64               `json:"in_stock"`   // those of them that are there; the others would be backordered
+	SoldOut    bool                `json:"sold_out"`   // no unit is left, whatever the status
+	MayReturn  bool                `json:"may_return"` // no unit is left, but some are only held and may come back
+	OpensAt    Time                `json:"opens_at,omitzero"`
+	EndsAt     Time                `json:"ends_at,omitzero"`
+	ExpectedAt Time                `json:"expected_at,omitzero"` // when more are to come, if the shop says so and that is still ahead
+	AsOf       Time                `json:"as_of"`
+	Shards     []AvailabilityShard `json:"shards,omitempty"` // what a strong answer stands on
 }
 
 // AvailabilityShard is what one shard has of a SKU after Applied commands.

@@ -30,12 +30,13 @@ const (
 // Policy is what the owner of a SKU decides about its sale, but for the safety
 // stock, which is one of the sums.
 type Policy struct {
-	BackorderLimit    int64       `json:"backorder_limit"`     // so many may be sold before they are there
-	LowAt             int64       `json:"low_at"`              // with so many left an event tells that the SKU runs low; 0: none does
-	MaxPerReservation int64       `json:"max_per_reservation"` // 0: no limit
-	MaxPerBuyer       int64       `json:"max_per_buyer"`       // 0: no limit
-	DefaultTTLSeconds int64       `json:"default_ttl_seconds"` // when the request names none
-	MaxTTLSeconds     int64       `json:"max_ttl_seconds"`     // at most 2,592,000 (30 days)
+	BackorderLimit    int64       `json:"backorder_limit"`      // so many may be sold before they are there
+	ExpectedAt        Time        `json:"expected_at,omitzero"` // when more are to come, for the shop window; 0: nobody says
+	LowAt             int64       `json:"low_at"`               // with so many left an event tells that the SKU runs low; 0: none does
+	MaxPerReservation int64       `json:"max_per_reservation"`  // 0: no limit
+	MaxPerBuyer       int64       `json:"max_per_buyer"`        // 0: no limit
+	DefaultTTLSeconds int64       `json:"default_ttl_seconds"`  // when the request names none
+	MaxTTLSeconds     int64       `json:"max_ttl_seconds"`      // at most 2,592,000 (30 days)
 	LateConfirm       LateConfirm `json:"late_confirm"`
 	SaleStartsAt      Time        `json:"sale_starts_at,omitzero"` // 0: open since ever
 	SaleEndsAt        Time        `json:"sale_ends_at,omitzero"`   // 0: never ends; else the first moment that is closed
@@ -48,6 +49,7 @@ type Policy struct {
 // its default.
 type PolicyRequest struct {
 	BackorderLimit    int64       `json:"backorder_limit,omitzero"`
+	ExpectedAt        Time        `json:"expected_at,omitzero"`
 	LowAt             int64       `json:"low_at,omitzero"`
 	MaxPerReservation int64       `json:"max_per_reservation,omitzero"`
 	MaxPerBuyer       int64       `json:"max_per_buyer,omitzero"`
@@ -101,7 +103,7 @@ func (r *PatchSKURequest) validateBundle() (errs []FieldError) {
 		name  string
 		given bool
 	}{
-		{"safety_stock", r.SafetyStock != 0}, {"backorder_limit", r.BackorderLimit != 0}, {"low_at", r.LowAt != 0},
+		{"safety_stock", r.SafetyStock != 0}, {"backorder_limit", r.BackorderLimit != 0}, {"expected_at", r.ExpectedAt != 0}, {"low_at", r.LowAt != 0},
 		{"max_per_buyer", r.MaxPerBuyer != 0}, {"default_ttl_seconds", r.DefaultTTLSeconds != 0 && r.DefaultTTLSeconds != usualTTL},
 		{"max_ttl_seconds", r.MaxTTLSeconds != 0 && r.MaxTTLSeconds != longestTTL}, {"late_confirm", r.LateConfirm == LateConfirmReject}, {"watch", r.Watch},
 	} {

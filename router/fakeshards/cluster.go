@@ -181,12 +181,14 @@ func (c *Cluster) apply(shard allocator.ShardID, cmd []byte) []byte {
 	return res.AppendTo(nil)
 }
 
-// Deliver delivers all messages. c.Mu is held.
+// Deliver delivers all messages, and those to which they lead. c.Mu is held.
 func (c *Cluster) Deliver() {
-	for i := range c.States {
-		for j := range c.States {
-			if i != j {
-				c.Carry(allocator.ShardID(i), allocator.ShardID(j))
+	for more := true; more; {
+		more = false
+		for from, s := range c.States {
+			for _, to := range s.Destinations() {
+				c.Carry(allocator.ShardID(from), to)
+				more = true
 			}
 		}
 	}

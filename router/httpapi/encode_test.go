@@ -65,7 +65,7 @@ func TestAppendLateReturn(t *testing.T) {
 func TestDocumentIsComplete(t *testing.T) {
 	full := aReservation
 	full.BuyerID, full.Reference, full.Ended, full.Place, full.Revision, full.StatusNow = "b", "r", fakeNow, 1, 2, allocator.StatusExpired
-	full.Shipped, full.Returned, full.Backordered = full.Lines, full.Lines, full.Lines
+	full.Shipped, full.Returned, full.Backordered, full.Ready = full.Lines, full.Lines, full.Lines, fakeNow
 	document := reflect.ValueOf(router.Document(someMark, &full))
 	for i := range document.NumField() {
 		if document.Field(i).IsZero() {

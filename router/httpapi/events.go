@@ -38,6 +38,7 @@ var eventTypes = map[allocator.EventKind]api.EventType{
 	allocator.EventReturnedLate: api.EventReturnedLate,
 	allocator.EventShipped:      api.EventShipped,
 	allocator.EventShippedLate:  api.EventShippedLate,
+	allocator.EventReady:        api.EventReady,
 	allocator.EventWaiting:      api.EventWaiting,
 	allocator.EventOffered:      api.EventOffered,
 	allocator.EventUnlisted:     api.EventUnlisted,
@@ -224,7 +225,7 @@ func concerns(e *events.Event, sku allocator.SKU) bool {
 
 // sees reports whether the client can read an event, and its token is good for it.
 func (w *eventWriter) sees(e *events.Event) bool {
-	if w.old && (e.Kind == allocator.EventShippedLate || e.Kind == allocator.EventBuyerErased) {
+	if w.old && (e.Kind == allocator.EventShippedLate || e.Kind == allocator.EventReady || e.Kind == allocator.EventBuyerErased) {
 		return false
 	}
 	if w.token == nil || w.token.SKUPrefix == "" {
@@ -247,7 +248,7 @@ func (w *eventWriter) eventText(cluster uint32, shard allocator.ShardID, e *even
 	b = append(append(b, `","type":"`...), eventTypes[e.Kind]...)
 	b = appendTime(append(b, '"'), `,"timestamp":`, e.Event.At)
 	switch {
-	case e.Kind == allocator.EventReturnedLate || e.Kind == allocator.EventShippedLate:
+	case e.Kind == allocator.EventReturnedLate || e.Kind == allocator.EventShippedLate || e.Kind == allocator.EventReady:
 		return append(w.appendLate(append(b, `,"data":{`...), e), "}}"...)
 	case e.Kind == allocator.EventBuyerErased:
 		return append(appendString(append(b, `,"data":{"buyer_id":`...), e.Reservation.BuyerID), "}}"...)
@@ -264,7 +265,7 @@ func (w *eventWriter) eventText(cluster uint32, shard allocator.ShardID, e *even
 	return append(b, '}')
 }
 
-// appendLate writes what an event tells of a sale without a record. Programs of earlier versions know only returns,
+// appendLate writes what an event tells of a sale that may have no record. Programs of earlier versions know only returns,
 // and take every other reservation for a whole one.
 func (w *eventWriter) appendLate(b []byte, e *events.Event) []byte {
 	all := router.Document(w.ids, &e.Reservation)
@@ -273,8 +274,8 @@ func (w *eventWriter) appendLate(b []byte, e *events.Event) []byte {
 		returned := allocator.Reservation{ID: e.Reservation.ID, Status: e.Reservation.Status, Lines: e.Reservation.Lines}
 		b, comma = appendReservation(append(b, `"reservation":`...), w.ids, &returned), ","
 	}
-	if len(all.Shipped)+len(all.Returned) > 0 {
-		b = appendDocument(append(append(b, comma...), `"receipt":`...), &api.Receipt{ID: all.ID, Lines: all.Lines, Shipped: all.Shipped, Returned: all.Returned})
+	if len(all.Shipped)+len(all.Returned) > 0 || all.ReadyAt != 0 {
+		b = appendDocument(append(append(b, comma...), `"receipt":`...), &api.Receipt{ID: all.ID, Lines: all.Lines, Shipped: all.Shipped, Returned: all.Returned, ReadyAt: all.ReadyAt})
 	}
 	return b
 }

@@ -291,7 +291,7 @@ func TestSoldAhead(t *testing.T) {
 		t.Errorf("13 of 10 are held: %+v", s)
 	}
 	h.do("PATCH", "/v1/skus/mug", `{"backorder_limit":1}`).want(http.StatusOK)
-	if s := h.sums("mug"); s.Available != 0 || s.Backordered != 3 || s.Short != 2 {
+	if s := h.sums("mug"); s.Available != 0 || s.Backordered != 3 || s.Short != 0 {
 		t.Errorf("nobody loses what was promised: %+v", s)
 	}
 	h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":1}`).problem(http.StatusConflict, "insufficient-stock")

@@ -138,7 +138,7 @@ var opsRoutes = []route{
 	{method: "DELETE", path: ofSKU + "/buyers/{buyer}", op: "reset_buyer", role: admin, repeatable: true, body: optional, state: stateOfBuyer, handle: with(resetBuyer)},
 	{method: "POST", path: "/v1/buyers/erase", op: "erase_buyer", role: admin, repeatable: true, handle: with(eraseBuyer)},
 	{method: "GET", path: ofReservation, op: opGet, role: read, sees: true, handle: getReservation},
-	{method: "GET", path: "/v1/reservations", op: "find_reservations", role: read, query: []string{"buyer", "key", "reference", "limit", "cursor"}, handle: findReservations},
+	{method: "GET", path: "/v1/reservations", op: "find_reservations", role: read, query: []string{"buyer", "key", "reference", "preorders", "sku", "limit", "cursor"}, handle: findReservations},
 	{method: "GET", path: ofSKU + "/audit", op: "audit", role: read, handle: audit},
 	{method: "GET", path: ofSKU + "/history", op: "get_history", role: read, query: []string{"since", "until", "step"}, handle: getHistory},
 	{method: "GET", path: "/v1/diary", op: "list_notes", role: read, query: []string{"since", "until", "sku", "limit", "cursor"}, handle: getDiary},

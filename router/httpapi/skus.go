@@ -244,18 +244,21 @@ func listReservations(c *call) error {
 	return c.reservations(found, cursor, err)
 }
 
-// findReservations is GET /v1/reservations: what somebody holds, and has bought lately.
+// findReservations is GET /v1/reservations: what somebody holds and has bought, or what was sold ahead.
 func findReservations(c *call) error {
 	ask := router.OpenQuery{
 		BuyerID: c.query.Get("buyer"), Key: c.query.Get("key"), Reference: c.query.Get("reference"), Sold: true, Cursor: c.query.Get("cursor"), Limit: c.page(),
+		SKU: c.query.Get("sku"), Preorders: preorders[c.query.Get("preorders")],
 	}
-	if ask.BuyerID+ask.Key+ask.Reference == "" {
-		c.badParam("buyer", "is missing: give buyer, key or reference")
+	if ask.BuyerID+ask.Key+ask.Reference == "" && ask.Preorders == 0 {
+		c.badParam("buyer", "is missing: give buyer, key, reference or preorders")
 		return c.faults()
 	}
 	found, cursor, err := c.Router.OpenReservations(c.ctx, ask)
 	return c.reservations(found, cursor, err)
 }
+
+var preorders = map[string]allocator.Preorders{"waiting": allocator.PreordersWaiting, "ready": allocator.PreordersReady}
 
 // reservations answers with a page of those that the sender may see.
 func (c *call) reservations(found []allocator.Reservation, cursor string, err error) error {

@@ -28,8 +28,8 @@ CREATE INDEX IF NOT EXISTS stockade_movements_at ON stockade_movements (at);`
 // notAllowed is the code of PostgreSQL for what a role may not do.
 const notAllowed = "42501"
 
-// movementsThere reports whether the table can be written to.
-const movementsThere = `SELECT coalesce(has_table_privilege(to_regclass('stockade_movements'), 'INSERT'), false)`
+// tableThere reports whether a table can be written to.
+const tableThere = `SELECT coalesce(has_table_privilege(to_regclass($1), 'INSERT'), false)`
 
 const (
 	putMovements = `
@@ -46,17 +46,19 @@ WHERE r.status = 'confirmed' AND l.reservation = ANY($1)`
 	onHand = `SELECT sku, on_hand FROM stockade_skus WHERE sku = ANY($1)`
 )
 
-// openMovements makes the table of movements if there is none.
-func (p *Postgres) openMovements(ctx context.Context) error {
-	if err := p.conn.QueryRow(ctx, movementsThere).Scan(&p.moves); err != nil || p.moves {
-		return err
+// openNewer makes a table that earlier versions did not have, if there is none. It reports whether that can be written to.
+func (p *Postgres) openNewer(ctx context.Context, name, create string) (there bool, err error) {
+	if err := p.conn.QueryRow(ctx, tableThere, name).Scan(&there); err != nil || there {
+		return there, err
 	}
-	_, err := p.conn.Exec(ctx, movementTables)
+	_, err = p.conn.Exec(ctx, create)
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok && refused.Code == notAllowed {
-		return nil
+		return false, nil
 	}
-	p.moves = err == nil
-	return err
+	if err == nil { // it may have been there, and be another role's
+		err = p.conn.QueryRow(ctx, tableThere, name).Scan(&there)
+	}
+	return there, err
 }
 
 // line names a SKU of a reservation.
@@ -90,7 +92,7 @@ func newLedger(ctx context.Context, tx pgx.Tx, events []api.Event) (*ledger, err
 		switch e := &events[i]; {
 		case e.Data.SKU != nil:
 			skus = append(skus, e.Data.SKU.SKU)
-		case e.Data.Receipt != nil:
+		case e.Data.Receipt != nil && e.Type != api.EventReady:
 			ids = append(ids, e.Data.Receipt.ID)
 		case e.Data.Reservation != nil && e.Data.Reservation.Status == api.StatusConfirmed && e.Type != api.EventConfirmed:
 			ids = append(ids, e.Data.Reservation.ID)

@@ -27,9 +27,10 @@ type Postgres struct {
 	// Owns reports whether the id of a reservation is one of the cluster's, which it still is after a restore.
 	Owns func(ctx context.Context, id string) (bool, error)
 
-	conn    *pgx.Conn
-	moves   bool             // there is a table of movements
-	charset *charmap.Charmap // nil: texts are kept as they are
+	conn      *pgx.Conn
+	moves     bool             // there is a table of movements
+	preorders bool             // and one of pre-orders
+	charset   *charmap.Charmap // nil: texts are kept as they are
 }
 
 // tables are made where the connection's search_path begins. Reservations stay when the cluster has
@@ -102,8 +103,11 @@ func (p *Postgres) Open(ctx context.Context) (after string, err error) {
 			return "", fmt.Errorf("make the tables: %w", err)
 		}
 	}
-	if err := p.openMovements(ctx); err != nil {
+	if p.moves, err = p.openNewer(ctx, "stockade_movements", movementTables); err != nil {
 		return "", fmt.Errorf("look for the table of movements: %w", err)
+	}
+	if p.preorders, err = p.openNewer(ctx, "stockade_preorders", preorderTable); err != nil {
+		return "", fmt.Errorf("look for the table of pre-orders: %w", err)
 	}
 	if err := p.checkCluster(ctx); err != nil {
 		return "", err
@@ -201,6 +205,9 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 	if err := p.queue(batch, events); err != nil {
 		return Result{}, err
 	}
+	if p.preorders {
+		queuePreorders(batch, events)
+	}
 	batch.Queue(putPosition, after)
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
@@ -272,12 +279,7 @@ func (p *Postgres) queueReservations(batch *pgx.Batch, all map[string]*api.Reser
 		ids, statuses = append(ids, id), append(statuses, string(r.Status))
 		buyers, references = append(buyers, p.storable(r.BuyerID)), append(references, p.storable(r.Reference))
 		created, expires = append(created, r.CreatedAt.Time()), append(expires, r.ExpiresAt.Time())
-		end := (*time.Time)(nil)
-		if r.EndedAt != 0 {
-			at := r.EndedAt.Time()
-			end = &at
-		}
-		ended = append(ended, end)
+		ended = append(ended, optionalTime(r.EndedAt))
 		for _, l := range r.Lines {
 			lineOf, skus, quantities = append(lineOf, id), append(skus, l.SKU), append(quantities, l.Quantity)
 		}

@@ -12,7 +12,7 @@ import (
 // exported are the fields of an export, in their order. Read reads them all.
 var exported = []string{
 	fieldSKU, fieldAvailable, fieldOnHand, fieldBooked, fieldSafety, "backorder_limit", "low_at", "max_per_reservation", "max_per_buyer", "default_ttl_seconds", "max_ttl_seconds",
-	"late_confirm", "sale_starts_at", "sale_ends_at", "watch", "require_token", "buyer_required", "components", "metadata",
+	"late_confirm", "sale_starts_at", "sale_ends_at", "watch", "require_token", "buyer_required", "components", "metadata", "expected_at",
 }
 
 // Headings is the first row of an export. By its byte-order mark spreadsheets know UTF-8.
@@ -39,7 +39,7 @@ func Cells(s *api.SKU) []string {
 	return []string{
 		literal(s.SKU), number(there), number(s.OnHand), number(s.Booked), number(s.SafetyStock), number(s.BackorderLimit), number(s.LowAt), number(s.MaxPerReservation), number(s.MaxPerBuyer),
 		number(s.DefaultTTLSeconds), number(s.MaxTTLSeconds), string(s.LateConfirm), moment(s.SaleStartsAt), moment(s.SaleEndsAt),
-		strconv.FormatBool(s.Watch), strconv.FormatBool(s.RequireToken), strconv.FormatBool(s.BuyerRequired), components, string(s.Metadata),
+		strconv.FormatBool(s.Watch), strconv.FormatBool(s.RequireToken), strconv.FormatBool(s.BuyerRequired), components, string(s.Metadata), moment(s.ExpectedAt),
 	}
 }
 

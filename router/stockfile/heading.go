@@ -40,7 +40,7 @@ var kinds = map[string]kind{
 	fieldSKU: isText, fieldPlace: isText, "late_confirm": isText,
 	fieldOnHand: isNumber, fieldAvailable: isNumber, fieldStock: isNumber, fieldCounted: isNumber, fieldWas: isNumber, fieldBooked: isNumber,
 	fieldSafety: isNumber, "backorder_limit": isNumber, "low_at": isNumber, "max_per_reservation": isNumber, "max_per_buyer": isNumber, "default_ttl_seconds": isNumber, "max_ttl_seconds": isNumber,
-	"watch": isFlag, "require_token": isFlag, "buyer_required": isFlag, "sale_starts_at": isTime, "sale_ends_at": isTime, fieldCountedAt: isTime, "components": isObject, "metadata": isObject,
+	"watch": isFlag, "require_token": isFlag, "buyer_required": isFlag, "sale_starts_at": isTime, "sale_ends_at": isTime, "expected_at": isTime, fieldCountedAt: isTime, "components": isObject, "metadata": isObject,
 }
 
 // references are headings of SKUs in French shops. Beside another one that can be, they are for something else.

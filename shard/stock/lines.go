@@ -215,6 +215,13 @@ func (l *lines) waiting(sku allocator.SKU, look func()) int {
 	return l.desk.Waiting(sku)
 }
 
+// lastWait is until when somebody waits in line for units of a SKU to come back; zero: nobody does.
+func (l *lines) lastWait(sku allocator.SKU) time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.desk.LastWait(sku)
+}
+
 // markScarce remembers that somebody was refused a SKU: for a while requests for it are looked at
 // before the log.
 func (l *lines) markScarce(sku allocator.SKU) {

@@ -161,7 +161,7 @@ func (pl *puller) refuse(r *request, a line.Action) {
 		return
 	}
 	command := r.Command
-	if k := allocator.CommandKind(command); !reserve && k != allocator.KindWait {
+	if k := allocator.CommandKind(command); !reserve && k != allocator.KindWait && k != allocator.KindTurn {
 		// The log keeps such a refusal, with what there is in all shards.
 		command = allocator.Left{SKU: a.SKU, Units: a.Units}.AppendTo(slices.Clip(command))
 	}

@@ -28,6 +28,9 @@ func (s *Stock) spread(command, result []byte) {
 	}
 	var here allocator.BucketReport
 	s.Replica.Read(func(st *allocator.State) { here = st.Level(sku) })
+	if here.Policy.BackorderLimit > 0 { // else its anchor would sell ahead while the units lie elsewhere
+		return
+	}
 	buckets[s.Shard].Available = here.Available
 	deadline := time.Now().Add(spreadTimeout)
 	for _, m := range rebalance.Spread(s.Shard, min(units, here.Available), buckets) {

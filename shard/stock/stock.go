@@ -121,7 +121,7 @@ func (s *Stock) Propose(p *shardrpc.Proposal) {
 		if !s.attempts.Enter(key, p) {
 			return
 		}
-		if l != nil && s.serves() && l.admission.bypass(p) {
+		if l != nil && s.serves() && (l.admission.bypass(p) || l.admission.behindLine(p)) {
 			return
 		}
 	} else if len(p.Claims) > 0 {
@@ -141,7 +141,7 @@ func reserveKey(p *shardrpc.Proposal) (key allocator.Key, ok bool) {
 	if p.Final {
 		return key, false
 	}
-	return allocator.ReserveKey(p.Command)
+	return allocator.AttemptKey(p.Command)
 }
 
 // serves reports whether this replica leads and is ready. When a term ends, serves turns false before
@@ -214,7 +214,7 @@ func (s *Stock) share(attempts []*shardrpc.Proposal, other []byte, r shardrpc.Re
 		switch {
 		case known:
 			s.commit(p.Span, p.Command, p.Deadline, func(c raftfsm.Completion) { p.Done(s.response(p.Command, c)) })
-		case r.Outcome != shardrpc.NotApplied && allocator.SameRequest(other, p.Command):
+		case r.Outcome != shardrpc.NotApplied && code != allocator.CodeNotThere && allocator.SameRequest(other, p.Command):
 			p.Done(r)
 		default:
 			s.Propose(p)

@@ -17,6 +17,8 @@ export interface Availability {
   status: 'paused' | 'not_open' | 'ended' | 'sold_out' | 'on_sale'
   /** Units that can be reserved now; 0 unless the status is on_sale. */
   available: number
+  /** Those of them that are there. */
+  in_stock: number
   /** No unit is left anywhere, nor on its way, whatever the status. */
   sold_out: boolean
   /** No unit is left, but not all are sold: some are held by open reservations and may come back. */
@@ -25,6 +27,8 @@ export interface Availability {
   opens_at?: string
   /** When the sale ends or ended. */
   ends_at?: string
+  /** When more units are to come, as the SKU's policy says. */
+  expected_at?: string
   /** When this was read. */
   as_of: string
   /** With consistency=strong: what each shard has, read so that no unit is missed or counted twice. */
@@ -111,7 +115,7 @@ export interface Event {
   /** Names the event: the same whenever and wherever it is read, and never used again, also after a backup was restored. */
   id?: string
   /** What happened. */
-  type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present'
+  type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.ready' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present'
   timestamp?: string
   data?: EventData
 }
@@ -120,7 +124,7 @@ export interface Event {
 export interface EventData {
   /** With reservation.returned_late nothing more is known than its id, and lines are the units that were returned. */
   reservation?: Reservation | LateReturn
-  /** With reservation.returned_late and reservation.shipped_late, if it was sold since the cluster uses format 4. */
+  /** With reservation.ready. */
   receipt?: Record<string, unknown>
   sku?: SKUSummary
   /** With buyer.erased: who is to be forgotten. */
@@ -276,6 +280,7 @@ export type ProblemCode =
   | 'return-period-over'
   | 'lines-exceed-reservation'
   | 'from-required'
+  | 'reservation-backordered'
   | 'reservation-expired'
   | 'sku-not-found'
   | 'precondition-failed'
@@ -353,8 +358,10 @@ export interface Reservation {
   shipped?: HeldLine[]
   /** Units that were returned so far. */
   returned?: HeldLine[]
-  /** Units that were not there yet when they were reserved. */
+  /** Units that have not come yet. */
   backordered?: HeldLine[]
+  /** If it was sold with backordered units: when the last of them came, to the second. */
+  ready_at?: string
   /** Only in the answer to a repeated request to reserve. */
   status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting'
 }
@@ -371,7 +378,7 @@ export interface SKU {
   /** Of the policy; the ETag. */
   version: number
   paused: boolean
-  /** Units in the house: available + reserved + committed + in_transit + safety_stock - short - backorder_limit. */
+  /** Units in the house: available + reserved + committed + in_transit + safety_stock - max(backorder_limit, backordered + short). */
   on_hand: number
   booked: number
   short: number
@@ -393,6 +400,8 @@ export interface SKU {
   buckets: Bucket[]
   /** So many units may be sold before they are there. */
   backorder_limit: number
+  /** When more units are to come, as the shop says. */
+  expected_at?: string
   /** With so few units left the event sku.low tells it; 0: never. */
   low_at: number
   /** 0: no limit. */
@@ -446,6 +455,8 @@ export interface SKUSummary {
   safety_stock: number
   /** So many units may be sold before they are there. */
   backorder_limit: number
+  /** When more units are to come, as the shop says. */
+  expected_at?: string
   /** With so few units left the event sku.low tells it; 0: never. */
   low_at: number
   /** 0: no limit. */
@@ -507,6 +518,10 @@ export interface FindReservationsRequest {
   cursor?: string | undefined
   /** Only the one that was made with this Idempotency-Key. */
   key?: string | undefined
+  /** Only those that were sold before their units had come. */
+  preorders?: 'ready' | 'waiting' | undefined
+  /** Only those with this SKU. */
+  sku?: string | undefined
 }
 
 export interface ReserveRequest {
@@ -741,6 +756,8 @@ export interface PutSkuRequest {
   metadata?: Record<string, unknown> | undefined
   /** Names the request, so that it can be repeated; without one the client makes it. */
   key?: string | undefined
+  /** When more units are to come, for the shop window. */
+  expected_at?: string | undefined
 }
 
 export interface PatchSkuRequest {
@@ -772,6 +789,8 @@ export interface PatchSkuRequest {
   components?: Component[] | undefined
   /** Merged into the present one by the same rules. */
   metadata?: Record<string, unknown> | null | undefined
+  /** When more units are to come, for the shop window. */
+  expected_at?: string | null | undefined
 }
 
 export interface DeleteSkuRequest {
@@ -902,7 +921,7 @@ export interface EventsRequest {
 
 /** The API. Requests about reservations go to the data port, most others about SKUs to the ops port. */
 export class Stockade extends Client {
-  /** Find what somebody holds, and has bought lately. */
+  /** Find what somebody holds and has bought, or what was sold ahead. */
   findReservations(request: FindReservationsRequest = {}): Promise<ReservationPage> {
     return this.send('GET', '/v1/reservations', request)
   }

@@ -1,8 +1,9 @@
 // What somebody holds and has bought, in all SKUs: for those who answer the phone.
 import {ask, attempt, duration, el, field, json, keyed, say, skuLink, skuPath, stamp, text, units} from './ui.js';
 import {live} from './live.js';
+import {preorders} from './preorders.js';
 
-const states = {reserved: 'held', confirmed: 'bought', canceled: 'canceled', expired: 'expired'};
+const states = {reserved: 'held', confirmed: 'bought', canceled: 'canceled', expired: 'expired', waiting: 'on the waiting list'};
 
 export function find(asked = '') {
   const rows = el('tbody');
@@ -29,7 +30,7 @@ export function find(asked = '') {
   if (asked) attempt(button, look, (message) => text(found, message));
   return {
     title: 'Find', sku: live.sku, update() {},
-    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Find a buyer')), form, found, el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Reservations'}, table)),
+    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Find a buyer')), form, found, el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Reservations'}, table), preorders()),
   };
 }
 
@@ -37,7 +38,7 @@ function row(r, again) {
   const left = Date.parse(r.expires_at) - Date.now();
   const held = r.status === 'reserved' && left > 0;
   const free = el('button', {onclick: () => release(r, r.lines[0].sku, again)}, 'Free');
-  return {element: el('tr', {}, el('td', {}, stamp(r.created_at)), el('td', {}, held ? `held for ${duration(left)}` : states[r.status]),
+  return {element: el('tr', {}, el('td', {}, stamp(r.created_at)), el('td', {}, held ? `held for ${duration(left)}` : states[r.status], r.backordered ? ', not there yet' : ''),
     el('td', {}, ...r.lines.flatMap((l, i) => [i ? ', ' : '', `${l.quantity} × `, el('a', {href: skuLink(l.sku)}, l.sku)])),
     el('td', {}, r.buyer_id ?? '–'), el('td', {}, r.reference ?? '–'), el('td', {}, held ? free : ''))};
 }

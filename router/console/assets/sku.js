@@ -4,6 +4,7 @@ import {buttons} from './actions.js';
 import {link} from './after.js';
 import {release} from './find.js';
 import {live} from './live.js';
+import {preorders} from './preorders.js';
 import {curve, hero, parts} from './stock.js';
 import {onWall} from './wall.js';
 
@@ -16,7 +17,7 @@ export function sku(name) {
   const made = components();
   const missing = el('p.empty', {}, 'Loading …');
   const figure = el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, el('a', {href: link(name)}, 'The whole sale'), ' · ', el('a', {href: onWall([name])}, 'For the wall')));
-  const open = held(name).element;
+  const open = el('div', {}, held(name).element, preorders(name));
   const there = el('div', {hidden: true}, top.element, el('div.wide-and-side', {}, made.element, figure, rules.element), shards.element, open);
   return {
     title: name, sku: name, element: el('div', {}, there, missing),
@@ -116,6 +117,8 @@ function policy(name) {
       ['Sold before it is there', count(sku.backorder_limit)], ['Runs low at', sku.low_at ? count(sku.low_at) : 'not told'],
       ['Paid late', sku.late_confirm === 'retake' ? 'sold, if there are units' : 'refused'],
     ];
+    if (sku.backordered) rows.push(['Still to come for buyers', count(sku.backordered)]);
+    if (sku.expected_at) rows.push(['More expected', new Date(sku.expected_at).toLocaleString('en-GB')]);
     for (const b of sku.borrowed ?? []) rows.push([`Goes back to ${b.from}`, `${count(b.quantity)}, at ${new Date(b.back_at).toLocaleString('en-GB')}`]);
     if (sku.sale_starts_at) rows.push(['Opens', new Date(sku.sale_starts_at).toLocaleString('en-GB')]);
     if (sku.sale_ends_at) rows.push(['Ends', new Date(sku.sale_ends_at).toLocaleString('en-GB')]);
@@ -134,7 +137,8 @@ function rules(name, sku) {
     title: `Rules of ${name}`, send: 'Save', text: 'An empty field is no limit. Units are then held for 600 seconds, or the longest time allowed if that is less.',
     fields: [el('div.pairs', {}, number('Units per reservation', 'max_per_reservation'), number('Units per buyer', 'max_per_buyer'),
       number('Seconds held', 'default_ttl_seconds'), number('Units kept back', 'safety_stock'),
-      number('Sold before it is there', 'backorder_limit'), number('Runs low at', 'low_at'), moment('Opens', 'sale_starts_at'), moment('Ends', 'sale_ends_at'))],
+      number('Sold before it is there', 'backorder_limit'), moment('More expected', 'expected_at'), moment('Opens', 'sale_starts_at'), moment('Ends', 'sale_ends_at'),
+      number('Runs low at', 'low_at'))],
     done: async (values) => {
       const body = {};
       for (const [key, value] of Object.entries(values)) body[key] = value === '' ? null : key.endsWith('_at') ? new Date(value).toISOString() : Number(value);

@@ -20,7 +20,7 @@ import (
 // TestEveryOutcomeHasARow: every outcome that can leave the cluster is in the table, in the order of precedence.
 func TestEveryOutcomeHasARow(t *testing.T) {
 	for _, code := range allocator.Codes() {
-		internal := slices.Contains([]allocator.Code{allocator.CodeOK, allocator.CodeSKUUnknown, allocator.CodeTransferGap, allocator.CodeOutboxFull, allocator.CodeMoved}, code)
+		internal := slices.Contains([]allocator.Code{allocator.CodeOK, allocator.CodeSKUUnknown, allocator.CodeTransferGap, allocator.CodeOutboxFull, allocator.CodeMoved, allocator.CodeNotThere}, code)
 		if row := byOutcome[code]; internal != (row == nil) {
 			t.Errorf("code %s: internal %v, row %v", code, internal, row != nil)
 		}

@@ -79,7 +79,7 @@ var refusals = []problem{
 	}, Explanation: api.Explanation{
 		Status: http.StatusGone,
 		Title:  "The time for returns is over",
-		What:   "Sold units can be returned for a time that the nodes' setting returns-for says, 60 days by default. It counts from the last shipment or, without one, from the confirm.",
+		What:   "Sold units can be returned for a time that the nodes' setting returns-for says, 60 days by default. It counts from the last shipment or, without one, from the confirm; for a pre-order from when its last unit came.",
 		Do:     "If the units have come back and can be sold again, add them with /restock on the ops port.",
 	}},
 	{outcome: allocator.CodeLinesExceedReservation, field: "/lines", detail: "lines has {requested} units of SKU {sku}, but only {available} can be confirmed or returned.", on: map[string]string{
@@ -96,6 +96,12 @@ var refusals = []problem{
 		Title:  "It is not clear which units come back",
 		What:   "The reservation was shipped in part. The units that are returned may be some that never left, so that a part of the order is canceled, or some that were with the buyer.",
 		Do:     "Send from with unshipped or shipped.",
+	}},
+	{outcome: allocator.CodeReservationBackordered, detail: "{requested} units of SKU {sku} have not come for reservation {reservation}, so not all of it can have left. Tell their delivery and send this again, or name the lines that have left.", Explanation: api.Explanation{
+		Status: http.StatusConflict,
+		Title:  "Some units have not come yet",
+		What:   "A shipment without lines says that everything has left, and the reservation was sold ahead and still lacks units: see its backordered.",
+		Do:     "If they have come, tell the delivery with /restock on the ops port, and send this again. For a parcel with a part of the order, or one that has left before its turn, send lines and an Idempotency-Key.",
 	}},
 	{outcome: allocator.CodeReservationExpired, detail: "Reservation {reservation} expired at {expires}.", on: map[string]string{
 		"confirm": "Reservation {reservation} expired at {expires}, and SKU {sku} has {available} units left, not the {requested} that it held. Make a new one if the units are still wanted.",

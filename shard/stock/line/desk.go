@@ -115,6 +115,18 @@ func (d *Desk) Waiting(sku allocator.SKU) (n int) {
 	return n
 }
 
+// LastWait is the latest WaitUntil in the line of a SKU.
+func (d *Desk) LastWait(sku allocator.SKU) (until time.Time) {
+	if q := d.lines[sku]; q != nil {
+		for _, e := range q.entries {
+			if !e.gone && e.WaitUntil.After(until) {
+				until = e.WaitUntil
+			}
+		}
+	}
+	return until
+}
+
 // Stranded reports whether a request needs a SKU whose anchor does not answer, and many wait for that already.
 func (d *Desk) Stranded(now time.Time, needs []Need) (anchor allocator.ShardID, ok bool) {
 	for _, n := range needs {

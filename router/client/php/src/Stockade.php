@@ -11,7 +11,7 @@ namespace Stockade;
  * Give what a request has as named arguments: $stockade->reserve(sku: 'demo', quantity: 1)
  *
  * @phpstan-type Admission array{sku: string, admit: int, more_later: bool, as_of: string}
- * @phpstan-type Availability array{sku: string, status: 'paused' | 'not_open' | 'ended' | 'sold_out' | 'on_sale', available: int, sold_out: bool, may_return: bool, opens_at?: string, ends_at?: string, as_of: string, shards?: list<AvailabilityShard>}
+ * @phpstan-type Availability array{sku: string, status: 'paused' | 'not_open' | 'ended' | 'sold_out' | 'on_sale', available: int, in_stock: int, sold_out: bool, may_return: bool, opens_at?: string, ends_at?: string, expected_at?: string, as_of: string, shards?: list<AvailabilityShard>}
  * @phpstan-type AvailabilityList array{data: list<Availability>, unknown: list<string>}
  * @phpstan-type AvailabilityPage array{data: list<Availability>, next_cursor: string | null}
  * @phpstan-type AvailabilityShard array{shard: int, applied: int, available: int, in_transit: int, waiting: int}
@@ -21,7 +21,7 @@ namespace Stockade;
  * @phpstan-type CartLine array{sku?: string, any_of?: list<string>, quantity: int}
  * @phpstan-type Component array{sku: string, quantity: int}
  * @phpstan-type ErasedBuyer array{erased: int, silent: list<string>}
- * @phpstan-type Event array{cursor?: string, id?: string, type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present', timestamp?: string, data?: EventData}
+ * @phpstan-type Event array{cursor?: string, id?: string, type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.ready' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present', timestamp?: string, data?: EventData}
  * @phpstan-type EventData array{reservation?: Reservation | LateReturn, receipt?: array<string, mixed>, sku?: SKUSummary, buyer_id?: string, change?: int, left?: int, reference?: string}
  * @phpstan-type FieldError array{pointer?: string, column?: string, header?: string, parameter?: string, detail: string}
  * @phpstan-type HeldLine array{sku: string, quantity: int}
@@ -32,13 +32,13 @@ namespace Stockade;
  * @phpstan-type Note array{at: string, operation: string, target: array<string, mixed>, who: string, request_id: string, before?: array<string, mixed>, after?: array<string, mixed>, detail?: array<string, mixed>, unknown?: bool}
  * @phpstan-type Notes array{data: list<Note>, next_cursor: string | null, silent: list<string>}
  * @phpstan-type Problem array{type: string, title: string, status: int, detail: string, code: ProblemCode, retryable: bool, sku?: string, requested?: int, available?: int, limit?: int, shard?: int, since?: string, reservation?: Reservation, errors?: list<FieldError>, shortages?: list<Shortage>, shards?: list<ShardReadiness>}
- * @phpstan-type ProblemCode 'idempotency-key-reused'|'idempotency-key-expired'|'reservation-not-found'|'reservation-canceled'|'reservation-confirmed'|'reservation-waiting'|'reservation-not-confirmed'|'return-period-over'|'lines-exceed-reservation'|'from-required'|'reservation-expired'|'sku-not-found'|'precondition-failed'|'booked-too-high'|'count-too-old'|'sku-exists'|'sku-on-sale'|'purchase-token-required'|'buyer-required'|'sku-paused'|'sale-not-open'|'quantity-limit-exceeded'|'ttl-limit-exceeded'|'buyer-limit-exceeded'|'buyer-counted-elsewhere'|'waitlist-full'|'sku-has-components'|'insufficient-stock'|'below-reserved'|'buyer-has-reservations'|'invalid-request'|'path-not-found'|'shipping-unknown'|'sku-is-component'|'sale-start-dropped'|'events-compacted'|'method-not-allowed'|'cross-origin-refused'|'unauthorized'|'forbidden'|'rate-limited'|'token-not-found'|'node-not-found'|'cluster-change-refused'|'backup-damaged'|'backup-does-not-fit'|'cluster-in-use'|'backup-incomplete'|'overloaded'|'memory-full'|'deadline-exceeded'|'shard-unavailable'|'stock-unreachable'|'not-ready'|'not-live'|'outcome-unknown'|'internal-error'
+ * @phpstan-type ProblemCode 'idempotency-key-reused'|'idempotency-key-expired'|'reservation-not-found'|'reservation-canceled'|'reservation-confirmed'|'reservation-waiting'|'reservation-not-confirmed'|'return-period-over'|'lines-exceed-reservation'|'from-required'|'reservation-backordered'|'reservation-expired'|'sku-not-found'|'precondition-failed'|'booked-too-high'|'count-too-old'|'sku-exists'|'sku-on-sale'|'purchase-token-required'|'buyer-required'|'sku-paused'|'sale-not-open'|'quantity-limit-exceeded'|'ttl-limit-exceeded'|'buyer-limit-exceeded'|'buyer-counted-elsewhere'|'waitlist-full'|'sku-has-components'|'insufficient-stock'|'below-reserved'|'buyer-has-reservations'|'invalid-request'|'path-not-found'|'shipping-unknown'|'sku-is-component'|'sale-start-dropped'|'events-compacted'|'method-not-allowed'|'cross-origin-refused'|'unauthorized'|'forbidden'|'rate-limited'|'token-not-found'|'node-not-found'|'cluster-change-refused'|'backup-damaged'|'backup-does-not-fit'|'cluster-in-use'|'backup-incomplete'|'overloaded'|'memory-full'|'deadline-exceeded'|'shard-unavailable'|'stock-unreachable'|'not-ready'|'not-live'|'outcome-unknown'|'internal-error'
  * @phpstan-type PurchaseToken array{token: string, expires_at: string}
- * @phpstan-type Reservation array{id: string, status: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', lines: list<HeldLine>, buyer_id?: string, reference?: string, created_at: string, expires_at: string, ended_at?: string, place?: int, revision?: int, shipped?: list<HeldLine>, returned?: list<HeldLine>, backordered?: list<HeldLine>, status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting'}
+ * @phpstan-type Reservation array{id: string, status: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', lines: list<HeldLine>, buyer_id?: string, reference?: string, created_at: string, expires_at: string, ended_at?: string, place?: int, revision?: int, shipped?: list<HeldLine>, returned?: list<HeldLine>, backordered?: list<HeldLine>, ready_at?: string, status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting'}
  * @phpstan-type ReservationPage array{data: list<Reservation>, next_cursor: string | null}
- * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, as_of: string, effective_at?: string, pending_shards?: list<int>}
+ * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, as_of: string, effective_at?: string, pending_shards?: list<int>}
  * @phpstan-type SKUPage array{data: list<SKUSummary>, next_cursor: string | null}
- * @phpstan-type SKUSummary array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available?: int, rate?: float, safety_stock: int, backorder_limit: int, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, created_at: string, updated_at: string}
+ * @phpstan-type SKUSummary array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available?: int, rate?: float, safety_stock: int, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, created_at: string, updated_at: string}
  * @phpstan-type SKUVersion array{sku: string, version: int, effective_at?: string, pending_shards?: list<int>}
  * @phpstan-type ShardReadiness array{shard: int, ready: bool, missing?: string, since?: string}
  * @phpstan-type Shortage array{sku: string, requested: int, available: int}
@@ -46,13 +46,15 @@ namespace Stockade;
 final class Stockade extends Client
 {
     /**
-     * Find what somebody holds, and has bought lately.
+     * Find what somebody holds and has bought, or what was sold ahead.
      *
      * @param string|null $buyer Only those of this buyer.
      * @param string|null $reference Only those with this reference.
      * @param int|null $limit Reservations on the page, at most 249.
      * @param string|null $cursor next_cursor of the page before.
      * @param string|null $key Only the one that was made with this Idempotency-Key.
+     * @param 'ready' | 'waiting'|null $preorders Only those that were sold before their units had come.
+     * @param string|null $sku Only those with this SKU.
      * @return ReservationPage
      */
     public function findReservations(
@@ -61,6 +63,8 @@ final class Stockade extends Client
         ?int $limit = null,
         ?string $cursor = null,
         ?string $key = null,
+        ?string $preorders = null,
+        ?string $sku = null,
     ): array {
         return $this->send('GET', '/v1/reservations', get_defined_vars());
     }
@@ -439,6 +443,7 @@ final class Stockade extends Client
      * @param list<Component>|null $components What one unit consists of, such as a lamp and two bulbs.
      * @param array<string, mixed>|null $metadata Anything of yours, at most 4,096 bytes as canonical JSON (RFC 8785, numbers as they are written).
      * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
+     * @param string|null $expected_at When more units are to come, for the shop window.
      * @return SKU | SKUVersion
      */
     public function putSku(
@@ -462,6 +467,7 @@ final class Stockade extends Client
         ?array $components = null,
         ?array $metadata = null,
         ?string $key = null,
+        ?string $expected_at = null,
     ): array {
         $key ??= self::newKey();
         return $this->send('PUT', '/v1/skus/{sku}', get_defined_vars());

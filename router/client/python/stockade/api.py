@@ -20,6 +20,7 @@ ProblemCode = Literal[
     "return-period-over",
     "lines-exceed-reservation",
     "from-required",
+    "reservation-backordered",
     "reservation-expired",
     "sku-not-found",
     "precondition-failed",
@@ -81,10 +82,12 @@ class Availability(TypedDict):
     sku: str
     status: Literal["paused", "not_open", "ended", "sold_out", "on_sale"]  # Whether it can be bought, and if not, why: the first of these that applies.
     available: int  # Units that can be reserved now; 0 unless the status is on_sale.
+    in_stock: int  # Those of them that are there.
     sold_out: bool  # No unit is left anywhere, nor on its way, whatever the status.
     may_return: bool  # No unit is left, but not all are sold: some are held by open reservations and may come back.
     opens_at: NotRequired[str]  # When the sale will open.
     ends_at: NotRequired[str]  # When the sale ends or ended.
+    expected_at: NotRequired[str]  # When more units are to come, as the SKU's policy says.
     as_of: str  # When this was read.
     shards: NotRequired[list[AvailabilityShard]]  # With consistency=strong: what each shard has, read so that no unit is missed or counted twice.
 
@@ -156,7 +159,7 @@ class Event(TypedDict):
 
     cursor: NotRequired[str]  # Stands for the place behind this event.
     id: NotRequired[str]  # Names the event: the same whenever and wherever it is read, and never used again, also after a backup was restored.
-    type: NotRequired[Literal["reservation.reserved", "reservation.confirmed", "reservation.canceled", "reservation.expired", "reservation.extended", "reservation.changed", "reservation.returned", "reservation.returned_late", "reservation.shipped", "reservation.shipped_late", "reservation.waiting", "reservation.offered", "reservation.unlisted", "reservation.present", "buyer.erased", "sku.created", "sku.changed", "sku.restocked", "sku.adjusted", "sku.shipped", "sku.counted", "sku.deleted", "sku.low", "sku.sold_out", "sku.back", "sku.moved", "sku.present"]]  # What happened.
+    type: NotRequired[Literal["reservation.reserved", "reservation.confirmed", "reservation.canceled", "reservation.expired", "reservation.extended", "reservation.changed", "reservation.returned", "reservation.returned_late", "reservation.shipped", "reservation.shipped_late", "reservation.ready", "reservation.waiting", "reservation.offered", "reservation.unlisted", "reservation.present", "buyer.erased", "sku.created", "sku.changed", "sku.restocked", "sku.adjusted", "sku.shipped", "sku.counted", "sku.deleted", "sku.low", "sku.sold_out", "sku.back", "sku.moved", "sku.present"]]  # What happened.
     timestamp: NotRequired[str]
     data: NotRequired[EventData]
 
@@ -165,7 +168,7 @@ class EventData(TypedDict):
     """The reservation or the SKU after the change."""
 
     reservation: NotRequired[Reservation | LateReturn]  # With reservation.returned_late nothing more is known than its id, and lines are the units that were returned.
-    receipt: NotRequired[dict[str, Any]]  # With reservation.returned_late and reservation.shipped_late, if it was sold since the cluster uses format 4.
+    receipt: NotRequired[dict[str, Any]]  # With reservation.ready.
     sku: NotRequired[SKUSummary]
     buyer_id: NotRequired[str]  # With buyer.erased: who is to be forgotten.
     change: NotRequired[int]  # Units that came in, or went if negative.
@@ -289,7 +292,8 @@ class Reservation(TypedDict):
     revision: NotRequired[int]  # Counts the changes: 2 after the first.
     shipped: NotRequired[list[HeldLine]]  # Units that were shipped so far.
     returned: NotRequired[list[HeldLine]]  # Units that were returned so far.
-    backordered: NotRequired[list[HeldLine]]  # Units that were not there yet when they were reserved.
+    backordered: NotRequired[list[HeldLine]]  # Units that have not come yet.
+    ready_at: NotRequired[str]  # If it was sold with backordered units: when the last of them came, to the second.
     status_now: NotRequired[Literal["reserved", "confirmed", "canceled", "expired", "waiting"]]  # Only in the answer to a repeated request to reserve.
 
 
@@ -304,7 +308,7 @@ class SKU(TypedDict):
     sku: str
     version: int  # Of the policy; the ETag.
     paused: bool
-    on_hand: int  # Units in the house: available + reserved + committed + in_transit + safety_stock - short - backorder_limit.
+    on_hand: int  # Units in the house: available + reserved + committed + in_transit + safety_stock - max(backorder_limit, backordered + short).
     booked: int
     short: int
     available: int  # Units for sale.
@@ -317,6 +321,7 @@ class SKU(TypedDict):
     borrowed: NotRequired[list[Borrowed]]  # What was put aside for it and goes back at a time.
     buckets: list[Bucket]
     backorder_limit: int  # So many units may be sold before they are there.
+    expected_at: NotRequired[str]  # When more units are to come, as the shop says.
     low_at: int  # With so few units left the event sku.low tells it; 0: never.
     max_per_reservation: int  # 0: no limit.
     max_per_buyer: int  # 0: no limit.
@@ -353,6 +358,7 @@ class SKUSummary(TypedDict):
     rate: NotRequired[float]  # Units asked for a second; only in a list with top.
     safety_stock: int
     backorder_limit: int  # So many units may be sold before they are there.
+    expected_at: NotRequired[str]  # When more units are to come, as the shop says.
     low_at: int  # With so few units left the event sku.low tells it; 0: never.
     max_per_reservation: int  # 0: no limit.
     max_per_buyer: int  # 0: no limit.
@@ -398,6 +404,8 @@ class FindReservationsRequest(TypedDict):
     limit: NotRequired[int]  # Reservations on the page, at most 249.
     cursor: NotRequired[str]  # next_cursor of the page before.
     key: NotRequired[str]  # Only the one that was made with this Idempotency-Key.
+    preorders: NotRequired[Literal["ready", "waiting"]]  # Only those that were sold before their units had come.
+    sku: NotRequired[str]  # Only those with this SKU.
 
 
 class ReserveRequest(TypedDict):
@@ -552,6 +560,7 @@ class PutSkuRequest(TypedDict):
     components: NotRequired[list[Component]]  # What one unit consists of, such as a lamp and two bulbs.
     metadata: NotRequired[dict[str, Any]]  # Anything of yours, at most 4,096 bytes as canonical JSON (RFC 8785, numbers as they are written).
     key: NotRequired[str]  # Names the request, so that it can be repeated; without one the client makes it.
+    expected_at: NotRequired[str]  # When more units are to come, for the shop window.
 
 
 class PatchSkuRequest(TypedDict):
@@ -572,6 +581,7 @@ class PatchSkuRequest(TypedDict):
     buyer_required: NotRequired[bool | None]
     components: NotRequired[list[Component]]  # What is held already stays as it is.
     metadata: NotRequired[dict[str, Any] | None]  # Merged into the present one by the same rules.
+    expected_at: NotRequired[str | None]  # When more units are to come, for the shop window.
 
 
 class DeleteSkuRequest(TypedDict):
@@ -662,7 +672,7 @@ class Stockade(Client):
     """The API. Requests about reservations go to the data port, most others about SKUs to the ops port."""
 
     def find_reservations(self, **request: Unpack[FindReservationsRequest]) -> ReservationPage:
-        """Find what somebody holds, and has bought lately."""
+        """Find what somebody holds and has bought, or what was sold ahead."""
         return self._send("GET", "/v1/reservations", {**request})
 
     def reserve(self, **request: Unpack[ReserveRequest]) -> Reservation:
@@ -810,7 +820,7 @@ class AsyncStockade(AsyncClient):
     """The same for asyncio."""
 
     async def find_reservations(self, **request: Unpack[FindReservationsRequest]) -> ReservationPage:
-        """Find what somebody holds, and has bought lately."""
+        """Find what somebody holds and has bought, or what was sold ahead."""
         return await self._send("GET", "/v1/reservations", {**request})
 
     async def reserve(self, **request: Unpack[ReserveRequest]) -> Reservation:

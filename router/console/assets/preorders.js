@@ -1,0 +1,35 @@
+// Orders that were sold ahead: which can go out, and which still wait.
+import {attempt, el, json, skuLink, stamp, text, units} from './ui.js';
+
+const lines = (all) => all.filter((l) => l.quantity).flatMap((l, i) => [i ? ', ' : '', `${l.quantity} × `, el('a', {href: skuLink(l.sku)}, l.sku)]);
+
+const kinds = {
+  ready: {button: 'Can go out', column: 'Ready since', cell: (r) => [stamp(r.ready_at)], some: 'can go out', none: 'No order that was sold ahead is ready to go out.'},
+  waiting: {button: 'Still waiting', column: 'Still to come', cell: (r) => lines(r.backordered), some: 'still waiting', none: 'No order lacks units.'},
+};
+
+// preorders lists those of a SKU, or of all without one.
+export function preorders(sku = '') {
+  const rows = el('tbody');
+  const last = el('th', {scope: 'col'});
+  const found = el('p.note', {role: 'status'});
+  const table = el('table', {hidden: true}, el('thead', {}, el('tr', {}, ...['Sold', 'Reservation', 'What'].map((t) => el('th', {scope: 'col'}, t)), last)), rows);
+  const more = el('button', {hidden: true, onclick: () => attempt(more, more.next)}, 'Show more');
+  const show = async (name, cursor = '') => {
+    const kind = kinds[name];
+    const page = await json('GET', `v1/reservations?${new URLSearchParams({preorders: name, limit: 50, ...(sku && {sku}), ...(cursor && {cursor})})}`);
+    if (!cursor) rows.replaceChildren();
+    rows.append(...page.data.map((r) => el('tr', {}, el('td', {}, stamp(r.ended_at)), el('td', {}, r.id), el('td', {}, ...lines(r.lines)), el('td', {}, ...kind.cell(r)))));
+    more.next = () => show(name, page.next_cursor);
+    more.hidden = !page.next_cursor;
+    table.hidden = !rows.children.length;
+    text(last, kind.column);
+    text(found, rows.children.length ? `${page.next_cursor ? 'More than ' : ''}${units(rows.children.length, 'order')} ${kind.some}, the oldest first.` : kind.none);
+  };
+  const buttons = Object.entries(kinds).map(([name, kind]) => {
+    const button = el('button', {onclick: () => attempt(button, () => show(name))}, kind.button);
+    return button;
+  });
+  return el('section.preorders', {}, el('h2', {}, 'Orders that were sold ahead'), el('p.actions', {}, ...buttons), found,
+    el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Orders that were sold ahead'}, table), more);
+}
