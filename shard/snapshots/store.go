@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -53,6 +54,7 @@ type Store struct {
 	*raft.FileSnapshotStore
 	cfg    Config
 	newest atomic.Pointer[Last]
+	named  chan time.Time // when the last snapshot got its name; empty while one gets it
 }
 
 // Last is the last log entry in a snapshot. The zero value: there is no snapshot.
@@ -61,7 +63,8 @@ type Last struct{ Index, Term uint64 }
 // Open opens the snapshots of a replica, and drops what its log has beside them. An error says
 // what is damaged; then nothing was changed.
 func Open(cfg Config) (*Store, error) {
-	s := &Store{cfg: cfg}
+	s := &Store{cfg: cfg, named: make(chan time.Time, 1)}
+	s.named <- time.Time{}
 	if err := durable.MakeDir(s.path()); err != nil {
 		return nil, fmt.Errorf("make the replica's directory: %w", err)
 	}
@@ -110,7 +113,10 @@ func Damage(replica, path string, err error) error {
 
 // Create implements raft.SnapshotStore.
 func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
+	// Raft tells snapshots of the same entry apart by the millisecond in their names.
+	time.Sleep(time.Until((<-s.named).Add(time.Millisecond)))
 	k, err := s.FileSnapshotStore.Create(version, index, term, c, cIndex, t)
+	s.named <- time.Now()
 	if err != nil {
 		return nil, s.fail(err)
 	}

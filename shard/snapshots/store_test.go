@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 
@@ -69,6 +70,16 @@ func TestNewestSnapshotIsFound(t *testing.T) {
 	if want := (Last{9, 2}); s.Last() != want || open(t, dir).Last() != want {
 		t.Errorf("the newest is %+v, and %+v when it is opened again", s.Last(), open(t, dir).Last())
 	}
+}
+
+// A leader may send the snapshot that the replica has just written itself, or one twice.
+func TestSameSnapshotTwiceInAMillisecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, t.TempDir())
+		if first, second := write(t, s, Last{5, 1}), write(t, s, Last{5, 1}); first == second {
+			t.Errorf("both are called %s", first)
+		}
+	})
 }
 
 // Hazard: Raft falls back to an older snapshot, and with a log that was cut behind the newer
