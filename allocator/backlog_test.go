@@ -22,7 +22,10 @@ func TestLargeDelivery(t *testing.T) {
 	s.ok(&allocator.Restock{SKU: "a", Quantity: orders - 1})
 	ready, stamps := uint64(0), 1
 	for ; ; stamps++ {
-		for e := range allocator.DecodeEvents(s.Events()) {
+		for e, err := range allocator.DecodeEvents(s.Events()) {
+			if err != nil {
+				t.Fatal(err)
+			}
 			if e.Kind != allocator.EventReady {
 				continue
 			}

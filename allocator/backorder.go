@@ -112,11 +112,12 @@ func (s *data) stillLacks(lacks, less, rest Quantity) Quantity {
 	return max(0, lacks-less)
 }
 
-// giveUp is for a line of which some units are for sale again.
-func (s *State) giveUp(all *moves, place uint8, line int, bucket uint32, less, rest Quantity) {
+// giveUp is for a line of which some units are for sale again. It returns how many of them are not there.
+func (s *State) giveUp(all *moves, place uint8, line int, less, rest Quantity) (late Quantity) {
 	if lacks := Quantity(all.of(place, line).backordered); lacks > 0 {
-		s.handBack(bucket, s.noteBackordered(all, place, line, s.stillLacks(lacks, less, rest)))
+		return s.noteBackordered(all, place, line, s.stillLacks(lacks, less, rest))
 	}
+	return 0
 }
 
 // moveBackordered is for a reservation whose lines were changed.

@@ -171,7 +171,7 @@ func (s *State) confirm(v *Confirm) {
 		sold := lines[i].Quantity
 		s.stock.move(l.bucket, accountReserved, accountCommitted, sold)
 		s.putBack(l, accountReserved, Quantity(l.units)-sold, sold)
-		s.giveUp(&page.moves, uint8(h.at), i, l.bucket, Quantity(l.units)-sold, sold)
+		s.handBack(l.bucket, s.giveUp(&page.moves, uint8(h.at), i, Quantity(l.units)-sold, sold))
 		l.units = uint32(sold)
 	}
 	s.end(h, StatusConfirmed)
@@ -318,7 +318,7 @@ func (s *State) putBackAll(h handle) {
 	for i := range int(r.lines) {
 		l := page.line(r, i)
 		s.putBack(l, accountReserved, Quantity(l.units), 0)
-		s.giveUp(&page.moves, uint8(h.at), i, l.bucket, Quantity(l.units), 0)
+		s.handBack(l.bucket, s.giveUp(&page.moves, uint8(h.at), i, Quantity(l.units), 0))
 	}
 }
 

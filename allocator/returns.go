@@ -76,7 +76,7 @@ func (s *State) takeBack(t *sale, writeOff bool, at Millis) {
 		}
 		s.lessInHouse(t, i, l.take, writeOff)
 		if *l.units -= uint32(q); s.facts == 0 {
-			s.giveUp(t.moves, t.place, i, l.bucket, q, Quantity(*l.units))
+			s.handBack(l.bucket, s.giveUp(t.moves, t.place, i, q, Quantity(*l.units)))
 		}
 		s.stock.takeBack(l.bucket, l.take, l.takeAway, writeOff)
 		s.uncount(t, l, q)
