@@ -9,13 +9,11 @@ package allocator
 // allotsPerStamp limits the tickets that are served at one stamp, to about two milliseconds.
 const allotsPerStamp = 2048
 
-// backlog is what a shard keeps of a SKU that was sold ahead. Its lists only grow at their end, so that a view can share them.
+// backlog is what a shard keeps of a SKU that was sold ahead, or with one that was. Its lists only grow at their end, so that a view can share them.
 type backlog struct {
 	bucket     uint32
-	sold, held queue // at the anchor
-
-	come  []arrival // by time
-	house Quantity  // units of this shard's pre-orders that have not left
+	sold, held queue    // at the anchor
+	house      Quantity // units that have not left, of this shard's pre-orders that lack some
 }
 
 // queue has tickets in the order in which they arrived.
@@ -39,6 +37,14 @@ func (s *stock) backlogOf(no uint32) *backlog {
 	l := s.backlogs.edit(b.backlog-1, s.epoch)
 	l.bucket = no
 	return l
+}
+
+// mayHaveLeft is how many units are sold and count as in the house, without those of pre-orders that lack some.
+func (s *stock) mayHaveLeft(b *bucket) Quantity {
+	if b.backlog == 0 {
+		return b.accounts[accountCommitted]
+	}
+	return b.accounts[accountCommitted] - s.backlogs.at(b.backlog-1).house
 }
 
 // queued reports whether there are tickets for a SKU.

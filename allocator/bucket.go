@@ -350,7 +350,12 @@ func (s *stock) checkTouched() error {
 
 // bytes estimates the memory of buckets, flows and metadata.
 func (s *stock) bytes() int64 {
-	const bucketSize, flowSize, sliceSize, journalSize = 472, 40, 24, 32
-	return int64(len(s.buckets.chunks))*chunkItems*bucketSize + int64(len(s.flows.chunks))*chunkItems*flowSize +
+	const bucketSize, flowSize, sliceSize, journalSize, backlogSize, ticketSize = 472, 40, 24, 32, 80, 16
+	backlogs := int64(len(s.backlogs.chunks)) * chunkItems * backlogSize
+	for i := range uint32(s.backlogs.n) {
+		l := s.backlogs.at(i)
+		backlogs += int64(len(l.sold.tickets)+len(l.held.tickets)) * ticketSize
+	}
+	return backlogs + int64(len(s.buckets.chunks))*chunkItems*bucketSize + int64(len(s.flows.chunks))*chunkItems*flowSize +
 		int64(len(s.metadata.chunks))*chunkItems*sliceSize + int64(len(s.journals.chunks))*chunkItems*journalSize + s.meta + s.byName.bytes()
 }

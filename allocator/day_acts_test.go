@@ -391,7 +391,7 @@ func (h *house) hurry() {
 	}
 }
 
-// truck takes all mugs that are sold and not backordered, if they are there. Of the one before it is told now at the latest, because what a truck has
+// truck takes all mugs of orders that lack nothing, if they are there. Of the one before it is told now at the latest, because what a truck has
 // taken counts as taken by the first that is told.
 func (h *house) truck() {
 	for _, f := range h.facts {
@@ -402,7 +402,9 @@ func (h *house) truck() {
 	all, mugs := allocator.Quantity(0), make([]allocator.Quantity, len(h.shards))
 	load := map[*shopOrder]allocator.Quantity{}
 	for _, o := range h.sales {
-		load[o] = o.house()["mug"] - cartOf(h.read(o).Backordered)["mug"]
+		if len(h.read(o).Backordered) == 0 {
+			load[o] = o.house()["mug"]
+		}
 		mugs[o.shard] += load[o]
 		all += load[o]
 	}

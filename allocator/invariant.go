@@ -206,7 +206,7 @@ func (sums *recordSums) addReceipts(t *receipts) {
 // sell adds a sold line.
 func (sums *recordSums) sell(bucket, units uint32, sold Millis, m move) {
 	away := sums.stock.away(bucket, units, sold, m)
-	if m.ahead {
+	if m.waits() {
 		sums.ahead[bucket] += Quantity(units) - away
 		sums.odd = sums.odd || Quantity(m.backordered) > Quantity(units)-away || sums.stock.at(bucket).backlog == 0
 	}

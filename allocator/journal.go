@@ -103,7 +103,7 @@ func (s *State) dropBookings(no uint32) {
 }
 
 // dropRested does that for SKUs of which nothing comes or goes, one after the other: each second has its own. Other shards keep what
-// their SKU's anchor was not told yet. What is left of pre-orders goes in the same way.
+// their SKU's anchor was not told yet. Pages that were spared for pre-orders go in the same way.
 func (s *State) dropRested() {
 	if s.facts == 0 || s.stock.buckets.n == 0 {
 		return
@@ -113,7 +113,6 @@ func (s *State) dropRested() {
 	if s.stock.at(no).anchor {
 		s.dropBookings(no)
 	}
-	s.dropArrivals(no)
 	if t := &s.receipts; t.spared > 0 {
 		if at := int(second % Millis(t.spared)); s.returnsOver(t.pages[at].lastEnded) && !s.waitsForUnits(t.pages[at]) {
 			s.dropReceipts(at)

@@ -10,12 +10,6 @@ import (
 	"stockade/allocator"
 )
 
-// modelArrival says how many units a line that was sold ahead had got until a time.
-type modelArrival struct {
-	at  allocator.Millis
-	had allocator.Quantity
-}
-
 // handOut is how many of the units that were just taken are not there: the first ones are.
 func (m *model) handOut(b *modelBucket, taken allocator.Quantity) allocator.Quantity {
 	late := min(taken, max(0, b.Short-b.Available))
@@ -78,8 +72,9 @@ func (m *model) believe(h *modelHold, sku allocator.SKU, house allocator.Quantit
 }
 
 func (m *model) lackLess(h *modelHold, sku allocator.SKU, qty allocator.Quantity) {
-	if h.backordered[sku] -= qty; qty > 0 && h.ahead[sku] && h.backordered[sku] == 0 {
-		h.ready = m.now / 1000 * 1000
+	h.backordered[sku] -= qty
+	if _, lacks := h.lacks(); h.ahead && !lacks {
+		h.ahead, h.ready = false, m.now
 	}
 }
 
@@ -101,17 +96,12 @@ func (m *model) claim(kind allocator.MessageKind, h *modelHold, sku allocator.SK
 	}
 }
 
-// sellAhead makes a pre-order of a line that is sold and lacks units.
-func (m *model) sellAhead(h *modelHold, sku allocator.SKU) {
-	if m.facts != 0 && h.backordered[sku] > 0 {
-		h.ahead[sku] = true
-		h.arrives(sku, h.sold)
-		m.claim(allocator.MessageSoldAhead, h, sku, h.backordered[sku])
+// sellAhead makes a pre-order of a sale that lacks units.
+func (m *model) sellAhead(h *modelHold) {
+	_, h.ahead = h.lacks()
+	for _, l := range h.Lines {
+		m.claim(allocator.MessageSoldAhead, h, l.SKU, h.backordered[l.SKU])
 	}
-}
-
-func (h *modelHold) arrives(sku allocator.SKU, at allocator.Millis) {
-	h.come[sku] = append(h.come[sku], modelArrival{at, heldOf(h.Lines, sku) - h.backordered[sku] + h.back[sku]})
 }
 
 // allot gives what is there and nobody's to those who have bought it, and then to those who hold it.
@@ -140,9 +130,7 @@ func (m *model) fill(b *modelBucket, seq uint64, qty allocator.Quantity) allocat
 		return 0
 	}
 	qty = min(qty, h.backordered[b.SKU])
-	if m.lackLess(h, b.SKU, qty); qty > 0 && h.ahead[b.SKU] {
-		h.arrives(b.SKU, m.now)
-	}
+	m.lackLess(h, b.SKU, qty)
 	return qty
 }
 
@@ -155,18 +143,6 @@ func (m *model) hearAhead(b *modelBucket, from allocator.ShardID, msg allocator.
 		b.promised += msg.Quantity
 	default:
 		b.tickets[msg.Kind] = append(b.tickets[msg.Kind], modelTicket{id: allocator.ReservationID{Shard: from, Seq: msg.Ticket}, qty: msg.Quantity})
-	}
-}
-
-// shipCome has what a pre-order had got before a time leave.
-func (m *model) shipCome(h *modelHold, sku allocator.SKU, before allocator.Millis) {
-	for ; len(h.come[sku]) > 0 && h.come[sku][0].at < before; h.come[sku] = h.come[sku][1:] {
-		house := heldOf(h.Lines, sku) - h.away(sku)
-		if qty := min(h.come[sku][0].had-h.shipped[sku], house-h.backordered[sku]); qty > 0 {
-			m.buckets[sku].gone(qty)
-			h.shipped[sku] += qty
-			h.shippedAt, h.allAway[sku] = m.now, qty == house
-		}
 	}
 }
 
@@ -184,11 +160,13 @@ func (m *model) beginBacklogs() {
 			}
 			if h.Status == allocator.StatusConfirmed {
 				h.backordered[l.SKU] = min(h.backordered[l.SKU], l.Quantity-h.away(l.SKU))
-				m.sellAhead(h, l.SKU)
 			} else {
 				m.claim(allocator.MessageHeldAhead, h, l.SKU, h.backordered[l.SKU])
 			}
 			promised[m.buckets[h.sku(l.SKU)]] += h.backordered[l.SKU]
+		}
+		if !h.gone && h.Status == allocator.StatusConfirmed {
+			m.sellAhead(h)
 		}
 	}
 	for _, b := range m.inOrder() {

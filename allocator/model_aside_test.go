@@ -30,7 +30,7 @@ func (m *model) moveStock(c *allocator.MoveStock) allocator.Result {
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.To}
 	case to.Policy.Composed:
 		return composed(c.To)
-	case c.Quantity > b.Available-b.Short:
+	case c.Quantity > b.Available+b.kept-b.Short:
 		return b.lacks(c.Quantity)
 	}
 	m.moveTo(b, to, c.Quantity, c.BackAt)

@@ -40,10 +40,10 @@ func (m *model) reserve(c *allocator.Reserve, id allocator.ReservationID) alloca
 func (m *model) newHold(c *allocator.Reserve, id allocator.ReservationID, status allocator.Status, ttl allocator.Millis) *modelHold {
 	h := &modelHold{
 		m:   m,
-		key: c.Key, buyer: c.Buyer, counted: map[allocator.SKU]bool{}, shipped: map[allocator.SKU]allocator.Quantity{},
+		key: c.Key, buyer: c.Buyer, firstBuyer: c.Buyer, counted: map[allocator.SKU]bool{}, shipped: map[allocator.SKU]allocator.Quantity{},
 		returned: map[allocator.SKU]allocator.Quantity{}, back: map[allocator.SKU]allocator.Quantity{},
 		allAway: map[allocator.SKU]bool{}, buried: map[allocator.SKU]allocator.SKU{}, chosen: c.Choice,
-		backordered: map[allocator.SKU]allocator.Quantity{}, ahead: map[allocator.SKU]bool{}, come: map[allocator.SKU][]modelArrival{},
+		backordered: map[allocator.SKU]allocator.Quantity{},
 	}
 	h.Reservation = allocator.Reservation{
 		ID: id, Status: status, Lines: slices.Clone(c.Lines),
@@ -237,9 +237,7 @@ func (m *model) confirm(c *allocator.Confirm) allocator.Result {
 		m.giveUp(h, l.SKU, l.Quantity-qty, qty)
 	}
 	m.end(h, allocator.StatusConfirmed)
-	for _, l := range h.Lines {
-		m.sellAhead(h, l.SKU)
-	}
+	m.sellAhead(h)
 	return allocator.Result{Reservation: h.view()}
 }
 

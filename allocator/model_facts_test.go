@@ -101,6 +101,9 @@ func (m *model) repeatLate(rec *modelRecord, k requestKey, got allocator.Result)
 			r.Reservation.Status = allocator.StatusWaiting
 		}
 		r.Reservation.BuyerID, r.Reservation.Reference = rec.first.Reservation.BuyerID, rec.first.Reservation.Reference
+		if h.buyer != h.firstBuyer {
+			r.Reservation.BuyerID = ""
+		}
 		return r, true
 	}
 	first := rec.first

@@ -299,9 +299,8 @@ func (m *model) shipSold(c *allocator.ShipSold) allocator.Result {
 		for _, l := range h.Lines {
 			switch {
 			case h.sku(l.SKU) != c.SKU || h.Status != allocator.StatusConfirmed:
-			case h.ahead[l.SKU] && !h.gone:
-				m.shipCome(h, l.SKU, before)
-			case h.Ended < before:
+			case h.ahead && !h.gone:
+			case max(h.Ended, h.ready) < before:
 				b.gone(l.Quantity - h.away(l.SKU))
 				h.allAway[c.SKU] = true
 			}

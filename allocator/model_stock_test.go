@@ -80,7 +80,7 @@ func (m *model) createSKU(c *allocator.PutSKU) allocator.Result {
 func (m *model) updateSKU(b *modelBucket, c *allocator.PutSKU) allocator.Result {
 	p := c.Policy
 	more := p.SafetyStock - b.Safety
-	if more > 0 && more > b.Available-b.Short {
+	if more > 0 && more > b.Available+b.kept-b.Short {
 		return b.lacks(more)
 	}
 	p.Version = b.Policy.Version + 1
@@ -101,8 +101,8 @@ func (m *model) updateSKU(b *modelBucket, c *allocator.PutSKU) allocator.Result 
 
 // lacks refuses to take out units that are for sale but not there.
 func (b *modelBucket) lacks(qty allocator.Quantity) allocator.Result {
-	r := belowReserved(allocator.Shortage{SKU: b.SKU, Requested: qty + b.Short, Available: b.Available, Known: true})
-	r.Requested, r.Available = qty, max(0, b.Available-b.Short)
+	r := belowReserved(allocator.Shortage{SKU: b.SKU, Requested: qty + b.Short, Available: b.Available + b.kept, Known: true})
+	r.Requested, r.Available = qty, max(0, b.Available+b.kept-b.Short)
 	return r
 }
 
@@ -195,7 +195,7 @@ func (m *model) adjust(c *allocator.Adjust) allocator.Result {
 	if b.Policy.Composed {
 		return composed(c.SKU)
 	}
-	if c.Delta < 0 && -c.Delta > b.Available-b.Short && !m.counted(b, c.At) {
+	if c.Delta < 0 && -c.Delta > b.Available+b.kept-b.Short && !m.counted(b, c.At) {
 		return b.lacks(-c.Delta)
 	}
 	b.Adjusted += c.Delta
@@ -295,7 +295,7 @@ func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
 		b.pulled = 0
 	case msg.Kind == allocator.MessageOffer, msg.Kind == allocator.MessageOfferAhead:
 		m.fulfil(b, msg.Ticket, msg.Quantity)
-	case b.Policy.Short && !b.Anchor && (from == allocator.Anchor(msg.SKU, m.cfg.Shards) || msg.Kind == allocator.MessageAhead):
+	case b.Policy.Short && !b.Anchor && from == allocator.Anchor(msg.SKU, m.cfg.Shards):
 		b.pulled += msg.Quantity
 	}
 	if b.Policy.Deleted {

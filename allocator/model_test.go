@@ -56,15 +56,16 @@ type modelHold struct {
 	gone    bool                   // so has its receipt
 	sold    allocator.Millis       // when; a receipt has it up to a second late
 	chosen  bool                   // its request allowed other lines
-	over    bool                   // its time for returns was over once, also if that is longer now
+
+	firstBuyer allocator.Buyer // of its request
+	over       bool            // its time for returns was over once, also if that is longer now
 
 	shipped, returned, back map[allocator.SKU]allocator.Quantity // since it was sold; back: returned after it was shipped
 	shippedAt               allocator.Millis
 	backordered             map[allocator.SKU]allocator.Quantity // not come yet
-	ahead                   map[allocator.SKU]bool               // pre-orders
-	come                    map[allocator.SKU][]modelArrival
-	ready                   allocator.Millis       // when one of them got its last unit
-	allAway                 map[allocator.SKU]bool // everything that was sold by then has left
+	ahead                   bool                                 // it is sold, and lacks units
+	ready                   allocator.Millis                     // when it got the last one
+	allAway                 map[allocator.SKU]bool               // everything that was sold by then has left
 	buried                  map[allocator.SKU]allocator.SKU
 
 	waited bool             // it was on a waiting list
@@ -159,7 +160,7 @@ func (m *model) begin(stamp allocator.Millis, has func(allocator.ReservationID) 
 			m.release(h)
 			m.end(h, allocator.StatusExpired)
 		}
-		m.settle(worldSKUs)
+		m.settle(slices.DeleteFunc(slices.Clone(worldSKUs), func(sku allocator.SKU) bool { return heldOf(h.Lines, sku) == 0 }))
 		m.budget--
 	}
 	m.openSales()

@@ -125,14 +125,14 @@ func (m *model) serve(b *modelBucket) {
 			continue
 		}
 		b.list = append(b.list, t)
-		if !inLine && b.gathers && free > 0 {
+		if !inLine && b.gathers && free > 0 && t.qty <= allocator.MaxGathered {
 			b.until = cmp.Or(b.until, m.now+allocator.MaxGather)
 			if b.gathers = m.now < b.until; b.gathers {
 				b.kept, b.Reserved, b.Available = free, b.Reserved+free, 0
 			}
 		}
 	}
-	if b.gathers = m.facts != 0 && b.Available == 0; b.kept == 0 {
+	if b.gathers = m.facts != 0 && b.Available == 0 || b.gathers && inLine; b.kept == 0 {
 		b.until = 0
 	}
 }

@@ -11,17 +11,17 @@ type move struct {
 	place    uint8  // of the reservation in its page
 	line     uint8  // in the reservation
 	all      bool   // it has left with everything that was sold before some time; see shipSold
-	ahead    bool   // it is a pre-order; see preorder.go
 	at       uint32 // when some was shipped last: seconds after the page's base, rounded up; 0: never
 	shipped  uint32 // in all
 	returned uint32 // in all
 	back     uint32 // the part of returned that had been shipped
 
 	backordered uint32 // see backorder.go
-	ready       uint32 // when a pre-order has got its last unit, in seconds; 0: not yet
+	ready       Millis // when its reservation has got its last unit, or notYet; 0: that is no pre-order. See preorder.go
 }
 
-func (m move) readyAt() Millis { return Millis(m.ready) * 1000 }
+// waits reports whether it is a line of a pre-order that lacks units.
+func (m move) waits() bool { return m.ready == notYet }
 
 // away is how much of a sold line is not in the house: what was told of its reservation or, if everything that
 // was sold until then has left, all of it.
@@ -34,7 +34,7 @@ func (s *stock) away(bucket, units uint32, sold Millis, m move) Quantity {
 
 // leftWithAll reports whether a line has left with everything that was sold until some time.
 func (s *stock) leftWithAll(bucket uint32, sold Millis, m move) bool {
-	return m.all || !m.ahead && sold < s.at(bucket).shippedBefore
+	return m.all || max(sold, m.ready) < s.at(bucket).shippedBefore
 }
 
 // shipped is how much of a sold line was shipped in all.
@@ -76,18 +76,15 @@ func (m *moves) edit(place uint8, line int) *move {
 func (m moves) lastShipped(place uint8, base, sold Millis) Millis {
 	at, _ := m.search(place, 0)
 	for ; at < len(m) && m[at].place == place; at++ {
-		sold = max(sold, base+Millis(m[at].at)*1000, m[at].readyAt())
+		sold = max(sold, base+Millis(m[at].at)*1000)
 	}
-	return sold
+	return max(sold, m.readyAt(place))
 }
 
 // readyAt is when the last unit of a reservation has come that was sold ahead; 0: it was not, or some are still to come.
-func (m moves) readyAt(place uint8) (ready Millis) {
-	for at, _ := m.search(place, 0); at < len(m) && m[at].place == place; at++ {
-		if m[at].backordered > 0 {
-			return 0
-		}
-		ready = max(ready, m[at].readyAt())
+func (m moves) readyAt(place uint8) Millis {
+	if first := m.of(place, 0); !first.waits() {
+		return first.ready
 	}
-	return ready
+	return 0
 }

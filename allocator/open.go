@@ -33,12 +33,8 @@ func (c Preorders) allows(all moves, place uint8) bool {
 	if c == 0 {
 		return true
 	}
-	for at, _ := all.search(place, 0); at < len(all) && all[at].place == place; at++ {
-		if all[at].ahead {
-			return (all.readyAt(place) != 0) == (c == PreordersReady)
-		}
-	}
-	return false
+	first := all.of(place, 0)
+	return first.ready != 0 && first.waits() == (c == PreordersWaiting)
 }
 
 // OfKey gives the reservation that was made with the filter's Key, if the filter allows it.

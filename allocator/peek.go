@@ -19,11 +19,19 @@ func ReserveKey(cmd []byte) (key Key, ok bool) {
 	return Key(cmd[1 : 1+len(key)]), true
 }
 
+// ChoiceKey is ReserveKey for a request with a Choice; else it is zero.
+func ChoiceKey(cmd []byte) (key Key, ok bool) {
+	const flags = 1 + 16 + 8
+	if len(cmd) <= flags || cmd[flags]&reserveChoice == 0 {
+		return key, false
+	}
+	return ReserveKey(cmd)
+}
+
 // AttemptKey is ReserveKey, but another one for each cart that a request with a Choice allows: these may wait side by side.
 func AttemptKey(cmd []byte) (key Key, ok bool) {
-	const flags = 1 + 16 + 8
-	if key, ok = ReserveKey(cmd); !ok || len(cmd) <= flags || cmd[flags]&reserveChoice == 0 {
-		return key, ok
+	if key, ok = ChoiceKey(cmd); !ok {
+		return ReserveKey(cmd)
 	}
 	if c, err := DecodeCommand(cmd); err == nil {
 		binary.LittleEndian.PutUint64(key[:], hashBytes(keyNumber(key), appendLines(nil, c.(*Reserve).Lines)))

@@ -5,36 +5,27 @@ import (
 	"slices"
 )
 
-// A line that is sold while it lacks units is a pre-order:
+// A reservation that is sold while it lacks units is a pre-order:
 //
-//   - What has not come can't have left. So it does not leave with all that was sold before a time: each of its units counts as sold
-//     when it has come.
-//   - When the last unit of its reservation has come, an event tells that this can go out. The time for returns begins then.
+//   - What has not come can't have left, and an order goes out as a whole. So all its lines count as sold when its last unit has come:
+//     for what leaves with all that was sold before a time, and for the time for returns.
+//   - An event tells then that it can go out.
 //   - Its receipt stays for as long as it lacks units, however long that is.
 
-// arrival says that a pre-order has got units.
-type arrival struct {
-	seq uint64
-	at  Millis
-	had uint32 // how many it has got until then, with those that have left
-}
+// notYet is move.ready of a pre-order that lacks units.
+const notYet = maxMoment + 1
 
-// sellAhead makes pre-orders of the lines of a sale that lack units.
+// sellAhead makes a pre-order of a sale that lacks units.
 func (s *State) sellAhead(t *sale) {
-	for i := range t.all() {
-		s.preorder(t, i)
-	}
-}
-
-func (s *State) preorder(t *sale, i int) {
-	l, lacks := &t.lines[i], t.lacking(i)
-	if lacks == 0 {
+	if t.lacks() < 0 {
 		return
 	}
-	s.move(t, i).ahead = true
-	s.stock.backlogOf(l.bucket).house += Quantity(*l.units) - l.away
-	s.noteArrival(t, i, t.sold)
-	s.claim(MessageSoldAhead, l.bucket, t.id.Seq, lacks)
+	for i, l := range t.all() {
+		m := s.move(t, i)
+		m.all, m.ready = s.stock.leftWithAll(l.bucket, t.sold, *m), notYet
+		s.stock.backlogOf(l.bucket).house += Quantity(*l.units) - l.away
+		s.claim(MessageSoldAhead, l.bucket, t.id.Seq, t.lacking(i))
+	}
 }
 
 // lacking is how many units of a line have not come.
@@ -48,14 +39,6 @@ func (t *sale) lacks() int {
 		}
 	}
 	return -1
-}
-
-func (s *State) noteArrival(t *sale, i int, at Millis) {
-	m := t.moves.of(t.place, i)
-	if had := *t.lines[i].units - m.backordered + m.back; had > m.shipped {
-		l := s.stock.backlogOf(t.lines[i].bucket)
-		l.come = append(l.come, arrival{seq: t.id.Seq, at: at, had: had})
-	}
 }
 
 // lineOfTicket finds the line of a SKU in what is held or sold; nil: there is none any more.
@@ -81,33 +64,32 @@ func (s *State) fill(no uint32, seq uint64, units Quantity) Quantity {
 		return 0
 	}
 	units = min(units, t.lacking(i))
-	if s.lackLess(t, i, units); t.moves.of(t.place, i).ahead {
-		s.noteArrival(t, i, s.clock.now)
-	}
+	s.noteBackordered(t.moves, t.place, i, t.lacking(i)-units)
+	s.noteReady(t)
 	return units
 }
 
-// lackLess has a line lack fewer units.
-func (s *State) lackLess(t *sale, i int, units Quantity) {
-	s.noteBackordered(t.moves, t.place, i, t.lacking(i)-units)
-	if m := t.moves.of(t.place, i); units == 0 || !m.ahead || m.backordered > 0 {
+// noteReady is for a sale that may be a pre-order which lacks nothing any more.
+func (s *State) noteReady(t *sale) {
+	if !t.moves.of(t.place, 0).waits() || t.lacks() >= 0 {
 		return
 	}
-	m := s.move(t, i)
-	m.ready = uint32(min(max(s.clock.now/1000, 1), 1<<32-1))
+	for i, l := range t.all() {
+		m := s.move(t, i)
+		s.stock.backlogOf(l.bucket).house -= Quantity(*l.units) - s.stock.away(l.bucket, *l.units, t.sold, *m)
+		m.ready = max(s.clock.now, 1)
+	}
 	if t.last != nil {
-		*t.last = max(*t.last, m.readyAt())
+		*t.last = max(*t.last, s.clock.now)
 	}
-	if t.lacks() < 0 {
-		s.ready = append(s.ready, t.id)
-	}
+	s.ready = append(s.ready, t.id)
 }
 
 // lessInHouse is for a line of which units are about to leave, or to be for sale again. Who gives up units gives up first
-// what has not come. What leaves is what was there: more than that is believed, and the next delivery pays for it.
+// what has not come. What leaves is what was there: more than that is believed, and the next delivery pays for it. noteReady must follow.
 func (s *State) lessInHouse(t *sale, i int, units Quantity, leave bool) {
 	l := &t.lines[i]
-	if !t.moves.of(t.place, i).ahead {
+	if !t.moves.of(t.place, i).waits() {
 		return
 	}
 	s.stock.backlogOf(l.bucket).house -= units
@@ -118,7 +100,7 @@ func (s *State) lessInHouse(t *sale, i int, units Quantity, leave bool) {
 	} else {
 		s.handBack(l.bucket, late)
 	}
-	s.lackLess(t, i, late)
+	s.noteBackordered(t.moves, t.place, i, t.lacking(i)-late)
 }
 
 // tellReady adds the events of pre-orders that lack nothing any more, and of which something is to go out. That uses s.answer.
@@ -132,41 +114,6 @@ func (s *State) tellReady() {
 		}
 	}
 	s.ready = s.ready[:0]
-}
-
-// shipCome has the units of pre-orders leave that had come before a time.
-func (s *State) shipCome(no uint32, before Millis) {
-	if s.stock.at(no).backlog == 0 {
-		return
-	}
-	l := s.stock.backlogOf(no)
-	for ; len(l.come) > 0 && l.come[0].at < before; l.come = l.come[1:] {
-		t, i := s.lineOfTicket(no, l.come[0].seq)
-		if t == nil {
-			continue
-		}
-		line, m := &t.lines[i], t.moves.of(t.place, i)
-		house := Quantity(*line.units) - line.away
-		if line.take = min(Quantity(l.come[0].had)-Quantity(m.shipped), house-Quantity(m.backordered)); line.take > 0 {
-			s.shipLine(t, i)
-			s.move(t, i).all = line.take == house
-		}
-	}
-}
-
-// dropArrivals drops some of those whose sales are forgotten: not every shop tells what has left.
-func (s *State) dropArrivals(no uint32) {
-	for range pageRecords {
-		b := s.stock.at(no)
-		if b.backlog == 0 {
-			return
-		}
-		come := s.stock.backlogs.at(b.backlog - 1).come
-		if len(come) == 0 || !s.records.forgot(come[0].seq) || s.receipts.has(come[0].seq) {
-			return
-		}
-		s.stock.backlogs.edit(b.backlog-1, s.stock.epoch).come = come[1:]
-	}
 }
 
 // waitsForUnits reports whether a page has the receipt of a pre-order for which units may still come.
@@ -195,9 +142,11 @@ func (s *State) beginBacklogs() {
 		t, i := s.lineOfTicket(l.bucket, l.seq)
 		if !l.sold {
 			s.claim(MessageHeldAhead, l.bucket, l.seq, t.lacking(i))
-		} else {
-			s.noteBackordered(t.moves, t.place, i, min(t.lacking(i), Quantity(*t.lines[i].units)-t.lines[i].away))
-			s.preorder(t, i)
+		} else if !t.moves.of(t.place, i).waits() {
+			for j, line := range t.all() {
+				s.noteBackordered(t.moves, t.place, j, min(t.lacking(j), Quantity(*line.units)-line.away))
+			}
+			s.sellAhead(t)
 		}
 		promised[l.bucket] += t.lacking(i)
 	}

@@ -41,7 +41,7 @@ func (p *receiptPage) reservation(s *stock, shard ShardID, at int) Reservation {
 	}
 	for i, l := range p.linesOf(r) {
 		m := p.moves.of(r.place, i)
-		if !m.ahead { // marks from before BeginFacts never fell
+		if !m.waits() { // marks from before BeginFacts never fell
 			m.backordered = 0
 		}
 		res.addLine(s, l.bucket, l.units, sold, m)
@@ -151,7 +151,7 @@ type Sales struct {
 func (s *data) Sales(sku SKU) (known Sales) {
 	if no, ok := s.stock.find(sku); ok {
 		b := s.stock.at(no)
-		known = Sales{Unshipped: b.accounts[accountCommitted] > 0, Shipping: b.shipping}
+		known = Sales{Unshipped: s.stock.mayHaveLeft(b) > 0, Shipping: b.shipping}
 	}
 	return known
 }

@@ -227,7 +227,7 @@ func (t *receipts) keys() (n int) {
 
 // bytes estimates the memory of the receipts.
 func (t *receipts) bytes() int64 {
-	const pageBytes, receiptBytes, lineBytes, doneBytes, moveBytes = 144 + 8, 56, 8, 32, 28
+	const pageBytes, receiptBytes, lineBytes, doneBytes, moveBytes = 144 + 8, 56, 8, 32, 32
 	return int64(len(t.pages))*pageBytes + int64(t.count)*receiptBytes + int64(t.lines)*lineBytes + int64(t.done)*doneBytes + int64(t.moves)*moveBytes
 }
 
@@ -329,7 +329,7 @@ func (s *State) leaveReceipt(left *receiptPage, p *page, at int) {
 	for j := range int(r.lines) {
 		l := p.line(r, j)
 		left.lines = append(left.lines, receiptLine{l.bucket, l.units})
-		if before := s.stock.at(l.bucket).shippedBefore; r.ended < before && ended >= before && !p.moves.of(e.place, j).ahead {
+		if before := s.stock.at(l.bucket).shippedBefore; ended >= before && r.ended < before && p.moves.of(e.place, j).ready < before {
 			left.moves.edit(e.place, j).all = true // a receipt is not as exact
 		}
 	}
@@ -343,7 +343,7 @@ func (s *State) dropReceipts(at int) {
 			r := &p.receipts[i]
 			m := p.moves.of(r.place, j)
 			house := Quantity(l.units) - s.stock.away(l.bucket, l.units, p.endedAt(r), m)
-			if s.stock.forget(l.bucket, house); m.ahead {
+			if s.stock.forget(l.bucket, house); m.waits() {
 				s.stock.backlogs.edit(s.stock.at(l.bucket).backlog-1, s.stock.epoch).house -= house
 			}
 		}

@@ -91,10 +91,14 @@ func (s *State) repeatSold(v *Reserve, h handle, waits bool) {
 		s.answer.code = CodeKeyReused
 		return
 	}
-	s.showSale(s.saleOfReceipt(id))
+	t := s.saleOfReceipt(id)
+	s.showSale(t)
 	s.answer.flags |= hasReplayed
 	r := &s.answer.reservation
-	r.status, r.now, r.ended, r.buyerID, r.reference = StatusReserved, StatusConfirmed, 0, v.BuyerID, v.Reference
+	r.status, r.now, r.ended, r.reference = StatusReserved, StatusConfirmed, 0, v.Reference
+	if t.buyer == v.Buyer { // else it is somebody's whose name is not kept
+		r.buyerID = v.BuyerID
+	}
 	if waits {
 		r.status = StatusWaiting
 	}

@@ -87,6 +87,7 @@ func (s *State) takeBack(t *sale, writeOff bool, at Millis) {
 		}
 		s.reportGone(l.bucket, at)
 	}
+	s.noteReady(t)
 }
 
 // taken lists what the command at hand has returned or shipped of a sale.

@@ -24,6 +24,7 @@ func (s *State) ship(v *Ship) (final bool) {
 		s.shipLine(t, i)
 		s.reportGone(l.bucket, notBefore(t.sold, v.At))
 	}
+	s.noteReady(t)
 	s.showSale(t)
 	switch {
 	case !shipped && v.Key == Key{}:
@@ -139,7 +140,6 @@ func (s *State) shipSold(v *ShipSold) {
 	}
 	s.startReceipts()
 	before := min(v.Before, s.clock.now) // what is sold from now on has not left
-	s.shipCome(no, before)
 	q := s.unshipped(no, before)
 	b := s.stock.edit(no)
 	if before > s.receipts.settled {
@@ -151,32 +151,32 @@ func (s *State) shipSold(v *ShipSold) {
 	s.reportGone(no, notBefore(before, v.At))
 }
 
-// unshipped is what was sold of a SKU before a time and is in the house, without pre-orders and what is forgotten: all but what was sold
-// since. So only the records and receipts since then are looked at, and none for a SKU of which nothing is left.
+// unshipped is what was sold of a SKU before a time and is in the house, without what is forgotten: all but pre-orders that lack units,
+// and what was sold or has got its last unit since. So of the receipts only those since then are looked at, and none for a SKU of which
+// nothing is left.
 func (s *data) unshipped(no uint32, before Millis) Quantity {
 	b := s.stock.at(no)
-	rest := b.accounts[accountCommitted] - b.forgotten
-	if b.backlog != 0 {
-		rest -= s.stock.backlogs.at(b.backlog - 1).house
+	rest := s.stock.mayHaveLeft(b) - b.forgotten
+	stays := func(units uint32, sold Millis, m move) {
+		if max(sold, m.ready) >= before && !m.waits() {
+			rest -= Quantity(units) - s.stock.away(no, units, sold, m)
+		}
 	}
 	for _, p := range s.records.pages { // their order differs between replicas, and does not matter
-		for i := 0; rest > 0 && p != nil && p.lastEnded >= before && i < p.count; i++ {
-			if r := &p.records[i]; r.sold() && r.ended >= before {
-				for j := range int(r.lines) {
-					if l := p.line(r, j); l.bucket == no && !p.moves.of(uint8(i), j).ahead {
-						rest -= Quantity(l.units) - s.stock.away(no, l.units, r.ended, p.moves.of(uint8(i), j))
-					}
+		for i := 0; rest > 0 && p != nil && (p.lastEnded >= before || b.backlog != 0) && i < p.count; i++ {
+			for j, r := 0, &p.records[i]; r.sold() && j < int(r.lines); j++ {
+				if l := p.line(r, j); l.bucket == no {
+					stays(l.units, r.ended, p.moves.of(uint8(i), j))
 				}
 			}
 		}
 	}
 	for _, p := range s.receipts.pages {
 		for i := 0; rest > 0 && p.lastEnded >= before && i < len(p.receipts); i++ {
-			if r := &p.receipts[i]; p.endedAt(r) >= before {
-				for j, l := range p.linesOf(r) {
-					if l.bucket == no && !p.moves.of(r.place, j).ahead {
-						rest -= Quantity(l.units) - s.stock.away(no, l.units, p.endedAt(r), p.moves.of(r.place, j))
-					}
+			r := &p.receipts[i]
+			for j, l := range p.linesOf(r) {
+				if l.bucket == no {
+					stays(l.units, p.endedAt(r), p.moves.of(r.place, j))
 				}
 			}
 		}

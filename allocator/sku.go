@@ -181,6 +181,7 @@ func (s *State) beyondOnHand(no uint32, q Quantity) bool {
 
 // lacks refuses when fewer than q of the units for sale are there: what may be sold ahead can't be taken out.
 func (s *State) lacks(no uint32, q Quantity) bool {
+	s.letGo(no)
 	b := s.stock.at(no)
 	available := b.accounts[accountAvailable]
 	if q <= 0 || q <= available-b.short {

@@ -321,9 +321,6 @@ func (r *snapshotReader) backlogs(s *State) {
 	for n := r.upTo(uint64(s.stock.buckets.n), "backlogs"); n > 0 && r.err == nil; n-- {
 		l := s.stock.backlogs.edit(s.stock.backlogs.grow(s.stock.epoch), s.stock.epoch)
 		l.bucket, l.house = uint32(r.upTo(uint64(s.stock.buckets.n-1), "bucket")), Quantity(r.u64())
-		for m := r.upTo(maxIndexed, "arrivals"); m > 0 && r.err == nil; m-- {
-			l.come = append(l.come, arrival{r.upTo(MaxSeq, "sequence number"), Millis(r.u64()), uint32(r.upTo(1<<32-1, "units"))})
-		}
 		l.sold, l.held = r.queue(s), r.queue(s)
 	}
 }

@@ -252,10 +252,7 @@ func (v *View) writeBacklogs(w *snapshotWriter) {
 	w.words(uint64(v.clock.allotted), uint64(v.receipts.spared), uint64(v.stock.backlogs.n))
 	for no := range uint32(v.stock.backlogs.n) {
 		l := v.stock.backlogs.at(no)
-		w.words(uint64(l.bucket), uint64(l.house), uint64(len(l.come)))
-		for _, a := range l.come {
-			w.words(a.seq, uint64(a.at), uint64(a.had))
-		}
+		w.words(uint64(l.bucket), uint64(l.house))
 		for _, q := range [...]queue{l.sold, l.held} {
 			w.words(uint64(len(q.tickets)), uint64(q.given))
 			for _, t := range q.tickets {
@@ -276,13 +273,13 @@ func (l loans) writeTo(w *snapshotWriter) {
 func (m moves) writeTo(w *snapshotWriter) {
 	w.words(uint64(len(m)))
 	for _, e := range m {
-		w.room(moveBytes + 4)
-		w.buf = appendBits(append(w.buf, e.place, e.line), e.all, e.ahead)
+		w.room(moveBytes + 8)
+		w.buf = appendBits(append(w.buf, e.place, e.line), e.all, e.ready != 0)
 		for _, v := range [...]uint32{e.at, e.shipped, e.returned, e.back, e.backordered} {
 			w.buf = binary.LittleEndian.AppendUint32(w.buf, v)
 		}
-		if e.ahead {
-			w.buf = binary.LittleEndian.AppendUint32(w.buf, e.ready)
+		if e.ready != 0 {
+			w.buf = binary.LittleEndian.AppendUint64(w.buf, uint64(e.ready))
 		}
 	}
 }

@@ -108,7 +108,7 @@ func (s *State) receive(from ShardID, m *Message) {
 		s.fulfil(no, m.Ticket, m.Quantity)
 	case m.Kind == MessagePolicy:
 		s.stock.edit(no).pulled = 0
-	case b.policy.Short && !b.anchor && (from == Anchor(m.SKU, s.cfg.InUse) || m.Kind == MessageAhead):
+	case b.policy.Short && !b.anchor && from == Anchor(m.SKU, s.cfg.InUse): // others may have sent theirs before it was
 		s.stock.edit(no).pulled += m.Quantity
 	}
 }

@@ -18,6 +18,8 @@ const (
 	MaxWait = MaxTTL
 	// MaxGather is how long units that are too few for the first on a list wait for more.
 	MaxGather = Millis(3600 * 1000)
+	// MaxGathered is the largest wish for which they do. Else one buyer could keep a whole delivery from being sold.
+	MaxGathered = 20
 )
 
 // waitlists are those of the SKUs that are anchored here.
@@ -229,7 +231,7 @@ func (s *data) offers(no uint32) Quantity {
 }
 
 // serve gives what is for sale of a SKU to its list, as long as the sale is open. Who came first goes first, also if that is somebody in
-// line. What is too little for the first is kept while the SKU is sold out, for MaxGather at most, and then goes to those behind.
+// line. What comes while the SKU is sold out and is too little for the first is kept, for MaxGather at most, and then goes to those behind.
 func (s *State) serve(no uint32) {
 	b := s.stock.at(no)
 	if !b.listed || !s.waits.open(&b.policy, s.clock.now) {
@@ -238,10 +240,10 @@ func (s *State) serve(no uint32) {
 	at, _ := s.waits.find(no)
 	l := &s.waits.lists[at]
 	var passed []wish
-	next, least := 0, uint32(1<<32-1)
+	next, least, inLine := 0, uint32(1<<32-1), false
 	for ; next < len(l.tickets) && s.offers(no) > 0 && (l.gathers || s.offers(no) >= Quantity(l.least)); next++ {
 		t := l.tickets[next]
-		if s.clock.now < t.behind {
+		if inLine = s.clock.now < t.behind; inLine {
 			break
 		}
 		units := Quantity(t.units)
@@ -249,7 +251,7 @@ func (s *State) serve(no uint32) {
 			l.until = 0
 			continue
 		}
-		if units > s.offers(no) && l.gathers {
+		if units > s.offers(no) && units <= MaxGathered && l.gathers {
 			s.gather(no, l)
 		}
 		passed, least = append(passed, t), min(least, t.units)
@@ -257,7 +259,7 @@ func (s *State) serve(no uint32) {
 	if next == len(l.tickets) { // else somebody behind may want fewer
 		l.least = least
 	}
-	if l.gathers = s.facts != 0 && s.offers(no) == 0; s.stock.at(no).kept == 0 {
+	if l.gathers = s.facts != 0 && s.offers(no) == 0 || l.gathers && inLine; s.stock.at(no).kept == 0 {
 		l.until = 0
 	}
 	if len(passed) < next {

@@ -16,7 +16,7 @@ const (
 
 	// maxWaiting limits the requests waiting for units. They
 	// have their own limit because they stay for up to MaxWait, and would soon
-	// fill maxInFlight. It is half of what one shard allows
+	// fill maxInFlight. It is what one shard allows
 	// (line.MaxPatient), and more than returned units can serve in time. Each
 	// takes a connection and some 30 KB, 250 MB together.
 	maxWaiting = 8192

@@ -243,7 +243,7 @@ func (c *client) decide(made history.Call, id string, ttl time.Duration) (err er
 	if err != nil || kind != history.Confirm || got.Outcome != history.Sold {
 		return err
 	}
-	if c.rand.IntN(2) == 0 {
+	if c.rand.IntN(2) == 0 && !got.Lacks {
 		if err := c.ship(made, id); err != nil {
 			return err
 		}

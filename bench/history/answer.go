@@ -14,6 +14,7 @@ type Answer struct {
 	ID      string
 	Has     int       // units of the reservation; 0: none or not in the answer
 	Away    int       // how many were shipped, also if they came back
+	Lacks   bool      // some of its units have not come
 	Expires time.Time // zero if not in the answer
 	Code    string    // code of a refusal, or a description of an odd answer
 }
@@ -78,12 +79,13 @@ func parseReservation(kind Kind, status int, body []byte) Answer {
 		Status    string    `json:"status"`
 		Lines     []line    `json:"lines"`
 		Shipped   []line    `json:"shipped"`
+		Lacking   []line    `json:"backordered"`
 		ExpiresAt time.Time `json:"expires_at"`
 	}
 	if err := json.Unmarshal(body, &document); err != nil {
 		return odd(status, body)
 	}
-	a := Answer{Outcome: statuses[document.Status], ID: document.ID, Expires: document.ExpiresAt}
+	a := Answer{Outcome: statuses[document.Status], ID: document.ID, Lacks: len(document.Lacking) > 0, Expires: document.ExpiresAt}
 	for _, l := range document.Lines {
 		a.Has += l.Quantity
 	}

@@ -190,6 +190,12 @@ func checkPreorders(t *testing.T, out string) {
 		}
 		rest = rest[at[1]:]
 	}
+	if r := runArgs(t, "sku", "preorders", "game", "--waiting"); !strings.HasSuffix(r.stdout, "2 × game  1 × game\n") {
+		t.Errorf("the orders that wait: %+v", r)
+	}
+	if r := runArgs(t, "sku", "preorders", "gmae"); r.code == exitOK {
+		t.Errorf("the orders of a SKU that there is not: %+v", r)
+	}
 }
 
 // TestDev starts dev, pastes the commands of its banner, looks at the stock with the command line, and

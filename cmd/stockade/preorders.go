@@ -3,11 +3,13 @@ package main
 import (
 	"fmt"
 	"io"
+	"net/http"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
 )
 
@@ -29,6 +31,9 @@ that still lack units. With --json every order is one line of JSON.`,
 			query["preorders"] = "waiting"
 		}
 		if len(args) > 0 {
+			if _, err := fetch(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "")}); err != nil {
+				return err // a typing error must not look like an empty list
+			}
 			query["sku"] = args[0]
 		}
 		return listAll(cmd, "/v1/reservations", query, func(w io.Writer, all []api.Reservation) { showPreorders(w, all, *waiting) })

@@ -78,7 +78,7 @@ type Reservation struct {
 	Returned []Line `json:"returned,omitempty"`
 	// Backordered are the units that have not come yet.
 	Backordered []Line `json:"backordered,omitempty"`
-	// ReadyAt is when the last of them came, to the second, if the reservation was sold before. Since then it can go out.
+	// ReadyAt is when the last of them came, if the reservation was sold before. Since then it can go out.
 	ReadyAt Time `json:"ready_at,omitzero"`
 	// StatusNow is only in the answer to a repeated ReserveRequest, which is the
 	// first answer again: what the reservation is by now.

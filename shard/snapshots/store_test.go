@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 
+	"stockade/shard/bubble"
 	"stockade/shard/internal/durable"
 	"stockade/shard/journal"
 )
@@ -74,7 +74,7 @@ func TestNewestSnapshotIsFound(t *testing.T) {
 
 // A leader may send the snapshot that the replica has just written itself, or one twice.
 func TestSameSnapshotTwiceInAMillisecond(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := open(t, t.TempDir())
 		if first, second := write(t, s, Last{5, 1}), write(t, s, Last{5, 1}); first == second {
 			t.Errorf("both are called %s", first)

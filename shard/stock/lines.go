@@ -67,10 +67,14 @@ func (l *lines) add(r *request, a line.Arrival) {
 	r.since = time.Now()
 	r.needs, r.waits = a.Needs, r.Span.Start("wait")
 	a.Request, a.At, a.Deadline, a.WaitUntil = r, r.since, r.Deadline, r.WaitUntil
+	a.Of, _ = allocator.ChoiceKey(r.Command)
 	var refusal *shardrpc.Response
 	l.tell(func(d *line.Desk) {
 		refusal = l.park(d, r, a)
 		l.busy.Store(true)
+		if a.Of != (allocator.Key{}) && l.knows(r.Command) { // a sibling was served a moment ago
+			d.Served(a.Of)
+		}
 	})
 	if refusal != nil {
 		l.answer(r.Proposal, *refusal)
@@ -95,6 +99,19 @@ func (l *lines) park(d *line.Desk, r *request, a line.Arrival) *shardrpc.Respons
 		return nil
 	}
 	return &no
+}
+
+// knows reports whether the log has something under the key of a reservation.
+func (l *lines) knows(command []byte) (known bool) {
+	l.Replica.Read(func(s *allocator.State) { _, known = s.FirstOf(command) })
+	return known
+}
+
+// served ends the waiting of all attempts of a reservation of which one has got units.
+func (l *lines) served(command []byte) {
+	if key, ok := allocator.ChoiceKey(command); ok && l.busy.Load() {
+		l.tell(func(d *line.Desk) { d.Served(key) })
+	}
 }
 
 // arriving tells the lines what an encoded TransferIn brings them, and gives the requests that are to be proposed now.

@@ -200,6 +200,9 @@ func (s *Stock) answer(p *shardrpc.Proposal, r shardrpc.Response) {
 		return
 	}
 	more := s.attempts.Answered(key)
+	if l := s.leader.Load(); l != nil && r.Outcome == shardrpc.Applied && allocator.ResultCode(r.Result) == allocator.CodeOK {
+		l.lines.served(p.Command)
+	}
 	p.Done(r)
 	s.share(more, p.Command, r)
 }

@@ -49,5 +49,6 @@ func (a *admission) awaitTurn(result []byte, until time.Time) {
 		Command: allocator.Turn{ID: joined.Reservation.ID}.AppendTo(nil), Final: true,
 		WaitUntil: until, Deadline: until.Add(shardrpc.DefaultTimeout), Done: func(shardrpc.Response) {},
 	}
-	a.lines.add(&request{Proposal: turn}, line.Arrival{Needs: line.NeedsFor(joined.Reservation.Lines), Parked: joined.At})
+	one := []line.Need{{SKU: joined.Reservation.Lines[0].SKU, Quantity: 1}} // so that units can gather for it
+	a.lines.add(&request{Proposal: turn}, line.Arrival{Needs: one, Parked: joined.At})
 }

@@ -46,7 +46,27 @@ func TestListAndLine(t *testing.T) {
 	})
 }
 
-// TestChoicesWaitSideBySide: attempts of one request for two places wait at the same time, and only one takes a unit.
+// TestListBehindLineGathers: what is left when those in line are served is not for newcomers, also if it is too little for the first on the list.
+func TestListBehindLineGathers(t *testing.T) {
+	withLevels(t, 1, 1, func(t *testing.T, c *simCluster) {
+		s := c.shards[0]
+		s.do(t, &allocator.BeginFacts{}, time.Minute)
+		c.create(t, "a", 0)
+		inLine := s.propose(reserve(1, "a", 1), time.Minute, 30*time.Second)
+		<-time.After(100 * time.Millisecond)
+		wish := reserve(2, "a", 3)
+		wish.Buyer, wish.TTL = allocator.Buyer{1}, 600_000
+		s.do(t, (*allocator.Wait)(wish), time.Minute)
+		s.do(t, &allocator.Restock{SKU: "a", Quantity: 2}, time.Minute)
+		<-inLine
+		<-time.After(time.Second)
+		if res, _ := s.do(t, reserve(3, "a", 1), time.Minute); res.Code != allocator.CodeInsufficientStock {
+			t.Errorf("a newcomer: %v", res.Code)
+		}
+	})
+}
+
+// TestChoicesWaitSideBySide: attempts of one request for two places wait at the same time, and end when one has taken a unit.
 func TestChoicesWaitSideBySide(t *testing.T) {
 	withLevels(t, 1, 1, func(t *testing.T, c *simCluster) {
 		s := c.shards[0]
@@ -60,10 +80,10 @@ func TestChoicesWaitSideBySide(t *testing.T) {
 		if res, _ := s.do(t, reserve(2, "b", 1), time.Minute); res.Code != allocator.CodeInsufficientStock {
 			t.Errorf("who came later: %v", res.Code)
 		}
-		s.do(t, &allocator.Restock{SKU: "a", Quantity: 1}, time.Minute)
 		if a, b := allocator.ResultCode((<-atA).Result), allocator.ResultCode((<-atB).Result); a != allocator.CodeOK || b != allocator.CodeOK {
 			t.Errorf("the attempts: %v, %v", a, b)
 		}
+		s.do(t, &allocator.Restock{SKU: "a", Quantity: 1}, time.Minute)
 		if available, reserved, _ := c.sum("a"); available != 1 || reserved != 0 {
 			t.Errorf("of the other place %d are for sale, %d held", available, reserved)
 		}

@@ -360,7 +360,7 @@ export interface Reservation {
   returned?: HeldLine[]
   /** Units that have not come yet. */
   backordered?: HeldLine[]
-  /** If it was sold with backordered units: when the last of them came, to the second. */
+  /** If it was sold with backordered units: when the last of them came. */
   ready_at?: string
   /** Only in the answer to a repeated request to reserve. */
   status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting'

@@ -65,7 +65,7 @@ func describeOther(err error, o Origin) *api.Problem {
 	case errors.As(err, &id):
 		return unknownID(id, o.Pointer)
 	case errors.As(err, &sold):
-		own = &Error{Code: ShippingUnknown, Detail: sold.Error() + ". If all of them have, say so with /v1/skus/" + api.SKUSegment(string(sold)) + "/ship, read booked again, and send the count. If none has, sold_before is a time before the first sale"}
+		own = &Error{Code: ShippingUnknown, Detail: sold.Error() + ". If all of them have, say so with /v1/skus/" + api.SKUSegment(string(sold)) + "/ship, and send the count again: with booked, read that anew. If none has, sold_before is a time before the first sale"}
 	case errors.As(err, &part):
 		own = &Error{Code: SKUIsComponent, Detail: part.Error() + ". Delete SKU " + string(part.Whole) + " first, or change its components"}
 	case errors.As(err, &change) && change.Unknown:

@@ -93,7 +93,7 @@ func TestOtherErrors(t *testing.T) {
 		{&router.Unavailable{Reason: shardrpc.ReasonDeadline, Local: true}, Deadline, "The request timed out before it was sent", false},
 		{&router.UnknownOutcome{Shard: 5}, UnknownOutcome, "The request was sent to shard 5", true},
 		{&router.Invalid{Errors: []api.FieldError{api.FieldAt("/lines", "must be something else")}}, Invalid, "/lines must be something else.", false},
-		{router.ShippingUnknown("shirt/red"), ShippingUnknown, "with /v1/skus/~c2hpcnQvcmVk/ship, read booked again, and send the count. If none has, sold_before is a time before the first sale", false},
+		{router.ShippingUnknown("shirt/red"), ShippingUnknown, "with /v1/skus/~c2hpcnQvcmVk/ship, and send the count again: with booked, read that anew. If none has, sold_before is a time before the first sale", false},
 		{&router.ComponentOf{SKU: "bulb", Whole: "set"}, SKUIsComponent, "SKU bulb is a component of SKU set. Delete SKU set first", false},
 		{context.DeadlineExceeded, UnknownOutcome, "a retry may count twice", false},
 		{fmt.Errorf("wrapped: %w", context.Canceled), UnknownOutcome, "not known", false},

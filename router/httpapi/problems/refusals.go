@@ -72,7 +72,7 @@ var refusals = []problem{
 		Status: http.StatusConflict,
 		Title:  "The reservation was not confirmed",
 		What:   "Only units of a confirmed reservation can be shipped or returned.",
-		Do:     "Confirm the reservation if it is sold, or cancel it if it is still open. One that was canceled or has expired holds no units.",
+		Do:     "Confirm the reservation if it is sold, and send this again with the same Idempotency-Key. Else cancel it. One that was canceled or has expired holds no units.",
 	}},
 	{outcome: allocator.CodeReturnPeriodOver, detail: "Reservation {reservation} was sold too long ago to be returned.", on: map[string]string{
 		"ship": "The reservation was sold so long ago that its lines are not known any more. Send the lines that have left, with an Idempotency-Key, or tell with /v1/skus/SKU/ship on the ops port that all older sales have.",
@@ -97,7 +97,7 @@ var refusals = []problem{
 		What:   "The reservation was shipped in part. The units that are returned may be some that never left, so that a part of the order is canceled, or some that were with the buyer.",
 		Do:     "Send from with unshipped or shipped.",
 	}},
-	{outcome: allocator.CodeReservationBackordered, detail: "{requested} units of SKU {sku} have not come for reservation {reservation}, so not all of it can have left. Tell their delivery and send this again, or name the lines that have left.", Explanation: api.Explanation{
+	{outcome: allocator.CodeReservationBackordered, detail: "Reservation {reservation} still lacks {requested} of SKU {sku}, so not all of it can have left.", Explanation: api.Explanation{
 		Status: http.StatusConflict,
 		Title:  "Some units have not come yet",
 		What:   "A shipment without lines says that everything has left, and the reservation was sold ahead and still lacks units: see its backordered.",

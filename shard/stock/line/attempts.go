@@ -11,7 +11,7 @@ import (
 // still in the log or in line could otherwise find units that have come back since, and hold them for
 // nobody.
 //
-// So a leader makes one attempt of a key at a time. Attempts that come meanwhile get its answer, or are
+// So a leader makes one attempt of an allocator.AttemptKey at a time. Attempts that come meanwhile get its answer, or are
 // made when nothing was done for it. Those that ask for something else are made too: what a key stands for
 // only the log knows. What an earlier leader had under way was applied before this one served, or never
 // will be. An attempt that arrives after the refusal is a new request.

@@ -43,6 +43,7 @@ type Arrival struct {
 	At        time.Time        // the same on the caller's clock
 	Deadline  time.Time        // when it must have been answered
 	WaitUntil time.Time        // until when it waits for units to come back; zero: it does not
+	Of        allocator.Key    // of a request that has other entries, of which one is enough; else zero
 }
 
 // Local tells what this shard has applied.
@@ -59,7 +60,8 @@ type Desk struct {
 
 	lines    map[allocator.SKU]*queue
 	entries  map[ID]*entry
-	patient  int // entries with a WaitUntil
+	siblings map[allocator.Key][]*entry // by Of
+	patient  int                        // entries with a WaitUntil
 	lastID   ID
 	lastLine uint64
 	alarms   alarms
@@ -89,7 +91,7 @@ type place struct {
 // NewDesk makes the desk of a shard without lines.
 func NewDesk(home allocator.ShardID, shards int, local Local) *Desk {
 	return &Desk{
-		home: home, shards: shards, local: local,
+		home: home, shards: shards, local: local, siblings: make(map[allocator.Key][]*entry),
 		lines: make(map[allocator.SKU]*queue), entries: make(map[ID]*entry), silent: make(map[allocator.ShardID]time.Time), of: make(map[allocator.ShardID]int),
 	}
 }
@@ -148,6 +150,9 @@ func (d *Desk) Park(a Arrival) (ID, bool) {
 	e := &entry{Arrival: a, id: d.lastID}
 	d.entries[e.id] = e
 	d.join(e)
+	if e.Of != (allocator.Key{}) {
+		d.siblings[e.Of] = append(d.siblings[e.Of], e)
+	}
 	d.alarms.set(alarm{at: e.Deadline, id: e.id})
 	if waits {
 		d.patient++
@@ -208,12 +213,26 @@ func (d *Desk) Done(id ID) {
 	}
 }
 
+// Served says that a request has its units. Its entries need none any more, and go to the log for their answer.
+func (d *Desk) Served(of allocator.Key) {
+	for _, e := range d.siblings[of] {
+		if !e.proposed {
+			d.propose(e)
+		}
+	}
+}
+
 // drop forgets an entry. Its lines lose it at the next step, because many entries often go at once.
 func (d *Desk) drop(e *entry) {
 	e.gone = true
 	delete(d.entries, e.id)
 	if !e.WaitUntil.IsZero() {
 		d.patient--
+	}
+	if all := d.siblings[e.Of]; len(all) > 1 {
+		d.siblings[e.Of] = slices.DeleteFunc(all, func(o *entry) bool { return o == e })
+	} else {
+		delete(d.siblings, e.Of)
 	}
 	d.leave(e)
 }
@@ -240,6 +259,7 @@ func (d *Desk) Close() (left []any) {
 		}
 	}
 	clear(d.entries)
+	clear(d.siblings)
 	clear(d.lines)
 	d.actions, d.dirty = nil, nil
 	return left

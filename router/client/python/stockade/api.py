@@ -293,7 +293,7 @@ class Reservation(TypedDict):
     shipped: NotRequired[list[HeldLine]]  # Units that were shipped so far.
     returned: NotRequired[list[HeldLine]]  # Units that were returned so far.
     backordered: NotRequired[list[HeldLine]]  # Units that have not come yet.
-    ready_at: NotRequired[str]  # If it was sold with backordered units: when the last of them came, to the second.
+    ready_at: NotRequired[str]  # If it was sold with backordered units: when the last of them came.
     status_now: NotRequired[Literal["reserved", "confirmed", "canceled", "expired", "waiting"]]  # Only in the answer to a repeated request to reserve.
 
 
