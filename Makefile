@@ -116,7 +116,7 @@ soak: ## sell at a steady pace for MINUTES (default 60), and watch memory, disk,
 	@SOAK_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -run '^TestSoak$$' -v ./cmd/stockade
 
 console: deps ## look at the console with a browser while a demo sells (two minutes); pictures go to PICTURES, if that is set
-	@cd bench/browser && CONSOLE_PICTURES=$(abspath $(PICTURES)) $(TEST) -count 1 -timeout 10m .
+	@mkdir -p $(or $(PICTURES),.) && cd bench/browser && CONSOLE_PICTURES=$(abspath $(PICTURES)) $(TEST) -count 1 -timeout 10m .
 
 manifests: ## hold the Kubernetes manifests against Kubernetes's own types, in a module of their own
 	@cd deploy/kubernetes && $(GO) test ./...

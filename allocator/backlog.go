@@ -9,7 +9,7 @@ package allocator
 // allotsPerStamp limits the tickets that are served at one stamp, to about two milliseconds.
 const allotsPerStamp = 2048
 
-// backlog is what a shard keeps of a SKU that was sold ahead, or with one that was. Its lists only grow at their end, so that a view can share them.
+// backlog is what a shard keeps of a SKU that was sold ahead, or with one that was, or by an exchange. Its lists only grow at their end, so that a view can share them.
 type backlog struct {
 	bucket     uint32
 	sold, held queue    // at the anchor

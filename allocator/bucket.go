@@ -130,14 +130,15 @@ type stock struct {
 	waiting  int    // reservations that wait and hold nothing yet
 	sends    uint64 // how often units were sent to other shards, and how many in all
 	sent     Quantity
-	meta     int64    // bytes of all metadata
-	recent   uint32   // the bucket that findAgain found last
-	touched  []uint32 // buckets that changed since the last check
-	watched  []uint32 // see noteWatch
-	deleted  made     // of the SKUs that are anchored here
+	meta     int64              // bytes of all metadata
+	recent   uint32             // the bucket that findAgain found last
+	touched  []uint32           // buckets that changed since the last check
+	watched  []uint32           // see noteWatch
+	groups   map[Group][]uint32 // see regroup
+	deleted  made               // of the SKUs that are anchored here
 }
 
-func newStock() stock { return stock{byName: newIndex()} }
+func newStock() stock { return stock{byName: newIndex(), groups: make(map[Group][]uint32)} }
 
 // freeze is for a view, as those of records, receipts and purchases: it leaves out what views don't need.
 func (s *stock) freeze() stock {
@@ -350,7 +351,7 @@ func (s *stock) checkTouched() error {
 
 // bytes estimates the memory of buckets, flows and metadata.
 func (s *stock) bytes() int64 {
-	const bucketSize, flowSize, sliceSize, journalSize, backlogSize, ticketSize = 472, 40, 24, 32, 80, 16
+	const bucketSize, flowSize, sliceSize, journalSize, backlogSize, ticketSize = 528, 40, 24, 32, 80, 16
 	backlogs := int64(len(s.backlogs.chunks)) * chunkItems * backlogSize
 	for i := range uint32(s.backlogs.n) {
 		l := s.backlogs.at(i)

@@ -28,8 +28,8 @@ func (s *State) change(v *Change) (final bool) {
 	}
 	s.writeLines(h, s.moveUnits(&c, v.ID.Seq))
 	s.writeTexts(h, v, &c)
-	if until := s.clock.now + c.asked; c.asked != 0 && uint64(until) > s.records.pages[h.slot].expires[h.at] {
-		s.records.extend(h, until)
+	if c.asked != 0 {
+		s.holdLonger(h, c.asked)
 	}
 	s.event = EventChanged
 	s.show(h)
@@ -57,6 +57,7 @@ type changeLine struct {
 	planned
 	held  held // as it is; empty: a new line
 	wants Quantity
+	was   int  // of an exchange: its place in the sale, from 1 on; 0: it is new
 	bound bool // its buyer's limit is counted at another shard
 }
 
@@ -83,18 +84,34 @@ func (s *State) planChange(p *page, r *record, at int, v *Change) (c changePlan)
 		}
 	}
 	for n, a := range v.Lines {
-		i := slices.IndexFunc(c.lines, func(l changeLine) bool { return l.SKU == a.SKU })
-		if i < 0 {
-			i = len(c.lines)
-			l := changeLine{planned: planned{Line: Line{SKU: a.SKU}}}
-			l.bucket, l.known = s.stock.findAgain(a.SKU)
-			c.lines = append(c.lines, l)
-		}
-		c.lines[i].wants, c.lines[i].inStock = a.Quantity, v.InStock>>n&1 != 0
-		c.lines[i].Quantity = max(0, a.Quantity-c.lines[i].has)
+		l := s.lineFor(&c, a.SKU)
+		l.wants, l.Quantity, l.inStock = a.Quantity, max(0, a.Quantity-l.has), v.InStock>>n&1 != 0
 	}
 	slices.SortFunc(c.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
 	return c
+}
+
+// lineFor finds the line of a SKU in a plan, or adds it.
+func (s *State) lineFor(c *changePlan, sku SKU) *changeLine {
+	i := slices.IndexFunc(c.lines, func(l changeLine) bool { return l.SKU == sku })
+	if i < 0 {
+		i = len(c.lines)
+		l := changeLine{planned: planned{Line: Line{SKU: sku}}}
+		l.bucket, l.known = s.stock.findAgain(sku)
+		c.lines = append(c.lines, l)
+	}
+	return &c.lines[i]
+}
+
+// countsMore is how many more units of a line will count for the buyer of a plan; it may be negative.
+func (s *data) countsMore(c *changePlan, l *changeLine) Quantity {
+	switch {
+	case l.held.purchase != 0 && l.held.purchase == s.purchases.find(&c.terms.Buyer, l.bucket):
+		return l.wants - l.has
+	case l.Quantity > 0 || c.moves && c.here:
+		return l.wants
+	}
+	return 0
 }
 
 // judgeChange returns the refusal with the highest precedence over all lines, and the first line that has it.
@@ -103,6 +120,11 @@ func (s *data) judgeChange(c *changePlan) (lowest Code, worst int) {
 		l := &c.lines[i]
 		if l.wants == 0 {
 			continue
+		}
+		for j := range c.lines {
+			if other := &c.lines[j]; s.stock.sameLimit(&l.planned, &other.planned) {
+				l.beside += s.countsMore(c, other)
+			}
 		}
 		code := s.judgeChanged(c, l)
 		if code != CodeOK && (lowest == CodeOK || code < lowest) {
@@ -160,7 +182,7 @@ func (s *State) refuseLine(code Code, c *changePlan, l *changeLine) {
 	case l.bound:
 		why.requested, why.available = l.wants, 0
 	case code == CodeBuyerLimitExceeded && l.Quantity == 0: // another buyer gets it
-		why.requested, why.available = l.wants, max(0, why.limit-s.purchases.units(l.purchase))
+		why.requested, why.available = l.wants, max(0, why.limit-s.againstLimit(&l.planned, &c.terms.Buyer))
 	}
 	if code == CodeSKUUnknown || code == CodeInsufficientStock {
 		for i := range c.lines {
@@ -203,38 +225,42 @@ func (s *State) moveUnits(c *changePlan, seq uint64) []changeLine {
 	return kept
 }
 
-// takeMore takes what a line lacks, and counts it for the buyer as take does: with all that the line has, if that did
-// not count before.
+// takeMore takes what a line lacks.
 func (s *State) takeMore(l *changeLine, buyer *Buyer, seq uint64) {
 	late := s.handOut(l.bucket, l.Quantity)
 	l.backordered += late
 	s.claim(MessageHeldAhead, l.bucket, seq, late)
 	s.stock.move(l.bucket, accountAvailable, accountReserved, l.Quantity)
-	l.held.bucket, l.held.units = l.bucket, uint32(l.wants)
+	l.held.bucket = l.bucket
+	l.held.units, l.held.purchase = uint32(l.wants), s.countGrown(buyer, l.held, l.Quantity)
+}
+
+// countGrown counts more units of a line for the buyer as take does: with all that the line has, if that did not count before. It
+// returns the line's counter.
+func (s *State) countGrown(buyer *Buyer, l held, more Quantity) uint32 {
 	limited := s.stock.at(l.bucket).policy.MaxPerBuyer != 0 && *buyer != (Buyer{})
-	switch old := l.held.purchase; {
-	case limited && l.uncounted == l.has:
-		l.held.purchase = s.purchases.add(s.purchases.find(buyer, l.bucket), buyer, l.bucket, l.wants)
-		if old != 0 {
-			s.purchases.sub(old, l.has)
+	switch {
+	case limited && (l.purchase == 0 || l.purchase != s.purchases.find(buyer, l.bucket)):
+		counter := s.countFor(buyer, l.bucket, Quantity(l.units)+more)
+		if l.purchase != 0 {
+			s.purchases.sub(l.purchase, Quantity(l.units))
 		}
-	case old != 0:
-		s.purchases.add(old, buyer, l.bucket, l.Quantity)
+		return counter
+	case l.purchase != 0:
+		s.purchases.add(l.purchase, buyer, l.bucket, more)
 	}
+	return l.purchase
 }
 
 // writeLines stores the lines of a reservation, and counts its revision.
 func (s *State) writeLines(h handle, lines []changeLine) {
+	var all [MaxLines]held
+	for i := range lines {
+		all[i] = lines[i].held
+	}
 	p := s.records.edit(h.slot)
 	r := &p.records[h.at]
-	revision := max(1, p.revision(r)) + 1
-	if r.flags&recordChanged == 0 || len(lines) > int(r.lines) {
-		s.records.moveLines(p, r, len(lines))
-	}
-	for i := range lines {
-		*p.line(r, i) = lines[i].held
-	}
-	p.lines[int(r.more)+len(lines)-1].bucket = uint32(revision)
+	s.records.replaceLines(p, r, all[:len(lines)], max(1, p.revision(r))+1)
 	s.moveBackordered(&p.moves, uint8(h.at), lines)
 }
 

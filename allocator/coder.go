@@ -58,6 +58,7 @@ type coder struct {
 	writes   bool
 	copies   bool   // what it reads shares no memory with the encoded command
 	room     []Line // for the lists that it reads
+	spare    []Line // for a second one
 	messages []Message
 }
 

@@ -338,6 +338,23 @@ var codeRows = []struct {
 		s.ok(&allocator.Confirm{ID: id})
 		return &allocator.Ship{ID: id}
 	}},
+	{allocator.CodeReservationShipped, "exchange what has left", func(s *shop) allocator.Command {
+		s.ok(&allocator.BeginFacts{})
+		sku := s.stock("a", 5, openPolicy())
+		id := s.held(sku, 1, 9)
+		s.ok(&allocator.Confirm{ID: id})
+		s.ok(&allocator.Ship{ID: id})
+		return &allocator.Exchange{Key: s.key(), ID: id, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}
+	}},
+	{allocator.CodeReservationFull, "exchange for too many SKUs", func(s *shop) allocator.Command {
+		s.ok(&allocator.BeginFacts{})
+		c := &allocator.Exchange{Key: s.key(), ID: s.held(s.stock("a", 5, openPolicy()), 1, 9)}
+		s.ok(&allocator.Confirm{ID: c.ID})
+		for i := range allocator.MaxLines {
+			c.Lines = append(c.Lines, allocator.Line{SKU: allocator.SKU([]byte{'b', 'a' + byte(i/26), 'a' + byte(i%26)}), Quantity: 1})
+		}
+		return c
+	}},
 	{allocator.CodeQuantityLimitExceeded, "reserve", func(s *shop) allocator.Command {
 		p := openPolicy()
 		p.MaxPerReservation = 2

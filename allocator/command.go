@@ -33,6 +33,7 @@ const (
 	// Since format 5.
 	KindBeginFacts
 	KindTurn
+	KindExchange
 )
 
 // Command is one of the command types below. It is encoded once, where it is
@@ -112,6 +113,19 @@ type Change struct {
 	Choice       bool   // as in Reserve. A refusal is not recorded: the last attempt is made without Choice
 	InStock      uint32 // as in Reserve
 	Left         Left
+}
+
+// Exchange gives a sold reservation other units instead of some that have not left the house, or only more, or only fewer.
+type Exchange struct {
+	Key       Key
+	Body      Fingerprint
+	KeyTime   Millis // as in Reserve
+	ID        ReservationID
+	Lines     []Line // what it takes beside what it has
+	InsteadOf []Line // what it gives up, of other SKUs
+	Choice    bool   // as in Change
+	InStock   uint32 // as in Reserve
+	Left      Left
 }
 
 // Return makes units of a confirmed reservation available again. It has a key
@@ -323,159 +337,3 @@ type KeepReceipts struct {
 
 // BeginFacts has the shard go by the rules of format 5: see facts.go.
 type BeginFacts struct{}
-
-// Kind implements Command.
-func (*Reserve) Kind() Kind { return KindReserve }
-
-// AppendTo implements Command.
-func (c Reserve) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*Wait) Kind() Kind { return KindWait }
-
-// AppendTo implements Command.
-func (c Wait) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*Confirm) Kind() Kind { return KindConfirm }
-
-// AppendTo implements Command.
-func (c Confirm) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*Cancel) Kind() Kind { return KindCancel }
-
-// AppendTo implements Command.
-func (c Cancel) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*Extend) Kind() Kind { return KindExtend }
-
-// AppendTo implements Command.
-func (c Extend) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*Change) Kind() Kind { return KindChange }
-
-// AppendTo implements Command.
-func (c Change) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*Return) Kind() Kind { return KindReturn }
-
-// AppendTo implements Command.
-func (c Return) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*PutSKU) Kind() Kind { return KindPutSKU }
-
-// AppendTo implements Command.
-func (c PutSKU) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*SetPaused) Kind() Kind { return KindSetPaused }
-
-// AppendTo implements Command.
-func (c SetPaused) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*Restock) Kind() Kind { return KindRestock }
-
-// AppendTo implements Command.
-func (c Restock) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*Adjust) Kind() Kind { return KindAdjust }
-
-// AppendTo implements Command.
-func (c Adjust) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*TransferOut) Kind() Kind { return KindTransferOut }
-
-// AppendTo implements Command.
-func (c TransferOut) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*TransferIn) Kind() Kind { return KindTransferIn }
-
-// AppendTo implements Command.
-func (c TransferIn) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*TransferAck) Kind() Kind { return KindTransferAck }
-
-// AppendTo implements Command.
-func (c TransferAck) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*Audit) Kind() Kind { return KindAudit }
-
-// AppendTo implements Command.
-func (c Audit) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*CountBuyer) Kind() Kind { return KindCountBuyer }
-
-// AppendTo implements Command.
-func (c CountBuyer) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*EraseBuyer) Kind() Kind { return KindEraseBuyer }
-
-// AppendTo implements Command.
-func (c EraseBuyer) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*KeepReceipts) Kind() Kind { return KindKeepReceipts }
-
-// AppendTo implements Command.
-func (c KeepReceipts) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*Ship) Kind() Kind { return KindShip }
-
-// AppendTo implements Command.
-func (c Ship) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*ShipSold) Kind() Kind { return KindShipSold }
-
-// AppendTo implements Command.
-func (c ShipSold) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*Count) Kind() Kind { return KindCount }
-
-// AppendTo implements Command.
-func (c Count) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*DeleteSKU) Kind() Kind { return KindDeleteSKU }
-
-// AppendTo implements Command.
-func (c DeleteSKU) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*NoteSupply) Kind() Kind { return KindNoteSupply }
-
-// AppendTo implements Command.
-func (c NoteSupply) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*MoveStock) Kind() Kind { return KindMoveStock }
-
-// AppendTo implements Command.
-func (c MoveStock) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*BeginFacts) Kind() Kind { return KindBeginFacts }
-
-// AppendTo implements Command.
-func (c BeginFacts) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
-
-// Kind implements Command.
-func (*Turn) Kind() Kind { return KindTurn }
-
-// AppendTo implements Command.
-func (c Turn) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }

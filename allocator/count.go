@@ -30,12 +30,20 @@ func (s *State) count(v *Count) {
 		if v.At != 0 {
 			s.stock.edit(no).countedAt = at
 		}
+		s.recall(no)
 		s.settle(no)
 		if change != 0 {
 			s.tellSKU(EventCounted, no, change, v.Reason)
 		}
 	}
 	s.showCounted(no)
+}
+
+// recall has other shards send back what they have pulled of a SKU that was short already, when a count misses units.
+func (s *State) recall(no uint32) {
+	if b := s.stock.at(no); s.facts != 0 && s.homes > 1 && b.policy.Short && s.missing(b) > 0 && !s.outboxesFull() {
+		s.announce(no, b.policy)
+	}
 }
 
 // Counted is how many units were counted, and when.

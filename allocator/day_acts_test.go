@@ -69,7 +69,10 @@ func (h *house) move() {
 func (h *house) policy(sku allocator.SKU) allocator.Policy {
 	p := allocator.Policy{MaxPerBuyer: h.limits[sku], BackorderLimit: h.ahead[sku], MaxTTL: 3 * day}
 	if sku == "shirt" {
-		p.SafetyStock = 2
+		p.SafetyStock, p.MaxHold = 2, maxHold
+	}
+	if h.shared && (sku == "shirt" || sku == "outlet") {
+		p.Group = allocator.GroupOf("shirts")
 	}
 	return p
 }
@@ -119,6 +122,8 @@ type shopOrder struct {
 	lacks units // what had not come one step before
 	acted bool  // since then something has happened to it
 	due   bool  // it has got its last unit
+
+	exchanged bool
 }
 
 func (o *shopOrder) id() allocator.ReservationID { return o.ids[len(o.ids)-1] }
@@ -203,7 +208,7 @@ func (h *house) ask(o *shopOrder) {
 	}
 	r := h.do(fmt.Sprintf("%s of %v: %v, waits %v", o.name, o.cmd.BuyerID, o.cmd.Lines, o.waits), o.shard, cmd)
 	if r.Code == allocator.CodeBuyerLimitExceeded && len(h.shards) == 1 && !h.untold(nil) {
-		if has := h.has(purchase{o.cmd.Buyer, r.SKU}, true); has+r.Requested <= r.Limit {
+		if has := h.hasOf(o.cmd.Buyer, r.SKU, true); has+h.sameLimit(r.SKU, cartOf(o.cmd.Lines)) <= r.Limit {
 			h.failf(string(r.SKU), "%s is refused, but its buyer has only %d of %d", o.name, has, r.Limit)
 		}
 	}
@@ -264,7 +269,7 @@ func (h *house) confirm(o *shopOrder, c *allocator.Confirm) {
 		sold = maps.Clone(o.cart)
 	}
 	if o.sold != nil { // who is told that it is sold takes the money
-		if !r.Replayed || len(c.Lines) > 0 && !maps.Equal(sold, o.paid) || len(o.sold.lines()) == 0 && !h.untold(o) {
+		if !r.Replayed || len(c.Lines) > 0 && !maps.Equal(sold, o.paid) && !o.exchanged || len(o.sold.lines()) == 0 && !h.untold(o) {
 			h.failf(o.name, "%v were sold, %v are, and now %v", o.paid, o.sold, c.Lines)
 		}
 		return
@@ -308,7 +313,7 @@ func (h *house) cancel() {
 
 func (h *house) extend() {
 	if o := h.drawOrder((*shopOrder).open); o != nil {
-		h.do(o.name+" has more time", o.shard, &allocator.Extend{ID: o.id(), TTL: day})
+		h.moreTime(o)
 	}
 }
 
@@ -318,8 +323,8 @@ func (h *house) checkLimits() {
 		for _, sku := range daySKUs {
 			who := purchase{allocator.Buyer{i + 1}, sku}
 			has, limit := h.has(who, false), h.limits[sku]
-			if limit > 0 && has > limit && has > h.bought[who] {
-				h.failf(string(sku), "buyer %d has %d and may have %d", who.buyer[0], has, limit)
+			if all := h.hasOf(who.buyer, sku, false); limit > 0 && all > limit && has > h.bought[who] {
+				h.failf(string(sku), "buyer %d has %d and may have %d", who.buyer[0], all, limit)
 			}
 			h.bought[who] = has
 		}
@@ -375,7 +380,7 @@ func (h *house) pack(o *shopOrder, box units) *fact {
 // hurry has an order leave before its payment is told.
 func (h *house) hurry() {
 	o := h.drawOrder((*shopOrder).open)
-	if o == nil || h.do(o.name+" hurries", o.shard, &allocator.Extend{ID: o.id(), TTL: day}).Code != allocator.CodeOK {
+	if o == nil || h.moreTime(o) <= h.now+minute {
 		return
 	}
 	f := h.pack(o, h.part(o.cart, "outlet", "shirt"))
@@ -394,11 +399,7 @@ func (h *house) hurry() {
 // truck takes all mugs of orders that lack nothing, if they are there. Of the one before it is told now at the latest, because what a truck has
 // taken counts as taken by the first that is told.
 func (h *house) truck() {
-	for _, f := range h.facts {
-		if _, truck := f.cmd.(*allocator.ShipSold); truck && !f.told {
-			h.tell(f)
-		}
-	}
+	h.tellTrucks()
 	all, mugs := allocator.Quantity(0), make([]allocator.Quantity, len(h.shards))
 	load := map[*shopOrder]allocator.Quantity{}
 	for _, o := range h.sales {
@@ -418,6 +419,14 @@ func (h *house) truck() {
 	for i, q := range mugs {
 		c := &allocator.ShipSold{SKU: "mug", Before: h.now, At: h.now}
 		h.happens(&fact{deed: deed{what: fmt.Sprintf("the truck takes %d mug of shard %d", q, i), shard: i, cmd: c}, shelf: units{"mug": -q}, sold: units{"mug": -q}})
+	}
+}
+
+func (h *house) tellTrucks() {
+	for _, f := range h.facts {
+		if _, truck := f.cmd.(*allocator.ShipSold); truck && !f.told {
+			h.tell(f)
+		}
 	}
 }
 

@@ -68,8 +68,8 @@ func (h *house) checkOrder() {
 	lacking := make([]units, len(h.shards)) // orders that were sold earlier
 	for _, o := range h.sales {
 		now := cartOf(h.read(o).Backordered)
-		for _, sku := range daySKUs {
-			if now[sku] > o.lacks[sku] || now[sku] < o.lacks[sku] && !o.acted && lacking[o.shard][sku] > 0 {
+		for _, sku := range daySKUs { // what an exchange lacks has its turn from then on
+			if now[sku] > o.lacks[sku] || now[sku] < o.lacks[sku] && !o.acted && !o.exchanged && lacking[o.shard][sku] > 0 {
 				h.failf(string(sku), "%s lacked %d and lacks %d; those before it lack %d", o.name, o.lacks[sku], now[sku], lacking[o.shard][sku])
 			}
 		}
@@ -79,7 +79,9 @@ func (h *house) checkOrder() {
 		if lacking[o.shard] == nil {
 			lacking[o.shard] = units{}
 		}
-		lacking[o.shard].add(now, 1)
+		if !o.exchanged {
+			lacking[o.shard].add(now, 1)
+		}
 		o.lacks, o.acted = now, false
 	}
 	for _, o := range h.orders {
@@ -107,7 +109,7 @@ func (h *house) checkLacking(sku allocator.SKU, notThere allocator.Quantity) {
 // checkReady counts the events that tell which orders can go out.
 func (h *house) checkReady() {
 	for _, o := range h.sales {
-		if n := h.ready[o.id()]; n > 1 || n == 0 && o.due || n == 1 && len(o.lacks) > 0 {
+		if n := h.ready[o.id()]; n == 0 && o.due || !o.exchanged && (n > 1 || n == 1 && len(o.lacks) > 0) {
 			h.failf(o.name, "it is ready %d times, and lacks %v", n, o.lacks)
 		}
 	}

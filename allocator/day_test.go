@@ -11,7 +11,8 @@ package allocator_test
 //   - An order is sold once, and no buyer gets more than the limit.
 //   - What was accepted changes nothing when it comes again.
 //
-// day_acts_test.go has what happens, day_ahead_test.go what is sold ahead and who waits.
+// day_acts_test.go has what happens, day_ahead_test.go what is sold ahead and who waits, day_product_test.go what
+// concerns a product in several SKUs.
 
 import (
 	"bytes"
@@ -94,6 +95,7 @@ type house struct {
 	shelf  units                           // what lies there
 	sold   units                           // what is sold and lies there, by what was told
 	limits units                           // of buyers
+	shared bool                            // outlet and shirt have one limit
 	ahead  units                           // that may be sold before they are there
 	ready  map[allocator.ReservationID]int // events
 	sales  []*shopOrder                    // in their order
@@ -156,6 +158,7 @@ func (h *house) step() {
 		h.order, h.order, h.order, h.askAgain, h.askAgain, h.pay, h.pay, h.pay, h.change, h.cancel, h.extend,
 		h.parcel, h.parcel, h.parcel, h.hurry, h.truck, h.back, h.back, h.refund, h.spoil,
 		h.deliver, h.deliver, h.adjust, h.vanish, h.count, h.move, h.limit, h.pause, h.crowd, h.restart, h.sellAhead, h.join,
+		h.exchange, h.exchange, h.group,
 		h.tellSome, h.tellSome, h.tellSome, h.repeat, h.repeat, h.repeat, h.repeat,
 	}
 	spans := []allocator.Millis{minute, minute, minute, 20 * minute, 180 * minute, 2 * day}[:3+h.seed%4] // some houses are busy

@@ -67,6 +67,8 @@ const (
 	EventMoved
 	// EventReady: the last unit of a reservation has come that was sold ahead. Its Reservation may be a Receipt.
 	EventReady
+	// EventExchanged: a sold reservation has other units. Its Reservation may be a Receipt.
+	EventExchanged
 
 	eventEnd
 )
@@ -141,12 +143,12 @@ func (b *bucket) appendEvent(to []byte, at Millis, now SKUStock, change Quantity
 	}
 	to = b.policy.appendFixed(to)
 	to = appendText(appendText(to, b.sku()), reference)
-	if now.Booked != now.OnHand || now.Short != 0 || b.policy.BackorderLimit|b.policy.LowAt != 0 || b.policy.ExpectedAt != 0 { // since format 4
+	if now.Booked != now.OnHand || now.Short != 0 || b.policy.BackorderLimit|b.policy.LowAt != 0 || b.policy.NeedsFacts() { // since format 4
 		to = appendQuantity(binary.AppendVarint(to, int64(now.Booked)), now.Short)
 		to = appendQuantity(appendQuantity(to, b.policy.BackorderLimit), b.policy.LowAt)
 	}
-	if b.policy.ExpectedAt != 0 { // since format 5
-		to = appendMillis(to, b.policy.ExpectedAt)
+	if b.policy.NeedsFacts() {
+		to = b.policy.appendNewer(to)
 	}
 	return to
 }
@@ -162,7 +164,7 @@ func (c *cursor) skuEvent(e *Event) {
 		e.SKU.Booked, e.SKU.Short, e.SKU.Policy.BackorderLimit, e.SKU.Policy.LowAt = c.signed(), Quantity(c.uvarint()), Quantity(c.uvarint()), Quantity(c.uvarint())
 	}
 	if c.at < len(c.b) {
-		e.SKU.Policy.ExpectedAt = Millis(c.uvarint())
+		c.newerPolicy(&e.SKU.Policy)
 	}
 }
 

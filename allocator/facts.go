@@ -50,10 +50,12 @@ func needsFacts(c Command) bool {
 		return c.At != 0
 	case *Wait:
 		return c.Behind != 0
+	case *Exchange:
+		return true
 	case *PutSKU:
-		return c.Policy.ExpectedAt != 0
+		return c.Policy.NeedsFacts()
 	case *MoveStock:
-		return c.Policy.ExpectedAt != 0
+		return c.Policy.NeedsFacts()
 	}
 	return false
 }

@@ -1,5 +1,7 @@
 package allocator
 
+import "slices"
+
 // A command is a byte for its Kind, then its fields in the order of these lists. Old logs stay readable: a new optional
 // field gets a free bit of the flags or goes to the end (see more), any other change of the layout a new Kind.
 
@@ -11,7 +13,7 @@ var commands = [...]func(old Command) Command{
 	KindAudit: empty[Audit], KindCountBuyer: empty[CountBuyer], KindKeepReceipts: empty[KeepReceipts], KindShip: empty[Ship],
 	KindShipSold: empty[ShipSold], KindCount: empty[Count], KindChange: empty[Change], KindDeleteSKU: empty[DeleteSKU],
 	KindWait: empty[Wait], KindNoteSupply: empty[NoteSupply], KindEraseBuyer: empty[EraseBuyer], KindMoveStock: empty[MoveStock],
-	KindBeginFacts: empty[BeginFacts], KindTurn: empty[Turn],
+	KindBeginFacts: empty[BeginFacts], KindTurn: empty[Turn], KindExchange: empty[Exchange],
 }
 
 // empty gives an empty command, in the memory of an old one if there is one.
@@ -112,6 +114,23 @@ func (c *Change) fields(x *coder) {
 	c.Choice = has&changeChoice != 0
 	optional(x, has&changeInStock, &c.InStock, 1<<MaxLines-1)
 	x.lines(&c.Lines)
+	x.left(&c.Left)
+}
+
+func (c *Exchange) fields(x *coder) {
+	x.key(&c.Key, &c.Body)
+	x.check(c.Key != Key{}, "no key")
+	x.id(&c.ID)
+	number(x, &c.KeyTime, 0, maxMoment)
+	x.flags(&c.Choice)
+	number(x, &c.InStock, 0, 1<<MaxLines-1)
+	x.lines(&c.InsteadOf)
+	x.room, x.spare = x.spare, x.room
+	x.lines(&c.Lines)
+	x.check(len(c.Lines)+len(c.InsteadOf) > 0, "no lines")
+	for _, l := range c.Lines {
+		x.check(!slices.ContainsFunc(c.InsteadOf, func(o Line) bool { return o.SKU == l.SKU }), "a SKU instead of itself")
+	}
 	x.left(&c.Left)
 }
 
@@ -388,9 +407,10 @@ func (x *coder) policy(p *Policy) {
 	number(x, &p.SaleStarts, 0, maxMoment)
 	number(x, &p.SaleEnds, 0, maxMoment)
 	reject, born, ahead := p.LateConfirm == LateConfirmReject, p.Born != 0, p.BackorderLimit|p.LowAt != 0
-	expected := p.ExpectedAt != 0
-	if x.flags(&reject, &p.Composed, &expected); expected {
-		number(x, &p.ExpectedAt, 1, maxMoment)
+	newer := p.NeedsFacts()
+	if x.flags(&reject, &p.Composed, &newer); newer {
+		x.newerPolicy(p)
+		x.check(p.NeedsFacts(), "empty part")
 	}
 	x.flags(&p.Paused, &p.Watch, &p.RequireToken, &p.Short, &p.BuyerRequired, &p.Deleted, &born, &ahead)
 	if reject && !x.writes {
@@ -406,7 +426,20 @@ func (x *coder) policy(p *Policy) {
 	}
 }
 
-// AppendTo appends l to an encoded Confirm, Change, PutSKU, Adjust, Count or MoveStock that has none. It
+// newerPolicy codes what a policy has since format 5.
+func (x *coder) newerPolicy(p *Policy) {
+	number(x, &p.ExpectedAt, 0, maxMoment)
+	number(x, &p.MaxHold, 0, MaxTTL)
+	if x.writes {
+		x.out = appendText(x.out, p.Group.name())
+		return
+	}
+	name := x.cursor.text(MaxGroupLen, "name of a group too long")
+	x.check(!slices.Contains(name, 0), "malformed name of a group")
+	copy(p.Group[:], name)
+}
+
+// AppendTo appends l to an encoded Confirm, Change, Exchange, PutSKU, Adjust, Count or MoveStock that has none. It
 // is their last part, and left out when zero.
 func (l Left) AppendTo(command []byte) []byte {
 	x := coder{writes: true, out: command}

@@ -178,19 +178,19 @@ func (s *State) confirm(v *Confirm) {
 }
 
 // confirmAgain repeats the answer to the confirmation of a sale. It refuses one that names other lines than were sold, and one of
-// which everything has come back: who gets a 200 takes the money.
+// which everything has come back: who gets a 200 takes the money. After an exchange only a larger one can be told from the first.
 func (s *State) confirmAgain(t *sale, v *Confirm) {
 	asked := v.Lines
 	s.showSale(t)
-	left, named, others := false, 0, t.part && len(asked) == 0
+	left, named, others, exact := false, 0, t.part && len(asked) == 0, t.mark()&orderExchanged == 0
 	for i, l := range t.all() {
 		sold := Quantity(*l.units + t.moves.of(t.place, i).returned)
 		at := slices.IndexFunc(asked, func(a Line) bool { return a.SKU == s.stock.at(l.bucket).sku() })
 		if left = left || *l.units > 0; at >= 0 {
 			named++
-			others = others || asked[at].Quantity != sold
+			others = others || asked[at].Quantity > sold || exact && asked[at].Quantity < sold
 		} else {
-			others = others || len(asked) > 0 && sold > 0
+			others = others || exact && len(asked) > 0 && sold > 0
 		}
 	}
 	others = others || v.IfMatch != 0 && v.IfMatch != max(1, t.revision)
@@ -247,6 +247,7 @@ func (s *State) retake(h handle, lines []planned, left Left) {
 	for i := range lines {
 		if l := &lines[i]; l.Quantity != 0 {
 			b := s.stock.at(l.bucket)
+			s.stock.countBeside(l, lines)
 			resumes := s.facts != 0 && !b.policy.Deleted
 			allowed = allowed && b.policy.LateConfirm == LateConfirmRetake && (!b.policy.Paused || resumes) &&
 				!s.beyondBuyerLimit(l, &buyer, b)
@@ -340,9 +341,25 @@ func (s *State) extend(v *Extend) {
 			return
 		}
 	}
-	if until := s.clock.now + v.TTL; uint64(until) > p.expires[h.at] {
-		s.records.extend(h, until)
+	if s.holdLonger(h, v.TTL) {
 		s.event = EventExtended
 	}
 	s.show(h)
+}
+
+// holdLonger has an open reservation live for some time from now, or for as long as its SKUs allow. It reports whether that is longer
+// than before. A refusal would be wrong for a repetition that comes later.
+func (s *State) holdLonger(h handle, ttl Millis) bool {
+	p, r := s.records.at(h)
+	until := s.clock.now + ttl
+	for i := range int(r.lines) {
+		if l := p.line(r, i); l.units != 0 && s.stock.at(l.bucket).policy.MaxHold != 0 {
+			until = min(until, p.created(r)+s.stock.at(l.bucket).policy.MaxHold)
+		}
+	}
+	if uint64(until) <= p.expires[h.at] {
+		return false
+	}
+	s.records.extend(h, until)
+	return true
 }

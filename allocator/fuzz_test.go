@@ -95,6 +95,8 @@ func someCommands() []allocator.Command {
 		&allocator.Turn{ID: id}, &allocator.Wait{Key: allocator.Key{3}, TTL: 1, Buyer: allocator.Buyer{2}, Lines: lines[:1], Behind: 9999},
 		&allocator.Reserve{Key: allocator.Key{3}, Lines: lines, Choice: true, InStock: 1<<32 - 1}, &allocator.Change{Key: allocator.Key{3}, ID: id, Lines: lines, Choice: true, InStock: 1},
 		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{ExpectedAt: 9999}},
+		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{MaxPerBuyer: 3, Group: allocator.GroupOf("tees"), MaxHold: 9}},
+		&allocator.Exchange{Key: allocator.Key{3}, ID: id, KeyTime: 1, Lines: lines[:1], InsteadOf: lines[1:], Choice: true, InStock: 1},
 		&allocator.TransferIn{From: 1, First: 1, Messages: []allocator.Message{
 			{Kind: allocator.MessageAhead, SKU: "a", Quantity: 2}, {Kind: allocator.MessageOfferAhead, SKU: "a", Quantity: 2, Ticket: 1},
 			{Kind: allocator.MessageHeldAhead, SKU: "a", Quantity: 2, Ticket: 1}, {Kind: allocator.MessageSoldAhead, SKU: "a", Quantity: 2, Ticket: 1},
@@ -165,8 +167,8 @@ func TestCommandRoundTrip(t *testing.T) {
 		}
 		checkCommand(t, append(bytes.Clone(wire), 0))
 	}
-	if len(kinds) != int(allocator.KindTurn) {
-		t.Errorf("%d kinds tried of %d", len(kinds), allocator.KindTurn)
+	if len(kinds) != int(allocator.KindExchange) {
+		t.Errorf("%d kinds tried of %d", len(kinds), allocator.KindExchange)
 	}
 }
 

@@ -120,10 +120,11 @@ func (s *State) countBuyer(v *CountBuyer) {
 	if !known {
 		return // nothing was ever sold here
 	}
-	slot := s.purchases.find(&v.Buyer, no)
-	s.answer.setGranted(s.purchases.units(slot))
-	if v.Reset && slot != 0 {
-		s.purchases.reset(slot)
+	s.answer.setGranted(s.purchases.units(s.purchases.find(&v.Buyer, no)) + s.boughtBeside(&v.Buyer, no))
+	for _, bucket := range append([]uint32{no}, s.stock.fellows(no)...) {
+		if slot := s.purchases.find(&v.Buyer, bucket); v.Reset && slot != 0 {
+			s.purchases.reset(slot)
+		}
 	}
 }
 

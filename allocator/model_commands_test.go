@@ -114,7 +114,7 @@ func (m *model) judgeUnknown(v *verdict, l allocator.Line) {
 // judgeThere is for a line that may take only units which are there.
 func (m *model) judgeThere(v *verdict, l allocator.Line, only bool) {
 	if b := m.buckets[l.SKU]; only && b != nil && l.Quantity > b.Available-b.Short && l.Quantity <= b.Available {
-		v.refuse(allocator.Result{Code: allocator.CodeNotThere, SKU: l.SKU})
+		v.refuse(allocator.Result{Code: allocator.CodeNotThere, SKU: l.SKU, Requested: l.Quantity, Available: max(0, b.Available-b.Short)})
 	}
 }
 

@@ -374,6 +374,10 @@ func (m *model) count(c *allocator.Count, got allocator.Result) allocator.Result
 	if c.At != 0 {
 		b.countedAt = allocator.Millis(second*1000 + 999)
 	}
+	if m.facts != 0 && m.cfg.Shards > 1 && b.Policy.Short && b.missing() > 0 {
+		b.Updated = m.now
+		m.spread(c.SKU)
+	}
 	m.settle([]allocator.SKU{c.SKU})
 	return allocator.Result{Version: b.Policy.Version, Stock: b.stock()}
 }

@@ -11,14 +11,21 @@ type move struct {
 	place    uint8  // of the reservation in its page
 	line     uint8  // in the reservation
 	all      bool   // it has left with everything that was sold before some time; see shipSold
+	order    uint8  // what sets its reservation apart, the same for all lines
 	at       uint32 // when some was shipped last: seconds after the page's base, rounded up; 0: never
 	shipped  uint32 // in all
 	returned uint32 // in all
 	back     uint32 // the part of returned that had been shipped
 
 	backordered uint32 // see backorder.go
-	ready       Millis // when its reservation has got its last unit, or notYet; 0: that is no pre-order. See preorder.go
+	ready       Millis // with order: since when it counts as sold, if that is later than its reservation; or notYet
 }
+
+// The bits of move.order.
+const (
+	orderAhead     = 1 << iota // it was sold while it lacked units; see preorder.go
+	orderExchanged             // see exchange.go
+)
 
 // waits reports whether it is a line of a pre-order that lacks units.
 func (m move) waits() bool { return m.ready == notYet }
@@ -72,19 +79,22 @@ func (m *moves) edit(place uint8, line int) *move {
 	return &(*m)[at]
 }
 
-// lastShipped is when something of a reservation was shipped last or has come, or the time given if that is later.
+// lastShipped is when something of a reservation was shipped last, has come or was exchanged, or the time given if that is later.
 func (m moves) lastShipped(place uint8, base, sold Millis) Millis {
 	at, _ := m.search(place, 0)
 	for ; at < len(m) && m[at].place == place; at++ {
 		sold = max(sold, base+Millis(m[at].at)*1000)
+		if !m[at].waits() {
+			sold = max(sold, m[at].ready)
+		}
 	}
-	return max(sold, m.readyAt(place))
+	return sold
 }
 
 // readyAt is when the last unit of a reservation has come that was sold ahead; 0: it was not, or some are still to come.
-func (m moves) readyAt(place uint8) Millis {
-	if first := m.of(place, 0); !first.waits() {
-		return first.ready
+func (m moves) readyAt(place uint8) (ready Millis) {
+	for at, _ := m.search(place, 0); at < len(m) && m[at].place == place && m[at].order&orderAhead != 0 && !m[at].waits(); at++ {
+		ready = max(ready, m[at].ready)
 	}
-	return 0
+	return ready
 }

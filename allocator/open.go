@@ -34,7 +34,7 @@ func (c Preorders) allows(all moves, place uint8) bool {
 		return true
 	}
 	first := all.of(place, 0)
-	return first.ready != 0 && first.waits() == (c == PreordersWaiting)
+	return first.order&orderAhead != 0 && first.waits() == (c == PreordersWaiting)
 }
 
 // OfKey gives the reservation that was made with the filter's Key, if the filter allows it.

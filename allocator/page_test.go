@@ -15,7 +15,7 @@ func TestShapes(t *testing.T) {
 		of   any
 		size uintptr
 	}{
-		{record{}, 64}, {held{}, 12}, {bucket{}, 472}, {flow{}, 40}, {purchase{}, 40}, {outboxEntry{}, 24}, {pageEvent{}, 24},
+		{record{}, 64}, {held{}, 12}, {bucket{}, 528}, {flow{}, 40}, {purchase{}, 40}, {outboxEntry{}, 24}, {pageEvent{}, 24},
 	} {
 		typ := reflect.TypeOf(c.of)
 		if typ.Size() != c.size {

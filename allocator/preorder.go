@@ -17,14 +17,21 @@ const notYet = maxMoment + 1
 
 // sellAhead makes a pre-order of a sale that lacks units.
 func (s *State) sellAhead(t *sale) {
+	s.waitForUnits(t)
+	for i, l := range t.all() {
+		s.claim(MessageSoldAhead, l.bucket, t.id.Seq, t.lacking(i))
+	}
+}
+
+// waitForUnits is sellAhead without the tickets.
+func (s *State) waitForUnits(t *sale) {
 	if t.lacks() < 0 {
 		return
 	}
 	for i, l := range t.all() {
 		m := s.move(t, i)
-		m.all, m.ready = s.stock.leftWithAll(l.bucket, t.sold, *m), notYet
+		m.all, m.order, m.ready = s.stock.leftWithAll(l.bucket, t.sold, *m), m.order|orderAhead, notYet
 		s.stock.backlogOf(l.bucket).house += Quantity(*l.units) - l.away
-		s.claim(MessageSoldAhead, l.bucket, t.id.Seq, t.lacking(i))
 	}
 }
 
@@ -107,7 +114,7 @@ func (s *State) lessInHouse(t *sale, i int, units Quantity, leave bool) {
 func (s *State) tellReady() {
 	for _, id := range s.ready {
 		t, _ := s.findSale(id, true)
-		if slices.ContainsFunc(t.all(), func(l saleLine) bool { return Quantity(*l.units) > l.away }) {
+		if t.inHouse() && t.lacks() < 0 { // an exchange may have taken others that it lacks
 			s.answer.reset(s.clock.now)
 			s.showSale(t)
 			s.tellAnswer(EventReady)

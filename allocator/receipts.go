@@ -188,6 +188,22 @@ func (t *receipts) edit(page int) *receiptPage {
 	return p
 }
 
+// replaceLines gives a receipt other lines.
+func (t *receipts) replaceLines(seq uint64, lines []held) {
+	page, at, _ := t.find(seq)
+	p := t.edit(page)
+	r := &p.receipts[at]
+	more := len(lines) - int(r.lines)
+	p.lines = slices.Insert(p.lines, int(r.first), make([]receiptLine, more)...)
+	r.lines, t.lines = uint8(len(lines)), t.lines+more
+	for i, l := range lines {
+		p.linesOf(r)[i] = receiptLine{l.bucket, l.units}
+	}
+	for i := at + 1; i < len(p.receipts); i++ {
+		p.receipts[i].first += uint16(more)
+	}
+}
+
 // due is when the next page may be dropped; false if there is none.
 func (t *receipts) due() (Millis, bool) {
 	if len(t.pages) == t.spared {

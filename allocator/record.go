@@ -153,7 +153,7 @@ func (r *record) behind() int {
 	return int(r.lines) - 1
 }
 
-// revision is the number of a reservation that was changed, from 2 on; 0: it was not.
+// revision is the number of a reservation that was changed, from 2 on; 0: it was not, or only since its sale.
 func (p *page) revision(r *record) uint64 {
 	if r.flags&recordChanged == 0 {
 		return 0
@@ -184,7 +184,7 @@ func (s *data) soundRecord(p *page, r *record) bool {
 	}
 	switch r.kind {
 	case KindReserve:
-	case KindChange, KindReturn, KindPutSKU, KindRestock, KindAdjust, KindShip, KindCount, KindMoveStock:
+	case KindChange, KindExchange, KindReturn, KindPutSKU, KindRestock, KindAdjust, KindShip, KindCount, KindMoveStock:
 		return r.status == 0 && decodeCode(r.ref) < codeEnd && int(r.first.bucket) <= s.stock.buckets.n
 	default:
 		return false

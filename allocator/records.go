@@ -226,15 +226,21 @@ func (t *records) addLine(p *page, l held) {
 // maxPageLines is the most that the records of a page use of its lines.
 const maxPageLines = pageRecords * MaxLines
 
-// moveLines gives a reservation that was changed new places for its lines, at the end of the page's.
-func (t *records) moveLines(p *page, r *record, lines int) {
-	if len(p.lines) > 2*maxPageLines {
-		t.packLines(p)
+// replaceLines gives a reservation other lines and a revision. If they need more room they get it at the end of the page's.
+func (t *records) replaceLines(p *page, r *record, lines []held, revision uint64) {
+	if r.flags&recordChanged == 0 || len(lines) > int(r.lines) {
+		if len(p.lines) > 2*maxPageLines {
+			t.packLines(p)
+		}
+		r.flags |= recordChanged
+		r.lines, r.more = uint8(len(lines)), uint16(len(p.lines))
+		p.lines = append(p.lines, make([]held, len(lines))...)
+		t.lines += int64(len(lines))
 	}
-	r.flags |= recordChanged
-	r.lines, r.more = uint8(lines), uint16(len(p.lines))
-	p.lines = append(p.lines, make([]held, lines)...)
-	t.lines += int64(lines)
+	for i, l := range lines {
+		*p.line(r, i) = l
+	}
+	p.lines[int(r.more)+len(lines)-1].bucket = uint32(revision)
 }
 
 // packLines drops the lines of a page that no record uses any more.

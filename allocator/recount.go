@@ -85,6 +85,11 @@ func (c *recount) has(bucket uint32) bool {
 	return ok
 }
 
+// reaches reports whether what a page of receipts has of a SKU is still to be counted.
+func (c *recount) reaches(bucket uint32, page uint64) bool {
+	return c.has(bucket) && (c.part < recountReceipts || c.part == recountReceipts && page >= c.next)
+}
+
 // forgetCounted takes off some counters what they have of earlier receipts, which are counted next. Those of deleted
 // SKUs it resets.
 func (s *State) forgetCounted(c *recount) (more bool) {
@@ -121,8 +126,7 @@ func (s *State) countReceipts(c *recount) (more bool) {
 		}
 		for _, l := range p.linesOf(r) {
 			if l.units != 0 && c.has(l.bucket) {
-				slot := s.countFor(&r.buyer, l.bucket, Quantity(l.units))
-				s.purchases.entries.edit(slot-1, s.purchases.epoch).forgotten += Quantity(l.units)
+				s.countForgotten(&r.buyer, l.bucket, Quantity(l.units))
 			}
 		}
 	}
@@ -171,6 +175,11 @@ func (s *State) countRecords(c *recount) (more bool) {
 // countFor adds units to what a buyer has of a SKU, and returns the counter.
 func (s *State) countFor(buyer *Buyer, bucket uint32, units Quantity) uint32 {
 	return s.purchases.add(s.purchases.find(buyer, bucket), buyer, bucket, units)
+}
+
+// countForgotten is countFor for units that have only a receipt.
+func (s *State) countForgotten(buyer *Buyer, bucket uint32, units Quantity) {
+	s.purchases.entries.edit(s.countFor(buyer, bucket, units)-1, s.purchases.epoch).forgotten += units
 }
 
 // numbers lists the pages from one number on and below another, in order.

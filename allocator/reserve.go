@@ -1,5 +1,7 @@
 package allocator
 
+import "cmp"
+
 // tokenSkew is how much the clocks of routers and shards may differ where a purchase token must be younger than
 // its SKU: who deletes a SKU and makes it anew takes longer.
 const tokenSkew = Millis(1000)
@@ -11,6 +13,8 @@ type planned struct {
 	known    bool
 	bucket   uint32
 	purchase uint32 // the buyer's counter, plus one; 0: none yet
+
+	beside Quantity // how many more will count for its buyer's limit by the other lines; see group.go
 
 	inStock     bool     // it takes only units that are there
 	backordered Quantity // units that were not there when they were taken
@@ -119,6 +123,7 @@ func (s *State) answerReserved(v *Reserve, seq uint64, created, ttl Millis) {
 // the first line that has it.
 func (s *data) judgeAll(t *Reserve, lines []planned) (lowest Code, worst int) {
 	for i := range lines {
+		s.stock.countBeside(&lines[i], lines)
 		code := s.judge(t, &lines[i])
 		if code != CodeOK && (lowest == CodeOK || code < lowest) {
 			lowest, worst = code, i
@@ -179,7 +184,12 @@ func (s *data) beyondBuyerLimit(p *planned, buyer *Buyer, b *bucket) bool {
 		return false
 	}
 	p.purchase = s.purchases.find(buyer, p.bucket)
-	return s.purchases.units(p.purchase)+p.uncounted+p.Quantity > b.policy.MaxPerBuyer || s.moved(&Key{}, buyer)
+	return s.againstLimit(p, buyer)+p.uncounted+p.Quantity > b.policy.MaxPerBuyer || s.moved(&Key{}, buyer)
+}
+
+// againstLimit is what counts against the limit of a line, beside what that takes. Its counter must be known.
+func (s *data) againstLimit(p *planned, buyer *Buyer) Quantity {
+	return s.purchases.units(p.purchase) + s.boughtBeside(buyer, p.bucket) + p.beside
 }
 
 func (s *State) refuseReserve(code Code, t *Reserve, p *planned) {
@@ -197,10 +207,12 @@ func (s *State) refuseReserve(code Code, t *Reserve, p *planned) {
 	case CodeBuyerLimitExceeded:
 		why.limit, why.requested = b.policy.MaxPerBuyer, p.Quantity
 		if !s.moved(&Key{}, &t.Buyer) {
-			why.available = max(0, why.limit-s.purchases.units(p.purchase)-p.uncounted)
+			why.available = max(0, why.limit-s.againstLimit(p, &t.Buyer)-p.uncounted)
 		}
 	case CodeInsufficientStock:
 		why.requested, why.available = p.Quantity, b.accounts[accountAvailable]
+	case CodeNotThere:
+		why.requested, why.available = p.Quantity, b.there()
 	}
 }
 
@@ -323,9 +335,5 @@ func (p *Policy) defaultTTL() Millis {
 	return p.DefaultTTL
 }
 
-func (p *Policy) maxTTL() Millis {
-	if p.MaxTTL == 0 {
-		return MaxTTL
-	}
-	return p.MaxTTL
-}
+// maxTTL is the longest time that can be asked for at once.
+func (p *Policy) maxTTL() Millis { return min(cmp.Or(p.MaxTTL, MaxTTL), cmp.Or(p.MaxHold, MaxTTL)) }

@@ -35,6 +35,10 @@ const (
 	CodeFromRequired
 	// CodeReservationBackordered: everything is to have left, and some units have not come.
 	CodeReservationBackordered
+	// CodeReservationShipped: nothing of it is in the house, so it can't be exchanged.
+	CodeReservationShipped
+	// CodeReservationFull: an exchange would give it more than MaxLines, or a line more than MaxQuantity.
+	CodeReservationFull
 	// CodeReservationExpired: too late. With Shortages, a retry after a transfer may succeed.
 	CodeReservationExpired
 	// CodeSKUNotFound: the anchor does not know the SKU.
@@ -108,6 +112,8 @@ var codeNames = [codeEnd]string{
 	CodeLinesExceedReservation:  "lines-exceed-reservation",
 	CodeFromRequired:            "from-required",
 	CodeReservationBackordered:  "reservation-backordered",
+	CodeReservationShipped:      "reservation-shipped",
+	CodeReservationFull:         "reservation-full",
 	CodeReservationExpired:      "reservation-expired",
 	CodeSKUNotFound:             "sku-not-found",
 	CodeSKUUnknown:              "sku-unknown",
@@ -143,7 +149,7 @@ var encodedCodes = [codeEnd]Code{
 	CodeBuyerLimitExceeded, CodeInsufficientStock, CodeBelowReserved, CodeTransferGap, CodeOutboxFull, CodeTokenRequired,
 	CodeReturnPeriodOver, CodeFromRequired, CodeBuyerRequired, CodeSKUOnSale,
 	CodeMoved, CodeReservationWaiting, CodeWaitlistFull, CodeBuyerHolds, CodeSKUComposed, CodeBookedTooHigh, CodeCountTooOld, CodeBuyerElsewhere,
-	CodeReservationBackordered, CodeNotThere,
+	CodeReservationBackordered, CodeNotThere, CodeReservationShipped, CodeReservationFull,
 }
 
 // codeBytes is the inverse of encodedCodes.

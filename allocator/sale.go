@@ -1,5 +1,7 @@
 package allocator
 
+import "slices"
+
 // sale is a reservation that was sold, as its record has it or, when that was dropped, its receipt. It
 // points into a page that may be written, and is valid for one command.
 type sale struct {
@@ -107,6 +109,19 @@ func (s *State) saleOfReceipt(id ReservationID) *sale {
 }
 
 func (t *sale) all() []saleLine { return t.lines[:t.n] }
+
+// inHouse reports whether some units have not left.
+func (t *sale) inHouse() bool {
+	return slices.ContainsFunc(t.all(), func(l saleLine) bool { return Quantity(*l.units) > l.away })
+}
+
+// mark is move.order of the sale.
+func (t *sale) mark() uint8 {
+	if at, _ := t.moves.search(t.place, 0); at < len(*t.moves) && (*t.moves)[at].place == t.place {
+		return (*t.moves)[at].order
+	}
+	return 0
+}
 
 // showSale adds a sale to the answer as it is now.
 func (s *State) showSale(t *sale) {

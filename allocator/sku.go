@@ -181,10 +181,13 @@ func (s *State) beyondOnHand(no uint32, q Quantity) bool {
 
 // lacks refuses when fewer than q of the units for sale are there: what may be sold ahead can't be taken out.
 func (s *State) lacks(no uint32, q Quantity) bool {
-	s.letGo(no)
+	if q <= 0 {
+		return false
+	}
+	s.letGo(no) // what has gathered for a waiting list is nobody's yet
 	b := s.stock.at(no)
 	available := b.accounts[accountAvailable]
-	if q <= 0 || q <= available-b.short {
+	if q <= available-b.short {
 		return false
 	}
 	s.belowReserved(shortageView{sku: b.sku(), requested: q + b.short, available: available, known: true})

@@ -101,13 +101,13 @@ func (r *snapshotReader) done(s *State, p *receiptPage) {
 func (r *snapshotReader) moves(lines func(place uint8) int) (all moves) {
 	for n := r.upTo(pageRecords*MaxLines, "moves of a page"); n > 0 && r.err == nil; n-- {
 		c := cursor{b: r.take(moveBytes)}
-		m, bits := move{place: c.u8(), line: c.u8()}, c.bits(2)
-		m.all = bits&1 != 0
+		m, bits := move{place: c.u8(), line: c.u8()}, c.bits(3)
+		m.all, m.order = bits&1 != 0, bits>>1
 		m.at, m.shipped, m.returned, m.back, m.backordered = c.u32(), c.u32(), c.u32(), c.u32(), c.u32()
-		if r.check(c.done() == "" && (r.version > 3 || bits&2 == 0), "bad move"); bits&2 != 0 {
+		if r.check(c.done() == "" && (r.version > 3 || m.order == 0), "bad move"); m.order != 0 {
 			c = cursor{b: r.take(8)}
 			m.ready = Millis(c.u64())
-			r.check(m.ready > 0 && m.ready <= notYet, "bad move")
+			r.check(m.ready >= 0 && m.ready <= notYet, "bad move")
 		}
 		at, twice := all.search(m.place, int(m.line))
 		r.check(!twice && at == len(all) && int(m.line) < lines(m.place) && m.back <= m.returned, "bad move")

@@ -91,6 +91,7 @@ func (r *snapshotReader) buckets(s *State) {
 		no := s.stock.buckets.grow(s.stock.epoch)
 		*s.stock.buckets.edit(no, s.stock.epoch) = b
 		s.stock.noteWatch(no, b.policy.Watch)
+		s.stock.regroup(no, &Policy{}, &b.policy)
 		if b.anchor && b.policy.Deleted {
 			s.stock.deleted.note(b.policy)
 		}
@@ -125,9 +126,11 @@ func (r *snapshotReader) bucket(b *bucket) {
 	}
 	if r.version > 3 {
 		c := cursor{b: r.take(countedBytes)}
-		b.countedAt, b.policy.ExpectedAt, b.promised = Millis(c.u64()), Millis(c.u64()), Quantity(c.u64())
+		b.countedAt, b.promised = Millis(c.u64()), Quantity(c.u64())
 		b.journal, b.backlog, b.kept = c.u32(), c.u32(), c.u32()
-		r.check(b.policy.ExpectedAt >= 0 && b.policy.ExpectedAt <= maxMoment, "bad bucket")
+		c = cursor{b: r.take(int(c.u8()))}
+		c.newerPolicy(&b.policy)
+		r.check(c.done() == "", "bad bucket")
 	}
 }
 
@@ -139,6 +142,13 @@ func (r *snapshotReader) gone(b *bucket) {
 	b.policy.Born, b.policy.BackorderLimit, b.pulled, b.policy.LowAt = Millis(c.u64()), Quantity(c.u64()), Quantity(c.u64()), Quantity(c.u64())
 	b.quiet, b.supply, b.shipping = Millis(c.u64()), supply(c.u8()), c.bits(1) != 0
 	r.check(c.done() == "" && min(b.policy.BackorderLimit, b.pulled, b.policy.LowAt) >= 0 && b.supply < supplyEnd, "bad bucket")
+}
+
+// newerPolicy reads what appendNewer wrote.
+func (c *cursor) newerPolicy(p *Policy) {
+	x := coder{cursor: *c}
+	x.newerPolicy(p)
+	*c = x.cursor
 }
 
 // fixedPolicy reads what appendFixed wrote.

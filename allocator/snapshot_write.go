@@ -24,8 +24,8 @@ const (
 	goneBytes     = 12*8 + 2 // of a bucket, since version 3
 	letterBytes   = 8 + 4
 	heldBytes     = 4 + 4 + 4
-	recordBytes   = 64 + 8    // with its expiry
-	countedBytes  = 3*8 + 3*4 // of a bucket, since version 4
+	recordBytes   = 64 + 8        // with its expiry
+	countedBytes  = 2*8 + 3*4 + 1 // of a bucket, since version 4
 	receiptBytes  = 16 + 4 + 1 + 1
 	keyedBytes    = 16 + 8 + 4 + 2 + 1 // of a receipt, since version 4
 	doneBytes     = 16 + 8 + 4 + 1 + 1
@@ -101,11 +101,14 @@ func (v *View) writeStock(w *snapshotWriter) {
 			w.buf = appendBits(append(w.buf, byte(b.supply)), b.shipping)
 		}
 		if w.version > 3 {
-			w.room(countedBytes)
-			w.words(uint64(b.countedAt), uint64(b.policy.ExpectedAt), uint64(b.promised))
+			w.room(countedBytes + 2*binary.MaxVarintLen64 + 1 + MaxGroupLen)
+			w.words(uint64(b.countedAt), uint64(b.promised))
 			for _, n := range [...]uint32{b.journal, b.backlog, b.kept} {
 				w.buf = binary.LittleEndian.AppendUint32(w.buf, n)
 			}
+			length := len(w.buf)
+			w.buf = b.policy.appendNewer(append(w.buf, 0))
+			w.buf[length] = byte(len(w.buf) - length - 1)
 		}
 	}
 	w.words(uint64(v.stock.flows.n))
@@ -274,14 +277,21 @@ func (m moves) writeTo(w *snapshotWriter) {
 	w.words(uint64(len(m)))
 	for _, e := range m {
 		w.room(moveBytes + 8)
-		w.buf = appendBits(append(w.buf, e.place, e.line), e.all, e.ready != 0)
+		w.buf = appendBits(append(w.buf, e.place, e.line), e.all, e.order&orderAhead != 0, e.order&orderExchanged != 0)
 		for _, v := range [...]uint32{e.at, e.shipped, e.returned, e.back, e.backordered} {
 			w.buf = binary.LittleEndian.AppendUint32(w.buf, v)
 		}
-		if e.ready != 0 {
+		if e.order != 0 {
 			w.buf = binary.LittleEndian.AppendUint64(w.buf, uint64(e.ready))
 		}
 	}
+}
+
+// appendNewer appends what appendFixed leaves out of format 5.
+func (p *Policy) appendNewer(b []byte) []byte {
+	x := coder{writes: true, out: b}
+	x.newerPolicy(p)
+	return x.out
 }
 
 func (p *Policy) appendFixed(b []byte) []byte {

@@ -244,6 +244,8 @@ func (s *State) dispatch(c Command) error {
 		s.extend(c)
 	case *Change:
 		return s.once(keyed{kind: KindChange, key: c.Key, body: c.Body, keyTime: c.KeyTime, id: c.ID}, func() bool { return s.change(c) })
+	case *Exchange:
+		return s.once(keyed{kind: KindExchange, key: c.Key, body: c.Body, keyTime: c.KeyTime, id: c.ID}, func() bool { return s.exchange(c) })
 	case *Return:
 		return s.once(keyed{kind: KindReturn, key: c.Key, body: c.Body, keyTime: c.KeyTime, id: c.ID}, func() bool { return s.giveBack(c) })
 	case *Ship:

@@ -78,7 +78,7 @@ func (s *State) transferIn(v *TransferIn) {
 // receive accepts one message. The anchor keeps its own policy, which is always
 // the newest.
 func (s *State) receive(from ShardID, m *Message) {
-	if m.Kind.ahead() || m.Policy.ExpectedAt != 0 {
+	if m.Kind.ahead() || m.Policy.NeedsFacts() {
 		s.beginFacts()
 	}
 	if m.Kind.word() {

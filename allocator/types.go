@@ -42,6 +42,7 @@ const (
 	MaxOnHand       = 1_000_000_000_000                   // units of one SKU: 1,000 deposits of the largest size
 	MaxBuyerLen     = 128                                 // bytes of a buyer id
 	MaxReferenceLen = 255                                 // bytes of a reference; its length is stored in one byte
+	MaxGroupLen     = 48                                  // bytes of the name of SKUs that share a limit
 	MaxMetadataLen  = 4096                                // bytes of a SKU's metadata, canonical JSON
 	MaxTTL          = Millis(30 * 24 * 3600 * 1000)       // the longest hold; fits 32 bits of milliseconds
 	MaxReturnsFor   = Millis(10 * 365 * 24 * 3600 * 1000) // the longest time for returns: ten years
@@ -158,6 +159,7 @@ type Policy struct {
 	MaxPerBuyer       Quantity // 0: no limit
 	DefaultTTL        Millis
 	MaxTTL            Millis
+	MaxHold           Millis `json:",omitzero"` // from when a reservation was made, over all extensions; 0: no limit. Since format 5
 	SaleStarts        Millis // 0: no start
 	SaleEnds          Millis // 0: no end; else the first moment after the sale
 	LateConfirm       LateConfirm
@@ -172,7 +174,11 @@ type Policy struct {
 	Deleted           bool
 	Composed          bool   // the SKU consists of others and has no stock; routers know of which
 	Born              Millis // 0: no SKU was deleted before this one was made; see delete.go
+	Group             Group  `json:",omitzero"` // of SKUs that share MaxPerBuyer; see group.go. Since format 5
 }
+
+// NeedsFacts reports whether the policy says something that is newer than format 4.
+func (p *Policy) NeedsFacts() bool { return p.ExpectedAt|p.MaxHold != 0 || p.Group[0] != 0 }
 
 // Line is one SKU of a reservation with its quantity.
 type Line struct {
@@ -197,7 +203,7 @@ type Reservation struct {
 	Returned []Line
 	// Backordered are the units that have not come yet.
 	Backordered []Line
-	// Ready is when the last of them came, to the second, if it was sold before; else 0.
+	// Ready is when the last of them came, if it was sold before; else 0.
 	Ready Millis
 
 	// Place is where it stands on the waiting list of its SKU, from 1 on. It is not part of the state of its shard: routers

@@ -58,7 +58,7 @@ func (s *data) warmRecords(cmds [][]byte) (sum uint64) {
 }
 
 func (k Kind) keyed() bool {
-	return k == KindReserve || k == KindReturn || k == KindShip || k == KindChange || k == KindCount || k == KindMoveStock || k >= KindPutSKU && k <= KindAdjust && k != KindSetPaused
+	return k == KindReserve || k == KindReturn || k == KindShip || k == KindChange || k == KindExchange || k == KindCount || k == KindMoveStock || k >= KindPutSKU && k <= KindAdjust && k != KindSetPaused
 }
 
 func (k Kind) named() bool { return k >= KindConfirm && k <= KindExtend }

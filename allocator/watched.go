@@ -2,10 +2,11 @@ package allocator
 
 import "slices"
 
-// setPolicy sets a bucket's policy, and updates the list of watched SKUs and where the bucket is found.
+// setPolicy sets a bucket's policy, and updates the lists of watched SKUs and of groups, and where the bucket is found.
 func (s *stock) setPolicy(no uint32, p Policy) *bucket {
 	b := s.edit(no)
 	before := b.hash()
+	s.regroup(no, &b.policy, &p)
 	b.policy = p
 	if after := b.hash(); after != before {
 		s.byName.remove(before, no)

@@ -1,7 +1,9 @@
 package router
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"stockade/allocator"
 	"stockade/raftfsm/format"
@@ -41,8 +43,8 @@ func (r *reservations) action(a *api.Action) (*proposal, error) {
 	if err != nil {
 		return nil, err
 	}
-	if choice != nil && a.Op != api.ActionChange {
-		return nil, invalid(api.FieldAt("/lines", "must name each sku that the reservation has: any_of goes only with reserve and change"))
+	if choice != nil && a.Op != api.ActionChange && a.Op != api.ActionExchange {
+		return nil, invalid(api.FieldAt("/lines", onlyWhatItHas))
 	}
 	var cmd allocator.Command
 	switch a.Op {
@@ -57,6 +59,8 @@ func (r *reservations) action(a *api.Action) (*proposal, error) {
 		cmd = &allocator.Extend{ID: id, TTL: allocator.Millis(a.TTLSeconds) * 1000}
 	case api.ActionChange:
 		cmd, err = r.changeCommand(a, id, lines, choice)
+	case api.ActionExchange:
+		cmd, err = r.exchangeCommand(a, id, lines, choice)
 	case api.ActionReturn:
 		cmd, err = r.returnCommand(a, id, lines)
 	case api.ActionShip:
@@ -90,6 +94,42 @@ func (r *reservations) changeCommand(a *api.Action, id allocator.ReservationID, 
 	cmd.Body = r.hash.fingerprint(newBody(domainChange).number(a.Revision).number(int64(cmd.TTL)).text(cmd.BuyerID).
 		flags(cmd.HasReference).text(cmd.Reference).lines(lines).choice(choice))
 	return cmd, nil
+}
+
+const onlyWhatItHas = "must name each sku and quantity that the reservation has: any_of and at_least go only with units that are taken"
+
+func (r *reservations) exchangeCommand(a *api.Action, id allocator.ReservationID, lines []allocator.Line, choice *choice) (*allocator.Exchange, error) {
+	if slices.ContainsFunc(a.InsteadOf, func(l api.Line) bool { return l.AnyOf != nil || l.AtLeast != 0 || l.Quantity == 0 }) {
+		return nil, invalid(api.FieldAt("/instead_of", onlyWhatItHas))
+	}
+	less, err := mergeLines(a.InsteadOf)
+	cmd := &allocator.Exchange{
+		Key: r.hash.key(domainExchange, id.String(), a.IdempotencyKey), KeyTime: keyTime(a.IdempotencyKey), ID: id, Lines: lines, InsteadOf: less,
+		Body: r.hash.fingerprint(newBody(domainExchange).number(int64(len(less))).lines(less).lines(lines).choice(choice)),
+	}
+	if choice != nil {
+		cmd.Choice, cmd.InStock = true, choice.there(lines)
+	}
+	for _, l := range less {
+		if choice != nil && slices.ContainsFunc(choice.picks, func(p pick) bool { return choice.names(&p, string(l.SKU)) }) {
+			return nil, insteadOfItself(l.SKU)
+		}
+	}
+	return cmd, cmp.Or(err, checkExchange(cmd), r.knows(format.Facts))
+}
+
+// checkExchange returns an *Invalid for a SKU that is both taken and given up.
+func checkExchange(cmd *allocator.Exchange) error {
+	for _, l := range cmd.InsteadOf {
+		if slices.ContainsFunc(cmd.Lines, func(o allocator.Line) bool { return o.SKU == l.SKU }) {
+			return insteadOfItself(l.SKU)
+		}
+	}
+	return nil
+}
+
+func insteadOfItself(sku allocator.SKU) error {
+	return invalid(api.FieldAt("/instead_of", "has SKU "+string(sku)+", and so have the lines: name only the units that differ"))
 }
 
 // returnCommand encodes a return. Before reservations could change their buyers, one shard had decided all purchases

@@ -12,10 +12,11 @@ import (
 // waitAnywhere has a request stand in line for each SKU of a pick that only lacked units. All attempts have its key, so the log lets
 // one take units, and gives the others the same answer.
 func (p *proposal) waitAnywhere(command allocator.Command, of *pick) {
-	w := &anywhere{request: p, pick: of, answers: make([]shardrpc.Response, len(of.short)), open: len(of.short)}
-	attempts := make([]*shardrpc.Proposal, len(of.short))
-	for i, at := range of.short {
-		of.at = at
+	short := of.short()
+	w := &anywhere{request: p, pick: of, answers: make([]shardrpc.Response, len(short)), open: len(short)}
+	attempts := make([]*shardrpc.Proposal, len(short))
+	for i, at := range short {
+		of.only(at)
 		next, err := p.attempt(command)
 		if err != nil {
 			p.fails(err)
@@ -55,7 +56,7 @@ func (w *anywhere) answered(i int, resp shardrpc.Response) {
 	}
 	w.mu.Unlock()
 	if over {
-		w.pick.at = w.pick.short[i]
+		w.pick.only(w.pick.short()[i])
 		w.request.answered(resp)
 	}
 }

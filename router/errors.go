@@ -24,6 +24,7 @@ type Refusal struct {
 
 	// AnyOf are the SKUs of a line of which one would have been enough. None could be had.
 	AnyOf []string
+	Split bool // nor were all of them together
 
 	// Differs are the fields of the body that the first request with the key had otherwise, as far as is known.
 	Differs []string

@@ -116,7 +116,7 @@ func TestBodiesDifferWhenRequestsDo(t *testing.T) {
 		}
 	}
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[api.ReserveRequest]()) {
-		if f.Name == "Lines" || f.Name == "SKU" || f.Name == "Quantity" {
+		if f.Name == "Lines" || f.Name == "SKU" || f.Name == "Quantity" || f.Name == "AtLeast" {
 			continue // without lines there is no request, and with them no other units
 		}
 		changed := fingerprint(func(r *api.ReserveBatchItem) {
@@ -140,8 +140,10 @@ func TestPutsDifferWhenPoliciesDo(t *testing.T) {
 			v.SetBool(true)
 		} else if v.CanInt() {
 			v.SetInt(1)
-		} else {
+		} else if v.CanUint() {
 			v.SetUint(1)
+		} else {
+			v.Index(0).SetUint(1)
 		}
 		if other, taken := bodies[string(putBody(&c))]; taken {
 			t.Errorf("%s looks like %s", f.Name, other)

@@ -37,7 +37,11 @@ func (r *reservations) ReserveAsync(ctx context.Context, req *api.ReserveBatchIt
 // reserve encodes a request and determines its home shard. The error is an
 // *Invalid, or a *Refusal that needs no shard.
 func (r *reservations) reserve(req *api.ReserveBatchItem) (*proposal, error) {
-	lines, choice, err := r.cart(req.Lines)
+	asked := req.Lines
+	if req.AtLeast != 0 {
+		asked = []api.Line{{SKU: req.SKU, Quantity: req.Quantity, AtLeast: req.AtLeast}}
+	}
+	lines, choice, err := r.cart(asked)
 	if err != nil {
 		return nil, err
 	}

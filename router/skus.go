@@ -70,7 +70,8 @@ func (r *skus) StoreSKU(ctx context.Context, req *PutSKURequest) (Changed, error
 			return Changed{}, err
 		}
 	}
-	if req.ExpectedAt != 0 {
+	policy := policyOf(&req.PatchSKURequest)
+	if policy.NeedsFacts() {
 		if err := r.knows(format.Facts); err != nil {
 			return Changed{}, err
 		}
@@ -83,7 +84,7 @@ func (r *skus) StoreSKU(ctx context.Context, req *PutSKURequest) (Changed, error
 		return Changed{}, err
 	}
 	cmd := &allocator.PutSKU{
-		Key: r.hash.key(domainPut, req.SKU, req.Key), SKU: allocator.SKU(req.SKU), Policy: policyOf(&req.PatchSKURequest),
+		Key: r.hash.key(domainPut, req.SKU, req.Key), SKU: allocator.SKU(req.SKU), Policy: policy,
 		HasOnHand: req.OnHand != nil, IfNoneMatch: req.IfNoneMatch, IfMatch: req.IfMatch, Metadata: metadata,
 	}
 	if req.OnHand != nil {
@@ -107,6 +108,8 @@ func policyOf(want *api.PatchSKURequest) allocator.Policy {
 		LowAt:             allocator.Quantity(want.LowAt),
 		MaxPerReservation: allocator.Quantity(want.MaxPerReservation),
 		MaxPerBuyer:       allocator.Quantity(want.MaxPerBuyer),
+		Group:             allocator.GroupOf(want.LimitGroup),
+		MaxHold:           allocator.Millis(want.MaxHoldSeconds) * 1000,
 		DefaultTTL:        cmp.Or(allocator.Millis(want.DefaultTTLSeconds)*1000, min(allocator.DefaultTTL, maxTTL)),
 		MaxTTL:            maxTTL,
 		LateConfirm:       late,
@@ -132,8 +135,8 @@ func putBody(c *allocator.PutSKU) body {
 	if p.Composed {
 		b = b.flags(true)
 	}
-	if p.ExpectedAt != 0 {
-		b = b.number(int64(p.ExpectedAt))
+	if p.NeedsFacts() {
+		b = b.number(int64(p.ExpectedAt)).number(int64(p.MaxHold)).text(p.Group.String())
 	}
 	return b
 }
@@ -155,6 +158,9 @@ func (r *skus) PatchSKU(ctx context.Context, sku string, ifMatch uint64, change 
 		req.PatchSKURequest = Wanted(&now)
 		if err := change(&req.PatchSKURequest); err != nil {
 			return Changed{}, err
+		}
+		if errs := req.Validate(); len(errs) > 0 { // what only a whole policy shows
+			return Changed{}, &Invalid{errs}
 		}
 		res, err := r.PutSKU(ctx, &req)
 		refusal, _ := errors.AsType[*Refusal](err)

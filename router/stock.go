@@ -190,6 +190,8 @@ func Policy(p *allocator.Policy) api.Policy {
 		LowAt:             int64(p.LowAt),
 		MaxPerReservation: int64(p.MaxPerReservation),
 		MaxPerBuyer:       int64(p.MaxPerBuyer),
+		LimitGroup:        p.Group.String(),
+		MaxHoldSeconds:    int64(p.MaxHold / 1000),
 		DefaultTTLSeconds: int64(p.DefaultTTL / 1000),
 		MaxTTLSeconds:     int64(p.MaxTTL / 1000),
 		LateConfirm:       late,

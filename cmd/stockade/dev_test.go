@@ -174,8 +174,7 @@ func TestFreshClone(t *testing.T) {
 // checkPreorders follows the life of a pre-order in what the commands of docs/checkout.md print.
 func checkPreorders(t *testing.T, out string) {
 	t.Helper()
-	rest := out
-	for _, step := range []string{
+	inOrder(t, out,
 		`"available":3,"in_stock":0,[^}]*"expected_at":"2030-03-01T`,
 		`"status":"confirmed"[^\n]*?"buyer_id":"b-40"[^\n]*?"backordered":\[{"sku":"game","quantity":1}`,
 		`"status":"waiting","lines":\[{"sku":"game"`,
@@ -183,18 +182,36 @@ func checkPreorders(t *testing.T, out string) {
 		`"shipped":\[{"sku":"game","quantity":1}`,
 		`"status":"reserved","lines":\[{"sku":"game","quantity":1}\],"buyer_id":"b-42"[^}]*"backordered"`,
 		`"sku":"game"[^}]*"short":0,"on_hand":1,"available":1,"reserved":1,"committed":2,[^}]*"backordered":2`,
-	} {
-		at := regexp.MustCompile(step).FindStringIndex(rest)
-		if at == nil {
-			t.Fatalf("the life of a pre-order has no %s in %s", step, rest)
-		}
-		rest = rest[at[1]:]
-	}
+	)
 	if r := runArgs(t, "sku", "preorders", "game", "--waiting"); !strings.HasSuffix(r.stdout, "2 × game  1 × game\n") {
 		t.Errorf("the orders that wait: %+v", r)
 	}
 	if r := runArgs(t, "sku", "preorders", "gmae"); r.code == exitOK {
 		t.Errorf("the orders of a SKU that there is not: %+v", r)
+	}
+}
+
+// checkProducts does so for three sizes with one limit, an order from two places, and an exchange.
+func checkProducts(t *testing.T, out string) {
+	t.Helper()
+	inOrder(t, out,
+		`"lines":\[{"sku":"vase:hamburg","quantity":1},{"sku":"vase:munich","quantity":2}\]`,
+		`"lines":\[{"sku":"vase:munich","quantity":1}\]`,
+		`"total":{"available":27,"in_stock":27}`,
+		`{"sku":"tee-l","buyer_id":"b-50","counted":3,"max_per_buyer":3}`,
+		`"status":"confirmed","lines":\[{"sku":"tee-l","quantity":1},{"sku":"tee-m","quantity":1},{"sku":"tee-s","quantity":1}\][^\n]*?"returned":\[{"sku":"tee-s","quantity":1}\]`,
+	)
+}
+
+// inOrder finds one pattern after the other.
+func inOrder(t *testing.T, out string, steps ...string) {
+	t.Helper()
+	for _, step := range steps {
+		at := regexp.MustCompile(step).FindStringIndex(out)
+		if at == nil {
+			t.Fatalf("there is no %s in %s", step, out)
+		}
+		out = out[at[1]:]
 	}
 }
 
@@ -222,6 +239,7 @@ func TestDev(t *testing.T) {
 		t.Errorf("the commands of docs/checkout.md print %s", out)
 	}
 	checkPreorders(t, out)
+	checkProducts(t, out)
 	dir := regexp.MustCompile(`data in (\S+)`).FindStringSubmatch(r.stdout.String())
 	r.stop(t, exitOK)
 	if _, err := os.Stat(dir[1]); !errors.Is(err, fs.ErrNotExist) {

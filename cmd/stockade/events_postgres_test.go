@@ -210,6 +210,30 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 		}
 	})
 
+	t.Run("exchanges", func(t *testing.T) {
+		db.do(t, "postgres", `CREATE DATABASE sizes`)
+		s := open(t, db.to("postgres", "sizes"))
+		exchanged := func(event, id string, small, medium int64) api.Event {
+			r := &api.Receipt{ID: id, Lines: []api.Line{{SKU: "m", Quantity: medium}, {SKU: "s", Quantity: small}}}
+			return api.Event{ID: event, Type: api.EventExchanged, Data: api.EventData{Receipt: r}}
+		}
+		sold := &api.Reservation{ID: "r1", Status: api.StatusConfirmed, BuyerID: "ann", Lines: []api.Line{{SKU: "s", Quantity: 2}}}
+		back := &api.Reservation{ID: "r1", Status: api.StatusConfirmed, Lines: []api.Line{{SKU: "m", Quantity: 1}}}
+		for _, events := range [][]api.Event{
+			{{ID: "1", Type: api.EventConfirmed, Data: api.EventData{Reservation: sold}}, exchanged("2", "r1", 1, 1)},
+			{exchanged("3", "r1", 0, 3), {ID: "4", Type: api.EventReturnedLate, Data: api.EventData{Reservation: back}}, exchanged("5", "older", 1, 1)},
+		} {
+			if _, err := s.Write(t.Context(), events, "c"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		const want = "r1 m 2, r1 s 0; 1 sold s 2, 2 sold m 1, 2 returned s 1, 3 sold m 2, 3 returned s 1, 4 returned m 1"
+		if got := one[string](t, db.to("postgres", "sizes"), `SELECT (SELECT string_agg(concat_ws(' ', reservation, sku, quantity), ', ' ORDER BY sku) FROM stockade_lines)
+			|| '; ' || (SELECT string_agg(concat_ws(' ', event, type, sku, quantity), ', ' ORDER BY event, sku) FROM stockade_movements)`); got != want {
+			t.Errorf("the tables have\n%s, not\n%s", got, want)
+		}
+	})
+
 	t.Run("a server that hangs", func(t *testing.T) {
 		db.do(t, "postgres", `CREATE DATABASE hangs`)
 		s := open(t, db.to("postgres", "hangs"))

@@ -31,6 +31,7 @@ var shopActs = []struct {
 	{1, (*smallShop).cancel}, {4, (*smallShop).pay}, {3, (*smallShop).ship}, {3, (*smallShop).giveBack}, {1, (*smallShop).sendVan},
 	{1, (*smallShop).restock}, {1, (*smallShop).adjust}, {1, (*smallShop).countShelf}, {1, (*smallShop).moveAside},
 	{1, (*smallShop).pause}, {1, (*smallShop).setPolicy}, {5, (*smallShop).repeat},
+	{2, (*smallShop).buyWhatThereIs}, {2, (*smallShop).exchange},
 }
 
 // act does one of them. What is short is delivered then, and what is paused is soon sold again.
@@ -136,6 +137,10 @@ func (s *smallShop) place(o *order) {
 		}
 	default:
 		*o = order{key: o.key, guest: o.guest, buyer: o.guest, cart: o.cart, keeps: o.keeps, day: s.day, edits: 1}
+		if o.cart[0].InParts() {
+			s.filled(o, got)
+			return
+		}
 		code := s.refusal(o, o.guest, o.cart)
 		for end := time.Now().Add(checkTimeout); code == "" && s.selling > 1 && got.code == "insufficient-stock" && time.Now().Before(end); {
 			got = s.ask(o.request(o.cart)) // units have just come back, to another shard
@@ -282,7 +287,7 @@ func (s *smallShop) confirm(o *order, lines []api.Line, match int64, body map[st
 			return "precondition-failed"
 		case o.sold() && o.units() == 0:
 			return "reservation-canceled"
-		case o.sold() && (match != 0 && match != o.edits || len(lines) == 0 && o.part || len(lines) > 0 && !slices.Equal(lines, o.paid)):
+		case o.sold() && (match != 0 && match != o.edits || len(lines) == 0 && o.part || len(lines) > 0 && !o.mayHavePaid(lines)):
 			return "reservation-confirmed"
 		case o.sold():
 			return ""

@@ -20,6 +20,7 @@ type goods struct {
 	since  time.Time // ...only what happened later; zero: everything, for such a count is a correction
 	safety int64
 	limit  int64 // max_per_buyer
+	shares bool  // that with the others of its shop that do
 	paused bool
 	timed  bool  // it is counted by the clock, and not by what was booked
 	shelf  *note // the last count
@@ -65,6 +66,7 @@ type order struct {
 	part   bool       // it held more than that
 	lost   bool       // its late payment was refused for good
 	long   bool       // it is held for days
+	traded bool       // it was exchanged
 	vans   bool       // some of it has left without a parcel of its own
 }
 
@@ -74,6 +76,8 @@ type orderLine struct {
 	away     int64 // those of them that are with the buyer
 	shipped  int64 // in all
 	returned int64 // in all
+	day      int   // on which it was sold, or grew by an exchange
+	van      bool  // it has left with everything, so that a parcel tells nothing new
 }
 
 func (o *order) sold() bool { return o.status == api.StatusConfirmed }
@@ -151,20 +155,22 @@ func (b *books) counted(buyer, sku string) (n int64) {
 func (b *books) refusal(o *order, buyer string, lines []api.Line) string {
 	for _, rule := range []struct {
 		code   string
-		broken func(g *goods, wants, more int64) bool
+		broken func(g *goods, more int64) bool
 	}{
-		{"sku-paused", func(g *goods, _, more int64) bool { return g.paused && more > 0 }},
-		{"buyer-limit-exceeded", func(g *goods, wants, more int64) bool {
-			has := b.counted(buyer, g.sku)
-			if buyer == o.buyer {
-				has -= o.has(g.sku)
+		{"sku-paused", func(g *goods, more int64) bool { return g.paused && more > 0 }},
+		{"buyer-limit-exceeded", func(g *goods, more int64) bool {
+			var has int64
+			for _, sku := range b.sameLimit(g) {
+				if has += b.counted(buyer, sku) + quantityOf(lines, sku); buyer == o.buyer {
+					has -= o.has(sku)
+				}
 			}
-			return g.limit > 0 && buyer != "" && (more > 0 || buyer != o.buyer) && has+wants > g.limit
+			return g.limit > 0 && buyer != "" && (more > 0 || buyer != o.buyer) && has > g.limit
 		}},
-		{"insufficient-stock", func(g *goods, _, more int64) bool { return more > 0 && more > b.sums(g).Available }},
+		{"insufficient-stock", func(g *goods, more int64) bool { return more > 0 && more > b.sums(g).Available }},
 	} {
 		for _, l := range lines {
-			if rule.broken(b.named(l.SKU), l.Quantity, l.Quantity-o.has(l.SKU)) {
+			if rule.broken(b.named(l.SKU), l.Quantity-o.has(l.SKU)) {
 				return rule.code
 			}
 		}
@@ -175,7 +181,7 @@ func (b *books) refusal(o *order, buyer string, lines []api.Line) string {
 // sell writes down that an order was paid: all of it, or only some lines.
 func (o *order) sell(lines []api.Line, day int) {
 	for sku, l := range o.lines {
-		if len(lines) > 0 {
+		if l.day = day; len(lines) > 0 {
 			o.part = o.part || quantityOf(lines, sku) < l.units
 			l.units = quantityOf(lines, sku)
 		}
@@ -195,11 +201,15 @@ func quantityOf(lines []api.Line, sku string) int64 {
 // parcel writes down that sold units have left; without lines all of them.
 func (b *books) parcel(o *order, lines []api.Line, at time.Time) string {
 	inHouse := o.of(func(l *orderLine) int64 { return l.units - l.away })
-	if code := takes(o, inHouse, lines); code != "" {
+	unknown := o.of(func(l *orderLine) int64 { return map[bool]int64{true: l.units, false: l.units - l.away}[l.van] })
+	if code := takes(o, unknown, lines); code != "" {
 		return code
 	}
 	for _, l := range orAll(lines, inHouse) {
 		line := o.lines[l.SKU]
+		if line.van {
+			continue
+		}
 		line.away, line.shipped = line.away+l.Quantity, line.shipped+l.Quantity
 		b.named(l.SKU).move(at, -l.Quantity)
 	}
@@ -261,9 +271,9 @@ func (b *books) refund(o *order, lines []api.Line, shipped, torn bool, at time.T
 // van writes down that everything has left that was sold of a SKU before a day.
 func (b *books) van(g *goods, day int, at time.Time) {
 	for _, o := range b.orders {
-		if l := o.lines[g.sku]; l != nil && o.sold() && o.day < day {
+		if l := o.lines[g.sku]; l != nil && o.sold() && l.day < day {
 			g.move(at, l.away-l.units)
-			l.away, o.vans = l.units, true
+			l.away, l.van, o.vans = l.units, true, true
 		}
 	}
 }

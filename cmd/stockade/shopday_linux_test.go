@@ -35,7 +35,7 @@ const (
 // TestShopDay has small shops sell through one cluster for some days, with one selling shard and with three. Each does at random
 // what people do in shops and warehouses, and sends much of it again: at once, to another node, later, and on the next days, when
 // the retention is over. Meanwhile nodes are killed. The books of each shop say what every answer must be, and what there is, to
-// the unit. Waiting lists, backorders, any_of and bundles are left out.
+// the unit. Waiting lists, backorders and bundles are left out.
 //
 // For a night all nodes are killed, and started with clocks that are half a day ahead: log time goes by these when no node has
 // run on.

@@ -26,7 +26,7 @@ func (s *smallShop) open() {
 		units := 5 + s.rand.Int64N(10)
 		g.safety, g.limit = s.rand.Int64N(3), []int64{0, 0, 3}[s.rand.IntN(3)]
 		s.goods = append(s.goods, g)
-		m := message{method: http.MethodPut, ops: true, path: "/v1/skus/" + g.sku, key: s.newKey("new"), body: map[string]any{"on_hand": units, "safety_stock": g.safety, "max_per_buyer": g.limit}}
+		m := message{method: http.MethodPut, ops: true, path: "/v1/skus/" + g.sku, key: s.newKey("new"), body: map[string]any{"on_hand": units, "safety_stock": g.safety, "max_per_buyer": g.limit, "max_hold_seconds": longHold}}
 		put := &note{message: func() message { return m }, judge: func() string { g.move(s.now(), units); return "" }}
 		s.notes = append(s.notes, put)
 		s.tell(put)
@@ -187,17 +187,18 @@ func (s *smallShop) turn(g *goods) {
 func (s *smallShop) setPolicy() {
 	g, body := s.anyGoods(), map[string]any{}
 	safety, limit := s.rand.Int64N(4), []int64{0, 3, 6}[s.rand.IntN(3)]
-	if s.rand.IntN(2) == 0 {
-		safety, body["max_per_buyer"] = g.safety, limit
+	shares := limit > 0 && s.rand.IntN(4) > 0
+	if s.rand.IntN(4) > 0 {
+		safety, body["max_per_buyer"], body["limit_group"] = g.safety, limit, map[bool]any{true: s.name}[shares]
 	} else {
-		limit, body["safety_stock"] = g.limit, safety
+		limit, shares, body["safety_stock"] = g.limit, g.shares, safety
 	}
 	m := message{method: http.MethodPatch, ops: true, path: "/v1/skus/" + g.sku, body: body}
 	s.tell(&note{message: func() message { return m }, judge: func() string {
 		if safety-g.safety > s.sums(g).Available {
 			return "below-reserved"
 		}
-		g.safety, g.limit = safety, limit
+		g.safety, g.limit, g.shares = safety, limit, shares
 		return ""
 	}})
 	err := soon(startTimeout, func() error { // until all shards go by it, and buyers are counted
@@ -265,7 +266,11 @@ func (s *smallShop) checkAll() {
 			}
 			buyer, got := s.name+"-"+who, api.Buyer{}
 			s.read("/v1/skus/"+g.sku+"/buyers/"+buyer, true, &got)
-			if want := s.counted(buyer, g.sku); got.Counted != want {
+			var want int64
+			for _, sku := range s.sameLimit(g) {
+				want += s.counted(buyer, sku)
+			}
+			if got.Counted != want {
 				s.fail("%d %s are counted for %s, and by the books %d", got.Counted, g.sku, buyer, want)
 			}
 		}
@@ -279,7 +284,7 @@ func (s *smallShop) differs(o *order) error {
 		return nil
 	}
 	lines := slices.DeleteFunc(got.Lines, func(l api.Line) bool { return l.Quantity == 0 })
-	if got.Status != o.status || !slices.Equal(lines, o.of(func(l *orderLine) int64 { return l.units })) ||
+	if got.Status != o.status || got.ExpiresAt-got.CreatedAt > longHold*1000 || !slices.Equal(lines, o.of(func(l *orderLine) int64 { return l.units })) ||
 		!slices.Equal(got.Returned, o.of(func(l *orderLine) int64 { return l.returned })) ||
 		!o.vans && !slices.Equal(got.Shipped, o.of(func(l *orderLine) int64 { return l.shipped })) {
 		return fmt.Errorf("%d %s", got.status, got.all)

@@ -26,7 +26,13 @@ func showSKU(w io.Writer, sku *api.SKU) {
 	}
 	fmt.Fprintf(w, "max per reservation\t%s\n", limit(sku.MaxPerReservation))
 	fmt.Fprintf(w, "max per buyer\t%s\n", limit(sku.MaxPerBuyer))
+	if sku.LimitGroup != "" {
+		fmt.Fprintf(w, "  shared by the group\t%s\n", sku.LimitGroup)
+	}
 	fmt.Fprintf(w, "holds\t%d s, at most %d s\n", sku.DefaultTTLSeconds, sku.MaxTTLSeconds)
+	if sku.MaxHoldSeconds != 0 {
+		fmt.Fprintf(w, "  with all extensions\t%d s\n", sku.MaxHoldSeconds)
+	}
 	fmt.Fprintf(w, "late confirm\t%s\n", sku.LateConfirm)
 	fmt.Fprintf(w, "sale\t%s\n", sale(sku))
 	fmt.Fprintf(w, "version\t%d\n", sku.Version)

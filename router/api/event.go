@@ -17,6 +17,7 @@ const (
 	EventShipped      EventType = "reservation.shipped"
 	EventShippedLate  EventType = "reservation.shipped_late" // see EventData
 	EventReady        EventType = "reservation.ready"        // it was sold ahead, and its last unit has come; it has a Receipt
+	EventExchanged    EventType = "reservation.exchanged"    // it is sold, and has other units; it has a Receipt
 	EventWaiting      EventType = "reservation.waiting"      // on a waiting list
 	EventOffered      EventType = "reservation.offered"      // units have come for one that was waiting, which holds them now
 	EventUnlisted     EventType = "reservation.unlisted"     // it was waiting, and has ended before any units came
@@ -62,9 +63,10 @@ type EventData struct {
 
 // Receipt is what is known of a sale also after the retention.
 type Receipt struct {
-	ID       string `json:"id"`
-	Lines    []Line `json:"lines"` // the units that were shipped or returned now; with EventReady all that are sold
-	Shipped  []Line `json:"shipped,omitempty"`
-	Returned []Line `json:"returned,omitempty"`
-	ReadyAt  Time   `json:"ready_at,omitzero"`
+	ID          string `json:"id"`
+	Lines       []Line `json:"lines"` // the units that were shipped or returned now; with EventReady and EventExchanged all that are sold
+	Shipped     []Line `json:"shipped,omitempty"`
+	Returned    []Line `json:"returned,omitempty"`
+	Backordered []Line `json:"backordered,omitempty"`
+	ReadyAt     Time   `json:"ready_at,omitzero"`
 }

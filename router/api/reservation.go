@@ -1,5 +1,7 @@
 package api
 
+import "slices"
+
 // Status is where a reservation stands.
 type Status string
 
@@ -20,7 +22,14 @@ type Line struct {
 	// AnyOf, instead of SKU in a request to reserve or change, names several: the first that has all units in stock is taken, else the first
 	// that can sell them ahead. The answer has it as SKU. It is a pointer so that lines can be compared.
 	AnyOf *[]string `json:"any_of,omitempty"`
+	// Split, with AnyOf, takes units of several of them if none has all in stock. The answer has a line for each.
+	Split bool `json:"split,omitzero"`
+	// AtLeast, in the same requests, takes as many as there are from this number up to Quantity. 0: all or none.
+	AtLeast int64 `json:"at_least,omitzero"`
 }
+
+// InParts reports whether the line can do with less than all its units of one SKU.
+func (l *Line) InParts() bool { return l.Split || l.AtLeast != 0 }
 
 // Validate wants either a SKU or several.
 func (l *Line) Validate() []FieldError {
@@ -29,6 +38,10 @@ func (l *Line) Validate() []FieldError {
 		return []FieldError{FieldAt("/sku", "is missing")}
 	case l.SKU != "" && l.AnyOf != nil:
 		return []FieldError{FieldAt("/any_of", "can't be combined with sku")}
+	case l.Split && l.AnyOf == nil:
+		return []FieldError{FieldAt("/split", "goes only with any_of")}
+	case l.Quantity != 0 && l.AtLeast > l.Quantity:
+		return []FieldError{FieldAt("/at_least", "must not be more than quantity")}
 	}
 	return nil
 }
@@ -38,6 +51,7 @@ func (l *Line) Validate() []FieldError {
 type ReserveRequest struct {
 	SKU        string `json:"sku,omitempty"`
 	Quantity   int64  `json:"quantity,omitzero"`
+	AtLeast    int64  `json:"at_least,omitzero"` // as in a Line
 	Lines      []Line `json:"lines,omitempty"`
 	TTLSeconds int64  `json:"ttl_seconds,omitzero"` // 0: the SKU's default
 	BuyerID    string `json:"buyer_id,omitempty"`   // at most 128 bytes
@@ -47,7 +61,7 @@ type ReserveRequest struct {
 
 // Validate checks that the units are named exactly once.
 func (r *ReserveRequest) Validate() []FieldError {
-	lines, single := len(r.Lines) > 0, r.SKU != "" || r.Quantity != 0
+	lines, single := len(r.Lines) > 0, r.SKU != "" || r.Quantity != 0 || r.AtLeast != 0
 	switch {
 	case lines && single:
 		return []FieldError{FieldAt("/lines", "can't be combined with sku and quantity")}
@@ -57,6 +71,10 @@ func (r *ReserveRequest) Validate() []FieldError {
 		return []FieldError{FieldAt("/sku", "is missing")}
 	case single && r.Quantity == 0:
 		return []FieldError{FieldAt("/quantity", "is missing")}
+	case r.AtLeast > r.Quantity:
+		return []FieldError{FieldAt("/at_least", "must not be more than quantity")}
+	case r.WaitMS != 0 && (r.AtLeast != 0 || slices.ContainsFunc(r.Lines, func(l Line) bool { return l.InParts() })):
+		return []FieldError{FieldAt("/wait_ms", "can't be combined with at_least or split: a request waits for certain units")}
 	}
 	return nil
 }
@@ -158,6 +176,21 @@ func (r *ChangeRequest) Validate() []FieldError {
 	return nil
 }
 
+// ExchangeRequest gives a confirmed reservation Lines instead of units that have not left the house, in one step. Either may be
+// empty: one more, or one less.
+type ExchangeRequest struct {
+	Lines     []Line `json:"lines,omitempty"`
+	InsteadOf []Line `json:"instead_of,omitempty"`
+}
+
+// Validate wants something to exchange.
+func (r *ExchangeRequest) Validate() []FieldError {
+	if len(r.Lines)+len(r.InsteadOf) == 0 {
+		return []FieldError{FieldAt("", "must have lines or instead_of")}
+	}
+	return nil
+}
+
 // ReturnRequest puts units of a confirmed reservation back on sale: Lines, or
 // everything that is left. A part needs an idempotency key. BuyerID is only for sales from before format 4.
 type ReturnRequest struct {
@@ -208,12 +241,13 @@ type ActionOp string
 
 // The actions of a batch.
 const (
-	ActionConfirm ActionOp = "confirm"
-	ActionCancel  ActionOp = "cancel"
-	ActionExtend  ActionOp = "extend"
-	ActionChange  ActionOp = "change"
-	ActionReturn  ActionOp = "return"
-	ActionShip    ActionOp = "ship"
+	ActionConfirm  ActionOp = "confirm"
+	ActionCancel   ActionOp = "cancel"
+	ActionExtend   ActionOp = "extend"
+	ActionChange   ActionOp = "change"
+	ActionExchange ActionOp = "exchange"
+	ActionReturn   ActionOp = "return"
+	ActionShip     ActionOp = "ship"
 )
 
 // ActionsRequest carries 1 to 1,000 actions, each done or refused on its own.
@@ -221,13 +255,12 @@ type ActionsRequest struct {
 	Actions []Action `json:"actions"`
 }
 
-// Action is one step on one reservation. Lines go with confirm, change, return and ship, TTLSeconds with extend
-// and change, Revision with confirm and change, IdempotencyKey with change, return and ship, HappenedAt with return and
-// ship, BuyerID with change and return, Reference with change, and the others with return.
+// Action is one step on one reservation. It has the fields of that step's own request, and for its headers Revision and IdempotencyKey.
 type Action struct {
 	Op             ActionOp    `json:"op"`
 	ID             string      `json:"id"`
 	Lines          []Line      `json:"lines,omitempty"`
+	InsteadOf      []Line      `json:"instead_of,omitempty"`
 	BuyerID        string      `json:"buyer_id,omitempty"`
 	Reference      *string     `json:"reference,omitzero"`
 	TTLSeconds     int64       `json:"ttl_seconds,omitzero"`
@@ -245,11 +278,12 @@ func (a *Action) Validate() (errs []FieldError) {
 			errs = append(errs, FieldAt(pointer, "goes only with op "+op))
 		}
 	}
-	changes, returns, ships := a.Op == ActionChange, a.Op == ActionReturn, a.Op == ActionShip
+	changes, exchanges, returns, ships := a.Op == ActionChange, a.Op == ActionExchange, a.Op == ActionReturn, a.Op == ActionShip
 	only("extend or change", "/ttl_seconds", a.TTLSeconds != 0 && a.Op != ActionExtend && !changes)
-	only("confirm, change, return or ship", "/lines", len(a.Lines) > 0 && !changes && !returns && !ships && a.Op != ActionConfirm)
+	only("confirm, change, exchange, return or ship", "/lines", len(a.Lines) > 0 && (a.Op == ActionCancel || a.Op == ActionExtend))
+	only("exchange", "/instead_of", len(a.InsteadOf) > 0 && !exchanges)
 	only("change or return", "/buyer_id", a.BuyerID != "" && !changes && !returns)
-	only("change, return or ship", "/idempotency_key", a.IdempotencyKey != "" && !changes && !returns && !ships)
+	only("change, exchange, return or ship", "/idempotency_key", a.IdempotencyKey != "" && !changes && !exchanges && !returns && !ships)
 	only("change", "/reference", a.Reference != nil && !changes)
 	only("confirm or change", "/revision", a.Revision != 0 && !changes && a.Op != ActionConfirm)
 	only("return or ship", "/happened_at", a.HappenedAt != 0 && !returns && !ships)
@@ -263,6 +297,12 @@ func (a *Action) Validate() (errs []FieldError) {
 	}
 	if changes && a.IdempotencyKey == "" {
 		errs = append(errs, FieldAt("/idempotency_key", "is missing: without it a late duplicate could undo the next change"))
+	}
+	if exchanges && a.IdempotencyKey == "" {
+		errs = append(errs, FieldAt("/idempotency_key", "is missing: without it a repetition would exchange them twice"))
+	}
+	if exchanges {
+		errs = append(errs, (&ExchangeRequest{Lines: a.Lines, InsteadOf: a.InsteadOf}).Validate()...)
 	}
 	if changes {
 		errs = append(errs, (&ChangeRequest{Lines: a.Lines, BuyerID: a.BuyerID, Reference: a.Reference, TTLSeconds: a.TTLSeconds}).Validate()...)
@@ -313,14 +353,33 @@ type AvailabilityRequest struct {
 
 // AvailabilityList has them in the order of the request, but for those that don't exist.
 type AvailabilityList struct {
-	Data    []Availability `json:"data"`
-	Unknown []string       `json:"unknown"`
+	Data    []Availability    `json:"data"`
+	Unknown []string          `json:"unknown"`
+	Total   AvailabilityTotal `json:"total"`
+}
+
+// AvailabilityTotal adds up what can be reserved of several SKUs: a product in all its sizes and places.
+type AvailabilityTotal struct {
+	Available int64 `json:"available"`
+	InStock   int64 `json:"in_stock"`
+}
+
+// TotalOf adds up.
+func TotalOf(all []Availability) (t AvailabilityTotal) {
+	counted := make(map[string]bool, len(all))
+	for i := range all {
+		if a := &all[i]; !counted[a.SKU] {
+			counted[a.SKU], t.Available, t.InStock = true, t.Available+a.Available, t.InStock+a.InStock
+		}
+	}
+	return t
 }
 
 // AvailabilityPage has those of a page of SKUs, in the order of their names.
 type AvailabilityPage struct {
-	Data       []Availability `json:"data"`
-	NextCursor *string        `json:"next_cursor"` // nil on the last page
+	Data       []Availability     `json:"data"`
+	NextCursor *string            `json:"next_cursor"`     // nil on the last page
+	Total      *AvailabilityTotal `json:"total,omitempty"` // nil: there are other pages
 }
 
 // ReservationPage is a page of reservations, the oldest first.

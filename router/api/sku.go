@@ -30,13 +30,15 @@ const (
 // Policy is what the owner of a SKU decides about its sale, but for the safety
 // stock, which is one of the sums.
 type Policy struct {
-	BackorderLimit    int64       `json:"backorder_limit"`      // so many may be sold before they are there
-	ExpectedAt        Time        `json:"expected_at,omitzero"` // when more are to come, for the shop window; 0: nobody says
-	LowAt             int64       `json:"low_at"`               // with so many left an event tells that the SKU runs low; 0: none does
-	MaxPerReservation int64       `json:"max_per_reservation"`  // 0: no limit
-	MaxPerBuyer       int64       `json:"max_per_buyer"`        // 0: no limit
-	DefaultTTLSeconds int64       `json:"default_ttl_seconds"`  // when the request names none
-	MaxTTLSeconds     int64       `json:"max_ttl_seconds"`      // at most 2,592,000 (30 days)
+	BackorderLimit    int64       `json:"backorder_limit"`           // so many may be sold before they are there
+	ExpectedAt        Time        `json:"expected_at,omitzero"`      // when more are to come, for the shop window; 0: nobody says
+	LowAt             int64       `json:"low_at"`                    // with so many left an event tells that the SKU runs low; 0: none does
+	MaxPerReservation int64       `json:"max_per_reservation"`       // 0: no limit
+	MaxPerBuyer       int64       `json:"max_per_buyer"`             // 0: no limit
+	LimitGroup        string      `json:"limit_group,omitempty"`     // SKUs with the same one share MaxPerBuyer
+	DefaultTTLSeconds int64       `json:"default_ttl_seconds"`       // when the request names none
+	MaxTTLSeconds     int64       `json:"max_ttl_seconds"`           // at most 2,592,000 (30 days)
+	MaxHoldSeconds    int64       `json:"max_hold_seconds,omitzero"` // from when a reservation was made, over all extensions; 0: no limit
 	LateConfirm       LateConfirm `json:"late_confirm"`
 	SaleStartsAt      Time        `json:"sale_starts_at,omitzero"` // 0: open since ever
 	SaleEndsAt        Time        `json:"sale_ends_at,omitzero"`   // 0: never ends; else the first moment that is closed
@@ -53,9 +55,11 @@ type PolicyRequest struct {
 	LowAt             int64       `json:"low_at,omitzero"`
 	MaxPerReservation int64       `json:"max_per_reservation,omitzero"`
 	MaxPerBuyer       int64       `json:"max_per_buyer,omitzero"`
+	LimitGroup        string      `json:"limit_group,omitempty"`
 	DefaultTTLSeconds int64       `json:"default_ttl_seconds,omitzero"` // 0: 600, or MaxTTLSeconds if that is less
 	MaxTTLSeconds     int64       `json:"max_ttl_seconds,omitzero"`     // 0: 2,592,000
-	LateConfirm       LateConfirm `json:"late_confirm,omitempty"`       // empty: retake
+	MaxHoldSeconds    int64       `json:"max_hold_seconds,omitzero"`
+	LateConfirm       LateConfirm `json:"late_confirm,omitempty"` // empty: retake
 	SaleStartsAt      Time        `json:"sale_starts_at,omitzero"`
 	SaleEndsAt        Time        `json:"sale_ends_at,omitzero"`
 	Watch             bool        `json:"watch,omitzero"`
@@ -106,6 +110,7 @@ func (r *PatchSKURequest) validateBundle() (errs []FieldError) {
 		{"safety_stock", r.SafetyStock != 0}, {"backorder_limit", r.BackorderLimit != 0}, {"expected_at", r.ExpectedAt != 0}, {"low_at", r.LowAt != 0},
 		{"max_per_buyer", r.MaxPerBuyer != 0}, {"default_ttl_seconds", r.DefaultTTLSeconds != 0 && r.DefaultTTLSeconds != usualTTL},
 		{"max_ttl_seconds", r.MaxTTLSeconds != 0 && r.MaxTTLSeconds != longestTTL}, {"late_confirm", r.LateConfirm == LateConfirmReject}, {"watch", r.Watch},
+		{"limit_group", r.LimitGroup != ""}, {"max_hold_seconds", r.MaxHoldSeconds != 0},
 	} {
 		if f.given {
 			errs = append(errs, FieldAt("/"+f.name, "can't be combined with components: set it for each of these"))
@@ -133,6 +138,9 @@ func (r *PutSKURequest) Validate() []FieldError {
 	errs := r.PatchSKURequest.Validate()
 	if r.OnHand != nil && *r.OnHand != 0 && len(r.Components) > 0 {
 		errs = append(errs, FieldAt("/on_hand", "can't be combined with components: such a SKU has no stock of its own"))
+	}
+	if r.LimitGroup != "" && r.MaxPerBuyer == 0 && len(r.Components) == 0 {
+		errs = append(errs, FieldAt("/limit_group", "goes only with max_per_buyer: set that for each SKU of the group, or take both away"))
 	}
 	if r.OnHand != nil && r.SafetyStock > *r.OnHand {
 		errs = append(errs, FieldAt("/safety_stock", fmt.Sprintf("must not be more than on_hand, which is %d", *r.OnHand)))

@@ -41,6 +41,8 @@ const (
 	PurchaseTokenRequired  Code = "purchase-token-required"
 	QuantityLimitExceeded  Code = "quantity-limit-exceeded"
 	ReservationBackordered Code = "reservation-backordered"
+	ReservationShipped     Code = "reservation-shipped"
+	ReservationFull        Code = "reservation-full"
 	ReservationCanceled    Code = "reservation-canceled"
 	ReservationConfirmed   Code = "reservation-confirmed"
 	ReservationExpired     Code = "reservation-expired"

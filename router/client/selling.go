@@ -153,6 +153,17 @@ func (c *Client) Change(ctx context.Context, key, id string, revision int64, r a
 	})
 }
 
+// Exchange gives a confirmed reservation other units instead of some that have not left the house, or more, or fewer: all of it or
+// nothing. The key makes the call idempotent; "" generates one.
+//
+// Refusals: ReservationNotConfirmed, ReservationShipped, LinesExceedReservation, and for the new units those of Reserve.
+func (c *Client) Exchange(ctx context.Context, key, id string, r api.ExchangeRequest) (*api.Reservation, error) {
+	if key == "" {
+		key = NewKey()
+	}
+	return c.act(ctx, api.Action{Op: api.ActionExchange, ID: id, Lines: r.Lines, InsteadOf: r.InsteadOf, IdempotencyKey: key})
+}
+
 // Return makes units of a confirmed reservation available again: some lines, or everything
 // left. The key makes the call idempotent; "" generates one. It also works weeks later, with the
 // answer that api.LateReturn describes, until ReturnPeriodOver.
@@ -314,6 +325,8 @@ func (actionLane) single(a api.Action) (*request, error) {
 		document = &api.ExtendRequest{TTLSeconds: a.TTLSeconds}
 	case a.Op == api.ActionChange:
 		document = &api.ChangeRequest{Lines: a.Lines, BuyerID: a.BuyerID, Reference: a.Reference, TTLSeconds: a.TTLSeconds}
+	case a.Op == api.ActionExchange:
+		document = &api.ExchangeRequest{Lines: a.Lines, InsteadOf: a.InsteadOf}
 	case a.Op == api.ActionReturn:
 		document = &api.ReturnRequest{Lines: a.Lines, BuyerID: a.BuyerID, From: a.From, Disposition: a.Disposition, HappenedAt: a.HappenedAt}
 	case a.Op == api.ActionShip:

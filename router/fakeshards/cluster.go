@@ -171,7 +171,7 @@ func (c *Cluster) apply(shard allocator.ShardID, cmd []byte) []byte {
 		for _, short := range res.Shortages {
 			c.Pull(shard, short.SKU)
 		}
-		if res = c.Must(shard, cmd); len(res.Shortages) > 0 && (decoded.Kind() == allocator.KindCount || decoded.Kind() == allocator.KindChange) { // there are no more
+		if res = c.Must(shard, cmd); len(res.Shortages) > 0 && (slices.Contains([]allocator.Kind{allocator.KindCount, allocator.KindChange, allocator.KindExchange}, decoded.Kind())) { // there are no more
 			res = c.Must(shard, allocator.Left{SKU: res.SKU, Units: res.Available}.AppendTo(slices.Clip(cmd)))
 		}
 	}

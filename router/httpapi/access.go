@@ -171,14 +171,14 @@ func (s sender) permitReservation(r *allocator.Reservation) error {
 	return nil
 }
 
-// permitAction is permit for what an action is about: what its reservation holds and, with a change, shall hold. Of a sale
+// permitAction is permit for what an action is about: what its reservation holds and, with a change or an exchange, shall hold. Of a sale
 // before format 4 that has no record any more, a return names the SKUs itself. It waits for the shard.
 func (c *call) permitAction(a *api.Action) error {
 	r, err := c.Router.Sale(c.ctx, a.ID)
 	refused, _ := errors.AsType[*router.Refusal](err)
 	switch {
 	case err == nil:
-		if err = c.permitReservation(&r); err == nil && a.Op == api.ActionChange && len(a.Lines) > 0 {
+		if err = c.permitReservation(&r); err == nil && (a.Op == api.ActionChange || a.Op == api.ActionExchange) && len(a.Lines) > 0 {
 			err = c.permitLines("", a.Lines)
 		}
 		return err

@@ -38,6 +38,7 @@ var eventTypes = map[allocator.EventKind]api.EventType{
 	allocator.EventReturnedLate: api.EventReturnedLate,
 	allocator.EventShipped:      api.EventShipped,
 	allocator.EventShippedLate:  api.EventShippedLate,
+	allocator.EventExchanged:    api.EventExchanged,
 	allocator.EventReady:        api.EventReady,
 	allocator.EventWaiting:      api.EventWaiting,
 	allocator.EventOffered:      api.EventOffered,
@@ -223,9 +224,14 @@ func concerns(e *events.Event, sku allocator.SKU) bool {
 	return e.SKU.SKU == sku
 }
 
+// onlyReceipt reports whether events of a kind have an api.Receipt instead of a reservation.
+func onlyReceipt(k allocator.EventKind) bool {
+	return k == allocator.EventShippedLate || k == allocator.EventReady || k == allocator.EventExchanged
+}
+
 // sees reports whether the client can read an event, and its token is good for it.
 func (w *eventWriter) sees(e *events.Event) bool {
-	if w.old && (e.Kind == allocator.EventShippedLate || e.Kind == allocator.EventReady || e.Kind == allocator.EventBuyerErased) {
+	if w.old && (onlyReceipt(e.Kind) || e.Kind == allocator.EventBuyerErased) {
 		return false
 	}
 	if w.token == nil || w.token.SKUPrefix == "" {
@@ -248,7 +254,7 @@ func (w *eventWriter) eventText(cluster uint32, shard allocator.ShardID, e *even
 	b = append(append(b, `","type":"`...), eventTypes[e.Kind]...)
 	b = appendTime(append(b, '"'), `,"timestamp":`, e.Event.At)
 	switch {
-	case e.Kind == allocator.EventReturnedLate || e.Kind == allocator.EventShippedLate || e.Kind == allocator.EventReady:
+	case e.Kind == allocator.EventReturnedLate || onlyReceipt(e.Kind):
 		return append(w.appendLate(append(b, `,"data":{`...), e), "}}"...)
 	case e.Kind == allocator.EventBuyerErased:
 		return append(appendString(append(b, `,"data":{"buyer_id":`...), e.Reservation.BuyerID), "}}"...)
@@ -274,8 +280,10 @@ func (w *eventWriter) appendLate(b []byte, e *events.Event) []byte {
 		returned := allocator.Reservation{ID: e.Reservation.ID, Status: e.Reservation.Status, Lines: e.Reservation.Lines}
 		b, comma = appendReservation(append(b, `"reservation":`...), w.ids, &returned), ","
 	}
-	if len(all.Shipped)+len(all.Returned) > 0 || all.ReadyAt != 0 {
-		b = appendDocument(append(append(b, comma...), `"receipt":`...), &api.Receipt{ID: all.ID, Lines: all.Lines, Shipped: all.Shipped, Returned: all.Returned, ReadyAt: all.ReadyAt})
+	if len(all.Shipped)+len(all.Returned) > 0 || all.ReadyAt != 0 || e.Kind == allocator.EventExchanged {
+		b = appendDocument(append(append(b, comma...), `"receipt":`...), &api.Receipt{
+			ID: all.ID, Lines: all.Lines, Shipped: all.Shipped, Returned: all.Returned, Backordered: all.Backordered, ReadyAt: all.ReadyAt,
+		})
 	}
 	return b
 }

@@ -174,6 +174,9 @@ func (im *importing) change(s *step, row *stockfile.Row, now *present) (err erro
 		}
 		if !reflect.DeepEqual(policy, now.policy) {
 			s.put = &router.PutSKURequest{SKU: row.SKU, IfMatch: now.version, PutSKURequest: api.PutSKURequest{PatchSKURequest: policy}}
+			if errs := s.put.Validate(); len(errs) > 0 {
+				return &router.Invalid{Errors: row.Named(errs)}
+			}
 		}
 	}
 	if im.count {

@@ -282,6 +282,7 @@ var goodRequests = []struct{ method, path, body string }{
 	{"POST", "/v1/reservations/" + anID + "/cancel", ""},
 	{"POST", "/v1/reservations/" + anID + "/extend", `{"ttl_seconds":1}`},
 	{"POST", "/v1/reservations/" + anID + "/change", `{"ttl_seconds":1}`},
+	{"POST", "/v1/reservations/" + anID + "/exchange", `{"lines":[{"sku":"demo","quantity":1}]}`},
 	{"POST", "/v1/reservations/" + anID + "/return", ""},
 	{"POST", "/v1/reservations/" + anID + "/ship", ""},
 	{"POST", "/v1/actions/batch", `{"actions":[{"op":"cancel","id":"` + anID + `"}]}`},

@@ -64,6 +64,7 @@ const (
 	opConfirm      = "confirm"
 	opCancel       = "cancel"
 	opChange       = "change"
+	opExchange     = "exchange"
 	opReturn       = "return"
 	opShip         = "ship"
 	opShipSKU      = "ship_sku"
@@ -103,6 +104,7 @@ var dataRoutes = []route{
 	{method: "POST", path: ofReservation + "/cancel", op: opCancel, role: sell, sees: true, async: true, repeatable: true, body: optional, handle: with(cancel)},
 	{method: "POST", path: ofReservation + "/extend", op: "extend", role: sell, sees: true, async: true, repeatable: true, handle: with(extend)},
 	{method: "POST", path: ofReservation + "/change", op: opChange, role: sell, sees: true, async: true, needsKey: true, handle: with(change)},
+	{method: "POST", path: ofReservation + "/exchange", op: opExchange, role: sell, sees: true, async: true, needsKey: true, handle: with(exchange)},
 	{method: "POST", path: ofReservation + "/return", op: opReturn, role: sell, sees: true, async: true, body: optional, handle: with(giveBack)},
 	{method: "POST", path: ofReservation + "/ship", op: opShip, role: sell, sees: true, async: true, repeatable: true, body: optional, handle: with(ship)},
 	{method: "POST", path: "/v1/actions/batch", op: "actions_batch", role: sell, sees: true, body: list, handle: with(actions)},

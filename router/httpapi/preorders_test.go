@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"fmt"
 	"net/http"
 	"slices"
 	"testing"
@@ -49,7 +48,7 @@ func TestPreorders(t *testing.T) {
 	window(11, 2)
 	var ready []string
 	for _, e := range h.events(after) {
-		if r := e.Data.Receipt; e.Type == api.EventReady && r.ReadyAt != 0 && fmt.Sprint(r.Lines) == "[{game 2 <nil>}]" {
+		if r := e.Data.Receipt; e.Type == api.EventReady && r.ReadyAt != 0 && slices.Equal(r.Lines, []api.Line{{SKU: "game", Quantity: 2}}) {
 			ready = append(ready, "/v1/reservations/"+r.ID)
 		}
 	}

@@ -136,6 +136,11 @@ func change(c *call, body *api.ChangeRequest) error {
 	})
 }
 
+// exchange is POST /v1/reservations/{id}/exchange.
+func exchange(c *call, body *api.ExchangeRequest) error {
+	return c.act(&api.Action{Op: api.ActionExchange, Lines: body.Lines, InsteadOf: body.InsteadOf, IdempotencyKey: c.key})
+}
+
 // giveBack is POST /v1/reservations/{id}/return.
 func giveBack(c *call, body *api.ReturnRequest) error {
 	return c.act(&api.Action{
@@ -169,7 +174,7 @@ func availabilities(c *call, body *api.AvailabilityRequest) error {
 		names[i] = allocator.SKU(sku)
 	}
 	known, unknown, err := c.Router.Availabilities(c.ctx, names)
-	return c.answer(api.AvailabilityList{Data: known, Unknown: unknown}, err)
+	return c.answer(api.AvailabilityList{Data: known, Unknown: unknown, Total: api.TotalOf(known)}, err)
 }
 
 // listAvailability is GET /v1/availability.
@@ -187,7 +192,11 @@ func listAvailability(c *call) error {
 		names[i] = rows[i].SKU
 	}
 	known, _, err := c.Router.Availabilities(c.ctx, names)
-	return c.answer(api.AvailabilityPage{Data: known, NextCursor: next(cursor)}, err)
+	page := api.AvailabilityPage{Data: known, NextCursor: next(cursor)}
+	if page.NextCursor == nil && c.query.Get("cursor") == "" {
+		page.Total = new(api.TotalOf(known))
+	}
+	return c.answer(page, err)
 }
 
 // admission is GET /v1/skus/{sku}/admission: what a waiting room needs of an availability.

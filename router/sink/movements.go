@@ -127,6 +127,8 @@ func (l *ledger) add(e *api.Event) {
 			l.sold[line{r.ID, back.SKU}] -= back.Quantity
 			l.row(e, "returned", line{r.ID, back.SKU}, e.Timestamp, back.Quantity)
 		}
+	case e.Type == api.EventExchanged:
+		l.exchange(e)
 	case r != nil && r.Status == api.StatusConfirmed:
 		for _, now := range r.Lines {
 			l.sale(e, now)
@@ -159,6 +161,20 @@ func (l *ledger) sale(e *api.Event, now api.Line) {
 	}
 	l.row(e, "returned", at, e.Timestamp, was-now.Quantity)
 	l.sold[at] = now.Quantity
+}
+
+// exchange adds what was sold and returned by an exchange, of a sale that the tables have.
+func (l *ledger) exchange(e *api.Event) {
+	r := e.Data.Receipt
+	if !slices.ContainsFunc(r.Lines, func(now api.Line) bool { _, known := l.sold[line{r.ID, now.SKU}]; return known }) {
+		return
+	}
+	for _, now := range r.Lines {
+		at := line{r.ID, now.SKU}
+		l.row(e, "sold", at, e.Timestamp, max(0, now.Quantity-l.sold[at]))
+		l.row(e, "returned", at, e.Timestamp, max(0, l.sold[at]-now.Quantity))
+		l.sold[at] = now.Quantity
+	}
 }
 
 // stock adds by how much a SKU's units on hand have changed.

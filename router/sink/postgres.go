@@ -68,6 +68,9 @@ ON CONFLICT (id) DO UPDATE SET status = excluded.status, buyer_id = excluded.buy
 	putLines = `
 INSERT INTO stockade_lines (reservation, sku, quantity) SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[])
 ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity`
+	exchangeLine = `
+INSERT INTO stockade_lines (reservation, sku, quantity) SELECT id, $2, $3 FROM stockade_reservations WHERE id = $1
+ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity`
 	returnLines = `UPDATE stockade_lines SET quantity = quantity - $3 WHERE reservation = $1 AND sku = $2`
 	putSKU      = `
 INSERT INTO stockade_skus (sku, on_hand, safety_stock, paused, version, policy, created_at, updated_at)
@@ -228,7 +231,7 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 func (p *Postgres) queue(batch *pgx.Batch, events []api.Event) error {
 	latest := make(map[string]*api.Reservation)
 	skus := make(map[string]*api.SKUSummary)
-	var late []*api.Reservation
+	later := make(map[string][]*api.Event) // what has changed the lines of a sale since its last whole event
 	var erased []string
 	for i := range events {
 		switch e := &events[i]; {
@@ -242,18 +245,21 @@ func (p *Postgres) queue(batch *pgx.Batch, events []api.Event) error {
 		case e.Data.SKU != nil:
 			skus[e.Data.SKU.SKU] = e.Data.SKU
 		case e.Type == api.EventReturnedLate:
-			late = append(late, e.Data.Reservation)
+			later[e.Data.Reservation.ID] = append(later[e.Data.Reservation.ID], e)
+		case e.Type == api.EventExchanged:
+			later[e.Data.Receipt.ID] = []*api.Event{e}
 		case e.Data.Reservation != nil:
 			latest[e.Data.Reservation.ID] = e.Data.Reservation
+			delete(later, e.Data.Reservation.ID)
 		}
 	}
 	if len(erased) > 0 { // before what the same buyers have reserved since
 		batch.Queue(eraseBuyers, erased)
 	}
 	p.queueReservations(batch, latest)
-	for _, r := range late { // after all else that is known of the reservation
-		for _, l := range r.Lines {
-			batch.Queue(returnLines, r.ID, l.SKU, l.Quantity)
+	for id, all := range later {
+		for _, e := range all {
+			queueLines(batch, id, e)
 		}
 	}
 	for _, s := range skus {
@@ -264,6 +270,19 @@ func (p *Postgres) queue(batch *pgx.Batch, events []api.Event) error {
 		batch.Queue(putSKU, s.SKU, s.OnHand, s.SafetyStock, s.Paused, int64(s.Version), policy, s.CreatedAt.Time(), s.UpdatedAt.Time())
 	}
 	return nil
+}
+
+// queueLines adds what an exchange or a late return changes of the lines of a sale.
+func queueLines(batch *pgx.Batch, id string, e *api.Event) {
+	if e.Type == api.EventExchanged {
+		for _, l := range e.Data.Receipt.Lines {
+			batch.Queue(exchangeLine, id, l.SKU, l.Quantity)
+		}
+		return
+	}
+	for _, l := range e.Data.Reservation.Lines {
+		batch.Queue(returnLines, id, l.SKU, l.Quantity)
+	}
 }
 
 // queueReservations adds the rows of reservations as columns: one statement for all.

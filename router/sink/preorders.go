@@ -25,7 +25,7 @@ func queuePreorders(batch *pgx.Batch, events []api.Event) {
 		if r := events[i].Data.Reservation; r != nil && r.Status == api.StatusConfirmed && (r.ReadyAt != 0 || len(r.Backordered) > 0) {
 			all[r.ID] = r.ReadyAt
 		}
-		if r := events[i].Data.Receipt; r != nil && r.ReadyAt != 0 {
+		if r := events[i].Data.Receipt; r != nil && (r.ReadyAt != 0 || len(r.Backordered) > 0) {
 			all[r.ID] = r.ReadyAt
 		}
 	}

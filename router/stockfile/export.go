@@ -12,7 +12,7 @@ import (
 // exported are the fields of an export, in their order. Read reads them all.
 var exported = []string{
 	fieldSKU, fieldAvailable, fieldOnHand, fieldBooked, fieldSafety, "backorder_limit", "low_at", "max_per_reservation", "max_per_buyer", "default_ttl_seconds", "max_ttl_seconds",
-	"late_confirm", "sale_starts_at", "sale_ends_at", "watch", "require_token", "buyer_required", "components", "metadata", "expected_at",
+	"late_confirm", "sale_starts_at", "sale_ends_at", "watch", "require_token", "buyer_required", "components", "metadata", "expected_at", "limit_group", "max_hold_seconds",
 }
 
 // Headings is the first row of an export. By its byte-order mark spreadsheets know UTF-8.
@@ -40,6 +40,7 @@ func Cells(s *api.SKU) []string {
 		literal(s.SKU), number(there), number(s.OnHand), number(s.Booked), number(s.SafetyStock), number(s.BackorderLimit), number(s.LowAt), number(s.MaxPerReservation), number(s.MaxPerBuyer),
 		number(s.DefaultTTLSeconds), number(s.MaxTTLSeconds), string(s.LateConfirm), moment(s.SaleStartsAt), moment(s.SaleEndsAt),
 		strconv.FormatBool(s.Watch), strconv.FormatBool(s.RequireToken), strconv.FormatBool(s.BuyerRequired), components, string(s.Metadata), moment(s.ExpectedAt),
+		literal(s.LimitGroup), number(s.MaxHoldSeconds),
 	}
 }
 
@@ -48,7 +49,7 @@ var likeDate = regexp.MustCompile(`^\pL{3,9}[-. /]?\d{1,4}$`)
 
 // literal is a text that a spreadsheet keeps: not a formula, a date, or a number without its zeros.
 func literal(text string) string {
-	if strings.ContainsAny(text[:1], "=+-@'0123456789") || likeDate.MatchString(text) {
+	if strings.ContainsAny(text[:min(1, len(text))], "=+-@'0123456789") || likeDate.MatchString(text) {
 		return `="` + strings.ReplaceAll(text, `"`, `""`) + `"`
 	}
 	return text

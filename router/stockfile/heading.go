@@ -29,6 +29,7 @@ type kind uint8
 
 const (
 	isText kind = iota
+	isWord      // of the API, in any case
 	isNumber
 	isFlag
 	isTime
@@ -37,9 +38,9 @@ const (
 
 // kinds are those of all fields.
 var kinds = map[string]kind{
-	fieldSKU: isText, fieldPlace: isText, "late_confirm": isText,
+	fieldSKU: isText, fieldPlace: isText, "late_confirm": isWord, "limit_group": isText,
 	fieldOnHand: isNumber, fieldAvailable: isNumber, fieldStock: isNumber, fieldCounted: isNumber, fieldWas: isNumber, fieldBooked: isNumber,
-	fieldSafety: isNumber, "backorder_limit": isNumber, "low_at": isNumber, "max_per_reservation": isNumber, "max_per_buyer": isNumber, "default_ttl_seconds": isNumber, "max_ttl_seconds": isNumber,
+	fieldSafety: isNumber, "backorder_limit": isNumber, "low_at": isNumber, "max_per_reservation": isNumber, "max_per_buyer": isNumber, "default_ttl_seconds": isNumber, "max_ttl_seconds": isNumber, "max_hold_seconds": isNumber,
 	"watch": isFlag, "require_token": isFlag, "buyer_required": isFlag, "sale_starts_at": isTime, "sale_ends_at": isTime, "expected_at": isTime, fieldCountedAt: isTime, "components": isObject, "metadata": isObject,
 }
 

@@ -157,7 +157,7 @@ func plainValue(field string, value jsontext.Value) (text, wrong string) {
 	case jsontext.KindNumber:
 		return exact(string(value)), ""
 	case jsontext.KindTrue, jsontext.KindFalse:
-		if kinds[field] != isText {
+		if kinds[field] != isText && kinds[field] != isWord {
 			return string(value), ""
 		}
 	case jsontext.KindBeginObject, jsontext.KindBeginArray:

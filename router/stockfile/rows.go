@@ -140,8 +140,10 @@ func (c *column) value(text string) (value, wrong string) {
 		return value, wrong
 	case isObject:
 		return object(text), ""
+	case isWord:
+		text = strings.ToLower(text)
 	}
-	return quote(strings.ToLower(text)), ""
+	return quote(text), ""
 }
 
 // count takes the numbers of a row by what they mean.

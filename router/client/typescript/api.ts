@@ -39,12 +39,15 @@ export interface AvailabilityList {
   data: Availability[]
   /** SKUs that do not exist. */
   unknown: string[]
+  total: AvailabilityTotal
 }
 
 export interface AvailabilityPage {
   data: Availability[]
   /** The parameter cursor for the next page; null on the last one. */
   next_cursor: string | null
+  /** Absent if there are other pages. */
+  total?: AvailabilityTotal
 }
 
 /** What one shard has of a SKU, after so many commands. */
@@ -59,6 +62,14 @@ export interface AvailabilityShard {
   in_transit: number
   /** Requests that wait in line. */
   waiting: number
+}
+
+/** The sum of data: a product in all its sizes and places. Bundles count beside their components. */
+export interface AvailabilityTotal {
+  /** Units that can be reserved now. */
+  available: number
+  /** Those of them that are there. */
+  in_stock: number
 }
 
 /** Units that a SKU has of another one. */
@@ -93,6 +104,10 @@ export interface CartLine {
   /** SKUs of which one is enough, the best first. */
   any_of?: string[]
   quantity: number
+  /** With any_of: if none has all units in stock, take them from several, in their order. */
+  split?: boolean
+  /** Take as many as there are, from this number up to quantity. */
+  at_least?: number
 }
 
 export interface Component {
@@ -115,7 +130,7 @@ export interface Event {
   /** Names the event: the same whenever and wherever it is read, and never used again, also after a backup was restored. */
   id?: string
   /** What happened. */
-  type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.ready' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present'
+  type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present'
   timestamp?: string
   data?: EventData
 }
@@ -124,7 +139,7 @@ export interface Event {
 export interface EventData {
   /** With reservation.returned_late nothing more is known than its id, and lines are the units that were returned. */
   reservation?: Reservation | LateReturn
-  /** With reservation.ready. */
+  /** With reservation.ready and reservation.exchanged. */
   receipt?: Record<string, unknown>
   sku?: SKUSummary
   /** With buyer.erased: who is to be forgotten. */
@@ -281,6 +296,8 @@ export type ProblemCode =
   | 'lines-exceed-reservation'
   | 'from-required'
   | 'reservation-backordered'
+  | 'reservation-shipped'
+  | 'reservation-full'
   | 'reservation-expired'
   | 'sku-not-found'
   | 'precondition-failed'
@@ -410,6 +427,10 @@ export interface SKU {
   max_per_buyer: number
   default_ttl_seconds: number
   max_ttl_seconds: number
+  /** SKUs with the same one share max_per_buyer. */
+  limit_group?: string
+  /** The longest hold with all extensions. */
+  max_hold_seconds?: number
   late_confirm: 'retake' | 'reject'
   /** Absent: open from the start. */
   sale_starts_at?: string
@@ -465,6 +486,10 @@ export interface SKUSummary {
   max_per_buyer: number
   default_ttl_seconds: number
   max_ttl_seconds: number
+  /** SKUs with the same one share max_per_buyer. */
+  limit_group?: string
+  /** The longest hold with all extensions. */
+  max_hold_seconds?: number
   late_confirm: 'retake' | 'reject'
   /** Absent: open from the start. */
   sale_starts_at?: string
@@ -539,6 +564,8 @@ export interface ReserveRequest {
   wait_ms?: number | undefined
   /** Names the request, so that it can be repeated; without one the client makes it. */
   key?: string | undefined
+  /** With quantity: take as many as there are, from this number up to quantity. */
+  at_least?: number | undefined
 }
 
 export interface EraseBuyerRequest {
@@ -610,6 +637,17 @@ export interface ChangeRequest {
   reference?: string | undefined
   /** From now; never shortens. */
   ttl_seconds?: number | undefined
+  /** Names the request, so that it can be repeated; without one the client makes it. */
+  key?: string | undefined
+}
+
+export interface ExchangeRequest {
+  /** The reservation's id. */
+  id: string
+  /** What the order takes beside what it has. */
+  lines?: CartLine[] | undefined
+  /** What it gives up of the units that have not left. */
+  instead_of?: Line[] | undefined
   /** Names the request, so that it can be repeated; without one the client makes it. */
   key?: string | undefined
 }
@@ -758,6 +796,10 @@ export interface PutSkuRequest {
   key?: string | undefined
   /** When more units are to come, for the shop window. */
   expected_at?: string | undefined
+  /** SKUs with the same name here share max_per_buyer, which each of them needs: the sizes and places of a product. */
+  limit_group?: string | undefined
+  /** The longest time that a reservation holds units, from created_at and with all extensions; 0: no limit. */
+  max_hold_seconds?: number | undefined
 }
 
 export interface PatchSkuRequest {
@@ -791,6 +833,10 @@ export interface PatchSkuRequest {
   metadata?: Record<string, unknown> | null | undefined
   /** When more units are to come, for the shop window. */
   expected_at?: string | null | undefined
+  /** SKUs with the same name here share max_per_buyer, which each of them needs: the sizes and places of a product. */
+  limit_group?: string | null | undefined
+  /** The longest time that a reservation holds units, from created_at and with all extensions; 0: no limit. */
+  max_hold_seconds?: number | null | undefined
 }
 
 export interface DeleteSkuRequest {
@@ -969,6 +1015,11 @@ export class Stockade extends Client {
   /** Change an open reservation. */
   change(request: ChangeRequest): Promise<Reservation> {
     return this.send('POST', '/v1/reservations/{id}/change', { ...request, key: request.key ?? newKey() })
+  }
+
+  /** Exchange units of a confirmed reservation. */
+  exchange(request: ExchangeRequest): Promise<Reservation> {
+    return this.send('POST', '/v1/reservations/{id}/exchange', { ...request, key: request.key ?? newKey() })
   }
 
   /** Return units of a confirmed reservation. */

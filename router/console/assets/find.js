@@ -21,7 +21,7 @@ export function find(asked = '') {
     const all = new Map(answers.flatMap((a) => a.value ?? []).map((r) => [r.id, r]));
     if (answers.every((a) => a.status === 'rejected')) throw answers[0].reason;
     const list = [...all.values()].sort((a, b) => b.created_at.localeCompare(a.created_at));
-    keyed(rows, list, (r) => r.id + r.status + (r.revision ?? ''), (r) => row(r, look));
+    keyed(rows, list, (r) => r.id + r.status + JSON.stringify(r.lines), (r) => row(r, look));
     table.hidden = !list.length;
     const sum = (status) => units(list.filter((r) => r.status === status).reduce((n, r) => n + r.lines.reduce((m, l) => m + l.quantity, 0), 0));
     text(found, list.length ? `${sum('reserved')} held, ${sum('confirmed')} bought lately.` : `Nobody called ${who} holds anything or has bought lately, and there is no such order or reservation.`);
@@ -34,12 +34,14 @@ export function find(asked = '') {
   };
 }
 
+const listed = (lines) => lines.flatMap((l, i) => [i ? ', ' : '', `${l.quantity} × `, el('a', {href: skuLink(l.sku)}, l.sku)]);
+
 function row(r, again) {
   const left = Date.parse(r.expires_at) - Date.now();
   const held = r.status === 'reserved' && left > 0;
   const free = el('button', {onclick: () => release(r, r.lines[0].sku, again)}, 'Free');
   return {element: el('tr', {}, el('td', {}, stamp(r.created_at)), el('td', {}, held ? `held for ${duration(left)}` : states[r.status], r.backordered ? ', not there yet' : ''),
-    el('td', {}, ...r.lines.flatMap((l, i) => [i ? ', ' : '', `${l.quantity} × `, el('a', {href: skuLink(l.sku)}, l.sku)])),
+    el('td', {}, ...listed(r.lines.filter((l) => l.quantity)), ...(r.returned ? [el('div.note', {}, 'returned or exchanged: ', ...listed(r.returned))] : [])),
     el('td', {}, r.buyer_id ?? '–'), el('td', {}, r.reference ?? '–'), el('td', {}, held ? free : ''))};
 }
 

@@ -112,11 +112,12 @@ function policy(name) {
     now = sku;
     const limit = (n) => (n ? count(n) : 'no limit');
     const rows = [
-      ['Per reservation', limit(sku.max_per_reservation)], ['Per buyer', limit(sku.max_per_buyer)],
+      ['Per reservation', limit(sku.max_per_reservation)], ['Per buyer', limit(sku.max_per_buyer) + (sku.limit_group ? ` of all in the group ${sku.limit_group}` : '')],
       ['Held for', duration(1000 * sku.default_ttl_seconds)], ['Kept back', count(sku.safety_stock)],
       ['Sold before it is there', count(sku.backorder_limit)], ['Runs low at', sku.low_at ? count(sku.low_at) : 'not told'],
       ['Paid late', sku.late_confirm === 'retake' ? 'sold, if there are units' : 'refused'],
     ];
+    if (sku.max_hold_seconds) rows.push(['Held at most, with extensions', duration(1000 * sku.max_hold_seconds)]);
     if (sku.backordered) rows.push(['Still to come for buyers', count(sku.backordered)]);
     if (sku.expected_at) rows.push(['More expected', new Date(sku.expected_at).toLocaleString('en-GB')]);
     for (const b of sku.borrowed ?? []) rows.push([`Goes back to ${b.from}`, `${count(b.quantity)}, at ${new Date(b.back_at).toLocaleString('en-GB')}`]);
@@ -138,10 +139,12 @@ function rules(name, sku) {
     fields: [el('div.pairs', {}, number('Units per reservation', 'max_per_reservation'), number('Units per buyer', 'max_per_buyer'),
       number('Seconds held', 'default_ttl_seconds'), number('Units kept back', 'safety_stock'),
       number('Sold before it is there', 'backorder_limit'), moment('More expected', 'expected_at'), moment('Opens', 'sale_starts_at'), moment('Ends', 'sale_ends_at'),
-      number('Runs low at', 'low_at'))],
+      number('Runs low at', 'low_at'), number('Seconds held at most', 'max_hold_seconds'),
+      field('Group that shares the units per buyer', {name: 'limit_group', maxLength: 48, value: sku.limit_group ?? ''}))],
     done: async (values) => {
       const body = {};
-      for (const [key, value] of Object.entries(values)) body[key] = value === '' ? null : key.endsWith('_at') ? new Date(value).toISOString() : Number(value);
+      const read = (key, value) => (key === 'limit_group' ? value : key.endsWith('_at') && key !== 'low_at' ? new Date(value).toISOString() : Number(value));
+      for (const [key, value] of Object.entries(values)) body[key] = value.trim() === '' ? null : read(key, value.trim());
       await json('PATCH', skuPath(name), {headers: {'If-Match': `"${sku.version}"`}, body});
       say('The rules are changed, in all shards.');
     },

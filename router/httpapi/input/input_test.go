@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -42,7 +43,7 @@ func checkLimits(t *testing.T, o *object, pointer string) {
 	_, pointer = loadDoc().At(pointer) // which may be a reference
 	for _, f := range o.fields {
 		v, at := loadDoc().At(pointer + "/properties/" + f.name)
-		if v == nil && f.name == "any_of" { // only carts have it
+		if v == nil && slices.Contains([]string{"any_of", "split", "at_least"}, f.name) { // only carts have them
 			continue
 		}
 		schema, _ := v.(map[string]any)
@@ -67,7 +68,7 @@ func checkLimits(t *testing.T, o *object, pointer string) {
 
 // bodies are the types of the bodies that requests have.
 var bodies = []any{
-	api.ReserveRequest{}, api.ReserveBatchRequest{}, api.ConfirmRequest{}, api.ExtendRequest{}, api.ReturnRequest{}, api.ActionsRequest{}, api.PurchaseTokenRequest{},
+	api.ReserveRequest{}, api.ReserveBatchRequest{}, api.ConfirmRequest{}, api.ExtendRequest{}, api.ExchangeRequest{}, api.ReturnRequest{}, api.ActionsRequest{}, api.PurchaseTokenRequest{},
 	api.PutSKURequest{}, api.PatchSKURequest{}, api.RestockRequest{}, api.AdjustRequest{}, api.PutTokenRequest{},
 }
 

@@ -45,6 +45,7 @@ var limits = map[string]limit{
 	"actions":             {min: 1, max: MaxItems, batch: true},
 	"after":               {max: maxCursor},
 	"any_of":              {min: 1, max: allocator.MaxLines},
+	"at_least":            {min: 1, max: maxQuantity},
 	"back_at":             {},
 	"backorder_limit":     {min: 0, max: maxQuantity},
 	"booked":              {min: -maxBooked, max: maxBooked, is: func(s string) bool { return s == "now" }, rule: "must be now, or left out", or: "counted_at"},
@@ -69,13 +70,16 @@ var limits = map[string]limit{
 	"happened_at":         {},
 	"id":                  {min: 1, max: allocator.MaxReferenceLen},
 	"idempotency_key":     {is: ValidKey, rule: KeyRule},
+	"instead_of":          {min: 1, max: allocator.MaxLines},
 	"key":                 {is: ValidKey, rule: KeyRule},
 	"late_confirm":        oneOf(api.LateConfirmRetake, api.LateConfirmReject),
 	"limit":               {is: isPage, rule: "must be from 1 to " + strconv.Itoa(maxPage)},
+	"limit_group":         {max: allocator.MaxGroupLen, is: isGroup, rule: "must be text of at most " + strconv.Itoa(allocator.MaxGroupLen) + " bytes, without spaces at its ends"},
 	"lines":               {min: 1, max: allocator.MaxLines},
 	"Line.quantity":       {min: 0, max: maxQuantity},
 	"locations":           oneOf("all"),
 	"low_at":              {min: 0, max: maxQuantity},
+	"max_hold_seconds":    {min: 0, max: maxTTLSeconds},
 	"max_per_buyer":       {min: 0, max: maxQuantity},
 	"max_per_reservation": {min: 0, max: maxQuantity},
 	"max_ttl_seconds":     {min: 1, max: maxTTLSeconds},
@@ -83,7 +87,7 @@ var limits = map[string]limit{
 	"node":                {min: 1, max: shardrpc.MaxNodeIDLen},
 	"older_than":          {is: isSeconds, rule: "must be a whole number of seconds"},
 	"on_hand":             {min: 0, max: maxQuantity},
-	"op":                  oneOf(api.ActionConfirm, api.ActionCancel, api.ActionExtend, api.ActionChange, api.ActionReturn, api.ActionShip),
+	"op":                  oneOf(api.ActionConfirm, api.ActionCancel, api.ActionExtend, api.ActionChange, api.ActionExchange, api.ActionReturn, api.ActionShip),
 	"plan":                {max: maxKeyLen},
 	"preorders":           oneOf("ready", "waiting"),
 	"prefix":              {is: isPrefix, rule: skuRule, name: true},
@@ -105,6 +109,7 @@ var limits = map[string]limit{
 	"sku_prefix":          {is: isPrefix, rule: skuRule, name: true},
 	"skus":                {min: 1, max: MaxItems},
 	"sold_before":         {},
+	"split":               {},
 	"step":                {is: isStep, rule: "must be from 1 to 3600 seconds"},
 	"strict":              yesOrNo,
 	"to":                  {min: 1, max: shardrpc.MaxNodeIDLen},
@@ -174,6 +179,9 @@ func ValidKey(s string) bool {
 }
 
 func isPrefix(s string) bool { return s == "" || isSKU(strings.TrimRight(s, " ")) }
+
+// isGroup wants what a SKU may be called: two names that look the same must not be two groups.
+func isGroup(s string) bool { return s == "" || len(s) <= allocator.MaxGroupLen && isSKU(s) }
 
 func isBuyer(s string) bool { return len(s) <= allocator.MaxBuyerLen && utf8.ValidString(s) }
 

@@ -171,6 +171,9 @@ func refused(r *router.Refusal, o Origin) *api.Problem {
 	if len(r.AnyOf) > 0 {
 		p.Detail = "None of the SKUs " + strings.Join(r.AnyOf, ", ") + " could be had. " + row.Do
 	}
+	if r.Split && r.Code == allocator.CodeInsufficientStock {
+		p.Detail = "The SKUs " + strings.Join(r.AnyOf, ", ") + " have too few units together. " + row.Do
+	}
 	tellAll(r, o, p)
 	return p
 }

@@ -112,9 +112,9 @@ func TestOtherErrors(t *testing.T) {
 	}
 }
 
-// TestDocsHaveEveryCode: the table in the API's page is the table of problems.
+// TestDocsHaveEveryCode: the table in the docs is the table of problems.
 func TestDocsHaveEveryCode(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/api.md")
+	page, err := os.ReadFile("../../../docs/errors.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +122,7 @@ func TestDocsHaveEveryCode(t *testing.T) {
 	for _, e := range All() {
 		fmt.Fprintf(&want, "| `%s` | %d | %s |\n", e.Code, e.Status, e.Title)
 	}
-	if !strings.Contains(string(page), "| code | status | meaning |\n|---|---|---|\n"+want.String()+"\n") {
-		t.Errorf("docs/api.md needs this table:\n%s", &want)
+	if !strings.Contains(string(page), "| code | status | meaning |\n|---|---|---|\n"+want.String()) {
+		t.Errorf("docs/errors.md needs this table:\n%s", &want)
 	}
 }

@@ -55,12 +55,12 @@ var refusals = []problem{
 		Do:     "Make a new reservation if the units are still wanted.",
 	}},
 	{outcome: allocator.CodeReservationConfirmed, detail: "Reservation {reservation} was confirmed at {ended}.", on: map[string]string{
-		"confirm": "Reservation {reservation} was confirmed before, with other lines than these. Compare the lines of reservation with what was paid: more units need a new reservation, and fewer a /return.",
+		"confirm": "Reservation {reservation} was confirmed before, with other lines than these. Compare the lines of reservation with what was paid: /exchange sells more or fewer.",
 	}, Explanation: api.Explanation{
 		Status: http.StatusConflict,
 		Title:  "The reservation was confirmed",
 		What:   "The reservation was confirmed earlier: what it sold then is sold, so it can't be canceled, extended or changed, nor confirmed with other lines.",
-		Do:     "To take units back, use /return.",
+		Do:     "To take units back, use /return, and for others /exchange.",
 	}},
 	{outcome: allocator.CodeReservationWaiting, detail: "Reservation {reservation} is on the waiting list: no units have come for it yet.", Explanation: api.Explanation{
 		Status: http.StatusConflict,
@@ -68,10 +68,12 @@ var refusals = []problem{
 		What:   "The reservation stands on the waiting list of its SKU, and no units have come for it.",
 		Do:     "Wait for the event reservation.offered: from then on it holds the units until expires_at. /cancel leaves the list.",
 	}},
-	{outcome: allocator.CodeReservationNotConfirmed, detail: "Reservation {reservation} is {status}, and only a confirmed one can be shipped or returned.", Explanation: api.Explanation{
+	{outcome: allocator.CodeReservationNotConfirmed, detail: "Reservation {reservation} is {status}, and only a confirmed one can be shipped or returned.", on: map[string]string{
+		"exchange": "Reservation {reservation} is {status}, and only a confirmed one can be exchanged. An open one takes /change.",
+	}, Explanation: api.Explanation{
 		Status: http.StatusConflict,
 		Title:  "The reservation was not confirmed",
-		What:   "Only units of a confirmed reservation can be shipped or returned.",
+		What:   "Only units of a confirmed reservation can be shipped, returned or exchanged.",
 		Do:     "Confirm the reservation if it is sold, and send this again with the same Idempotency-Key. Else cancel it. One that was canceled or has expired holds no units.",
 	}},
 	{outcome: allocator.CodeReturnPeriodOver, detail: "Reservation {reservation} was sold too long ago to be returned.", on: map[string]string{
@@ -102,6 +104,18 @@ var refusals = []problem{
 		Title:  "Some units have not come yet",
 		What:   "A shipment without lines says that everything has left, and the reservation was sold ahead and still lacks units: see its backordered.",
 		Do:     "If they have come, tell the delivery with /restock on the ops port, and send this again. For a parcel with a part of the order, or one that has left before its turn, send lines and an Idempotency-Key.",
+	}},
+	{outcome: allocator.CodeReservationShipped, detail: "Nothing of reservation {reservation} is in the house any more.", Explanation: api.Explanation{
+		Status: http.StatusConflict,
+		Title:  "The order has left",
+		What:   "An order can be exchanged until it leaves the house, and all units of this one were shipped or returned.",
+		Do:     "Make a new reservation for the other units, and tell the /return of these when they are back.",
+	}},
+	{outcome: allocator.CodeReservationFull, detail: "Reservation {reservation} has no room for SKU {sku}.", Explanation: api.Explanation{
+		Status: http.StatusConflict,
+		Title:  "The order has too many lines",
+		What:   "An order has at most 32 SKUs, with those that it has given up, and 1,000,000,000 units of each.",
+		Do:     "Make a new reservation for the other units, and /return those that are not wanted.",
 	}},
 	{outcome: allocator.CodeReservationExpired, detail: "Reservation {reservation} expired at {expires}.", on: map[string]string{
 		"confirm": "Reservation {reservation} expired at {expires}, and SKU {sku} has {available} units left, not the {requested} that it held. Make a new one if the units are still wanted.",
@@ -196,16 +210,16 @@ var refusals = []problem{
 	}, Explanation: api.Explanation{
 		Status: http.StatusBadRequest,
 		Title:  "ttl_seconds is over the limit",
-		What:   "ttl_seconds is more than the SKU's max_ttl_seconds. requested and limit are in seconds.",
-		Do:     "Request at most max_ttl_seconds, and extend the reservation while the buyer is still there.",
+		What:   "ttl_seconds is more than the SKU's max_ttl_seconds, or its max_hold_seconds. requested and limit are in seconds.",
+		Do:     "Request no more than that, and extend the reservation while the buyer is still there.",
 	}},
-	{outcome: allocator.CodeBuyerLimitExceeded, detail: "A buyer can have at most {limit} units of SKU {sku}. This buyer can reserve {available} more, but {requested} were requested.", on: map[string]string{
+	{outcome: allocator.CodeBuyerLimitExceeded, detail: "A buyer can have at most {limit} units of SKU {sku} and its limit_group, if it has one. This buyer can reserve {available} more, but {requested} were requested.", on: map[string]string{
 		"change":  "A buyer can have at most {limit} units of SKU {sku}, and this reservation can get {available} more, not {requested}. It is as it was. Change it to fewer, or let the buyer cancel others, and try again with a new Idempotency-Key.",
 		"confirm": "The hold was over, and a buyer can have at most {limit} units of SKU {sku}: this one can get {available} more, not {requested}.",
 	}, Explanation: api.Explanation{
 		Status: http.StatusConflict,
 		Title:  "The buyer's limit is exceeded",
-		What:   "With this request the buyer would have reserved and bought more units than the SKU's max_per_buyer. available says how many more the buyer can reserve.",
+		What:   "With this request the buyer would have reserved and bought more units than the SKU's max_per_buyer, with those of other SKUs of its limit_group. available says how many more the buyer can reserve.",
 		Do:     "Request fewer, or cancel the buyer's open reservations first.",
 	}},
 	{outcome: allocator.CodeBuyerElsewhere, detail: "SKU {sku} has a limit for buyers, which counts in the shard of the buyer who reserved, and this reservation goes or went to another buyer.", Explanation: api.Explanation{

@@ -75,6 +75,8 @@ func linesOf(command []byte, short *allocator.Result) []allocator.Line {
 	switch cmd := cmd.(type) {
 	case *allocator.Reserve:
 		return cmd.Lines
+	case *allocator.Exchange:
+		return cmd.Lines
 	case *allocator.Change:
 		return growing(cmd.Lines, short.Reservation.Lines)
 	case *allocator.Confirm:

@@ -80,7 +80,7 @@ abstract class Client
         $end = microtime(true) + $this->timeout + $wait;
         for ($attempt = 0, $unknown = false;; $attempt++) {
             $limit = max(0.001, min($end - microtime(true), self::ATTEMPT + $wait, 30));
-            $answer = $this->exchange($url, $limit, [
+            $answer = $this->roundTrip($url, $limit, [
                 CURLOPT_CUSTOMREQUEST => $method,
                 CURLOPT_POSTFIELDS => $body,
                 CURLOPT_HTTPHEADER => [...$headers, 'X-Timeout-Ms: ' . (int) ($limit * 1000)],
@@ -176,7 +176,7 @@ abstract class Client
      * @param array<int, mixed> $options
      * @return array{status: int, text: string, body: mixed, retryAfter: int, unsent: bool}
      */
-    private function exchange(string $url, float $limit, array $options): array
+    private function roundTrip(string $url, float $limit, array $options): array
     {
         $retryAfter = 0;
         curl_setopt_array($this->curl, $options + $this->options($url) + [

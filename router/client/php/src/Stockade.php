@@ -12,16 +12,17 @@ namespace Stockade;
  *
  * @phpstan-type Admission array{sku: string, admit: int, more_later: bool, as_of: string}
  * @phpstan-type Availability array{sku: string, status: 'paused' | 'not_open' | 'ended' | 'sold_out' | 'on_sale', available: int, in_stock: int, sold_out: bool, may_return: bool, opens_at?: string, ends_at?: string, expected_at?: string, as_of: string, shards?: list<AvailabilityShard>}
- * @phpstan-type AvailabilityList array{data: list<Availability>, unknown: list<string>}
- * @phpstan-type AvailabilityPage array{data: list<Availability>, next_cursor: string | null}
+ * @phpstan-type AvailabilityList array{data: list<Availability>, unknown: list<string>, total: AvailabilityTotal}
+ * @phpstan-type AvailabilityPage array{data: list<Availability>, next_cursor: string | null, total?: AvailabilityTotal}
  * @phpstan-type AvailabilityShard array{shard: int, applied: int, available: int, in_transit: int, waiting: int}
+ * @phpstan-type AvailabilityTotal array{available: int, in_stock: int}
  * @phpstan-type Borrowed array{from: string, quantity: int, back_at: string}
  * @phpstan-type Bucket array{shard: int, available: int, reserved: int, committed: int}
  * @phpstan-type Buyer array{sku: string, buyer_id: string, counted: int, max_per_buyer: int}
- * @phpstan-type CartLine array{sku?: string, any_of?: list<string>, quantity: int}
+ * @phpstan-type CartLine array{sku?: string, any_of?: list<string>, quantity: int, split?: bool, at_least?: int}
  * @phpstan-type Component array{sku: string, quantity: int}
  * @phpstan-type ErasedBuyer array{erased: int, silent: list<string>}
- * @phpstan-type Event array{cursor?: string, id?: string, type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.ready' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present', timestamp?: string, data?: EventData}
+ * @phpstan-type Event array{cursor?: string, id?: string, type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present', timestamp?: string, data?: EventData}
  * @phpstan-type EventData array{reservation?: Reservation | LateReturn, receipt?: array<string, mixed>, sku?: SKUSummary, buyer_id?: string, change?: int, left?: int, reference?: string}
  * @phpstan-type FieldError array{pointer?: string, column?: string, header?: string, parameter?: string, detail: string}
  * @phpstan-type HeldLine array{sku: string, quantity: int}
@@ -32,13 +33,13 @@ namespace Stockade;
  * @phpstan-type Note array{at: string, operation: string, target: array<string, mixed>, who: string, request_id: string, before?: array<string, mixed>, after?: array<string, mixed>, detail?: array<string, mixed>, unknown?: bool}
  * @phpstan-type Notes array{data: list<Note>, next_cursor: string | null, silent: list<string>}
  * @phpstan-type Problem array{type: string, title: string, status: int, detail: string, code: ProblemCode, retryable: bool, sku?: string, requested?: int, available?: int, limit?: int, shard?: int, since?: string, reservation?: Reservation, errors?: list<FieldError>, shortages?: list<Shortage>, shards?: list<ShardReadiness>}
- * @phpstan-type ProblemCode 'idempotency-key-reused'|'idempotency-key-expired'|'reservation-not-found'|'reservation-canceled'|'reservation-confirmed'|'reservation-waiting'|'reservation-not-confirmed'|'return-period-over'|'lines-exceed-reservation'|'from-required'|'reservation-backordered'|'reservation-expired'|'sku-not-found'|'precondition-failed'|'booked-too-high'|'count-too-old'|'sku-exists'|'sku-on-sale'|'purchase-token-required'|'buyer-required'|'sku-paused'|'sale-not-open'|'quantity-limit-exceeded'|'ttl-limit-exceeded'|'buyer-limit-exceeded'|'buyer-counted-elsewhere'|'waitlist-full'|'sku-has-components'|'insufficient-stock'|'below-reserved'|'buyer-has-reservations'|'invalid-request'|'path-not-found'|'shipping-unknown'|'sku-is-component'|'sale-start-dropped'|'events-compacted'|'method-not-allowed'|'cross-origin-refused'|'unauthorized'|'forbidden'|'rate-limited'|'token-not-found'|'node-not-found'|'cluster-change-refused'|'backup-damaged'|'backup-does-not-fit'|'cluster-in-use'|'backup-incomplete'|'overloaded'|'memory-full'|'deadline-exceeded'|'shard-unavailable'|'stock-unreachable'|'not-ready'|'not-live'|'outcome-unknown'|'internal-error'
+ * @phpstan-type ProblemCode 'idempotency-key-reused'|'idempotency-key-expired'|'reservation-not-found'|'reservation-canceled'|'reservation-confirmed'|'reservation-waiting'|'reservation-not-confirmed'|'return-period-over'|'lines-exceed-reservation'|'from-required'|'reservation-backordered'|'reservation-shipped'|'reservation-full'|'reservation-expired'|'sku-not-found'|'precondition-failed'|'booked-too-high'|'count-too-old'|'sku-exists'|'sku-on-sale'|'purchase-token-required'|'buyer-required'|'sku-paused'|'sale-not-open'|'quantity-limit-exceeded'|'ttl-limit-exceeded'|'buyer-limit-exceeded'|'buyer-counted-elsewhere'|'waitlist-full'|'sku-has-components'|'insufficient-stock'|'below-reserved'|'buyer-has-reservations'|'invalid-request'|'path-not-found'|'shipping-unknown'|'sku-is-component'|'sale-start-dropped'|'events-compacted'|'method-not-allowed'|'cross-origin-refused'|'unauthorized'|'forbidden'|'rate-limited'|'token-not-found'|'node-not-found'|'cluster-change-refused'|'backup-damaged'|'backup-does-not-fit'|'cluster-in-use'|'backup-incomplete'|'overloaded'|'memory-full'|'deadline-exceeded'|'shard-unavailable'|'stock-unreachable'|'not-ready'|'not-live'|'outcome-unknown'|'internal-error'
  * @phpstan-type PurchaseToken array{token: string, expires_at: string}
  * @phpstan-type Reservation array{id: string, status: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', lines: list<HeldLine>, buyer_id?: string, reference?: string, created_at: string, expires_at: string, ended_at?: string, place?: int, revision?: int, shipped?: list<HeldLine>, returned?: list<HeldLine>, backordered?: list<HeldLine>, ready_at?: string, status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting'}
  * @phpstan-type ReservationPage array{data: list<Reservation>, next_cursor: string | null}
- * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, as_of: string, effective_at?: string, pending_shards?: list<int>}
+ * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, as_of: string, effective_at?: string, pending_shards?: list<int>}
  * @phpstan-type SKUPage array{data: list<SKUSummary>, next_cursor: string | null}
- * @phpstan-type SKUSummary array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available?: int, rate?: float, safety_stock: int, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, created_at: string, updated_at: string}
+ * @phpstan-type SKUSummary array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available?: int, rate?: float, safety_stock: int, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, created_at: string, updated_at: string}
  * @phpstan-type SKUVersion array{sku: string, version: int, effective_at?: string, pending_shards?: list<int>}
  * @phpstan-type ShardReadiness array{shard: int, ready: bool, missing?: string, since?: string}
  * @phpstan-type Shortage array{sku: string, requested: int, available: int}
@@ -80,6 +81,7 @@ final class Stockade extends Client
      * @param string|null $reference Anything of yours, such as an order number; it is returned unchanged.
      * @param int|null $wait_ms When there are no units: wait in line so long for some to come back, instead of being refused at once.
      * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
+     * @param int|null $at_least With quantity: take as many as there are, from this number up to quantity.
      * @return Reservation
      */
     public function reserve(
@@ -91,6 +93,7 @@ final class Stockade extends Client
         ?string $reference = null,
         ?int $wait_ms = null,
         ?string $key = null,
+        ?int $at_least = null,
     ): array {
         $key ??= self::newKey();
         return $this->send('POST', '/v1/reservations', get_defined_vars());
@@ -231,6 +234,25 @@ final class Stockade extends Client
     ): array {
         $key ??= self::newKey();
         return $this->send('POST', '/v1/reservations/{id}/change', get_defined_vars());
+    }
+
+    /**
+     * Exchange units of a confirmed reservation.
+     *
+     * @param string $id The reservation's id.
+     * @param list<CartLine>|null $lines What the order takes beside what it has.
+     * @param list<Line>|null $instead_of What it gives up of the units that have not left.
+     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
+     * @return Reservation
+     */
+    public function exchange(
+        string $id,
+        ?array $lines = null,
+        ?array $instead_of = null,
+        ?string $key = null,
+    ): array {
+        $key ??= self::newKey();
+        return $this->send('POST', '/v1/reservations/{id}/exchange', get_defined_vars());
     }
 
     /**
@@ -444,6 +466,8 @@ final class Stockade extends Client
      * @param array<string, mixed>|null $metadata Anything of yours, at most 4,096 bytes as canonical JSON (RFC 8785, numbers as they are written).
      * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
      * @param string|null $expected_at When more units are to come, for the shop window.
+     * @param string|null $limit_group SKUs with the same name here share max_per_buyer, which each of them needs: the sizes and places of a product.
+     * @param int|null $max_hold_seconds The longest time that a reservation holds units, from created_at and with all extensions; 0: no limit.
      * @return SKU | SKUVersion
      */
     public function putSku(
@@ -468,6 +492,8 @@ final class Stockade extends Client
         ?array $metadata = null,
         ?string $key = null,
         ?string $expected_at = null,
+        ?string $limit_group = null,
+        ?int $max_hold_seconds = null,
     ): array {
         $key ??= self::newKey();
         return $this->send('PUT', '/v1/skus/{sku}', get_defined_vars());

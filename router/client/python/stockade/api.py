@@ -21,6 +21,8 @@ ProblemCode = Literal[
     "lines-exceed-reservation",
     "from-required",
     "reservation-backordered",
+    "reservation-shipped",
+    "reservation-full",
     "reservation-expired",
     "sku-not-found",
     "precondition-failed",
@@ -95,11 +97,13 @@ class Availability(TypedDict):
 class AvailabilityList(TypedDict):
     data: list[Availability]
     unknown: list[str]  # SKUs that do not exist.
+    total: AvailabilityTotal
 
 
 class AvailabilityPage(TypedDict):
     data: list[Availability]
     next_cursor: str | None  # The parameter cursor for the next page; null on the last one.
+    total: NotRequired[AvailabilityTotal]  # Absent if there are other pages.
 
 
 class AvailabilityShard(TypedDict):
@@ -110,6 +114,13 @@ class AvailabilityShard(TypedDict):
     available: int  # Units for sale.
     in_transit: int  # Units sent by this shard that have not arrived.
     waiting: int  # Requests that wait in line.
+
+
+class AvailabilityTotal(TypedDict):
+    """The sum of data: a product in all its sizes and places. Bundles count beside their components."""
+
+    available: int  # Units that can be reserved now.
+    in_stock: int  # Those of them that are there.
 
 
 Borrowed = TypedDict("Borrowed", {"from": "str", "quantity": "int", "back_at": "str"})
@@ -140,6 +151,8 @@ class CartLine(TypedDict):
     sku: NotRequired[str]
     any_of: NotRequired[list[str]]  # SKUs of which one is enough, the best first.
     quantity: int
+    split: NotRequired[bool]  # With any_of: if none has all units in stock, take them from several, in their order.
+    at_least: NotRequired[int]  # Take as many as there are, from this number up to quantity.
 
 
 class Component(TypedDict):
@@ -159,7 +172,7 @@ class Event(TypedDict):
 
     cursor: NotRequired[str]  # Stands for the place behind this event.
     id: NotRequired[str]  # Names the event: the same whenever and wherever it is read, and never used again, also after a backup was restored.
-    type: NotRequired[Literal["reservation.reserved", "reservation.confirmed", "reservation.canceled", "reservation.expired", "reservation.extended", "reservation.changed", "reservation.returned", "reservation.returned_late", "reservation.shipped", "reservation.shipped_late", "reservation.ready", "reservation.waiting", "reservation.offered", "reservation.unlisted", "reservation.present", "buyer.erased", "sku.created", "sku.changed", "sku.restocked", "sku.adjusted", "sku.shipped", "sku.counted", "sku.deleted", "sku.low", "sku.sold_out", "sku.back", "sku.moved", "sku.present"]]  # What happened.
+    type: NotRequired[Literal["reservation.reserved", "reservation.confirmed", "reservation.canceled", "reservation.expired", "reservation.extended", "reservation.changed", "reservation.returned", "reservation.returned_late", "reservation.shipped", "reservation.shipped_late", "reservation.ready", "reservation.exchanged", "reservation.waiting", "reservation.offered", "reservation.unlisted", "reservation.present", "buyer.erased", "sku.created", "sku.changed", "sku.restocked", "sku.adjusted", "sku.shipped", "sku.counted", "sku.deleted", "sku.low", "sku.sold_out", "sku.back", "sku.moved", "sku.present"]]  # What happened.
     timestamp: NotRequired[str]
     data: NotRequired[EventData]
 
@@ -168,7 +181,7 @@ class EventData(TypedDict):
     """The reservation or the SKU after the change."""
 
     reservation: NotRequired[Reservation | LateReturn]  # With reservation.returned_late nothing more is known than its id, and lines are the units that were returned.
-    receipt: NotRequired[dict[str, Any]]  # With reservation.ready.
+    receipt: NotRequired[dict[str, Any]]  # With reservation.ready and reservation.exchanged.
     sku: NotRequired[SKUSummary]
     buyer_id: NotRequired[str]  # With buyer.erased: who is to be forgotten.
     change: NotRequired[int]  # Units that came in, or went if negative.
@@ -327,6 +340,8 @@ class SKU(TypedDict):
     max_per_buyer: int  # 0: no limit.
     default_ttl_seconds: int
     max_ttl_seconds: int
+    limit_group: NotRequired[str]  # SKUs with the same one share max_per_buyer.
+    max_hold_seconds: NotRequired[int]  # The longest hold with all extensions.
     late_confirm: Literal["retake", "reject"]
     sale_starts_at: NotRequired[str]  # Absent: open from the start.
     sale_ends_at: NotRequired[str]  # Absent: never ends.
@@ -364,6 +379,8 @@ class SKUSummary(TypedDict):
     max_per_buyer: int  # 0: no limit.
     default_ttl_seconds: int
     max_ttl_seconds: int
+    limit_group: NotRequired[str]  # SKUs with the same one share max_per_buyer.
+    max_hold_seconds: NotRequired[int]  # The longest hold with all extensions.
     late_confirm: Literal["retake", "reject"]
     sale_starts_at: NotRequired[str]  # Absent: open from the start.
     sale_ends_at: NotRequired[str]  # Absent: never ends.
@@ -417,6 +434,7 @@ class ReserveRequest(TypedDict):
     reference: NotRequired[str]  # Anything of yours, such as an order number; it is returned unchanged.
     wait_ms: NotRequired[int]  # When there are no units: wait in line so long for some to come back, instead of being refused at once.
     key: NotRequired[str]  # Names the request, so that it can be repeated; without one the client makes it.
+    at_least: NotRequired[int]  # With quantity: take as many as there are, from this number up to quantity.
 
 
 class EraseBuyerRequest(TypedDict):
@@ -466,6 +484,13 @@ class ChangeRequest(TypedDict):
     buyer_id: NotRequired[str]  # Another buyer: of a guest who has logged in.
     reference: NotRequired[str]  # At most 255 bytes.
     ttl_seconds: NotRequired[int]  # From now; never shortens.
+    key: NotRequired[str]  # Names the request, so that it can be repeated; without one the client makes it.
+
+
+class ExchangeRequest(TypedDict):
+    id: str  # The reservation's id.
+    lines: NotRequired[list[CartLine]]  # What the order takes beside what it has.
+    instead_of: NotRequired[list[Line]]  # What it gives up of the units that have not left.
     key: NotRequired[str]  # Names the request, so that it can be repeated; without one the client makes it.
 
 
@@ -561,6 +586,8 @@ class PutSkuRequest(TypedDict):
     metadata: NotRequired[dict[str, Any]]  # Anything of yours, at most 4,096 bytes as canonical JSON (RFC 8785, numbers as they are written).
     key: NotRequired[str]  # Names the request, so that it can be repeated; without one the client makes it.
     expected_at: NotRequired[str]  # When more units are to come, for the shop window.
+    limit_group: NotRequired[str]  # SKUs with the same name here share max_per_buyer, which each of them needs: the sizes and places of a product.
+    max_hold_seconds: NotRequired[int]  # The longest time that a reservation holds units, from created_at and with all extensions; 0: no limit.
 
 
 class PatchSkuRequest(TypedDict):
@@ -582,6 +609,8 @@ class PatchSkuRequest(TypedDict):
     components: NotRequired[list[Component]]  # What is held already stays as it is.
     metadata: NotRequired[dict[str, Any] | None]  # Merged into the present one by the same rules.
     expected_at: NotRequired[str | None]  # When more units are to come, for the shop window.
+    limit_group: NotRequired[str | None]  # SKUs with the same name here share max_per_buyer, which each of them needs: the sizes and places of a product.
+    max_hold_seconds: NotRequired[int | None]  # The longest time that a reservation holds units, from created_at and with all extensions; 0: no limit.
 
 
 class DeleteSkuRequest(TypedDict):
@@ -710,6 +739,10 @@ class Stockade(Client):
     def change(self, **request: Unpack[ChangeRequest]) -> Reservation:
         """Change an open reservation."""
         return self._send("POST", "/v1/reservations/{id}/change", {**request, "key": request.get("key") or new_key()})
+
+    def exchange(self, **request: Unpack[ExchangeRequest]) -> Reservation:
+        """Exchange units of a confirmed reservation."""
+        return self._send("POST", "/v1/reservations/{id}/exchange", {**request, "key": request.get("key") or new_key()})
 
     def return_(self, **request: Unpack[ReturnRequest]) -> Reservation | LateReturn:
         """Return units of a confirmed reservation."""
@@ -858,6 +891,10 @@ class AsyncStockade(AsyncClient):
     async def change(self, **request: Unpack[ChangeRequest]) -> Reservation:
         """Change an open reservation."""
         return await self._send("POST", "/v1/reservations/{id}/change", {**request, "key": request.get("key") or new_key()})
+
+    async def exchange(self, **request: Unpack[ExchangeRequest]) -> Reservation:
+        """Exchange units of a confirmed reservation."""
+        return await self._send("POST", "/v1/reservations/{id}/exchange", {**request, "key": request.get("key") or new_key()})
 
     async def return_(self, **request: Unpack[ReturnRequest]) -> Reservation | LateReturn:
         """Return units of a confirmed reservation."""

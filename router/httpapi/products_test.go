@@ -1,0 +1,62 @@
+package httpapi
+
+import (
+	"net/http"
+	"slices"
+	"testing"
+
+	"stockade/router/api"
+)
+
+// TestExchangeAfterTheRetention: a buyer at the limit of a product takes another size, from the place that has it. That counts once.
+func TestExchangeAfterTheRetention(t *testing.T) {
+	h := newGoods(t)
+	for sku, units := range map[string]string{"tee-s": "2", "tee-m:a": "0", "tee-m:b": "5"} {
+		h.do("PUT", "/v1/skus/"+sku, `{"on_hand":`+units+`,"max_per_buyer":2,"limit_group":"tee"}`).want(http.StatusCreated)
+	}
+	order := h.sold("tee-s", 2, "ann")
+	h.forget("ann")
+	after := h.cursor()
+	const m = `"lines":[{"any_of":["tee-m:a","tee-m:b"],"quantity":1}]`
+	h.do("POST", order+"/exchange", `{`+m+`}`, "Idempotency-Key: more").problem(http.StatusConflict, "buyer-limit-exceeded")
+	want := []api.Line{{SKU: "tee-m:b", Quantity: 1}, {SKU: "tee-s", Quantity: 1}}
+	for range 2 {
+		got := h.do("POST", order+"/exchange", `{`+m+`,"instead_of":[{"sku":"tee-s","quantity":1}]}`, "Idempotency-Key: size").reservation(http.StatusOK)
+		if !slices.Equal(got.Lines, want) {
+			t.Errorf("the order has %v", got.Lines)
+		}
+		h.do("POST", order+"/confirm", `{"lines":[{"sku":"tee-s","quantity":2}]}`).reservation(http.StatusOK)
+	}
+	told := slices.DeleteFunc(h.events(after), func(e api.Event) bool { return e.Type != api.EventExchanged })
+	if len(told) != 1 || !slices.Equal(told[0].Data.Receipt.Lines, want) {
+		t.Errorf("the events: %+v", told)
+	}
+	var window api.AvailabilityPage
+	if h.do("GET", "/v1/availability?prefix=tee-", "").want(http.StatusOK).decode(&window); *window.Total != (api.AvailabilityTotal{Available: 5, InStock: 5}) {
+		t.Errorf("the product: %+v", window.Total)
+	}
+	var part api.AvailabilityPage
+	if h.do("GET", "/v1/availability?prefix=tee-&limit=2", "").want(http.StatusOK).decode(&part); part.Total != nil {
+		t.Errorf("a part of the product has the total %+v", part.Total)
+	}
+	h.do("POST", order+"/ship", "").reservation(http.StatusOK)
+	h.do("POST", order+"/exchange", `{`+m+`}`, "Idempotency-Key: late").problem(http.StatusConflict, "reservation-shipped")
+}
+
+// TestProductsRefuseWhatWouldNotHold covers requests that would do less than they say.
+func TestProductsRefuseWhatWouldNotHold(t *testing.T) {
+	h := newGoods(t)
+	order := h.sold("demo", 1, "ann")
+	for _, row := range [][3]string{
+		{"PATCH", "/v1/skus/demo", `{"limit_group":"tee"}`},
+		{"PATCH", "/v1/skus/demo", `{"limit_group":"tee ","max_per_buyer":1}`},
+		{"POST", "/v1/reservations", `{"sku":"demo","quantity":1,"at_least":2}`},
+		{"POST", "/v1/reservations", `{"sku":"demo","quantity":2,"at_least":1,"wait_ms":5}`},
+		{"POST", "/v1/reservations", `{"lines":[{"sku":"demo","quantity":2,"split":true}]}`},
+		{"POST", order + "/return", `{"lines":[{"sku":"demo","quantity":2,"at_least":1}]}`},
+		{"POST", order + "/exchange", `{"lines":[{"sku":"demo","quantity":2}],"instead_of":[{"sku":"demo","quantity":1}]}`},
+		{"POST", order + "/exchange", `{"instead_of":[{"sku":"demo","quantity":0}]}`},
+	} {
+		h.do(row[0], row[1], row[2], "Idempotency-Key: k").problem(http.StatusBadRequest, "invalid-request")
+	}
+}

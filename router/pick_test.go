@@ -1,0 +1,67 @@
+package router
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"stockade/allocator"
+	"stockade/raftfsm/format"
+	"stockade/router/api"
+)
+
+// TestLinesInParts: what a line gets of three places, by what they have in stock and sell ahead.
+func TestLinesInParts(t *testing.T) {
+	for _, tc := range []struct {
+		stock, ahead [3]int64
+		wants, least int64
+		split        bool
+		want         string
+	}{
+		{stock: [3]int64{1, 1, 2}, wants: 2, split: true, want: "[{c 2}] []"},
+		{stock: [3]int64{1, 0, 2}, wants: 3, split: true, want: "[{a 1} {c 2}] []"},
+		{stock: [3]int64{2, 2, 2}, wants: 3, split: true, want: "[{a 2} {b 1}] []"},
+		{stock: [3]int64{1, 1, 1}, wants: 4, split: true, want: "[{a 4 1 false} {b 4 1 false} {c 4 1 false}]"},
+		{stock: [3]int64{1, 1, 1}, wants: 4, least: 2, split: true, want: "[{a 1} {b 1} {c 1}] []"},
+		{stock: [3]int64{1, 3, 3}, wants: 4, least: 1, want: "[{b 3}] []"},
+		{stock: [3]int64{1, 1, 0}, wants: 4, least: 2, want: "[{a 2 1 false} {b 2 1 false} {c 2 0 false}]"},
+		{stock: [3]int64{0, 1, 1}, ahead: [3]int64{9, 0, 0}, wants: 2, split: true, want: "[{b 1} {c 1}] []"},
+		{stock: [3]int64{1, 0, 1}, ahead: [3]int64{9, 0, 0}, wants: 4, split: true, want: "[{a 3} {c 1}] [{a 2}]"},
+	} {
+		for _, shards := range []int{1, 4} {
+			r := newFakeCluster(t, shards).router(t, func(r *Router) { r.members.(*fakeMembers).cluster.Format = format.Facts })
+			for i, sku := range []string{"a", "b", "c"} {
+				put(t, r, sku, tc.stock[i], func(p *api.PatchSKURequest) { p.BackorderLimit = tc.ahead[i] })
+			}
+			l := anyOf(tc.wants, "a", "b", "c")
+			l.Split, l.AtLeast = tc.split, tc.least
+			for range 2 { // a repetition gets the same
+				res, err := r.Reserve(t.Context(), cart("k", l))
+				got := fmt.Sprint(res.Reservation.Lines, res.Reservation.Backordered)
+				if no, refused := errors.AsType[*Refusal](err); refused && no.Code == allocator.CodeInsufficientStock {
+					got = fmt.Sprint(no.Shortages)
+				}
+				if got != tc.want {
+					t.Errorf("%d shards, %+v: %s, %v", shards, tc, got, err)
+				}
+			}
+		}
+	}
+}
+
+// TestAsManyBundlesAsThereAre: the scarcest component decides.
+func TestAsManyBundlesAsThereAre(t *testing.T) {
+	r := newFakeCluster(t, 2).newest(t)
+	put(t, r, "lamp", 4)
+	put(t, r, "bulb", 5)
+	putBundle(t, r, "set", api.Component{SKU: "lamp", Quantity: 1}, api.Component{SKU: "bulb", Quantity: 2})
+	req := one("set", 5, "k")
+	req.AtLeast = 1
+	if got := fmt.Sprint(reserve(t, r, req).Reservation.Lines); got != "[{bulb 4} {lamp 2}]" {
+		t.Errorf("it holds %s", got)
+	}
+	req.AtLeast = 3
+	if _, err := r.Reserve(t.Context(), req); !refusedWith(err, allocator.CodeKeyReused) {
+		t.Errorf("the same key for at least three: %v", err)
+	}
+}
