@@ -143,7 +143,7 @@ func (s *data) judgeChanged(c *changePlan, l *changeLine) (code Code) {
 			l.uncounted = l.has
 		}
 		code = s.judge(&c.terms, &l.planned)
-	} else if c.asked > s.stock.at(l.bucket).policy.maxTTL() {
+	} else if c.asked > s.stock.at(l.bucket).policy.maxExtension() {
 		code = CodeTTLLimitExceeded
 	}
 	if !l.known || code != CodeOK && (code < CodeBuyerLimitExceeded || c.terms.Choice && code == CodeInsufficientStock) {

@@ -55,7 +55,7 @@ type Reserve struct {
 	Reference string
 	Lines     []Line // 1..MaxLines, sorted by SKU, each SKU once
 	// Token: the router has verified that the key is a purchase token for the only line's SKU and for
-	// this buyer, or for none.
+	// this buyer, or for none. Since format 5 also for a SKU that consists of the lines.
 	Token bool
 	// Choice: the request allows other lines too, which follow when these have no units. So a lack of units comes before
 	// the limits of what would not be taken. Since format 4.
@@ -282,7 +282,8 @@ type Left struct {
 type CountBuyer struct {
 	SKU   SKU
 	Buyer Buyer
-	Reset bool // start again at zero
+	Reset bool  // start again at zero
+	Group Group // that of the SKU, which this shard may not know. Since format 5
 }
 
 // EraseBuyer forgets who a buyer is, in one part of everything after the other. It is refused where the buyer holds anything,

@@ -49,10 +49,7 @@ func (s *State) chooseGivenUp(t *sale, asked []Line) bool {
 // planExchange is planChange for a sale. The lines that it has had keep their order among the new ones.
 func (s *State) planExchange(t *sale, v *Exchange) (c changePlan) {
 	c.terms.Buyer, c.terms.Choice, c.here = t.buyer, v.Choice, s.countsAll(&t.buyer)
-	if !t.late {
-		_, r := s.records.at(t.record)
-		c.away = r.flags&recordAway != 0 && !c.here
-	}
+	c.away = t.away && !c.here
 	c.lines = s.changed[:t.n]
 	for i, sold := range t.all() {
 		l := &c.lines[i]
@@ -61,8 +58,10 @@ func (s *State) planExchange(t *sale, v *Exchange) (c changePlan) {
 		if l.has == 0 { // as in a change
 			l.bucket, l.known = s.stock.findAgain(l.SKU)
 		}
-		if l.held.purchase = s.purchases.find(&t.buyer, sold.bucket); sold.purchase != nil {
+		if sold.purchase != nil {
 			l.held.purchase = *sold.purchase
+		} else if slot := s.purchases.find(&t.buyer, sold.bucket); slot != 0 && s.purchases.entries.at(slot-1).forgotten >= l.has {
+			l.held.purchase = slot // else the buyer's count was reset since
 		}
 	}
 	for n, a := range v.Lines {

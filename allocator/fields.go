@@ -61,7 +61,9 @@ func (c *Reserve) fields(x *coder) {
 	optional(x, has&reserveInStock, &c.InStock, 1<<MaxLines-1)
 	x.lines(&c.Lines)
 	x.check(len(c.Lines) > 0, "no lines")
-	x.check(!c.Token || len(c.Lines) == 1, "a token for several SKUs")
+	if c.Token && len(c.Lines) > 1 { // older routers leave this out, and their command must not reach older replicas
+		x.check(x.has(true) == 1, "a token for several SKUs")
+	}
 }
 
 func (c *Wait) fields(x *coder) {
@@ -303,7 +305,14 @@ func (c *TransferAck) fields(x *coder) {
 
 func (c *Audit) fields(x *coder) { number(x, &c.Applied, 0, 1<<64-1); x.word(&c.Hash) }
 
-func (c *CountBuyer) fields(x *coder) { x.sku(&c.SKU); x.buyer(&c.Buyer); x.flags(&c.Reset) }
+func (c *CountBuyer) fields(x *coder) {
+	x.sku(&c.SKU)
+	x.buyer(&c.Buyer)
+	if x.flags(&c.Reset); x.more(c.Group[0] != 0) {
+		x.group(&c.Group)
+		x.check(c.Group[0] != 0, "empty part")
+	}
+}
 
 func (c *EraseBuyer) fields(x *coder) {
 	x.buyer(&c.Buyer)
@@ -430,13 +439,17 @@ func (x *coder) policy(p *Policy) {
 func (x *coder) newerPolicy(p *Policy) {
 	number(x, &p.ExpectedAt, 0, maxMoment)
 	number(x, &p.MaxHold, 0, MaxTTL)
+	x.group(&p.Group)
+}
+
+func (x *coder) group(g *Group) {
 	if x.writes {
-		x.out = appendText(x.out, p.Group.name())
+		x.out = appendText(x.out, g.name())
 		return
 	}
 	name := x.cursor.text(MaxGroupLen, "name of a group too long")
 	x.check(!slices.Contains(name, 0), "malformed name of a group")
-	copy(p.Group[:], name)
+	copy(g[:], name)
 }
 
 // AppendTo appends l to an encoded Confirm, Change, Exchange, PutSKU, Adjust, Count or MoveStock that has none. It

@@ -335,7 +335,7 @@ func (s *State) extend(v *Extend) {
 	for i := range int(r.lines) {
 		l := p.line(r, i)
 		b := s.stock.at(l.bucket)
-		if limit := b.policy.maxTTL(); l.units != 0 && v.TTL > limit {
+		if limit := b.policy.maxExtension(); l.units != 0 && v.TTL > limit {
 			s.refuse(CodeTTLLimitExceeded, h)
 			s.answer.explain(refusalView{sku: b.sku(), limit: Quantity(limit), requested: Quantity(v.TTL)})
 			return

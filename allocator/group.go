@@ -55,14 +55,6 @@ func (s *stock) regroup(no uint32, before, after *Policy) {
 	}
 }
 
-// fellows are the buckets whose units count for the limit of one, with that itself; nil: it shares none.
-func (s *stock) fellows(no uint32) []uint32 {
-	if p := &s.at(no).policy; p.grouped() {
-		return s.groups[p.Group]
-	}
-	return nil
-}
-
 // sameLimit reports whether the units of another line count for the limit of one.
 func (s *stock) sameLimit(l, other *planned) bool {
 	if l == other || !l.known || !other.known {
@@ -84,7 +76,11 @@ func (s *stock) countBeside(l *planned, all []planned) {
 
 // boughtBeside is what counts for a buyer of the other SKUs that share the limit of one.
 func (s *data) boughtBeside(buyer *Buyer, no uint32) (units Quantity) {
-	for _, other := range s.stock.fellows(no) {
+	p := &s.stock.at(no).policy
+	if !p.grouped() {
+		return 0
+	}
+	for _, other := range s.stock.groups[p.Group] {
 		if other != no {
 			units += s.purchases.units(s.purchases.find(buyer, other))
 		}

@@ -1,5 +1,7 @@
 package allocator
 
+import "slices"
+
 // Units stay sold after the record of their reservation is dropped. What was sold
 // before there were receipts is kept as totals per bucket and per buyer: such a
 // return can't be checked against its reservation, but it never takes units from
@@ -116,16 +118,17 @@ func (s *State) countBuyer(v *CountBuyer) {
 		s.answer.code = CodeMoved
 		return
 	}
-	no, known := s.stock.find(v.SKU)
-	if !known {
-		return // nothing was ever sold here
+	buckets, counted := s.stock.groups[v.Group], Quantity(0)
+	if no, known := s.stock.find(v.SKU); known && !slices.Contains(buckets, no) { // else nothing was ever sold here
+		buckets = append([]uint32{no}, buckets...)
 	}
-	s.answer.setGranted(s.purchases.units(s.purchases.find(&v.Buyer, no)) + s.boughtBeside(&v.Buyer, no))
-	for _, bucket := range append([]uint32{no}, s.stock.fellows(no)...) {
-		if slot := s.purchases.find(&v.Buyer, bucket); v.Reset && slot != 0 {
+	for _, no := range buckets {
+		slot := s.purchases.find(&v.Buyer, no)
+		if counted += s.purchases.units(slot); v.Reset && slot != 0 {
 			s.purchases.reset(slot)
 		}
 	}
+	s.answer.setGranted(counted)
 }
 
 // deriveForgotten recomputes the forgotten units after a restore: all sold units

@@ -30,6 +30,7 @@ type receipt struct {
 	lines    uint8
 	place    uint8 // of its record in the page
 	part     bool  // only a part of what it held was sold
+	away     bool  // as recordAway
 }
 
 // done is what remains of a keyed operation that has changed something.
@@ -337,7 +338,7 @@ func (s *State) leaveReceipt(left *receiptPage, p *page, at int) {
 	}
 	if left.keyed {
 		e.key, e.body, e.created, e.part = r.key, r.body, r.created, r.flags&recordPart != 0
-		e.revision = uint16(min(p.revision(r), 1<<16-1))
+		e.revision, e.away = uint16(min(p.revision(r), 1<<16-1)), r.flags&recordAway != 0
 	}
 	left.receipts = append(left.receipts, e)
 	ended := left.endedAt(&e)

@@ -335,5 +335,8 @@ func (p *Policy) defaultTTL() Millis {
 	return p.DefaultTTL
 }
 
-// maxTTL is the longest time that can be asked for at once.
-func (p *Policy) maxTTL() Millis { return min(cmp.Or(p.MaxTTL, MaxTTL), cmp.Or(p.MaxHold, MaxTTL)) }
+// maxTTL is the longest time for which units can be taken.
+func (p *Policy) maxTTL() Millis { return min(p.maxExtension(), cmp.Or(p.MaxHold, MaxTTL)) }
+
+// maxExtension is the longest time that can be asked for units that are held; see holdLonger.
+func (p *Policy) maxExtension() Millis { return cmp.Or(p.MaxTTL, MaxTTL) }

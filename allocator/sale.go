@@ -13,6 +13,7 @@ type sale struct {
 	sold     Millis // of a receipt up to a second late
 	ended    Millis // when it was sold, or shipped last
 	part     bool   // only a part of what it held was sold
+	away     bool   // as recordAway
 	revision uint64 // as in Reservation
 	base     Millis // of its page
 	place    uint8  // in the page
@@ -73,7 +74,7 @@ func (s *State) saleOfRecord(id ReservationID, h handle) *sale {
 	t := &s.sale
 	t.id, t.record, t.late, t.buyer, t.base, t.place, t.moves, t.last = id, h, false, p.buyerOf(r), p.base, uint8(h.at), &p.moves, nil
 	t.made, t.sold, t.part = p.created(r), r.ended, r.flags&recordPart != 0
-	t.revision = p.revision(r)
+	t.revision, t.away = p.revision(r), r.flags&recordAway != 0
 	t.ended = p.moves.lastShipped(t.place, p.base, r.ended)
 	t.n = int(r.lines)
 	for i := range t.all() {
@@ -98,7 +99,7 @@ func (s *State) saleOfReceipt(id ReservationID) *sale {
 	t := &s.sale
 	t.id, t.late, t.buyer, t.base, t.place, t.moves, t.last = id, true, r.buyer, p.base, r.place, &p.moves, &p.lastEnded
 	t.made, t.sold, t.part = p.createdAt(r), p.endedAt(r), r.part
-	t.revision = uint64(r.revision)
+	t.revision, t.away = uint64(r.revision), r.away
 	t.ended = p.moves.lastShipped(t.place, p.base, t.sold)
 	t.n = int(r.lines)
 	for i := range t.all() {

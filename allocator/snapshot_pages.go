@@ -55,7 +55,9 @@ func (r *snapshotReader) receiptPage(s *State) *receiptPage {
 		r.check(e.lines > 0 && e.lines <= MaxLines && (i == 0 || e.place > p.receipts[i-1].place), "bad receipt")
 		if r.version > 3 {
 			c := cursor{b: r.take(keyedBytes)}
-			e.key, e.body, e.created, e.revision, e.part = c.bytes16(), Fingerprint(c.u64()), c.u32(), binary.LittleEndian.Uint16(c.next(2)), c.bits(1) != 0
+			e.key, e.body, e.created, e.revision = c.bytes16(), Fingerprint(c.u64()), c.u32(), binary.LittleEndian.Uint16(c.next(2))
+			bits := c.bits(2)
+			e.part, e.away = bits&1 != 0, bits&2 != 0
 			r.check(c.done() == "", "bad receipt")
 			p.keyed = p.keyed || e.key != (Key{})
 		}

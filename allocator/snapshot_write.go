@@ -207,7 +207,7 @@ func (v *View) writeReceipts(w *snapshotWriter) {
 				w.buf = append(w.buf, r.key[:]...)
 				w.buf = binary.LittleEndian.AppendUint64(w.buf, uint64(r.body))
 				w.buf = binary.LittleEndian.AppendUint32(w.buf, r.created)
-				w.buf = appendBits(binary.LittleEndian.AppendUint16(w.buf, r.revision), r.part)
+				w.buf = appendBits(binary.LittleEndian.AppendUint16(w.buf, r.revision), r.part, r.away)
 			}
 		}
 		for _, l := range p.lines {

@@ -103,6 +103,14 @@ plant "log time follows the wall clock wherever that is set to" raftfsm/clock.go
 plant "names of new directories are not synced" shard/internal/durable/durable.go \
 	'return platform.SyncDir(above)' 'return nil' ./shard 'TestPowerLoss$'
 
+# Pre-orders and products.
+plant "a pre-order leaves with everything before its units have come" allocator/moves.go \
+	'max(sold, m.ready) < s.at' 'sold < s.at' ./allocator 'TestDays$'
+plant "lines of one cart do not add up for a shared limit" allocator/group.go \
+	'l.beside += all[i].Quantity' 'l.beside += 0' ./allocator 'TestDays$'
+plant "what an exchange sells has left with an earlier van" allocator/exchange.go \
+	'm.all, m.ready = false, max(s.clock.now, 1)' 'm.all, m.ready = false, 0' ./allocator 'TestDays$'
+
 # Overload.
 plant "SKUs do not take turns in the queue" raftfsm/queue.go \
 	'% flowCount)' '% 1)' ./raftfsm '(TestCrowdDelaysNobodyElse|TestFlows)$'

@@ -86,7 +86,7 @@ func (r *reservations) changeCommand(a *api.Action, id allocator.ReservationID, 
 		TTL: allocator.Millis(a.TTLSeconds) * 1000, Buyer: r.hash.buyer(a.BuyerID), BuyerID: a.BuyerID, HasReference: a.Reference != nil, Lines: lines,
 	}
 	if choice != nil {
-		cmd.Choice, cmd.InStock = true, choice.there(lines)
+		cmd.Choice, cmd.InStock, choice.holds = true, choice.there(lines), true
 	}
 	if cmd.HasReference {
 		cmd.Reference = *a.Reference
@@ -101,6 +101,9 @@ const onlyWhatItHas = "must name each sku and quantity that the reservation has:
 func (r *reservations) exchangeCommand(a *api.Action, id allocator.ReservationID, lines []allocator.Line, choice *choice) (*allocator.Exchange, error) {
 	if slices.ContainsFunc(a.InsteadOf, func(l api.Line) bool { return l.AnyOf != nil || l.AtLeast != 0 || l.Quantity == 0 }) {
 		return nil, invalid(api.FieldAt("/instead_of", onlyWhatItHas))
+	}
+	if len(a.InsteadOf) > 0 && slices.ContainsFunc(a.Lines, func(l api.Line) bool { return l.AtLeast != 0 }) {
+		return nil, invalid(api.FieldAt("/instead_of", "can't be combined with at_least: the order could end up with fewer units than were paid"))
 	}
 	less, err := mergeLines(a.InsteadOf)
 	cmd := &allocator.Exchange{

@@ -12,11 +12,11 @@ import (
 // waitAnywhere has a request stand in line for each SKU of a pick that only lacked units. All attempts have its key, so the log lets
 // one take units, and gives the others the same answer.
 func (p *proposal) waitAnywhere(command allocator.Command, of *pick) {
-	short := of.short()
+	short := p.choice.short(of)
 	w := &anywhere{request: p, pick: of, answers: make([]shardrpc.Response, len(short)), open: len(short)}
 	attempts := make([]*shardrpc.Proposal, len(short))
 	for i, at := range short {
-		of.only(at)
+		of.only(at, of.least())
 		next, err := p.attempt(command)
 		if err != nil {
 			p.fails(err)
@@ -56,7 +56,7 @@ func (w *anywhere) answered(i int, resp shardrpc.Response) {
 	}
 	w.mu.Unlock()
 	if over {
-		w.pick.only(w.pick.short()[i])
+		w.pick.only(w.request.choice.short(w.pick)[i], w.pick.least())
 		w.request.answered(resp)
 	}
 }

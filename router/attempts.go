@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -111,6 +112,9 @@ func (p *proposal) attempt(command allocator.Command) (*shardrpc.Proposal, error
 		next := *first
 		next.Lines, next.Choice, next.InStock = lines, true, p.choice.there(lines)
 		next.Token = next.Token && !slices.ContainsFunc(p.choice.picks[0].places[1:], func(at place) bool { return at.takes > 0 }) // it is for the first SKU, and what that consists of
+		if next.Token && len(lines) > 1 {
+			err = cmp.Or(err, p.r.knows(format.Facts))
+		}
 		command = &next
 	case *allocator.Change:
 		first.Lines, first.Choice, first.InStock = lines, !p.choice.settled, p.choice.there(lines)

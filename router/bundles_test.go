@@ -127,7 +127,8 @@ func TestTokenForAChoice(t *testing.T) {
 	r.now = func() time.Time { return time.UnixMilli(int64(c.Now)) }
 	put(t, r, "plain", 1)
 	put(t, r, "rare", 9, func(p *api.PatchSKURequest) { p.RequireToken = true })
-	putBundle(t, r, "bundle", api.Component{SKU: "rare", Quantity: 2})
+	put(t, r, "box", 9)
+	putBundle(t, r, "bundle", api.Component{SKU: "rare", Quantity: 2}, api.Component{SKU: "box", Quantity: 1})
 	token := func(sku string) string {
 		got, err := r.PurchaseToken(t.Context(), sku, "")
 		if err != nil {

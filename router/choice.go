@@ -16,17 +16,21 @@ import (
 // whatever was taken at an earlier attempt, and answers with that; and a SKU is passed over only when the shard has refused it, with
 // units of all other shards in view.
 //
-// pick.go has what is best for a line. When nothing is possible a request waits for all SKUs of that line at once, see anywhere.go.
+// pick.go has what is best. When a line can't be filled a request waits for all its SKUs at once, see anywhere.go.
 type choice struct {
 	picks []pick
 	parts map[string][]api.Component // what SKUs of the picks consist of, as far as that has turned out
-	until time.Time                  // how long the request may wait for units, once nothing is there; zero: not at all, or not any more
+	known map[string]supply
+	until time.Time // how long the request may wait for units, once nothing is there; zero: not at all, or not any more
 
 	inStock bool // shards can be asked for units that are there
+	holds   bool // the cart is that of a change, with what it holds already
 	settled bool // a change was asked for as if there were nothing else
 }
 
-func newChoice() *choice { return &choice{parts: make(map[string][]api.Component)} }
+func newChoice() *choice {
+	return &choice{parts: make(map[string][]api.Component), known: make(map[string]supply)}
+}
 
 // choiceOf reads the lines of a cart; nil: they leave nothing open. The error is an *Invalid.
 func choiceOf(lines []api.Line) (*choice, error) {
@@ -72,18 +76,15 @@ func (c *choice) lines() ([]allocator.Line, error) {
 	return merged, err
 }
 
-// picky reports whether a line takes only units that are there at a place, as long as another one may have some.
-func (c *choice) picky(p *pick, at *place) bool {
-	return c.inStock && !c.settled && len(p.places) > 1 && at.takes <= at.there
-}
-
-// there has a bit for each line of a command that does so.
+// there has a bit for each line of a command that takes only units which are there: a line of the request with other SKUs takes
+// it, and nothing says yet that they are not.
 func (c *choice) there(lines []allocator.Line) (bits uint32) {
 	for i, l := range lines {
-		for j := range c.picks {
-			if at := c.placeOf(&c.picks[j], string(l.SKU)); at != nil && c.picky(&c.picks[j], at) {
-				bits |= 1 << i
-			}
+		s, known := c.known[string(l.SKU)]
+		if c.inStock && !c.settled && (!known || int64(l.Quantity) <= s.there) && slices.ContainsFunc(c.picks, func(p pick) bool {
+			return len(p.places) > 1 && slices.ContainsFunc(p.places, func(at place) bool { return at.takes > 0 && c.unitsIn(at.sku, string(l.SKU)) > 0 })
+		}) {
+			bits |= 1 << i
 		}
 	}
 	return bits
@@ -98,16 +99,6 @@ func (c *choice) unitsIn(of, sku string) int64 {
 		return 1
 	}
 	return 0
-}
-
-// placeOf is where a line takes units of a SKU now; nil: it takes none.
-func (c *choice) placeOf(p *pick, sku string) *place {
-	for i := range p.places {
-		if at := &p.places[i]; at.takes > 0 && c.unitsIn(at.sku, sku) > 0 {
-			return at
-		}
-	}
-	return nil
 }
 
 // names reports whether a line may take a SKU.
@@ -142,35 +133,20 @@ func passes(code allocator.Code) bool {
 	return false
 }
 
-// next goes on after a refusal; false: it stands. A line for which nothing is left is returned as short if some SKU only lacked units.
+// next goes on after a refusal; false: it stands. A line that can't be filled is returned as short if some SKU only lacked units.
 func (c *choice) next(no *Refusal) (short *pick, more bool) {
-	sku := string(no.SKU)
-	var last *pick // that can't go on, if possible one that leaves something open
-	for i := 0; i < len(c.picks) && passes(no.Code); i++ {
-		p := &c.picks[i]
-		tried := p.clone()
-		at := c.placeOf(&tried, sku)
-		if at == nil || no.Code == allocator.CodeNotThere && !c.picky(&tried, at) {
-			continue
-		}
-		if at.learn(no, c.unitsIn(at.sku, sku)); tried.plan() {
-			*p = tried
-			return nil, true
-		}
-		if last == nil || p.open() {
-			last = p
-		}
+	if sku := string(no.SKU); c.asks(sku) == 0 { // a leader of format 4 gives the answer to another attempt, which is elsewhere in the list
+		return nil, slices.ContainsFunc(c.picks, func(p pick) bool { return c.names(&p, sku) })
 	}
-	if last == nil { // a leader of format 4 gives the answer to another attempt, which is elsewhere in the list
-		return nil, slices.ContainsFunc(c.picks, func(p pick) bool { return c.placeOf(&p, sku) == nil && c.names(&p, sku) })
+	if !passes(no.Code) {
+		return nil, false
 	}
-	at := c.placeOf(last, sku)
-	at.learn(no, c.unitsIn(at.sku, sku))
-	if all := last.short(); len(all) > 0 {
-		last.only(all[0])
-		return last, false
+	c.learn(no)
+	p := c.plan()
+	if p != nil && len(c.short(p)) > 0 {
+		return p, false
 	}
-	return nil, false
+	return nil, p == nil
 }
 
 // explain has the last refusal of a line name all SKUs of it. That they lack units comes first, because it may pass.
@@ -186,15 +162,18 @@ func (c *choice) explain(err error) {
 	p := &c.picks[i]
 	var all []allocator.Shortage
 	for _, at := range p.places {
-		all = append(all, allocator.Shortage{SKU: allocator.SKU(at.sku), Requested: allocator.Quantity(p.least()), Available: at.has})
+		if s, refused := c.supplyOf(at); refused {
+			all = append(all, allocator.Shortage{SKU: allocator.SKU(at.sku), Requested: allocator.Quantity(p.least()), Available: s.has})
+		}
 	}
 	if len(p.places) > 1 {
 		no.AnyOf, no.Split = *p.AnyOf, p.Split
 	}
-	if !slices.ContainsFunc(p.places, func(at place) bool { return !at.refused }) { // else it was refused before, and this is the first answer again
-		no.Shortages = all
+	if len(all) < len(p.places) { // it was refused before, and this is the first answer again
+		return
 	}
-	if short := p.short(); len(short) > 0 {
+	no.Shortages = all
+	if short := c.short(p); len(short) > 0 {
 		first := all[short[0]]
 		no.Code, no.SKU, no.Requested, no.Available = allocator.CodeInsufficientStock, first.SKU, first.Requested, first.Available
 	}

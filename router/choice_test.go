@@ -14,7 +14,7 @@ import (
 
 // newest is a router of a cluster that uses the newest format.
 func (c *fakeCluster) newest(t *testing.T) *Router {
-	return c.router(t, func(r *Router) { r.members.(*fakeMembers).cluster.Format = format.Receipts })
+	return c.router(t, func(r *Router) { r.members.(*fakeMembers).cluster.Format = format.Newest })
 }
 
 // anyOf is a line for some units of one of several SKUs.

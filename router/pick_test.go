@@ -3,10 +3,10 @@ package router
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"stockade/allocator"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
 
@@ -29,7 +29,7 @@ func TestLinesInParts(t *testing.T) {
 		{stock: [3]int64{1, 0, 1}, ahead: [3]int64{9, 0, 0}, wants: 4, split: true, want: "[{a 3} {c 1}] [{a 2}]"},
 	} {
 		for _, shards := range []int{1, 4} {
-			r := newFakeCluster(t, shards).router(t, func(r *Router) { r.members.(*fakeMembers).cluster.Format = format.Facts })
+			r := newFakeCluster(t, shards).newest(t)
 			for i, sku := range []string{"a", "b", "c"} {
 				put(t, r, sku, tc.stock[i], func(p *api.PatchSKURequest) { p.BackorderLimit = tc.ahead[i] })
 			}
@@ -46,6 +46,46 @@ func TestLinesInParts(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// TestLinesThatShareUnits: places and lines that need the same SKU get together what there is of it.
+func TestLinesThatShareUnits(t *testing.T) {
+	some := func(l api.Line) api.Line { l.AtLeast, l.Split = 1, l.AnyOf != nil; return l }
+	for want, lines := range map[string][]api.Line{
+		"[{box 3} {h 2} {m 1}]":            {some(anyOf(4, "set-h", "set-m"))},
+		"[{box 3} {h 1} {m 2}]":            {some(api.Line{SKU: "set-m", Quantity: 5}), {SKU: "set-h", Quantity: 1}},
+		"[{box 3} {h 2} {m 1}] ":           {some(api.Line{SKU: "set-h", Quantity: 5}), some(api.Line{SKU: "set-m", Quantity: 5})},
+		"refused: quantity-limit-exceeded": {anyOf(1, "h", "rare"), {SKU: "rare", Quantity: 2}},
+	} {
+		r := newFakeCluster(t, 2).newest(t)
+		put(t, r, "box", 3)
+		put(t, r, "rare", 9, func(p *api.PatchSKURequest) { p.MaxPerReservation = 1 })
+		for _, at := range []string{"h", "m"} {
+			put(t, r, at, 2)
+			putBundle(t, r, "set-"+at, api.Component{SKU: at, Quantity: 1}, api.Component{SKU: "box", Quantity: 1})
+		}
+		res, err := r.Reserve(t.Context(), cart("k", lines...))
+		if want = strings.TrimSpace(want); fmt.Sprint(res.Reservation.Lines) != want && fmt.Sprint(err) != want {
+			t.Errorf("%v, %v; want %s", res.Reservation.Lines, err, want)
+		}
+	}
+}
+
+// TestSplitChangeKeepsWhatIsPaused: a place that sells no more does not take back what the cart holds.
+func TestSplitChangeKeepsWhatIsPaused(t *testing.T) {
+	r := newFakeCluster(t, 1).newest(t)
+	put(t, r, "h", 3)
+	put(t, r, "m", 3)
+	l := anyOf(5, "h", "m")
+	l.Split, l.AtLeast = true, 1
+	id := reserve(t, r, cart("k", l)).Reservation.ID
+	if _, err := r.SetPaused(t.Context(), "h", true); err != nil {
+		t.Fatal(err)
+	}
+	res, err := r.act(t.Context(), id, api.Action{Op: api.ActionChange, IdempotencyKey: "c", Lines: []api.Line{l}})
+	if got := fmt.Sprint(res.Reservation.Lines); got != "[{h 3} {m 2}]" {
+		t.Errorf("it holds %s, %v", got, err)
 	}
 }
 

@@ -289,6 +289,6 @@ func (r *skus) Buyer(ctx context.Context, sku, buyerID string, reset bool) (b ap
 		return b, err
 	}
 	buyer := r.hash.buyer(buyerID)
-	res, err := r.propose(ctx, r.homeOf(buyerID, allocator.Key{}, buyer), &allocator.CountBuyer{SKU: at.SKU, Buyer: buyer, Reset: reset})
+	res, err := r.propose(ctx, r.homeOf(buyerID, allocator.Key{}, buyer), &allocator.CountBuyer{SKU: at.SKU, Buyer: buyer, Reset: reset, Group: at.Policy.Group})
 	return api.Buyer{SKU: sku, BuyerID: buyerID, Counted: int64(res.Granted), MaxPerBuyer: int64(at.Policy.MaxPerBuyer)}, err
 }

@@ -73,7 +73,7 @@ func TestConsole(t *testing.T) {
 	for _, use := range []struct {
 		name string
 		do   func()
-	}{{"numbers", b.numbers}, {"after", b.after}, {"find", b.find}, {"many", b.many}, {"keyboard", b.keyboard}, {"files", b.files}, {"imports", b.imports}, {"handoff", b.handoff}, {"changes", b.changes}, {"kill", b.kill}, {"token", b.token}} {
+	}{{"numbers", b.numbers}, {"after", b.after}, {"find", b.find}, {"pre-orders", b.preorders}, {"many", b.many}, {"keyboard", b.keyboard}, {"files", b.files}, {"imports", b.imports}, {"handoff", b.handoff}, {"changes", b.changes}, {"kill", b.kill}, {"token", b.token}} {
 		t.Run(use.name, func(t *testing.T) { b.t = t; use.do() })
 	}
 	b.t = t
@@ -156,6 +156,24 @@ func (b *browser) find() {
 	b.press("Free")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=reason]`), "he has called\r"))
 	b.wait(`document.querySelector('main [role=status]').textContent.startsWith('Nobody called order-4711 holds anything')`)
+}
+
+// preorders: an order that was sold ahead waits until its unit is delivered, and then can go out.
+func (b *browser) preorders() {
+	b.api("PUT", b.url+"/v1/skus/game", `{"on_hand":0,"backorder_limit":3}`, nil)
+	var order struct{ ID string }
+	b.api("POST", b.selling+"/v1/reservations", `{"sku":"game","quantity":1}`, &order)
+	b.api("POST", b.selling+"/v1/reservations/"+order.ID+"/confirm", "", nil)
+	b.visit("/#/sku/game", `document.querySelector('.preorders button')`)
+	b.press("Still waiting")
+	b.wait(`document.querySelector('.preorders [role=status]').textContent.startsWith('1 order still waiting')`)
+	b.press("Restock")
+	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=quantity]`), "1\r"))
+	b.wait(`!document.querySelector('dialog[open]') && document.querySelector('.hero .number').textContent === '3'`)
+	b.press("Can go out")
+	b.wait(`document.querySelector('.preorders [role=status]').textContent.startsWith('1 order can go out')`)
+	b.picture("light-preorders")
+	b.accessible("pre-orders")
 }
 
 // many: several SKUs are found by a part of their names, paused at once, and sell again.
@@ -260,8 +278,9 @@ func (b *browser) changes() {
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=quantity]`), "-2\r")) // they broke
 	b.wait(`document.querySelector('.hero .number').textContent === '10'`)
 	b.press("Change the rules")
-	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=max_per_buyer]`), "3\r"))
-	b.wait(`document.querySelectorAll('.policy dd')[1].textContent === '3'`)
+	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=low_at]`), "2"), chromedp.SendKeys(chromedp.CSS(`dialog input[name=limit_group]`), "hats"),
+		chromedp.SendKeys(chromedp.CSS(`dialog input[name=max_per_buyer]`), "3\r"))
+	b.wait(`document.querySelectorAll('.policy dd')[1].textContent === '3 of all in the group hats'`)
 	b.api("PUT", b.url+"/v1/skus/hats", `{"components":[{"sku":"hat","quantity":5}]}`, nil)
 	b.visit("/#/sku/hats", `document.querySelector('.hero .number')?.textContent === '2' && [...document.querySelectorAll('main li')].some((e) => e.textContent === '5 hat')`)
 	b.visit("/#/cluster", pages[3].ready)

@@ -31,8 +31,16 @@ func TestExchangeAfterTheRetention(t *testing.T) {
 	if len(told) != 1 || !slices.Equal(told[0].Data.Receipt.Lines, want) {
 		t.Errorf("the events: %+v", told)
 	}
+	h.do("PUT", "/v1/skus/xxl", `{"on_hand":0,"max_per_buyer":2,"limit_group":"tee"}`).want(http.StatusCreated)
+	for _, buyer := range []string{"bob", "cyd", "eve"} { // whose shards have never had that size
+		h.sold("tee-m:b", 1, buyer)
+		var count api.Buyer
+		if h.do("GET", "/v1/skus/xxl/buyers/"+buyer, "").want(http.StatusOK).decode(&count); count.Counted != 1 {
+			t.Errorf("%+v", count)
+		}
+	}
 	var window api.AvailabilityPage
-	if h.do("GET", "/v1/availability?prefix=tee-", "").want(http.StatusOK).decode(&window); *window.Total != (api.AvailabilityTotal{Available: 5, InStock: 5}) {
+	if h.do("GET", "/v1/availability?prefix=tee-", "").want(http.StatusOK).decode(&window); *window.Total != (api.AvailabilityTotal{Available: 2, InStock: 2}) {
 		t.Errorf("the product: %+v", window.Total)
 	}
 	var part api.AvailabilityPage
@@ -56,6 +64,7 @@ func TestProductsRefuseWhatWouldNotHold(t *testing.T) {
 		{"POST", order + "/return", `{"lines":[{"sku":"demo","quantity":2,"at_least":1}]}`},
 		{"POST", order + "/exchange", `{"lines":[{"sku":"demo","quantity":2}],"instead_of":[{"sku":"demo","quantity":1}]}`},
 		{"POST", order + "/exchange", `{"instead_of":[{"sku":"demo","quantity":0}]}`},
+		{"POST", order + "/exchange", `{"lines":[{"sku":"mug","quantity":2,"at_least":1}],"instead_of":[{"sku":"demo","quantity":1}]}`},
 	} {
 		h.do(row[0], row[1], row[2], "Idempotency-Key: k").problem(http.StatusBadRequest, "invalid-request")
 	}

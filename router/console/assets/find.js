@@ -1,7 +1,7 @@
 // What somebody holds and has bought, in all SKUs: for those who answer the phone.
-import {ask, attempt, duration, el, field, json, keyed, say, skuLink, skuPath, stamp, text, units} from './ui.js';
+import {ask, attempt, duration, el, field, json, keyed, say, skuPath, stamp, text, units} from './ui.js';
 import {live} from './live.js';
-import {preorders} from './preorders.js';
+import {lines, preorders} from './preorders.js';
 
 const states = {reserved: 'held', confirmed: 'bought', canceled: 'canceled', expired: 'expired', waiting: 'on the waiting list'};
 
@@ -34,14 +34,12 @@ export function find(asked = '') {
   };
 }
 
-const listed = (lines) => lines.flatMap((l, i) => [i ? ', ' : '', `${l.quantity} × `, el('a', {href: skuLink(l.sku)}, l.sku)]);
-
 function row(r, again) {
   const left = Date.parse(r.expires_at) - Date.now();
   const held = r.status === 'reserved' && left > 0;
   const free = el('button', {onclick: () => release(r, r.lines[0].sku, again)}, 'Free');
   return {element: el('tr', {}, el('td', {}, stamp(r.created_at)), el('td', {}, held ? `held for ${duration(left)}` : states[r.status], r.backordered ? ', not there yet' : ''),
-    el('td', {}, ...listed(r.lines.filter((l) => l.quantity)), ...(r.returned ? [el('div.note', {}, 'returned or exchanged: ', ...listed(r.returned))] : [])),
+    el('td', {}, ...lines(r.lines), ...(r.returned ? [el('div.note', {}, 'returned or exchanged: ', ...lines(r.returned))] : [])),
     el('td', {}, r.buyer_id ?? '–'), el('td', {}, r.reference ?? '–'), el('td', {}, held ? free : ''))};
 }
 

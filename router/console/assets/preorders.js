@@ -1,7 +1,7 @@
 // Orders that were sold ahead: which can go out, and which still wait.
 import {attempt, el, json, skuLink, stamp, text, units} from './ui.js';
 
-const lines = (all) => all.filter((l) => l.quantity).flatMap((l, i) => [i ? ', ' : '', `${l.quantity} × `, el('a', {href: skuLink(l.sku)}, l.sku)]);
+export const lines = (all) => all.filter((l) => l.quantity).flatMap((l, i) => [i ? ', ' : '', `${l.quantity} × `, el('a', {href: skuLink(l.sku)}, l.sku)]);
 
 const kinds = {
   ready: {button: 'Can go out', column: 'Ready since', cell: (r) => [stamp(r.ready_at)], some: 'can go out', none: 'No order that was sold ahead is ready to go out.'},

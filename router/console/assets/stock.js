@@ -33,7 +33,7 @@ export function hero(title, actions = null) {
   return {element, update(sku) {
     text(number, count(sku.available));
     number.style.setProperty('--length', number.textContent.length); // it must fit
-    text(unit, sku.components ? 'for sale' : `for sale, of ${count(sku.on_hand)}`);
+    text(unit, sku.components ? 'for sale' : sku.backorder_limit ? `for sale, also ahead; ${count(sku.on_hand)} in the house` : `for sale, of ${count(sku.on_hand)}`);
     text(how, age() ? `Counted ${duration(age())} ago: ${live.moment.uncounted}` : live.moment.state);
     all.element.hidden = legend.hidden = Boolean(sku.components);
     all.update(sku);

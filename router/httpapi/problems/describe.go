@@ -162,8 +162,11 @@ func refused(r *router.Refusal, o Origin) *api.Problem {
 	if r.Code == allocator.CodeReservationExpired && o.Op == "return" {
 		p.Status = http.StatusConflict
 	}
-	if row.field != "" {
-		p.Errors = []api.FieldError{api.FieldAt(o.Pointer+row.field, p.Detail)}
+	if field := row.field; field != "" {
+		if r.Code == allocator.CodeLinesExceedReservation && o.Op == "exchange" {
+			field = "/instead_of"
+		}
+		p.Errors = []api.FieldError{api.FieldAt(o.Pointer+field, p.Detail)}
 	}
 	if len(r.Differs) > 0 {
 		p.Detail = "The first request with this key differs in " + strings.ReplaceAll(strings.Join(r.Differs, " and "), "/", "") + ". " + p.Detail

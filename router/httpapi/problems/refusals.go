@@ -85,8 +85,9 @@ var refusals = []problem{
 		Do:     "If the units have come back and can be sold again, add them with /restock on the ops port.",
 	}},
 	{outcome: allocator.CodeLinesExceedReservation, field: "/lines", detail: "lines has {requested} units of SKU {sku}, but only {available} can be confirmed or returned.", on: map[string]string{
-		"ship":   "lines has {requested} units of SKU {sku}, but only {available} can still be shipped.",
-		"return": "lines has {requested} units of SKU {sku}, but only {available} can be returned. If their parcel was not told yet, tell that first, and then send this again.",
+		"exchange": "instead_of has {requested} units of SKU {sku}, but the order has only {available} that have not left. Name units as its lines do, with a new Idempotency-Key.",
+		"ship":     "lines has {requested} units of SKU {sku}, but only {available} can still be shipped.",
+		"return":   "lines has {requested} units of SKU {sku}, but only {available} can be returned. If their parcel was not told yet, tell that first, and then send this again.",
 	}, Explanation: api.Explanation{
 		Status: http.StatusBadRequest,
 		Title:  "The reservation does not have that many units",
@@ -109,7 +110,7 @@ var refusals = []problem{
 		Status: http.StatusConflict,
 		Title:  "The order has left",
 		What:   "An order can be exchanged until it leaves the house, and all units of this one were shipped or returned.",
-		Do:     "Make a new reservation for the other units, and tell the /return of these when they are back.",
+		Do:     "Make a new reservation for the other units. Those that were shipped take a /return when they are back.",
 	}},
 	{outcome: allocator.CodeReservationFull, detail: "Reservation {reservation} has no room for SKU {sku}.", Explanation: api.Explanation{
 		Status: http.StatusConflict,
@@ -169,22 +170,26 @@ var refusals = []problem{
 		Do:     "Pause the sale with /pause, wait until nobody holds any units, and delete it then.",
 	}},
 	{outcome: allocator.CodeTokenRequired, detail: "The Idempotency-Key must be a purchase token that has not expired, for SKU {sku} alone and for this buyer.", on: map[string]string{
-		"change": "SKU {sku} is reserved only with a purchase token, so it can't be added to a reservation. Reserve it on its own.",
+		"change":   "SKU {sku} is reserved only with a purchase token, so it can't be added to a reservation. Reserve it on its own.",
+		"exchange": "SKU {sku} is reserved only with a purchase token, so it can't be added to an order. Reserve it on its own.",
 	}, Explanation: api.Explanation{
 		Status: http.StatusForbidden,
 		Title:  "A valid purchase token is required",
 		What:   "The SKU's policy has require_token, and the Idempotency-Key is no purchase token; or it is one that has expired, is forged, or is for another SKU or buyer.",
 		Do:     "Get a token from POST /v1/tokens when the visitor is let in, and send it as the Idempotency-Key of the reservation, with the same sku and buyer_id.",
 	}},
-	{outcome: allocator.CodeBuyerRequired, field: "/buyer_id", detail: "SKU {sku} is reserved only with a buyer_id.", Explanation: api.Explanation{
+	{outcome: allocator.CodeBuyerRequired, field: "/buyer_id", detail: "SKU {sku} is reserved only with a buyer_id.", on: map[string]string{
+		"exchange": "SKU {sku} is sold only to a buyer_id, and this order has none. Reserve it on its own.",
+	}, Explanation: api.Explanation{
 		Status: http.StatusBadRequest,
 		Title:  "A buyer_id is required",
 		What:   "The SKU's policy has buyer_required, and the request has no buyer_id.",
 		Do:     "Send the buyer_id of whoever buys: the same in each attempt, since it belongs to the Idempotency-Key.",
 	}},
 	{outcome: allocator.CodeSKUPaused, detail: "The sale of SKU {sku} is paused.", on: map[string]string{
-		"confirm": "The hold was over, and the sale of SKU {sku} is paused. Send the same again when it is resumed: it sells then, if there are units.",
-		"change":  "The sale of SKU {sku} was paused. When it is resumed, try again with a new Idempotency-Key.",
+		"confirm":  "The hold was over, and the sale of SKU {sku} is paused. Send the same again when it is resumed: it sells then, if there are units.",
+		"exchange": "The sale of SKU {sku} was paused. When it is resumed, try again with a new Idempotency-Key.",
+		"change":   "The sale of SKU {sku} was paused. When it is resumed, try again with a new Idempotency-Key.",
 	}, Explanation: api.Explanation{
 		Status: http.StatusConflict,
 		Title:  "The sale is paused",
@@ -198,7 +203,7 @@ var refusals = []problem{
 		Do:     "If it has not started, retry when it opens.",
 	}},
 	{outcome: allocator.CodeQuantityLimitExceeded, detail: "SKU {sku} can have {limit} units in all; there is room for {available} more, but {requested} were to be added.", on: map[string]string{
-		"reserve": overQuantity, "change": overQuantity,
+		"reserve": overQuantity, "change": overQuantity, "exchange": overQuantity,
 	}, Explanation: api.Explanation{
 		Status: http.StatusConflict,
 		Title:  "The quantity is over the limit",
@@ -206,16 +211,17 @@ var refusals = []problem{
 		Do:     "Request fewer: limit says how many one reservation, or the SKU, can have.",
 	}},
 	{outcome: allocator.CodeTTLLimitExceeded, field: "/ttl_seconds", detail: "SKU {sku} can be held for at most {limit} seconds, but {requested} were requested.", on: map[string]string{
-		"change": "SKU {sku} can be held for at most {limit} seconds, but the reservation would last {requested} more. Reserve it on its own, or for a shorter time.",
+		"change": "SKU {sku} can be held for at most {limit} seconds, but the reservation would last {requested} more. Reserve it on its own.",
 	}, Explanation: api.Explanation{
 		Status: http.StatusBadRequest,
 		Title:  "ttl_seconds is over the limit",
 		What:   "ttl_seconds is more than the SKU's max_ttl_seconds, or its max_hold_seconds. requested and limit are in seconds.",
 		Do:     "Request no more than that, and extend the reservation while the buyer is still there.",
 	}},
-	{outcome: allocator.CodeBuyerLimitExceeded, detail: "A buyer can have at most {limit} units of SKU {sku} and its limit_group, if it has one. This buyer can reserve {available} more, but {requested} were requested.", on: map[string]string{
-		"change":  "A buyer can have at most {limit} units of SKU {sku}, and this reservation can get {available} more, not {requested}. It is as it was. Change it to fewer, or let the buyer cancel others, and try again with a new Idempotency-Key.",
-		"confirm": "The hold was over, and a buyer can have at most {limit} units of SKU {sku}: this one can get {available} more, not {requested}.",
+	{outcome: allocator.CodeBuyerLimitExceeded, detail: "A buyer can have at most {limit} units of SKU {sku}, with any that share its limit_group. This buyer can reserve {available} more, but {requested} were requested.", on: map[string]string{
+		"exchange": "A buyer can have at most {limit} units of SKU {sku}, with any that share its limit_group: this order can get {available} more, not {requested}. It is as it was.",
+		"change":   "A buyer can have at most {limit} units of SKU {sku}, with any that share its limit_group, and this reservation can get {available} more, not {requested}. It is as it was. Change it to fewer, or let the buyer cancel others, and try again with a new Idempotency-Key.",
+		"confirm":  "The hold was over, and a buyer can have at most {limit} units of SKU {sku}: this one can get {available} more, not {requested}.",
 	}, Explanation: api.Explanation{
 		Status: http.StatusConflict,
 		Title:  "The buyer's limit is exceeded",
@@ -243,7 +249,8 @@ var refusals = []problem{
 		Do:     "Send this for its components, which GET /v1/skus/SKU on the ops port lists.",
 	}},
 	{outcome: allocator.CodeInsufficientStock, detail: "SKU {sku} has {available} units for sale, but {requested} were requested.", on: map[string]string{
-		"change": "SKU {sku} has {available} more units for sale, but the change needs {requested}. The reservation is as it was. To try again later, use a new Idempotency-Key.",
+		"exchange": "SKU {sku} has {available} units for sale, but the exchange needs {requested}. The order is as it was. To try again later, use a new Idempotency-Key.",
+		"change":   "SKU {sku} has {available} more units for sale, but the change needs {requested}. The reservation is as it was. To try again later, use a new Idempotency-Key.",
 	}, Explanation: api.Explanation{
 		Status: http.StatusConflict,
 		Title:  "There is not enough stock",
