@@ -20,8 +20,8 @@ import (
 type choice struct {
 	picks []pick
 	parts map[string][]api.Component // what SKUs of the picks consist of, as far as that has turned out
-	known map[string]supply
-	until time.Time // how long the request may wait for units, once nothing is there; zero: not at all, or not any more
+	known map[string]supply          // of the SKUs that were refused
+	until time.Time                  // how long the request may wait for units, once nothing is there; zero: not at all, or not any more
 
 	inStock bool // shards can be asked for units that are there
 	holds   bool // the cart is that of a change, with what it holds already

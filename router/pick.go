@@ -144,18 +144,21 @@ func (c *choice) plan() (unfilled *pick) {
 	for i := range c.picks {
 		c.picks[i].only(0, 0)
 	}
+	var more []*pick
 	for _, open := range [...]bool{false, true} {
 		for i := range c.picks {
-			if p := &c.picks[i]; p.open() == open && c.fill(p, p.least()) < p.least() {
+			switch p := &c.picks[i]; {
+			case p.open() != open:
+			case c.fill(p, p.least()) < p.least():
 				p.only(append(c.short(p), len(p.places)-1)[0], p.least())
 				unfilled = cmp.Or(unfilled, p)
+			case p.AtLeast != 0:
+				more = append(more, p)
 			}
 		}
 	}
-	for i := 0; i < len(c.picks) && unfilled == nil; i++ {
-		if p := &c.picks[i]; p.AtLeast != 0 {
-			c.fill(p, p.Quantity)
-		}
+	for _, p := range more {
+		c.fill(p, p.Quantity)
 	}
 	return unfilled
 }

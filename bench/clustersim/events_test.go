@@ -155,6 +155,12 @@ func (e *eventReader) hear(event *api.Event) {
 	if r := event.Data.Reservation; r != nil && r.CreatedAt != 0 {
 		e.reservations[r.ID] = *r
 	}
+	if event.Type == api.EventReady {
+		if r, known := e.reservations[event.Data.Receipt.ID]; known {
+			r.ReadyAt = event.Data.Receipt.ReadyAt
+			e.reservations[r.ID] = r
+		}
+	}
 	var cluster, shard, index, number int
 	if _, err := fmt.Sscanf(event.ID, "%x-%d-%d-%d", &cluster, &shard, &index, &number); err == nil {
 		name := fmt.Sprint(shard)
@@ -196,6 +202,7 @@ func judgeEvents(r *run, readers []*eventReader) {
 			if err := json.Unmarshal(a.body, &is); err != nil {
 				return err
 			}
+			is.Backordered, heard.Backordered = nil, nil // only the last unit that comes has an event
 			if fmt.Sprint(is) != fmt.Sprint(heard) {
 				r.t.Errorf("heard %+v\n it is %+v", heard, is)
 			}
