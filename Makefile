@@ -51,7 +51,7 @@ test: cc ## what to run before a change, with the race detector (three minutes, 
 check: test deps lint manifests test-packages test-containers ## everything CI runs: the tests, linter, models, simulators, real processes, containers and deployment files
 	@cd shard/model && sha256sum --quiet --check checked 2>/dev/null || $(MAKE) -C ../.. --no-print-directory model
 	@$(MAKE) --no-print-directory sim SEEDS=1500 MOMENTS=40 CLUSTERS=4 TIMEOUT=8m
-	@$(TEST) -timeout 12m ./allocator ./cmd/stockade
+	@$(TEST) -timeout 15m ./allocator ./cmd/stockade
 	@$(MAKE) --no-print-directory console
 	@$(MAKE) --no-print-directory systems
 

@@ -136,8 +136,9 @@ var outages = map[int]bool{401: true, 403: true, 429: true, 500: true, 503: true
 func (l *live) complete() {
 	departures := map[string]int{ // what needs nodes that go, as in TestOperations, or more time
 		"POST /v1/cluster/nodes/{node}/replace": 202, "POST /v1/cluster/nodes/{node}/undrain": 409, "DELETE /v1/cluster/nodes/{node}": 202, "GET /v1/cluster/nodes/{node}/removal": 200,
-		"POST /v1/cluster/upgrade":          409,                                         // needs another version: see TestUpgradeFromRelease
-		"POST /v1/reservations/{id}/return": 410, "POST /v1/reservations/{id}/ship": 410, // need months: see TestRefundTwice in allocator
+		"POST /v1/cluster/upgrade":            409, // needs another version: see TestUpgradeFromRelease
+		"POST /v1/reservations/{id}/exchange": 410,
+		"POST /v1/reservations/{id}/return":   410, "POST /v1/reservations/{id}/ship": 410, // need months: see TestRefundTwice in allocator
 	}
 	l.t.Helper()
 	for path, item := range l.doc.Root["paths"].(map[string]any) {
@@ -384,7 +385,7 @@ func (l *live) goods() {
 	l.want(404, "sku-not-found", remove, "deleted", "")
 }
 
-// change changes reservations, and is refused for all reasons.
+// change changes and exchanges reservations, and is refused for all reasons.
 func (l *live) change() {
 	const change = "POST /v1/reservations/{id}/change"
 	key := 0
@@ -406,6 +407,12 @@ func (l *live) change() {
 	want(409, "reservation-confirmed", sold, `{"ttl_seconds":9}`)
 	l.expires(short)
 	want(410, "reservation-expired", short, `{"ttl_seconds":9}`)
+	const exchange, one = "POST /v1/reservations/{id}/exchange", `[{"sku":"plain","quantity":1}]}`
+	l.want(200, "", exchange, sold, `{"lines":`+one, "Idempotency-Key: more")
+	l.want(422, "idempotency-key-reused", exchange, sold, `{"instead_of":`+one, "Idempotency-Key: more")
+	l.want(200, "", exchange, sold, `{"instead_of":`+one, "Idempotency-Key: less")
+	l.want(409, "reservation-not-confirmed", exchange, id, `{"lines":`+one, "Idempotency-Key: more")
+	l.want(404, "reservation-not-found", exchange, nobodys, `{"lines":`+one, "Idempotency-Key: more")
 }
 
 // expires waits until a reservation has expired.
