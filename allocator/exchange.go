@@ -139,7 +139,7 @@ func (s *State) sellMore(t *sale, c *changePlan) *sale {
 	if t.last != nil {
 		*t.last = max(*t.last, s.clock.now)
 	}
-	s.waitForUnits(t)
+	s.markAhead(t)
 	return t
 }
 

@@ -17,14 +17,14 @@ const notYet = maxMoment + 1
 
 // sellAhead makes a pre-order of a sale that lacks units.
 func (s *State) sellAhead(t *sale) {
-	s.waitForUnits(t)
+	s.markAhead(t)
 	for i, l := range t.all() {
 		s.claim(MessageSoldAhead, l.bucket, t.id.Seq, t.lacking(i))
 	}
 }
 
-// waitForUnits is sellAhead without the tickets.
-func (s *State) waitForUnits(t *sale) {
+// markAhead is sellAhead without the tickets.
+func (s *State) markAhead(t *sale) {
 	if t.lacks() < 0 {
 		return
 	}
