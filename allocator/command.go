@@ -190,6 +190,7 @@ type PutSKU struct {
 	HasOnHand   bool // create the SKU with a deposit of OnHand; refused if it exists
 	OnHand      Quantity
 	IfNoneMatch bool   // only create
+	Paused      bool   // a new SKU begins like that; from format 5 on
 	IfMatch     uint64 // only replace this version; 0: any
 	Metadata    []byte // opaque, kept at the anchor
 	Left        Left

@@ -171,7 +171,7 @@ func (c *PutSKU) fields(x *coder) {
 	x.key(&c.Key, &c.Body)
 	x.sku(&c.SKU)
 	x.policy(&c.Policy)
-	x.flags(&c.HasOnHand, &c.IfNoneMatch)
+	x.flags(&c.HasOnHand, &c.IfNoneMatch, &c.Paused)
 	number(x, &c.OnHand, 0, MaxQuantity)
 	x.check(c.HasOnHand || c.OnHand == 0, "stock without a deposit")
 	x.check(!c.Policy.Composed || c.OnHand|c.Policy.SafetyStock|c.Policy.BackorderLimit == 0, "stock of a SKU with components")

@@ -98,6 +98,25 @@ func (s *State) repeatDone(k *keyed, h handle) bool {
 	return true
 }
 
+// DoneWith gives the body of the operation on a SKU that a key would repeat; 0: there is none.
+func (s *data) DoneWith(key Key) Fingerprint {
+	h, _, seen := s.find(&key)
+	var bucket uint32
+	var body Fingerprint
+	if seen && s.records.pages[h.slot] != nil {
+		_, r := s.records.at(h)
+		bucket, body = r.first.bucket, r.body
+	} else if seen {
+		if d := s.receipts.doneAt(s.records.left[h.slot], uint8(h.at)); d != nil {
+			bucket, body = d.bucket, d.body
+		}
+	}
+	if bucket == 0 || s.stock.at(bucket-1).policy.Deleted {
+		return 0
+	}
+	return body
+}
+
 // showDone adds to the answer what there is now of what a keyed operation was about.
 func (s *State) showDone(k *keyed) {
 	if k.sku != "" {

@@ -404,6 +404,7 @@ func (w *world) drawPut(sku allocator.SKU, create bool) *allocator.PutSKU {
 	c.Policy = w.drawPolicy(m.now)
 	if create {
 		c.OnHand = allocator.Quantity(rapid.SampledFrom([]int{60, 400, 10, 1}).Draw(w.T, "onHand"))
+		c.Paused = w.pick(16, "beginsPaused") == 15
 	}
 	if b := m.buckets[sku]; w.pick(12, "composed") == 11 || b != nil && b.Policy.Composed && w.pick(4, "still") > 0 {
 		c.Policy.Composed, c.Policy.SafetyStock, c.Policy.BackorderLimit, c.OnHand = true, 0, 0, 0

@@ -56,7 +56,7 @@ func (m *model) createSKU(c *allocator.PutSKU) allocator.Result {
 	if p.SafetyStock > c.OnHand {
 		return belowReserved(allocator.Shortage{SKU: c.SKU, Requested: p.SafetyStock, Available: c.OnHand})
 	}
-	p.Version, p.Paused, p.Short, p.Deleted, p.Born = 1+m.deleted, false, false, false, 0
+	p.Version, p.Paused, p.Short, p.Deleted, p.Born = 1+m.deleted, c.Paused, false, false, 0
 	if m.deleted > 0 {
 		p.Born = max(m.now, m.bornLast+1)
 	}

@@ -65,7 +65,7 @@ func (s *State) createSKU(v *PutSKU) {
 	}
 	no := s.stock.open(v.SKU, true, s.clock.now)
 	policy := v.Policy
-	policy.Paused, policy.Short, policy.Deleted = false, false, false
+	policy.Paused, policy.Short, policy.Deleted = v.Paused, false, false
 	policy.Version, policy.Born = s.stock.deleted.next(s.clock.now)
 	if s.stock.setPolicy(no, policy); policy.Born != 0 { // others may still have one of that name
 		s.announce(no, policy)

@@ -42,35 +42,46 @@ func (r *skus) Counts(ctx context.Context, items []api.CountItem) ([]Counted, er
 
 // AfterCounts tells what would be on hand after counts that say when they were made.
 func (r *skus) AfterCounts(ctx context.Context, items []*api.CountItem) ([]int64, error) {
+	after := make([]int64, len(items))
+	return after, r.atAnchors(ctx, len(items), func(i int) allocator.SKU { return allocator.SKU(items[i].SKU) }, func(ctx context.Context, ask shardrpc.ExistRequest, part []int) error {
+		for _, i := range part {
+			ask.Counts = append(ask.Counts, allocator.Counted{Units: allocator.Quantity(items[i].Counted), At: allocator.Millis(items[i].CountedAt)})
+		}
+		a, err := r.dispatch.Ask(ctx, ask)
+		for n := 0; n < len(part) && err == nil; n++ {
+			after[part[n]] = int64(a.OnHand[n])
+		}
+		return err
+	})
+}
+
+// atAnchors has a question of format 5 asked about n SKUs, in parts: each is the numbers of some that have the same anchor.
+func (r *skus) atAnchors(ctx context.Context, n int, sku func(int) allocator.SKU, ask func(context.Context, shardrpc.ExistRequest, []int) error) error {
 	if err := r.knows(format.Facts); err != nil {
-		return nil, err
+		return err
 	}
 	ctx, end, err := r.during(ctx, anyOther)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer end()
-	after, of := make([]int64, len(items)), make(map[allocator.ShardID][]int)
-	for i, it := range items {
-		anchor := allocator.Anchor(allocator.SKU(it.SKU), r.inUse)
+	of := make(map[allocator.ShardID][]int)
+	for i := range n {
+		anchor := allocator.Anchor(sku(i), r.inUse)
 		of[anchor] = append(of[anchor], i)
 	}
 	for anchor, all := range of {
 		for part := range slices.Chunk(all, shardrpc.MaxSKUsPerRequest) {
-			names, counts := make([]allocator.SKU, len(part)), make([]allocator.Counted, len(part))
-			for n, i := range part {
-				names[n], counts[n] = allocator.SKU(items[i].SKU), allocator.Counted{Units: allocator.Quantity(items[i].Counted), At: allocator.Millis(items[i].CountedAt)}
+			request := shardrpc.ExistRequest{Shard: anchor}
+			for _, i := range part {
+				request.SKUs = append(request.SKUs, sku(i))
 			}
-			onHand, err := r.dispatch.AfterCounts(ctx, anchor, names, counts)
-			if err != nil {
-				return nil, asUnavailable(err)
-			}
-			for n, i := range part {
-				after[i] = int64(onHand[n])
+			if err := ask(ctx, request, part); err != nil {
+				return asUnavailable(err)
 			}
 		}
 	}
-	return after, nil
+	return nil
 }
 
 // count proposes one count at the SKU's anchor. When it is unknown whether units were shipped, it only finds out whether

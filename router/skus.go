@@ -38,6 +38,7 @@ type PutSKURequest struct {
 	Key         string // "": none
 	IfNoneMatch bool   // only create
 	IfMatch     uint64 // only replace this version; 0: any
+	Paused      bool   // a new SKU begins like that
 	api.PutSKURequest
 }
 
@@ -71,7 +72,7 @@ func (r *skus) StoreSKU(ctx context.Context, req *PutSKURequest) (Changed, error
 		}
 	}
 	policy := policyOf(&req.PatchSKURequest)
-	if policy.NeedsFacts() {
+	if policy.NeedsFacts() || req.Paused {
 		if err := r.knows(format.Facts); err != nil {
 			return Changed{}, err
 		}
@@ -85,7 +86,7 @@ func (r *skus) StoreSKU(ctx context.Context, req *PutSKURequest) (Changed, error
 	}
 	cmd := &allocator.PutSKU{
 		Key: r.hash.key(domainPut, req.SKU, req.Key), SKU: allocator.SKU(req.SKU), Policy: policy,
-		HasOnHand: req.OnHand != nil, IfNoneMatch: req.IfNoneMatch, IfMatch: req.IfMatch, Metadata: metadata,
+		HasOnHand: req.OnHand != nil, IfNoneMatch: req.IfNoneMatch, IfMatch: req.IfMatch, Metadata: metadata, Paused: req.Paused,
 	}
 	if req.OnHand != nil {
 		cmd.OnHand = allocator.Quantity(*req.OnHand)
@@ -199,15 +200,38 @@ func (r *skus) Restock(ctx context.Context, sku, key string, req *api.RestockReq
 	if err := r.dated("/happened_at", req.HappenedAt); err != nil {
 		return Changed{}, err
 	}
-	res, err := r.change(ctx, sku, &allocator.Restock{
-		Key:  r.hash.key(domainRestock, sku, key),
-		Body: r.hash.fingerprint(newBody(domainRestock).text(sku).number(req.Quantity).text(req.Reference)),
-		SKU:  allocator.SKU(sku), Quantity: allocator.Quantity(req.Quantity), Reference: req.Reference, At: allocator.Millis(req.HappenedAt),
-	})
+	res, err := r.change(ctx, sku, r.restock(sku, key, req))
 	if err == nil {
 		outdateRefusals(ctx)
 	}
 	return res, err
+}
+
+func (r *skus) restock(sku, key string, req *api.RestockRequest) *allocator.Restock {
+	return &allocator.Restock{
+		Key:  r.hash.key(domainRestock, sku, key),
+		Body: r.hash.fingerprint(newBody(domainRestock).text(sku).number(req.Quantity).text(req.Reference)),
+		SKU:  allocator.SKU(sku), Quantity: allocator.Quantity(req.Quantity), Reference: req.Reference, At: allocator.Millis(req.HappenedAt),
+	}
+}
+
+// Delivered tells of lines of a delivery whether they were restocked with its reference as their key: with which units it must be
+// the same.
+func (r *skus) Delivered(ctx context.Context, reference string, lines []allocator.Line) (told, same []bool, err error) {
+	told, same = make([]bool, len(lines)), make([]bool, len(lines))
+	err = r.atAnchors(ctx, len(lines), func(i int) allocator.SKU { return lines[i].SKU }, func(ctx context.Context, ask shardrpc.ExistRequest, part []int) error {
+		bodies := make([]allocator.Fingerprint, len(part))
+		for n, i := range part {
+			cmd := r.restock(string(lines[i].SKU), reference, &api.RestockRequest{Quantity: int64(lines[i].Quantity), Reference: reference})
+			ask.Keys, bodies[n] = append(ask.Keys, cmd.Key), cmd.Body
+		}
+		a, err := r.dispatch.Ask(ctx, ask)
+		for n := 0; n < len(part) && err == nil; n++ {
+			told[part[n]], same[part[n]] = a.Bodies[n] != 0, a.Bodies[n] == bodies[n]
+		}
+		return err
+	})
+	return told, same, err
 }
 
 // clockError is how far ahead a shop's clock may be. What is told of a later time is a mistake, such as local time written with a Z.

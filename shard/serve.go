@@ -115,6 +115,9 @@ func (a answers) Exist(ctx context.Context, req shardrpc.ExistRequest) (answer s
 				answer.OnHand = append(answer.OnHand, st.AfterCount(sku, req.Counts[i]))
 			}
 		}
+		for _, key := range req.Keys {
+			answer.Bodies = append(answer.Bodies, st.DoneWith(key))
+		}
 		if req.Waits != nil {
 			answer.Place = st.Place(req.SKUs[0], *req.Waits)
 		}

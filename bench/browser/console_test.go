@@ -218,33 +218,6 @@ func (b *browser) keyboard() {
 	b.wait(`document.querySelector('.how').textContent === 'On sale'`)
 }
 
-// imports shows what a table would do, and does it: one row is right, one is a new count of what exists, one can't be read.
-func (b *browser) imports() {
-	b.visit("/#/skus", pages[2].ready)
-	file := filepath.Join(b.t.TempDir(), "skus.csv")
-	if err := os.WriteFile(file, []byte("SKU;Name;On hand\nred socks;Socks;100\n\nhat;Hat;1.200\ndemo;Demo;1500\n"), 0o600); err != nil {
-		b.t.Fatal(err)
-	}
-	b.do(chromedp.SetUploadFiles(chromedp.CSS(`input[type=file]`), []string{file}))
-	b.wait(`document.querySelector('.result h2')?.textContent === 'skus.csv: 1 SKU to create, 2 refused' && document.querySelector('.result').textContent.includes('Line 4: Column On hand is "1.200", which may be')`)
-	b.press("Import 1 SKU")
-	b.wait(`document.querySelector('.result h2').textContent === '1 SKU created, 2 refused'`)
-	b.do(chromedp.SendKeys(chromedp.CSS(`input[type=search]`), "red "))
-	b.wait(`document.querySelectorAll('.names tbody tr').length === 1`)
-	b.press("Export")
-	// A new count from a column that may mean two things is taken once it was said what it means.
-	if err := os.WriteFile(file, []byte("SKU,Stock\nred socks,90\n"), 0o600); err != nil {
-		b.t.Fatal(err)
-	}
-	b.do(chromedp.SetUploadFiles(chromedp.CSS(`input[type=file]`), []string{file}))
-	for _, choice := range []string{"Take its numbers", "All that is in the house is in the column Stock", "Nothing came in"} {
-		b.wait(`document.querySelector('.result h2').textContent.startsWith('skus.csv')`) // the page has read it, and moves no more
-		b.do(chromedp.Click(chromedp.Search(`//label[contains(., "` + choice + `") and not(@hidden)]`)))
-	}
-	b.press("Import 1 SKU")
-	b.wait(`document.querySelector('.result h2').textContent === '1 SKU changed'`)
-}
-
 // handoff has a node lead a shard.
 func (b *browser) handoff() {
 	b.visit("/#/cluster", pages[3].ready)

@@ -18,18 +18,20 @@ import (
 // on which it comes in.
 var stockFiles = []struct{ name, data, query, want, says string }{
 	{"german.csv", "Artikelnummer;Bestand;max_per_buyer\r\nW-lamp;1200;2\r\nW-vase;15;1\r\n", "", "lamp=1200 vase=15", ""},
-	{"names.csv", " SKU ,Name,On hand\nW-lamp,\"Lamp, green\",40\nW-vase,Vase,5\n", "", "lamp=40 vase=5", "Name"},
+	{"names.csv", " SKU ,Name,On hand\nW-lamp,\"Lamp, green\",40\nW-vase,Vase,5\n", "", "lamp=40 vase=5", "Lamp, green"},
 	{"magento.csv", "\"source_code\",\"sku\",\"status\",\"quantity\"\n\"main\",\"W-lamp\",\"1\",\"90.0000\"\n\"north\",\"W-lamp\",\"1\",\"30.0000\"\n", "locations=all", "lamp=120", "status"},
 	{"shopify.csv", "Handle,SKU,Location,Committed (not editable),Available (not editable),On hand (current),On hand (new)\n" +
 		"lamp,W-lamp,Warehouse,2,40,42,\nlamp,W-lamp,\"Shop, Main Street\",0,5,5,\nvase,W-vase,Warehouse,0,not stocked,not stocked,\n", "locations=all", "lamp=45", "is not stocked"},
 	{"numbers.csv", "sku;on_hand\nW-a;200.0000\nW-b;1,300\nW-c;1 300\nW-d;1'300\nW-e;'1300\nW-f;1.3E+03\nW-g;007\n", "", "a=200 b=1300 c=1300 d=1300 e=1300 g=7", "may be rounded"},
 	{"flags.csv", "sku,on_hand,watch\nW-a,1,TRUE\nW-b,1,yes\nW-c,1,WAHR\nW-d,1,0\n", "", "a=1 b=1 c=1 d=1", ""},
-	{"times.csv", "sku,on_hand,sale_starts_at\nW-a,1,2031-02-03T10:00+01:00\nW-b,1,2031-02-03 10:00\nW-c,1,2/3/2031 10:00\n", "", "a=1", "does not tell day and month apart"},
+	{"times.csv", "sku,on_hand,sale_starts_at\nW-a,1,2031-02-03T10:00+01:00\nW-c,1,2/3/2031 10:00\n", "", "a=1", "does not tell day and month apart"},
 	{"twice.csv", "sku,on_hand\nW-lamp,40\nW-lamp,5\n", "", "", "(2, 3)"},
-	{"column-twice.csv", "sku,on_hand,on_hand\nW-lamp,40,5\n", "", "", "has the column \"on_hand\" twice"},
+	{"column-twice.csv", "sku,on_hand,on_hand\nW-lamp,40,5\n", "", "", "has several columns that may be on_hand"},
 	{"total.csv", "sku,on_hand\nW-lamp,5\nW-vase,7\nTotal,12\n", "", "lamp=5 vase=7", "the sum of the others"},
 	{"real.csv", "sku,on_hand\nW-LAMP GREEN XL,1\nW-212/L0-54,2\nW-Lämpchen,3\nW-L|PINK,4\nW-SET#2,5\nW-OIL (50ml),6\n\"=\"\"W-00317\"\"\",7\n", "", "00317=7 212/L0-54=2 LAMP GREEN XL=1 L|PINK=4 Lämpchen=3 OIL (50ml)=6 SET#2=5", ""},
 	{"windows.csv", "sku,on_hand,metadata\nW-L\xE4mpchen,5,\"{\"\"name\"\":\"\"Gr\xFCn\"\"}\"\n", "", "Lämpchen=5", ""},
+	{"lots.csv", "SKU,Lot,Quantity\nW-cream,L1,40\nW-cream,L2,60\n", "rows=add", "cream=100", ""},
+	{"polish.csv", "sku;qty\nW-KO\xA3O;4\n", "encoding=windows-1250", "KOŁO=4", ""},
 	{"marked.ndjson", "\uFEFF{\"sku\":\"W-a\",\"on_hand\":5.0}\n{\"sku\":\"W-b\",\"on_hand\":6,\"sale_starts_at\":null,\"metadata\":null}\n", "", "a=5 b=6", ""},
 }
 
@@ -108,13 +110,14 @@ func (b *browser) byCommand(path, query string) string {
 	return string(said)
 }
 
+// read is true when the page shows what it makes of a file.
+const read = `!document.querySelector('.result').hidden && !document.querySelector('.result h2').textContent.startsWith('Reading')`
+
 func (b *browser) byPage(path, query string) string {
-	read := `!document.querySelector('.result').hidden && !document.querySelector('.result h2').textContent.startsWith('Reading')`
 	b.do(chromedp.SetUploadFiles(chromedp.CSS(`input[type=file]`), []string{path}))
 	b.wait(read)
-	if query != "" {
-		b.do(chromedp.Click(chromedp.CSS(`.choices input`)))
-		b.wait(read)
+	if name, value, given := strings.Cut(strings.Replace(query, "locations=all", "rows=add", 1), "="); given {
+		b.choose(name, value)
 	}
 	said := eval[string](b, `document.querySelector('.result').textContent`)
 	if eval[bool](b, `!document.querySelector('.result .main').hidden`) {
@@ -122,5 +125,75 @@ func (b *browser) byPage(path, query string) string {
 		b.wait(`document.querySelector('.result .main').hidden`)
 	}
 	b.press("Close")
+	eval[any](b, `localStorage.clear()`)
 	return said
+}
+
+// choose sets a control of the first look, and waits until the file was read again.
+func (b *browser) choose(name, value string) {
+	b.t.Helper()
+	b.wait(read)
+	eval[any](b, fmt.Sprintf(`{ const e = document.querySelector('.result [name=%s]'); e.value = %q; e.checked = true; e.dispatchEvent(new Event('change', {bubbles: true})) } 0`, name, value))
+	b.wait(read)
+}
+
+// drop gives the page a file.
+func (b *browser) drop(name, data string) {
+	b.t.Helper()
+	file := filepath.Join(b.t.TempDir(), name)
+	if err := os.WriteFile(file, []byte(data), 0o600); err != nil {
+		b.t.Fatal(err)
+	}
+	b.do(chromedp.SetUploadFiles(chromedp.CSS(`input[type=file]`), []string{file}))
+	b.wait(read + ` && document.querySelector('.result h2').textContent.startsWith('` + name + `')`)
+}
+
+// imports brings a list of tonight's goods in whose headings nobody knows. The next such file, a delivery, needs no pointing; then one is counted.
+func (b *browser) imports() {
+	b.visit("/#/skus", pages[2].ready)
+	says := func(text string) {
+		b.t.Helper()
+		b.wait(`document.querySelector('.result').textContent.includes('` + text + `')`)
+	}
+	const headings = "Indeks;Nazwa;Cena;Stan;Units per buyer\n"
+	file := headings
+	for i := range 300 {
+		file += fmt.Sprintf("TEE-%03d;Shirt number %d;19,99;%d;2\n", i, i, 20+i*7%90)
+	}
+	b.drop("tonight.csv", file+"TEE-X;Half a shirt;9,99;2,5;2\n")
+	b.picture("light-import-asks")
+	for column, field := range []string{"sku", "name", "", "on_hand"} {
+		b.choose(fmt.Sprint("column", column), field)
+	}
+	says("300 SKUs will be on sale at once.")
+	b.picture("light-import")
+	b.accessible("the first look")
+	b.choose("opens_at", "2031-01-05T20:00")
+	says("300 SKUs will open Sun, 5 Jan 2031, 20:00")
+	b.press("Import 300 SKUs")
+	says("300 SKUs created, 1 refused")
+	b.picture("light-imported")
+	var sku struct {
+		State string `json:"status"`
+	}
+	if b.api("GET", b.url+"/v1/skus/TEE-007/availability", "", &sku); sku.State != "not_open" {
+		b.t.Errorf("before eight it is %q", sku.State)
+	}
+	for _, then := range []string{"1 SKU to change", "1 SKU as they are"} {
+		b.drop("note.csv", headings+"TEE-000;Shirt;19,99;5;2\n")
+		b.choose("numbers", "delivery")
+		b.choose("delivery", "DN-1")
+		if says(then); strings.HasSuffix(then, "change") {
+			says("20 → 25")
+			b.press("Import 1 SKU")
+			says("1 SKU changed")
+		}
+	}
+	b.drop("count.csv", "SKU,Stock\nTEE-000,90\n")
+	b.choose("numbers", "count")
+	b.choose("column1", "on_hand")
+	b.choose("booked", "on")
+	b.press("Import 1 SKU")
+	says("1 SKU changed")
+	b.press("Export")
 }

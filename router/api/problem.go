@@ -23,6 +23,8 @@ type Problem struct {
 	Shortages   []Shortage   `json:"shortages,omitempty"` // of a refused cart: every SKU that it lacks
 	// Shards is part of the answer of /readyz?verbose=1.
 	Shards []ShardReadiness `json:"shards,omitempty"`
+	// Reading is how a stock file that was refused is read, as far as that is known.
+	Reading *ImportReading `json:"reading,omitempty"`
 }
 
 // FieldError says what is wrong with one part of a request. Exactly one of

@@ -75,6 +75,15 @@ type PatchSKURequest struct {
 	Metadata   json.RawMessage `json:"metadata,omitempty"`   // an object, at most 4 KiB as canonical JSON
 }
 
+// NameIn gives the name of a product: the text that the metadata of its SKU has as "name".
+func NameIn(metadata json.RawMessage) (name string) {
+	var members map[string]json.RawMessage
+	if json.Unmarshal(metadata, &members) == nil {
+		_ = json.Unmarshal(members["name"], &name) // it may be something else
+	}
+	return name
+}
+
 // Component is a SKU of which another one consists, and how many of its units are in one of that.
 type Component struct {
 	SKU      string `json:"sku"`
@@ -319,66 +328,4 @@ type CountedSKU struct {
 type ShipSKURequest struct {
 	SoldBefore Time `json:"sold_before"`
 	HappenedAt Time `json:"happened_at,omitzero"` // when it left; 0: now
-}
-
-// ImportSKU is a line of an import: a SKU to create.
-type ImportSKU struct {
-	SKU    string `json:"sku"`
-	OnHand int64  `json:"on_hand"`
-	PatchSKURequest
-}
-
-// ImportOutcome is what became of a row of an import.
-type ImportOutcome string
-
-// The outcomes.
-const (
-	ImportCreated ImportOutcome = "created" // a new SKU
-	ImportChanged ImportOutcome = "changed" // a SKU that was there
-	ImportSame    ImportOutcome = "same"    // it already was as the file says
-	ImportSkipped ImportOutcome = "skipped" // the row is no SKU, such as a total
-	ImportRefused ImportOutcome = "refused"
-)
-
-// ImportResult is what became of a row of an import.
-type ImportResult struct {
-	Line    int           `json:"line"` // of the body, from 1; the first, when the places of a SKU were added up
-	SKU     string        `json:"sku,omitempty"`
-	Status  int           `json:"status"` // 201: it was created; 200: it was changed, or was like this
-	Outcome ImportOutcome `json:"outcome"`
-	Problem *Problem      `json:"problem,omitempty"` // why the row was refused or skipped
-}
-
-// ImportSummary is what became of an import, or would.
-type ImportSummary struct {
-	DryRun  bool   `json:"dry_run"` // nothing was changed
-	Plan    string `json:"plan"`    // stands for all that follows: an import with it does this or nothing
-	Created int    `json:"created"`
-	Changed int    `json:"changed"`
-	Same    int    `json:"same"`
-	Skipped int    `json:"skipped"`
-	Refused int    `json:"refused"`
-
-	Changes []ImportChange `json:"changes"` // of SKUs that were there: the largest
-	Reasons []ImportReason `json:"reasons"` // why rows were refused or skipped, the most frequent first
-	Ignored []string       `json:"ignored_columns"`
-	Sheets  []string       `json:"ignored_sheets"` // of a workbook only the first with SKUs is read
-	Similar []string       `json:"similar_skus"`   // pairs that differ only by case
-}
-
-// ImportChange is how many units of a SKU are in the house before an import, and after it. They are the same if it only
-// has a new policy.
-type ImportChange struct {
-	SKU    string `json:"sku"`
-	Before int64  `json:"before"`
-	After  int64  `json:"after"`
-}
-
-// ImportReason is why some rows were refused or skipped.
-type ImportReason struct {
-	Outcome ImportOutcome `json:"outcome"`
-	Code    string        `json:"code"`
-	Detail  string        `json:"detail"` // as the first of them has it
-	Count   int           `json:"count"`
-	Lines   string        `json:"lines"` // of the file, such as "3, 7-12"; the first ones, if there are many
 }

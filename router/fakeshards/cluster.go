@@ -364,6 +364,9 @@ func (n *node) Exist(_ context.Context, r shardrpc.ExistRequest) (a shardrpc.Exi
 		if r.Waits != nil {
 			a.Place = s.Place(sku, *r.Waits)
 		}
+		if r.Keys != nil {
+			a.Bodies = append(a.Bodies, s.DoneWith(r.Keys[i]))
+		}
 	}
 	return a, nil
 }

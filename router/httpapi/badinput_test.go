@@ -62,8 +62,8 @@ func TestBadReservation(t *testing.T) {
 		{name: "quantity below 0", body: `{"sku":"demo","quantity":-1}`, where: []string{"/quantity"}},
 		{name: "quantity too large", body: `{"sku":"demo","quantity":1000000001}`, where: []string{"/quantity"}},
 		{name: "quantity beyond 64 bits", body: `{"sku":"demo","quantity":99999999999999999999}`, where: []string{"/quantity"}},
-		{name: "quantity with a fraction", body: `{"sku":"demo","quantity":1.0}`, where: []string{"/quantity"}},
-		{name: "quantity with an exponent", body: `{"sku":"demo","quantity":1e3}`, where: []string{"/quantity"}},
+		{name: "quantity with a fraction", body: `{"sku":"demo","quantity":1.00000000000000000001}`, where: []string{"/quantity"}},
+		{name: "quantity with an exponent", body: `{"sku":"demo","quantity":1e-999999999}`, where: []string{"/quantity"}},
 		{name: "quantity with a leading 0", body: `{"sku":"demo","quantity":01}`, where: []string{""}},
 
 		{name: "nothing", body: `{}`, where: []string{""}},

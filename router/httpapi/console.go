@@ -8,6 +8,7 @@ import (
 
 	"stockade/docs"
 	"stockade/router/console"
+	"stockade/router/httpapi/imports"
 )
 
 // consoleSecurity lets the page load only what this port serves, and nobody frame it.
@@ -34,6 +35,11 @@ func frontPage(c *call) error {
 
 // consoleFile is GET /console/*. The runbooks are shown as they are written.
 func consoleFile(c *call) {
+	if c.r.URL.Path == "/console/template.xlsx" {
+		c.w.Header().Set("Content-Type", "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet")
+		_ = imports.Template(c.w) // a client that left can't be told
+		return
+	}
 	files := console.Assets()
 	if strings.HasPrefix(c.r.URL.Path, "/console/runbooks/") {
 		files = docs.Runbooks

@@ -7,7 +7,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/router"
-	"stockade/router/stockfile"
+	"stockade/router/httpapi/imports"
 )
 
 const csvType = "text/csv"
@@ -20,7 +20,7 @@ const exportPage = 1000
 func exportSKUs(c *call, prefix string) error {
 	c.ctx = c.r.Context() // it takes as long as it needs
 	table := csv.NewWriter(patientWriter{c, http.NewResponseController(c.w), csvType + "; charset=utf-8", "skus.csv"})
-	err := table.Write(stockfile.Headings())
+	err := table.Write(imports.Headings())
 	for cursor, more := "", true; more && err == nil; more = cursor != "" {
 		var rows []allocator.SKUSummary
 		if rows, cursor, err = c.Router.SKUs(c.ctx, prefix, cursor, exportPage); err != nil {
@@ -32,7 +32,7 @@ func exportSKUs(c *call, prefix string) error {
 		}
 		err = c.Router.Look(c.ctx, names, func(s *router.Stock) {
 			sku := s.SKU()
-			_ = table.Write(stockfile.Cells(&sku)) // the table keeps the error
+			_ = table.Write(imports.Cells(&sku)) // the table keeps the error
 		})
 		err = cmp.Or(err, table.Error())
 	}

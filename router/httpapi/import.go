@@ -1,30 +1,23 @@
 package httpapi
 
 import (
-	"bytes"
+	"errors"
 	"io"
+	"mime"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"stockade/router/api"
-	"stockade/router/httpapi/input"
+	"stockade/router/httpapi/imports"
+	"stockade/router/httpapi/problems"
 	"stockade/router/stockfile"
 )
 
 var linesHeader = []string{linesType}
 
-// importing is an import under way: first each row of the file becomes a step, then they are done.
-type importing struct {
-	c             *call
-	file          *stockfile.File
-	policy, count bool // of SKUs that exist: what is changed
-	bookedNow     bool
-	countedAt     api.Time // of the rows without a time of their own; 0: they need booked
-	booked        []int64  // what that stands for, of each row with a count
-	dry           bool
-	steps         []step // by row
-}
+var importParameters = slices.Concat([]string{"plan"}, imports.Parameters, stockfile.Parameters)
 
 // importSKUs is POST /v1/skus/import: it does what a file says of each SKU, and answers with a line for each, or with a
 // summary. What is wrong with one row does not keep the others.
@@ -34,23 +27,25 @@ func importSKUs(c *call) error {
 		return err
 	}
 	if c.token != nil {
-		c.token.Charge(len(im.file.Rows) - 1)
+		c.token.Charge(len(im.File.Rows) - 1)
 	}
-	if err := im.prepare(); err != nil {
+	dry := c.yes("dry_run")
+	if err := im.Prepare(c.ctx, dry); err != nil {
 		return err
 	}
-	plan := im.plan()
+	results := im.Results()
+	plan := im.Plan(results)
 	if wanted := c.query.Get("plan"); wanted != "" && wanted != plan {
-		return outdated(wanted, plan)
+		return imports.Outdated(wanted, plan)
 	}
-	if !im.dry {
-		im.do()
+	if !dry {
+		im.Do(c.ctx)
+		results = im.Results()
 	}
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(backupPause)) // the time for an answer may be over
-	results := im.results()
-	summary := im.summary(plan, results)
-	if !im.dry {
-		c.seen.detail = logged(summary, results)
+	summary := im.Summary(results)
+	if summary.DryRun, summary.Plan = dry, plan; !dry {
+		c.seen.detail = logged(im, summary, results)
 	}
 	if strings.Contains(c.r.Header.Get("Accept"), jsonType) {
 		return c.answer(summary, nil)
@@ -64,31 +59,51 @@ func importSKUs(c *call) error {
 }
 
 // newImport reads the file, and what shall be done with it.
-func newImport(c *call) (*importing, error) {
-	q := c.query
-	im := &importing{c: c, bookedNow: q.Get("booked") != "", dry: c.yes("dry_run")}
-	_ = im.countedAt.UnmarshalText([]byte(q.Get("counted_at"))) // it was checked
-	for what := range strings.SplitSeq(q.Get("existing"), ",") {
-		im.policy, im.count = im.policy || what == "policy", im.count || what == "count"
-	}
+func newImport(c *call) (*imports.Import, error) {
+	im, wrong := imports.New(c.query.Get)
+	im.Router, im.Plain, c.errs = c.Router, c.doc.Plain, append(c.errs, wrong...)
 	c.r.Body = struct {
 		io.Reader
 		io.Closer
 	}{patientReader{c.r.Body, http.NewResponseController(c.w)}, c.r.Body}
-	kind, _ := c.header(headerContentType)
+	value, _ := c.header(headerContentType)
+	kind, params, _ := mime.ParseMediaType(value) // the file tells what it is
 	if strings.HasPrefix(kind, "multipart/") {
 		c.badHeader(headerContentType, "is that of a form: send the file itself, with curl by --data-binary @FILE")
 	}
-	if c.readBody(c.w.Header()) {
-		file, err := stockfile.Read(c.body.Bytes(), stockfile.Options{Columns: input.Columns(q.Get("columns")), AllPlaces: q.Get("locations") != ""})
-		if err != nil {
-			wrong := err.Error()
-			if strings.HasPrefix(kind, "application/x-www-form-urlencoded") && !bytes.ContainsAny(c.body.Bytes(), "\r\n") {
-				wrong += ". Its line ends were lost on the way: curl -d drops them, and --data-binary @FILE keeps them"
-			}
-			c.badBody(wrong)
-		}
-		im.file = file
+	if !c.readBody(c.w.Header()) || c.faults() != nil {
+		return nil, c.faults()
 	}
-	return im, c.faults()
+	err := im.Read(c.body, c.query.Get, stockfile.Options{Charset: params["charset"], Language: c.r.Header.Get("Accept-Language"), Exists: func(sku string) bool {
+		_, err := c.Router.AtAnchor(c.ctx, sku)
+		return err == nil
+	}})
+	if err == nil {
+		return im, nil
+	}
+	detail := err.Error()
+	if errors.Is(err, stockfile.ErrOneLine) && kind == "application/x-www-form-urlencoded" {
+		detail += ". Its line ends were lost on the way: curl -d drops them, and --data-binary @FILE keeps them"
+	}
+	c.badBody(detail)
+	return nil, &problems.Unread{Cause: c.faults(), Reading: &im.File.Reading}
+}
+
+// importLog is what the log and the diary say of an import.
+type importLog struct {
+	Created  int    `json:"created"`
+	Changed  int    `json:"changed,omitzero"`
+	Refused  int    `json:"refused"`
+	Delivery string `json:"delivery,omitempty"`
+	changedSKUs
+}
+
+func logged(im *imports.Import, s *api.ImportSummary, results []api.ImportResult) *importLog {
+	l := &importLog{Created: s.Created, Changed: s.Changed, Refused: s.Refused, Delivery: im.Delivery}
+	for i := range results {
+		if o := results[i].Outcome; o == api.ImportCreated || o == api.ImportChanged {
+			l.add(results[i].SKU)
+		}
+	}
+	return l
 }

@@ -1,13 +1,16 @@
 package httpapi
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 
 	"stockade/raftfsm/format"
 	"stockade/router/api"
+	"stockade/router/fakeshards"
 	"stockade/router/httpapi/problems"
+	"stockade/shard/shardrpc"
 )
 
 const asSummary = "Accept: " + jsonType
@@ -67,7 +70,7 @@ func TestImportExisting(t *testing.T) {
 	h.do("POST", "/v1/skus/demo/restock", `{"quantity":5}`, "Idempotency-Key: k").want(http.StatusOK) // after the export
 	for _, want := range [][5]int{{0, 1, 2, 0, 0}, {0, 0, 3, 0, 0}} {
 		s := h.imported("existing=policy,count", changed)
-		if tally(&s) != want || s.Changed == 1 && s.Changes[0] != (api.ImportChange{SKU: "demo", Before: 1005, After: 995}) {
+		if tally(&s) != want || s.Changed == 1 && s.Changes[0] != (api.ImportChange{SKU: "demo", Before: 1005, After: 995, Rules: `{"max_per_buyer":2}`}) {
 			t.Errorf("%+v, want %v", s, want)
 		}
 	}
@@ -118,5 +121,77 @@ func TestImportDatedCounts(t *testing.T) {
 	}
 	if tea, jug := h.sums("tea").OnHand, h.sums("jug").OnHand; tea != 12 || jug != 8 {
 		t.Errorf("%d of tea and %d jugs are on hand", tea, jug)
+	}
+}
+
+// TestImportFirstLook: it shows goods, how they were read, and when they are on sale.
+func TestImportFirstLook(t *testing.T) {
+	h := newGoods(t)
+	file := "SKU;Name;Stock;Opens\n"
+	for i := range 20 {
+		file += fmt.Sprintf("CUP-%d;Cup;%d;\n", i, 10+i)
+	}
+	file += "Summe?x;;3;5.1.2131 20:00\n"
+	s := h.imported("dry_run=1&zone=Europe/Berlin", file)
+	var shown []string
+	for _, n := range s.New {
+		shown = append(shown, fmt.Sprint(n.SKU, " ", n.Units, " ", n.Why))
+	}
+	const want = "CUP-0 10 first, CUP-1 11 first, CUP-2 12 first, CUP-19 29 largest, CUP-18 28 largest, CUP-17 27 largest, Summe?x 3 strangest"
+	if got := strings.Join(shown, ", "); !strings.HasPrefix(got, want) || s.OnSale != 20 || s.Units != 393 || s.FirstOpening.String() != "2131-01-05T19:00:00.000Z" || s.New[0].Name != "Cup" {
+		t.Errorf("%s\n%+v", got, s)
+	}
+	h.do("POST", "/v1/skus/import?paused=1&zone=Europe/Berlin&plan="+s.Plan, file).problem(http.StatusPreconditionFailed, "precondition-failed")
+	if s = h.imported("paused=1", file); s.Paused != 20 || s.OnSale != 0 || s.Refused != 1 {
+		t.Errorf("paused: %+v", s)
+	}
+	h.do("POST", "/v1/reservations", `{"sku":"CUP-3","quantity":1}`).problem(http.StatusConflict, "sku-paused")
+	if s = h.imported("opens_at=2131-01-01T00:00:00Z", "sku,qty\njug,1\n"); s.OnSale != 0 || s.Created != 1 {
+		t.Errorf("later: %+v", s)
+	}
+	h.do("POST", "/v1/reservations", `{"sku":"jug","quantity":1}`).problem(http.StatusConflict, "sale-not-open")
+	p := h.do("POST", "/v1/skus/import", "Indeks;Stan\nA;5\n").problem(http.StatusBadRequest, problems.Invalid)
+	if p.Reading == nil || p.Reading.Columns[1] != (api.ImportColumn{Heading: "Stan", Example: "5"}) {
+		t.Errorf("nobody can point at a column: %+v", p.Reading)
+	}
+}
+
+// TestImportDelivery: the same reference and SKU adds once, also for a SKU that it has created, and also the next day.
+func TestImportDelivery(t *testing.T) {
+	h := newGoods(t)
+	h.put("tea", 10)
+	const file = "SKU,Delivered\ntea,5\njug,3\n"
+	for _, want := range [][5]int{{1, 1, 0, 0, 0}, {0, 0, 2, 0, 0}, {0, 0, 2, 0, 0}} {
+		plan := h.imported("delivery=DN+7&dry_run=1", file)
+		if done := h.imported("delivery=DN+7&plan="+plan.Plan, file); tally(&plan) != want || tally(&done) != want {
+			t.Errorf("%v, then %v, want %v", tally(&plan), tally(&done), want)
+		}
+		if tea, jug := h.sums("tea").OnHand, h.sums("jug").OnHand; tea != 15 || jug != 3 {
+			t.Errorf("%d of tea and %d jugs are on hand", tea, jug)
+		}
+		h.shards.Pass(24 * 3600 * 1000)
+	}
+	if s := h.imported("delivery=DN+7", "sku,qty\ntea,6\n"); s.Refused != 1 || !strings.Contains(s.Reasons[0].Detail, "another number of units") {
+		t.Errorf("another number: %+v", s)
+	}
+	if s := h.imported("delivery=DN+8", file); s.Changed != 2 || s.Changes[0].After != 20 {
+		t.Errorf("another delivery: %+v", s)
+	}
+	h.do("POST", "/v1/skus/import?delivery=x&existing=count", file).problem(http.StatusBadRequest, problems.Invalid)
+}
+
+// TestImportInsists: rows whose shard takes nothing for a moment are tried again.
+func TestImportInsists(t *testing.T) {
+	h := newGoods(t)
+	h.put("tea", 10)
+	tried := 0
+	h.shards.Misbehave(func(*shardrpc.Proposal) fakeshards.Fault {
+		if tried++; tried <= 3 {
+			return fakeshards.Overload
+		}
+		return fakeshards.Fine
+	})
+	if s := h.imported("delivery=7", "sku,qty\ntea,5\njug,3\ncup,2\n"); tally(&s) != [5]int{2, 1, 0, 0, 0} || h.sums("tea").OnHand != 15 || h.sums("jug").OnHand != 3 {
+		t.Errorf("%+v", s)
 	}
 }

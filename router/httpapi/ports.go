@@ -122,7 +122,7 @@ var dataRoutes = []route{
 // opsRoutes are those of the ops port.
 var opsRoutes = []route{
 	{method: "GET", path: "/v1/skus", op: "list_skus", role: read, sees: true, query: []string{"prefix", "limit", "cursor", "with", "top"}, handle: listSKUs},
-	{method: "POST", path: "/v1/skus/import", op: opImport, role: admin, query: []string{"dry_run", "plan", "existing", "booked", "counted_at", "locations", "columns"}, waits: true, body: table, handle: importSKUs},
+	{method: "POST", path: "/v1/skus/import", op: opImport, role: admin, query: importParameters, waits: true, body: table, handle: importSKUs},
 	{method: "GET", path: ofSKU, op: "get_sku", role: read, query: []string{"consistency"}, handle: getSKU},
 	{method: "PUT", path: ofSKU, op: opPutSKU, role: admin, state: stateOfSKU, handle: with(putSKU)},
 	{method: "PATCH", path: ofSKU, op: "patch_sku", role: admin, repeatable: true, state: stateOfSKU, handle: with(patchSKU)},

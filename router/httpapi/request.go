@@ -66,7 +66,7 @@ func (q *request) readBody(answer http.Header) bool {
 	case q.limited.N == 0:
 		answer.Set("Connection", "close") // what follows is not read
 		if q.route.body == table {
-			q.badBody("is over the limit of " + strconv.FormatInt(limit>>20, 10) + " MB: divide it")
+			q.badBody("is over the limit of " + strconv.FormatInt(limit>>20, 10) + " MB: stockade sku import sends such a file in parts")
 		} else {
 			q.badBody("is over the limit of " + strconv.FormatInt(limit, 10) + " bytes")
 		}

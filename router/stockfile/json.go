@@ -3,6 +3,7 @@ package stockfile
 import (
 	"errors"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -11,42 +12,68 @@ import (
 	"stockade/router/api"
 )
 
-// readJSON reads objects: one on each line, or one after the other, or in an array. What is wrong with one line does
-// not keep the others.
-func (t *table) readJSON(text string) error {
-	t.typed, t.columns = true, []column{}
-	err := t.objects(text)
-	if _, final := errors.AsType[Error](err); err == nil || final {
-		return err
-	}
-	if strings.TrimSpace(text)[0] == '[' {
-		return brokenJSON(text, err)
-	}
-	t.records = t.records[:0]
-	number := 0
-	for line := range strings.SplitSeq(text, "\n") {
-		number++
-		before := len(t.records)
-		if err := t.objects(line); err != nil {
-			t.records = t.records[:before]
-			if err := t.keep(record{wrong: []api.FieldError{wrongJSON(err)}}); err != nil {
-				return err
-			}
-		}
-		for i := range t.records[before:] {
-			t.records[before+i].line = number
-		}
-	}
-	return nil
+// mostFields is how many different names the objects of a file may have, and mostDepth how deep they are looked for.
+const mostFields, mostDepth = 1000, 6
+
+// item is an object of a file: the names and the cells of its members.
+type item struct {
+	record
+	members [][2]string
 }
 
-// brokenJSON says in which line an array is no valid JSON.
-func brokenJSON(text string, err error) error {
-	syntax, _ := errors.AsType[*jsontext.SyntacticError](err)
-	if syntax == nil || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errorf("is no valid JSON in line %d: it ends too early", 1+strings.Count(strings.TrimSpace(text), "\n"))
+// readJSON reads objects: one on each line, or one after the other, or in an array, wherever that is in the answer of a shop's
+// API. What is wrong with one line does not keep the others.
+func (t *table) readJSON(text string) error {
+	items, err := t.items(text)
+	if trimmed := strings.TrimSpace(text); err != nil && (trimmed[0] == '[' || strings.HasPrefix(trimmed, "{\n")) {
+		if syntax, _ := errors.AsType[*jsontext.SyntacticError](err); syntax != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
+			return errorf("is no valid JSON in line %d: %v", 1+strings.Count(text[:syntax.ByteOffset], "\n"), syntax.Err)
+		}
+		return errorf("is no valid JSON in line %d: it ends too early", 1+strings.Count(trimmed, "\n"))
+	} else if err != nil {
+		items = nil
+		for number, line := range strings.Split(text, "\n") {
+			some, err := t.items(line)
+			if err != nil {
+				some = []item{{record: record{wrong: []api.FieldError{wrongJSON(err)}}}}
+			}
+			for _, it := range some {
+				it.line, items = number+1, append(items, it)
+			}
+		}
 	}
-	return errorf("is no valid JSON in line %d: %v", 1+strings.Count(text[:syntax.ByteOffset], "\n"), syntax.Err)
+	var names []string
+	places := make(map[string]int)
+	for _, it := range items {
+		for _, m := range it.members {
+			if _, known := places[m[0]]; !known && len(names) < mostFields {
+				places[m[0]], names = len(names), append(names, m[0])
+			}
+		}
+	}
+	cells := func(it item) []string {
+		row := make([]string, len(names))
+		for _, m := range it.members {
+			if at, known := places[m[0]]; known {
+				row[at] = m[1]
+			}
+		}
+		return row
+	}
+	t.typed, t.own = true, slices.Contains(names, fieldOnHand) || slices.Contains(names, fieldBooked)
+	err = t.begin(t.head(func(yield func([]string) bool) {
+		_ = yield(slices.Clone(names)) && len(items) > 0 && yield(cells(items[0]))
+	}))
+	for i := 0; i < len(items) && err == nil; i++ {
+		it := &items[i]
+		for _, m := range it.members { // in the API's own form an unknown name is a mistake
+			if at, known := places[m[0]]; t.own && (!known || t.Reading.Columns[at].Field == "") && t.Chosen["columns"] == "" {
+				it.wrong = append(it.wrong, api.FieldAt(string(jsontext.Pointer("").AppendToken(m[0])), "is unknown: leave it out"))
+			}
+		}
+		err = t.add(it.record, cells(*it))
+	}
+	return err
 }
 
 // wrongJSON says where a line is no valid JSON.
@@ -61,124 +88,92 @@ func wrongJSON(err error) api.FieldError {
 	return api.FieldAt("", "is incomplete: the JSON ends too early")
 }
 
-// objects reads a text with nothing but JSON values. Those of an array are numbered, others have the line on which they
-// begin.
-func (t *table) objects(text string) error {
-	d := jsontext.NewDecoder(strings.NewReader(text))
-	array := d.PeekKind() == jsontext.KindBeginArray
-	if array {
-		if _, err := d.ReadToken(); err != nil {
-			return err
-		}
-	}
-	line, seen := 1, 0
-	for item := 1; !array || d.PeekKind() != jsontext.KindEndArray; item++ {
+// items reads a text with nothing but JSON values. Objects in a list are numbered, others have the line on which they begin.
+func (t *table) items(text string) (all []item, err error) {
+	d := jsontext.NewDecoder(strings.NewReader(text), jsontext.AllowInvalidUTF8(true))
+	for line, seen := 1, 0; ; {
 		value, err := d.ReadValue()
-		if errors.Is(err, io.EOF) && !array {
-			return nil
-		}
-		if err != nil {
-			return err
+		if errors.Is(err, io.EOF) {
+			return all, nil
+		} else if err != nil {
+			return nil, err
 		}
 		begin := int(d.InputOffset()) - len(value)
-		line += strings.Count(text[seen:begin], "\n")
-		seen = begin
-		r := t.object(value)
-		if r.line = line; array {
-			r.line = item
+		line, seen = line+strings.Count(text[seen:begin], "\n"), begin
+		found := t.within(text[begin:begin+len(value)], 0)
+		for i := range found {
+			if found[i].line = line; len(found) > 1 || value[0] == '[' {
+				found[i].line = len(all) + i + 1
+			}
 		}
-		if err := t.keep(r); err != nil {
-			return err
-		}
+		all = append(all, found...)
 	}
-	return nil
 }
 
-// object reads one object.
-func (t *table) object(value jsontext.Value) (r record) {
-	if value.Kind() != jsontext.KindBeginObject {
-		r.wrong = []api.FieldError{api.FieldAt("", "must be an object")}
-		return r
-	}
-	d := jsontext.NewDecoder(strings.NewReader(string(value)))
-	_, _ = d.ReadToken() // from here on the JSON is valid
-	for d.PeekKind() != jsontext.KindEndObject {
-		name, _ := d.ReadToken()
-		heading := name.String()
-		cell, _ := d.ReadValue()
-		i := t.named(heading)
-		text, wrong := "", "is unknown: leave it out"
-		if i >= 0 {
-			text, wrong = plainValue(t.columns[i].field, cell)
+// within finds the objects that have a SKU. At the top, and in a list there, every value is meant to be one.
+func (t *table) within(value string, depth int) (found []item) {
+	own, parts := item{}, partsOf(value)
+	for _, p := range parts {
+		if field, rank := t.means(p[0], -2); field == fieldSKU && !strings.ContainsAny(p[1][:1], "{[tf") {
+			if own.members = flat("", parts, 0); rank > 1 {
+				return []item{own}
+			}
 		}
-		if wrong != "" {
-			r.wrong = append(r.wrong, api.FieldAt(string(jsontext.Pointer("").AppendToken(heading)), wrong))
+	}
+	for _, p := range parts {
+		if depth == 0 && value[0] == '[' {
+			found = append(found, t.within(p[1], -1)...)
+		} else if depth < mostDepth {
+			found = append(found, t.within(p[1], max(depth, 0)+1)...)
+		}
+	}
+	switch {
+	case found != nil || own.members == nil && depth > 0 || depth == 0 && value[0] == '[':
+		return found
+	case value[0] != '{':
+		own.wrong = []api.FieldError{api.FieldAt("", "must be an object")}
+	default:
+		own.members = flat("", parts, 0)
+	}
+	return []item{own}
+}
+
+// partsOf gives the names and values in an object, or the values in an array. The JSON is valid.
+func partsOf(value string) (parts [][2]string) {
+	if value[0] != '{' && value[0] != '[' {
+		return nil
+	}
+	d := jsontext.NewDecoder(strings.NewReader(value), jsontext.AllowInvalidUTF8(true))
+	for _, _ = d.ReadToken(); byte(d.PeekKind()) != value[0]+2; { // to '}' or ']'
+		var name string
+		if value[0] == '{' {
+			token, _ := d.ReadToken()
+			name = token.String()
+		}
+		part, _ := d.ReadValue()
+		parts = append(parts, [2]string{name, value[int(d.InputOffset())-len(part) : d.InputOffset()]})
+	}
+	return parts
+}
+
+// flat makes cells of the members of an object; null is an empty one. Those of an object in it are named outer.inner.
+func flat(outer string, parts [][2]string, depth int) (members [][2]string) {
+	for _, p := range parts {
+		switch value := p[1]; {
+		case value[0] == '{' && kinds[p[0]] != isObject && depth < mostDepth:
+			members = append(members, flat(outer+p[0]+".", partsOf(value), depth+1)...)
 			continue
+		case value == "null":
+			p[1] = ""
+		case value[0] == '"' && strings.Contains(value, `\`):
+			text, _ := jsontext.AppendUnquote(nil, value)
+			p[1] = strings.ReplaceAll(string(text), stored, "\uFFFD")
+		case value[0] == '"':
+			p[1] = value[1 : len(value)-1]
+		case value[0] == '-' || value[0] >= '0' && value[0] <= '9':
+			p[1] = exact(value) + stored + exact(value)
 		}
-		for len(r.cells) <= i {
-			r.cells = append(r.cells, "")
-		}
-		if r.cells[i] != "" && text != "" {
-			r.wrong = append(r.wrong, api.FieldAt(string(jsontext.Pointer("").AppendToken(heading)), "means the same as another field"))
-		}
-		r.cells[i] = text
+		members = append(members, [2]string{outer + p[0], p[1]})
 	}
-	return r
-}
-
-// named gives the column for a name; -1: it is unknown.
-func (t *table) named(name string) int {
-	for i := range t.columns {
-		if t.columns[i].heading == name {
-			return i
-		}
-	}
-	field := t.meaning(name)
-	if field == "" {
-		return -1
-	}
-	for i := range t.columns {
-		if t.columns[i].field == field {
-			return i
-		}
-	}
-	t.columns = append(t.columns, column{field: field, heading: name, at: -1})
-	return len(t.columns) - 1
-}
-
-// plainValue gives a JSON value as a cell of a table has it; null is an empty one.
-func plainValue(field string, value jsontext.Value) (text, wrong string) {
-	switch value.Kind() {
-	case jsontext.KindNull:
-		return "", ""
-	case jsontext.KindString:
-		unquoted, _ := jsontext.AppendUnquote(nil, value) // it is valid
-		return trim(string(unquoted)), ""
-	case jsontext.KindNumber:
-		return exact(string(value)), ""
-	case jsontext.KindTrue, jsontext.KindFalse:
-		if kinds[field] != isText && kinds[field] != isWord {
-			return string(value), ""
-		}
-	case jsontext.KindBeginObject, jsontext.KindBeginArray:
-		if kinds[field] == isObject {
-			return string(value), ""
-		}
-	}
-	if kinds[field] == isNumber {
-		return "", "must be a whole number"
-	}
-	return "", "must be a string"
-}
-
-// exact is a JSON number without a fraction of zeros and an exponent, which mean no doubt here.
-func exact(number string) string {
-	if !strings.ContainsAny(number, ".eE") {
-		return number
-	}
-	const most = 1 << 53 // whole numbers below are exact
-	if f, err := strconv.ParseFloat(number, 64); err == nil && f == float64(int64(f)) && f < most && f > -most {
-		return strconv.FormatInt(int64(f), 10)
-	}
-	return number
+	return members
 }

@@ -2,49 +2,69 @@ package stockfile
 
 import (
 	"encoding/binary"
-	"encoding/csv"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"reflect"
-	"slices"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 	"unicode/utf16"
 
 	"github.com/go-json-experiment/json/jsontext"
-	"github.com/xuri/excelize/v2"
 	"golang.org/x/text/encoding/charmap"
 	"pgregory.net/rapid"
-
-	"stockade/router/api"
 )
 
-// told is what Read makes of a file, in a line: SKU=units of each row, or why not.
-func told(data string, o Options) string {
-	f, err := Read([]byte(data), o)
-	if err != nil {
-		return "the file " + err.Error()
+// read reads a file with parameters, which are written as in an address.
+func read(data, parameters string) (*File, error) {
+	o := Options{Chosen: make(map[string]string)}
+	for pair := range strings.SplitSeq(parameters, "&") {
+		name, value, _ := strings.Cut(pair, "=")
+		o.Chosen[name] = value
 	}
+	o.Charset, o.Language, o.Delivery = o.Chosen["charset"], o.Chosen["language"], o.Chosen["delivery"] != ""
+	o.Exists = func(sku string) bool { return sku == o.Chosen["exists"] }
+	return Read(strings.NewReader(data), o)
+}
+
+// told is what Read makes of a file, in a line: SKU=units of each row, SKU! and why it is refused, or (SKU) that is left out; then each
+// question with the results of its first two answers.
+func told(data, parameters string) string {
+	f, err := read(data, parameters)
 	var parts []string
+	if err != nil {
+		parts = append(parts, "the file "+err.Error())
+	}
 	for _, r := range f.Rows {
-		part := r.SKU + "=" + show(r.Units) + r.Fields
-		if r.Skipped != "" {
-			part = r.SKU + " is " + r.Skipped
+		switch {
+		case r.Skipped != "":
+			parts = append(parts, "("+r.SKU+")")
+		case r.Errors != nil:
+			parts = append(parts, r.SKU+"! "+r.Errors[0].Detail)
+		default:
+			fields, _, _ := strings.Cut(r.Fields, `,"metadata":{"name"`)
+			parts = append(parts, r.SKU+"="+show(r.Units)+fields)
 		}
-		for _, e := range r.Errors {
-			part = r.SKU + ": " + strings.Join(strings.Fields(e.Column+" "+*e.Pointer+" "+e.Detail), " ")
+	}
+	for _, p := range f.Reading.Parts {
+		if p.Asked {
+			parts = append(parts, fmt.Sprint(p.Parameter, "? ", p.Options[:min(2, len(p.Options))]))
 		}
-		parts = append(parts, part)
-	}
-	if len(f.Ignored) > 0 {
-		parts = append(parts, "without "+strings.Join(f.Ignored, ", "))
-	}
-	if len(f.Sheets) > 0 {
-		parts = append(parts, "not read: "+strings.Join(f.Sheets, ", "))
 	}
 	return strings.Join(parts, "; ")
+}
+
+// example is a file, its parameters, and what is told of it. In that, … stands for any text within one part.
+type example struct{ name, data, parameters, want string }
+
+func check(t *testing.T, examples []example) {
+	t.Helper()
+	for _, e := range examples {
+		want := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(e.want), "…", "[^;]*") + "$")
+		if got := told(e.data, e.parameters); !want.MatchString(got) {
+			t.Errorf("%s:\n%s, want\n%s", e.name, got, e.want)
+		}
+	}
 }
 
 func show(n *int64) string {
@@ -57,53 +77,95 @@ func show(n *int64) string {
 const shopify = "Handle,SKU,Location,Unavailable (not editable),Committed (not editable),Available (not editable),On hand (current),On hand (new)\n" +
 	"tee,TEE-S,Warehouse,0,2,40,42,\ntee,TEE-S,\"Shop, Main Street\",0,0,5,5,\ntee,TEE-M,Warehouse,0,0,not stocked,not stocked,\n"
 
-// TestTables has the forms in which shops and spreadsheets save their stock.
-func TestTables(t *testing.T) {
-	all := Options{AllPlaces: true}
-	for _, row := range []struct {
-		name, data string
-		options    Options
-		want       string
-	}{
-		{"own names", "sku,on_hand,max_per_buyer\nA,5,2\nB,6,\n", Options{}, `A=5,"max_per_buyer":2; B=6`},
-		{"German", "Artikelnummer;Bestand\r\nA;1200\r\nB;15\r\n", Options{}, "A=1200; B=15"},
-		{"as people write it", "\uFEFF SKU ,On hand\nTEE-S,42\n\n,\n", Options{}, "TEE-S=42"},
-		{"a title and notes above", "Stock of May\n\n# by Ann\nsku\ton_hand\nA\t5\n", Options{}, "A=5"},
-		{"the separator is named", "sep=;\nsku;on_hand\nA;5\n", Options{}, "A=5"},
-		{"another separator than the named one", "sep=;\nsku,on_hand\nA,5\n", Options{}, "A=5"},
-		{"columns that mean nothing here", "sku,name,on_hand\nA,\"Tee, black\",40\nB,12\" pipe,5\n", Options{}, "A=40; B=5; without name"},
-		{"single quotes", "'sku','on_hand'\n'A, b','5'\n", Options{}, "A, b=5"},
-		{"a name from a web page", "sku,on_hand\nTEE\u00A0BLA\u00ADCK,5\n", Options{}, "TEE BLACK=5"},
-		{"texts of several lines: rows are numbered as a spreadsheet does", "name,sku,on_hand\n\"Tee\n\nred\",A,5\nMug,B,1\nCap,B,2\n", Options{}, `A=5; B: sku /sku is "B" in several rows (3, 4), with nothing that tells them apart: keep one of them; B: sku /sku is "B" in several rows (3, 4), with nothing that tells them apart: keep one of them; without name`},
-		{"cut rows", "sku,on_hand,watch,metadata\nA,5\n", Options{}, "A=5"},
-		{"Magento", "\"source_code\",\"sku\",\"status\",\"quantity\"\n\"default\",\"MB01\",\"1\",\"100.0000\"\n\"berlin\",\"MB01\",\"1\",\"20.0000\"\n", all, "MB01=120; without status"},
-		{"Shopify", shopify, all, `TEE-S=45; TEE-M is not stocked; without Handle, Unavailable (not editable), Committed (not editable)`},
-		{"not all places", shopify, Options{}, `the file has a row for each place (column "Location"): if it has all places of its SKUs, import it with locations=all, which adds them up`},
-		{"a place twice", "sku,qty,store\nA,1,x\nA,2,x\n", all, `A: sku /sku is "A" in several rows (2, 3), with nothing that tells them apart: keep one of them; A: sku /sku is "A" in several rows (2, 3), with nothing that tells them apart: keep one of them`},
-		{"a SKU twice", "sku,on_hand\nA,40\nB,1\nA,5\n", Options{}, `A: sku /sku is "A" in several rows (2, 4), with nothing that tells them apart: keep one of them; B=1; A: sku /sku is "A" in several rows (2, 4), with nothing that tells them apart: keep one of them`},
-		{"a column twice", "sku,on_hand,on_hand\nA,40,5\n", Options{}, `the file has the column "on_hand" twice: delete one of them`},
-		{"two columns for one thing", "sku,Stock,Quantity\nA,40,5\n", Options{}, `the file has the columns "Stock" and "Quantity", which mean the same: delete one of them, or say which one counts with columns=on_hand=Quantity`},
-		{"one is named", "sku,Stock,Quantity\nA,40,5\n", Options{Columns: map[string]string{"on_hand": "quantity"}}, "A=5; without Stock"},
-		{"a total", "sku,on_hand\nA,5\nB,7\nTotal,12\n", Options{}, `A=5; B=7; Total is the sum of the others`},
-		{"a total without a name", "sku,on_hand\nA,5\nB,7\n,12\n", Options{}, `A=5; B=7;  is the sum of the others`},
-		{"a total above, and one with a note below", "sku,on_hand\nTotal,12\nA,5\nB,7\nTotal units,12\nBy Ann\n", Options{}, `Total is the sum of the others; A=5; B=7; Total units is the sum of the others; By Ann=-`},
-		{"subtotals", "sku,on_hand\nA,5\nTotal,5\nB,7\n", Options{}, `A=5; Total: sku /sku looks like a total, but is not the sum of the other rows: if it is a SKU, import it in a file of its own; B=7`},
-		{"a SKU named like a total", "sku,on_hand\nTotal,12\n", Options{}, "Total=12"},
-		{"texts for spreadsheets", "sku,on_hand\n\"=\"\"00417\"\"\",'12\n'0042,1\n", Options{}, "00417=12; 0042=1"},
-		{"long numbers of a spreadsheet", "sku;on_hand\n4,00638E+12;5\n12E3;1\n", Options{}, `4,00638E+12: sku /sku is "4,00638E+12", a long number that a spreadsheet has shortened: format the column as a number without decimals there, and save it again; 12E3=1`},
-		{"flags", "sku,on_hand,watch\nA,1,WAHR\nB,1,no\nC,1,maybe\n", Options{}, `A=1,"watch":true; B=1,"watch":false; C: watch /watch is "maybe", but must be true or false`},
-		{"without line ends", "sku,on_handA,40B,5", Options{}, "the file has only one line, but a table has a row of headings, such as sku and on_hand, and a row for each SKU"},
-		{"without headings", "A,40\nB,5\n", Options{}, `the file has no column of SKUs: write sku above the column that has them, and on_hand above the one with the units. It begins with "A,40"`},
-		{"without rows", "sku,on_hand\n,\n", Options{}, "the file has headings, but no rows below them"},
-		{"a quote that is not closed", "sku,on_hand\nA,5\n\"B,6\nC,7\n", Options{}, "the file has a quote in line 3 that is not closed, so that the rows below would be lost: close it, or delete it"},
-		{"empty", " \n", Options{}, "the file is empty"},
-		{"a web page, as some programs write .xls", "<html>\n<table>\n<tr><td>SKU</td></tr></table></html>\n", Options{}, "the file is no table that can be read: open it in a spreadsheet, and save it as .xlsx or .csv, without a password"},
-		{"no table", "\x7fELF\x00\x01\x02\x00\x00", Options{}, "the file is no table that can be read: open it in a spreadsheet, and save it as .xlsx or .csv, without a password"},
-	} {
-		if got := told(row.data, row.options); got != row.want {
-			t.Errorf("%s:\n%s, want\n%s", row.name, got, row.want)
-		}
-	}
+// TestShape has the forms in which programs and people write tables.
+func TestShape(t *testing.T) {
+	check(t, []example{
+		{"own names", "sku,on_hand,max_per_buyer\nA,5,2\nB,6,\n", "", `A=5,"max_per_buyer":2; B=6`},
+		{"as people write it", "\uFEFF SKU ,On hand\nTEE-S,42\n\n,\n", "", "TEE-S=42"},
+		{"a title and notes above", "SKU stock of May\n\n# by Ann\nsku\ton_hand\nA\t5\n", "", "A=5"},
+		{"a filter above", "Stock,,\nItem Code,All,\n,,\nItem Code,Name,Quantity\nA,Jug,5\n", "", "A=5"},
+		{"the headings on each page", "sku,qty\nA,5\nsku,qty\nB,6\n", "", "A=5; B=6"},
+		{"the separator is named", "sep=:\nsku:on_hand\nA:5\n", "", "A=5"},
+		{"another separator than the named one", "sep=;\nsku,on_hand\nA,5\n", "", "A=5"},
+		{"a rare separator", "sku^qty\nA^5\n", "", "A=5"},
+		{"one that is chosen", "sku qty\nA 5\n", "separator= ", "A=5"},
+		{"a fixed width", "SKU    NAME      QTY\n-----  ----      ---\nA      Red jug     5\nB                  6\n", "", "A=5; B! has 2 cells, but there are 3 headings…"},
+		{"single quotes", "'sku','on_hand'\n'A, b','5'\n", "", "A, b=5"},
+		{"a name from a web page", "sku,on_hand\nTEE\u00A0BLA\u00ADCK,5\n", "", "TEE BLACK=5"},
+		{"texts for spreadsheets", "sku,on_hand\n\"=\"\"00417\"\"\",'12\n'0042,1\n", "", "00417=12; 0042=1"},
+		{"texts of several lines", "name,sku,on_hand\n\"Tee\n\nred, green, blue\",A,5\nMug,B,1\nCap,B,2\n", "", "A=5; B! …rows (3, 4)…; B! …; rows? …"},
+		{"quotes in a text", "sku,text,by,qty,price\nA,\"Top\" jug,\"Ann\",5,12\nB,12\" pipe,,6,9\nC,\"a \"big\" jug, red\",,7,8\n", "", "A=5; B=6; C=7"},
+		{"backslashes", "sku,text,qty,price\nA,\"Say \\\"hi\\\", twice\",5,12\nB,\"C:\\\",6,7\n", "", "A=5; B=6"},
+		{"inches over rows", "sku\ttext\tqty\nA\t\"Open\t5\nB\tTube 3\"\t6\nC\t\"Box\t7\nD\tx\t8\n", "", "A=5; B=6; C=7; D=8"},
+		{"a quote that is not closed", "sku,on_hand\nA,5\n\"B,6\nC,7\n", "", `A=5; "B! …not closed…; C=7`},
+		{"a price with a comma", "sku,price,qty\nA,19,99,5\nB,20,6\n", "", "A! has 4 cells…; B=6"},
+		{"in all rows, before an empty cell", "sku,price,qty,note\nA,19,99,5,\nB,20,50,6,\n", "", "A! has 5 cells…; B! has 5 cells…"},
+		{"thousands with a comma", "sku,qty,note\nA,1,200,\nB,6,\n", "", "A! has 4 cells…; B=6"},
+		{"a separator at the ends of rows", "sku,name,qty,price\nA,Jug,5,20,\nB,Cup,6,30,\n", "", "A=5; B=6"},
+		{"a cell is missing", "sku,note,qty,price\nA,5,20\nB,x,6,30\n", "", "A! has 3 cells…; B=6"},
+		{"empty cells at the end are left out", "sku,on_hand,note,watch\nA,5\nB,6,new\n", "", "A=5; B=6"},
+		{"two rows of headings", "SKU,Stock,,\n,Ulm,Graz,Linz\nA,5,6,7\n", "", "the file …; columns? [{on_hand=Stock Ulm 5} {on_hand=Stock Graz 6}]"},
+		{"their places are added up", "SKU,Stock,\n,Ulm,Graz\nA,5,6\n", "columns=on_hand=Stock Ulm,on_hand=Stock Graz", "A=11"},
+		{"without headings", "A,40\nB,5\n", "", `the file has no column that is known to have SKUs, only "A, 40": choose with columns=sku=HEADING,on_hand=HEADING; columns? []`},
+		{"its columns by their numbers", "SKU-1,40\nSKU-2,5\n", "columns=sku=#1,on_hand=#2", "SKU-1=40; SKU-2=5"},
+		{"headings in a chosen line", "sku,qty\nA,1\nsku,x,qty\nB,1,2\n", "heading=3", "B=2"},
+		{"without line ends", "sku,on_handA,40B,5", "", "the file has only one line…"},
+		{"without rows", "sku,on_hand\n,\n", "", "the file has no rows below its headings"},
+		{"empty", " \n", "", "the file is empty"},
+		{"a web page, as some programs write .xls", "<html><table><tr><td>SKU</td></tr></table></html>", "", "the file is no table that can be read…"},
+		{"no table", "\x1f\x8b\x08\x00\x01\x02\x00\x00", "", "the file is no table that can be read…"},
+	})
+}
+
+// TestColumns: what a heading means, and what is asked.
+func TestColumns(t *testing.T) {
+	check(t, []example{
+		{"remarks", "SKU (required),Quantity (pcs),Quantity (sold)\nA,5,9\n", "", "A=5"},
+		{"a heading in two lines", "\"Product\nCode\",\"Current\nstock\"\nA,5\n", "", "A=5"},
+		{"the word SKU wins", "Item number,Parent SKU,Custom label (SKU),Qty\n31,P,A,5\n", "", "A=5"},
+		{"unknown headings", "Indeks;Cena;Stan\nA;9;5\n", "", "the file has no column that is known to have SKUs…; columns? []"},
+		{"they are pointed at", "Indeks;Cena;Stan, szt.\nA;9;5\n", "columns=on_hand=Stan, szt.,sku=indeks", "A=5"},
+		{"one that is not there", "sku,qty\nA,5\n", "columns=on_hand=Stock", `the file has no column "Stock", only sku, qty…; columns? []`},
+		{"a column twice", "sku,on_hand,on_hand\nA,40,5\n", "", "the file …; columns? [{on_hand=#2 40} {on_hand=#3 5}]"},
+		{"two columns for one thing", "sku,Stock,Quantity\nA,40,5\n", "", "the file …; columns? [{on_hand=Stock 40} {on_hand=Quantity 5}]"},
+		{"one is named", "sku,Stock,Quantity\nA,40,5\n", "columns=on_hand=quantity", "A=5"},
+		{"available as yes and no", "sku,available,stock\nA,1,12\nB,0,0\n", "", "A=12; B=0"},
+		{"as ticks", "sku,available,on hand\nA,TRUE,12\nB,,3\n", "", "A=12; B=3"},
+		{"or as units", "sku,available,on hand\nA,1,12\nB,0,3\n", "", "the file has only 0 and 1…; columns? …"},
+		{"it is said", "sku,available,on hand\nA,1,12\n", "columns=available=", "A=12"},
+		{"an export of what is sold out", "sku,available,on_hand,booked\nA,0,12,12\n", "", "A=0"},
+		{"promised and damaged units", "sku,On hand,Qty reserved,Damaged\nA,40,15,2\nB,1,3,\n", "", "A=23; B=0"},
+		{"what was delivered, or ordered", "sku,Quantity,Delivered\nA,10,8\n", "delivery=1", "the file …; columns? [{on_hand=Quantity 10} {on_hand=Delivered 8}]"},
+		{"the words of the page", "SKU,Units,Units per buyer,Kept back,Opens\nA,9,2,1,5.1.2031 20:00\n", "zone=Europe/Berlin", `A=9,"max_per_buyer":2,"safety_stock":1,"sale_starts_at":"2031-01-05T19:00:00.000Z"`},
+		{"flags", "sku,on_hand,watch\nA,1,WAHR\nB,1,no\nC,1,maybe\n", "", `A=1,"watch":true; B=1,"watch":false; C! is "maybe", but must be true or false`},
+	})
+}
+
+// TestGoods: which rows are goods.
+func TestGoods(t *testing.T) {
+	const lots, places = "sku,lot,qty\nA,L1,40\nA,L2,60\n", "locations=all"
+	check(t, []example{
+		{"no SKUs", "sku;qty\n4,00638E+12;5\n12E3;1\n#REF!;2\n#NV;3\nT-S, T-M;4\n01. Mrz;8\n#7;9\n", "", "4,00638E+12! …shortened…; 12E3=1; #REF!! …error…; #NV! …error…; T-S, T-M! …several…; 01. Mrz! …date…; #7=9"},
+		{"Shopify", shopify, places, "TEE-S=45; (TEE-M)"},
+		{"not all places", shopify, "", `the file has a row for each place (column "Location")…choose with locations=all; rows? [{add TEE-S has 45} {first TEE-S has 40}]`},
+		{"a place twice", "sku,qty,store\nA,1,x\nA,2,x\n", places, "A! …choose with rows=add or rows=first; A! …"},
+		{"lots", lots, "", "A! …; A! …; rows? [{add A has 100} {first A has 40}]"},
+		{"added up", lots, "rows=add", "A=100"},
+		{"the first", lots, "rows=first", "A=40"},
+		{"rows for languages", "sku,view,name,qty\nA,de,Krug,\nA,,Jug,12\n", "", "A=12"},
+		{"places that are no stock", "sku,location,qty\nA,WH/Stock,12\nA,Partners/Customers,5\nA,Scrap,2\n", places, "A=12; (A); (A)"},
+		{"conditions", "sku,status,qty\nA,good,12\nA,Damaged,5\nB,UNSELLABLE,2\n", "", "A=12; (A); (B)"},
+		{"they are chosen", "sku,status,qty\nA,\"B, used\",12\nB,Damaged,5\n", `skip="b, used"`, "(A); B=5"},
+		{"a total", "sku,on_hand\nA,5\nB,7\nTotal,12\n,12\n", "", "A=5; B=7; (Total); ()"},
+		{"above and below", "sku,on_hand\nTotal,12\nA,5\nB,7\nTotal units,12\n", "", "(Total); A=5; B=7; (Total units)"},
+		{"subtotals", "sku,on_hand\nA,5\nSubtotal jugs,5\nB,7\nC,1\nSubtotal cups,8\nTotal,13\n", "", "A=5; (Subtotal jugs); B=7; C=1; (Subtotal cups); (Total)"},
+		{"in another language", "sku,qty\nA-1,5\nB-2,6\nYhteensä,11\n", "", "A-1=5; B-2=6; Yhteensä! …; sums? [{skip Yhteensä is left out} {goods Yhteensä has 11 units}]"},
+		{"groups above their rows", "sku,qty\nJugs,11\nA-1,5\nA-2,6\nCups,3\nB-1,1\nB-2,2\n", "sums=skip", "(Jugs); A-1=5; A-2=6; (Cups); B-1=1; B-2=2"},
+		{"goods that add up by chance", "sku,qty\nA,1\nB,2\nC,3\n", "", "A=1; B=2; C=3"},
+		{"a total that is none", "sku,qty\nA,5\nTotal Gym,4\n", "sums=goods", "A=5; Total Gym=4"},
+		{"a total of each SKU", "sku,store,qty\nA,Ulm,5\nA,Graz,6\nA,Total,11\n", places, "A=11; (A)"},
+		{"by another name", "sku,store,qty\nA,Ulm,5\nA,Graz,6\nA,Alle,11\nB,Ulm,1\nB,Alle,1\n", places + "&sums=skip", "A=11; (A); B=1; (B)"},
+	})
 }
 
 // TestShops has the headings of exports that shops and marketplaces give, some of a hundred.
@@ -124,7 +186,7 @@ func TestShops(t *testing.T) {
 		"German":              "Art.-Nr.;Bezeichnung;Lagerbestand;Verfügbarer Bestand\r\nA;Tee;7;5\r\n",
 		"German, a warehouse": "Artikelnummer;Lager;Bestand\r\nA;Berlin;5\r\n",
 	} {
-		if got, _, _ := strings.Cut(told(data, Options{AllPlaces: true}), "; without"); got != "A=5" {
+		if got := told(data, "locations=all"); got != "A=5" {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
@@ -132,20 +194,43 @@ func TestShops(t *testing.T) {
 
 // TestJSON has what other programs write.
 func TestJSON(t *testing.T) {
-	for _, row := range []struct{ name, data, want string }{
-		{"lines", "{\"sku\":\"A\",\"on_hand\":5}\n\n{\"sku\":\"B\",\"on_hand\":6,\"metadata\":{\"a\":[1.50]}}", `A=5; B=6,"metadata":{"a":[1.50]}`},
-		{"a byte-order mark, fractions, null", "\uFEFF{\"sku\":\"A\",\"on_hand\":5.0,\"sale_starts_at\":null,\"metadata\":null}\n", "A=5"},
-		{"an array", "[\n {\"sku\":\"A\",\"on_hand\":5},\n {\"sku\":\"B\",\"on_hand\":\"6\"}\n]\n", "A=5; B=6"},
-		{"in one line", `{"sku":"A","on_hand":5}{"sku":"B","on_hand":6}`, "A=5; B=6"},
-		{"one is wrong", "{\"sku\":\"A\",\"on_hand\":5\n{\"sku\":\"B\",\"on_hand\":6.5}\n7\n{\"sku\":\"C\",\"on_hand\":1,\"sku\":\"D\"}\n{\"sku\":\"E\",\"on_hand\":1,\"weight\":2}\n",
-			`: is incomplete: the JSON ends too early; B: /on_hand is "6.5", but must be a whole number; : must be an object; : /sku is given twice; E: /weight is unknown: leave it out`},
-		{"a broken array", `[{"sku":"A"`, "the file is no valid JSON in line 1: it ends too early"},
-		{"a comma too many", "[\n{\"sku\":\"A\",\"on_hand\":5},\n]", "the file is no valid JSON in line 2: invalid character ',' at start of value"},
-	} {
-		if got := told(row.data, Options{}); got != row.want {
-			t.Errorf("%s:\n%s, want\n%s", row.name, got, row.want)
+	check(t, []example{
+		{"lines", "{\"sku\":\"A\",\"on_hand\":5}\n\n{\"sku\":\"B\",\"on_hand\":6,\"metadata\":{\"a\":[1.50]}}", "", `A=5; B=6,"metadata":{"a":[1.50]}`},
+		{"a byte-order mark, fractions, null", "\uFEFF{\"sku\":\"A\",\"on_hand\":5.000,\"sale_starts_at\":null,\"metadata\":null}\n", "", "A=5"},
+		{"an array", "[\n {\"sku\":\"A\",\"on_hand\":5},\n {\"sku\":417,\"on_hand\":\"6\"}\n]\n", "", "A=5; 417=6"},
+		{"in one line", `{"sku":"A","on_hand":5}{"sku":"B","on_hand":6}`, "", "A=5; B=6"},
+		{"one is wrong", "{\"sku\":\"A\",\"on_hand\":5\n{\"sku\":\"B\",\"on_hand\":6.125}\n7\n{\"sku\":\"C\",\"on_hand\":1,\"sku\":\"D\"}\n{\"sku\":\"E\",\"on_hand\":1,\"weight\":2}\n{\"on_hand\":1}\n", "",
+			`! is incomplete: the JSON ends too early; B! is "6.125", but must be a whole number; ! must be an object; ! is given twice; E! is unknown: leave it out; ! is missing`},
+		{"a shop's fields", `[{"id":1,"sku":"A","price":"20","stock_quantity":12,"tags":[{"id":2}],"stock_status":"instock"}]`, "", "A=12"},
+		{"a list within", `{"products":[{"title":"Tee","variants":[{"sku":"A","inventory_quantity":5},{"sku":"B","inventory_quantity":6}]}],"page":1}`, "", "A=5; B=6"},
+		{"a field within", `{"items":[{"sku":"A","more":{"stock":{"left":5}}}]}`, "columns=on_hand=more.stock.left", "A=5"},
+		{"a broken array", `[{"sku":"A"`, "", "the file is no valid JSON in line 1: it ends too early"},
+		{"a comma too many", "[\n{\"sku\":\"A\",\"on_hand\":5},\n]", "", "the file is no valid JSON in line 3: invalid character ']' at start of value"},
+	})
+}
+
+// TestCodePages: a SKU is read as it was written, or asked about.
+func TestCodePages(t *testing.T) {
+	in := func(name, sku string) string {
+		data, err := Encoding(name).NewEncoder().String("sku;qty\r\n" + sku + ";5\r\nCUP;6\r\n")
+		if err != nil {
+			t.Fatal(err)
 		}
+		return data
 	}
+	polish := in("windows-1250", "KOŁO")
+	check(t, []example{
+		{"Polish", polish, "", "KO£O! …choose with encoding=NAME; CUP=6; encoding? [{windows-1252 KO£O} {windows-1250 KOŁO}]"},
+		{"the language proposes", polish, "language=pl-PL", "KOŁO! …; CUP=6; encoding? [{windows-1250 KOŁO} {windows-1252 KO£O}]"},
+		{"chosen", polish, "encoding=windows-1250", "KOŁO=5; CUP=6"},
+		{"the sender says so", polish, "charset=windows-1250", "KOŁO=5; CUP=6"},
+		{"the SKU exists", polish, "exists=KOŁO", "KOŁO=5; CUP=6"},
+		{"German needs no question", in("windows-1252", "Größe ÖL 90°"), "", "Größe ÖL 90°=5; CUP=6"},
+		{"Russian that would be German", in("windows-1251", "Д-1"), "", "Ä-1! …; CUP=6; encoding? [{windows-1252 Ä-1} {windows-1251 Д-1}]"},
+		{"Japanese", in("shift_jis", "Tシャツ"), "language=ja", "Tシャツ! …; CUP=6; encoding? [{shift_jis Tシャツ} …"},
+		{"one wrong byte", "sku,qty,name\nMÜTZE,5,Mütze\nCUP,6,caf\xE9\n", "charset=iso-8859-1", "MÜTZE=5; CUP=6"},
+		{"in a SKU", "\uFEFFsku,qty\nCAF\xC9,6\n", "", "CAF\uFFFD! …no character…"},
+	})
 }
 
 // TestEncodings reads the same table in each encoding that spreadsheets save.
@@ -165,7 +250,7 @@ func TestEncodings(t *testing.T) {
 		"UTF-8": table, "Windows-1252": windows, "old Mac": mac, "UTF-16": utf16Of(binary.LittleEndian), "UTF-16, big-endian": utf16Of(binary.BigEndian),
 		"UTF-16 without a mark": utf16Of(binary.LittleEndian)[2:], "decomposed": decomposed,
 	} {
-		if got := told(data, Options{}); got != "Mütze=5" {
+		if got := told(data, ""); got != "Mütze=5" {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
@@ -182,7 +267,7 @@ func TestNumbers(t *testing.T) {
 		"1 200,00|5,0|１２":                        "1200 5 12",
 		"1.200|15":                               "1200 or 1.2 15",
 		"1,000|2,000":                            "1000 or 1 2000 or 2",
-		"0,750|1,000":                            "? 1000 or 1",
+		"0,750|1,000":                            "? 1",
 		"1.2E+03|about 5|−3|1,2":                 "rounded ? -3 ?",
 		"1.250E+03|4,2E+01|5E0|4.25E+01|0.0E+00": "1250 42 5 rounded 0",
 		"12.5|1,20,0|#DIV/0!|":                   "? ? ? -",
@@ -192,7 +277,7 @@ func TestNumbers(t *testing.T) {
 		for i, cell := range strings.Split(column, "|") {
 			fmt.Fprintf(&data, "S%d\t%s\n", i, cell)
 		}
-		f, err := Read([]byte(data.String()), Options{})
+		f, err := read(data.String(), "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -215,79 +300,61 @@ func TestNumbers(t *testing.T) {
 	}
 }
 
+// TestDecimalComma: where semicolons separate the columns, a comma does not divide thousands.
+func TestDecimalComma(t *testing.T) {
+	check(t, []example{
+		{"three decimals", "sku;qty\nA;12,000\nB;2,500\nC;0\n", "", `A=12; B! is "2,500", but must be a whole number; C=0`},
+		{"beside plain numbers", "sku;qty\nA;12,000\nB;15\n", "", "A! …; B=15; decimal? [{point 12,000 is 12000} {comma 12,000 is 12}]"},
+		{"with tabs", "sku\tqty\nA\t12,000\nB\t2,500\n", "", "A! …; B! …; decimal? …"},
+		{"with commas", "sku,qty\nA,\"12,000\"\nB,\"2,500\"\n", "", "A=12000; B=2500"},
+		{"chosen", "sku;qty\nA;1.200\n", "decimal=comma", "A=1200"},
+	})
+}
+
 // TestTimes: a time is taken if it can be one moment only.
 func TestTimes(t *testing.T) {
-	for text, want := range map[string]string{
-		"2027-01-05T10:00:00Z":      `"2027-01-05T10:00:00.000Z"`,
-		"2027-01-05 10:00:00+01:00": `"2027-01-05T09:00:00.000Z"`,
-		"2027-01-05T10:00+0100":     `"2027-01-05T09:00:00.000Z"`,
-		"05.01.2027 9:00 UTC":       `"2027-01-05T09:00:00.000Z"`,
-		"2027-01-05 10:00":          "has no time zone: write it as 2027-01-05T10:00Z",
-		"2027-01-05T10:00:00":       "has no time zone: write it as 2027-01-05T10:00:00Z",
-		"2027-01-05":                "a day without time",
-		"05.01.2027 10:00":          "write it as 2027-01-05T10:00Z",
-		"1/5/2027 10:00":            "does not tell day and month apart",
-		"46392.41667":               "is 2027-01-05 10:00 without a time zone",
-		"soon":                      "must be a time such as",
+	const ten, berlin = "2027-01-05T09:00:00.000Z", "zone=Europe/Berlin"
+	for _, row := range [][3]string{
+		{"2027-01-05T09:00:00Z", "", ten}, {"2027-01-05 10:00:00+01:00", "zone=Asia/Tokyo", ten}, {"2027-01-05T10:00+0100", "", ten}, {"05.01.2027 9:00 UTC", "", ten},
+		{"2027-01-05 10:00", berlin, ten}, {"5.1.27, 10:00 Uhr", berlin, ten}, {"46392.4166666667", berlin, ten}, {"1/5/2027 10:00 am", berlin + "&dates=mdy", ten},
+		{"12/23/2026 8:00 PM", berlin, "2026-12-23T19:00:00.000Z"},
+		{"2027-01-05 10:00", "", "has no time zone"},
+		{"2027-01-05", berlin, "a day without a time"},
+		{"1/5/2027 10:00", berlin, "dates? [{dmy 1/5/2027 10:00 is 1 May 2027} {mdy 1/5/2027 10:00 is 5 January 2027}]"},
+		{"2027-03-28 02:30", berlin, "clocks of Europe/Berlin are changed"}, {"2027-10-31 02:30", berlin, "clocks of Europe/Berlin are changed"},
+		{"30.2.2027 10:00", berlin, "no time that exists"},
+		{"soon", "", "must be a time such as"},
 	} {
-		if got := told("sku\ton_hand\tsale_starts_at\nA\t1\t"+text, Options{}); !strings.Contains(got, want) {
-			t.Errorf("%s: %s, want %s", text, got, want)
+		if got := told("sku\ton_hand\tsale_starts_at\nA\t1\t"+row[0], row[1]); !strings.Contains(got, row[2]) {
+			t.Errorf("%s: %s, want %s", row[0], got, row[2])
 		}
 	}
 }
 
-// workbook makes a file with two sheets, of which the second has the table.
-func workbook(t testing.TB, cells [][]any) string {
-	t.Helper()
-	book := excelize.NewFile()
-	_, err := book.NewSheet("Stock")
-	err = errors.Join(err, book.SetCellValue("Sheet1", "A1", "Read me"))
-	for i := range cells {
-		err = errors.Join(err, book.SetSheetRow("Stock", "B"+strconv.Itoa(i+2), &cells[i]))
-	}
-	zeros := "00000"
-	style, failed := book.NewStyle(&excelize.Style{CustomNumFmt: &zeros})
-	err = errors.Join(err, failed, book.SetCellStyle("Stock", "B4", "B4", style))
-	data, failed := book.WriteToBuffer()
-	if err = errors.Join(err, failed); err != nil {
-		t.Fatal(err)
-	}
-	return data.String()
-}
-
-func TestWorkbooks(t *testing.T) {
-	data := workbook(t, [][]any{{"SKU", "Name", "On hand", "watch"}, {"Mütze", "Hat", 1200, true}, {417, "Mug", 5.0}, {4006381333931, "Pen", 7}})
-	if got, want := told(data, Options{}), `Mütze=1200,"watch":true; 00417=5; 4006381333931=7; without Name; not read: Sheet1`; got != want {
-		t.Errorf("%s, want %s", got, want)
-	}
-	if got := told(data[:len(data)/2], Options{}); !strings.HasPrefix(got, "the file can't be read as a workbook") {
-		t.Errorf("half of it: %s", got)
-	}
-}
-
-// TestOldMac: a workbook may count its days from 1904.
-func TestOldMac(t *testing.T) {
-	book := excelize.NewFile()
-	err := errors.Join(book.SetWorkbookProps(&excelize.WorkbookPropsOptions{Date1904: new(true)}),
-		book.SetSheetRow("Sheet1", "A1", &[]any{"SKU", "On hand", "Sale starts at"}), book.SetSheetRow("Sheet1", "A2", &[]any{"A", 1, 44930.5}))
-	data, failed := book.WriteToBuffer()
-	if err = errors.Join(err, failed); err != nil {
-		t.Fatal(err)
-	}
-	if got := told(data.String(), Options{}); !strings.Contains(got, "is 2027-01-05 12:00 without a time zone") {
+// TestLarge: a file has a limit of rows unless it is large, and its rows are the same in whichever piece they are read.
+func TestLarge(t *testing.T) {
+	if got := told("sku,on_hand\n"+strings.Repeat("A,5\n", MaxRows+1), ""); !strings.HasPrefix(got, "the file has more than 200000 rows") {
 		t.Error(got)
 	}
-}
-
-func TestTooManyRows(t *testing.T) {
-	data := "sku,on_hand\n" + strings.Repeat("A,5\n", MaxRows+1)
-	if got := told(data, Options{}); got != "the file has more than 200000 rows: divide it" {
-		t.Error(got)
+	var data strings.Builder
+	data.WriteString("sku,text,qty\r\n")
+	const rows = 3 * longestRow / 100_000
+	for i := range rows {
+		fmt.Fprintf(&data, "S%d,\"%s\",%d\r\n", i, strings.Repeat("a line of text, two\r\n", 5000), i)
+	}
+	f, err := Read(strings.NewReader(data.String()), Options{Large: true})
+	if err != nil || len(f.Rows) != rows {
+		t.Fatal(len(f.Rows), err)
+	}
+	for i, r := range f.Rows {
+		if r.SKU != "S"+strconv.Itoa(i) || show(r.Units) != strconv.Itoa(i) || r.Lines[0] != i+2 {
+			t.Fatalf("%d: %+v", i, r)
+		}
 	}
 }
 
 // aSKU makes names as shops have them.
-var aSKU = rapid.StringMatching(`[A-Za-zäöüÉß0-9][A-Za-z0-9äöü ._:/#|(),;"-]{0,20}[A-Za-z0-9)]`)
+var aSKU = rapid.StringMatching(`[A-Za-zäöüÉß0-9][A-Za-z0-9äöü ._:/#|();"-]{0,20}[A-Za-z0-9)]`)
 
 // TestAnyDialect writes tables in the ways that people's programs do, and gets them back.
 func TestAnyDialect(t *testing.T) {
@@ -317,12 +384,15 @@ func TestAnyDialect(t *testing.T) {
 			want = append(want, sku+"="+strconv.Itoa(units))
 		}
 		data = strings.ReplaceAll(data, "\n", rapid.SampledFrom([]string{"\n", "\r\n", "\r"}).Draw(t, "line end"))
+		chosen := "sums=goods"
 		if windows, err := charmap.Windows1252.NewEncoder().String(data); err == nil && strings.Contains(data, "\n") && rapid.Bool().Draw(t, "Windows-1252") {
-			data = windows
+			if data = windows; strings.Contains(told(data, ""), "encoding? ") {
+				chosen += "&encoding=windows-1252"
+			}
 		} else if rapid.Bool().Draw(t, "mark") {
 			data = "\uFEFF" + data
 		}
-		if got := told(data, Options{}); got != strings.Join(want, "; ")+"; without Name" {
+		if got := told(data, chosen); got != strings.Join(want, "; ") {
 			t.Fatalf("%q\nis read as %s", data, got)
 		}
 	})
@@ -332,12 +402,12 @@ func TestAnyDialect(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	for _, seed := range []string{
 		"sku,on_hand\nA,5\n", shopify, "sep=|\nsku|qty\n'A|1,000\n", "{\"sku\":\"A\",\"on_hand\":5}\n{", `[{"sku":"A"},{"a":[1]}]`, "\xFF\xFEs\x00k\x00u\x00", "'sku'\t'qty'\n\"",
-		"sku,on_hand,sale_starts_at,watch,metadata\nTotal,1.2E+03,46392.4,x,{}\n", "PK\x03\x04", workbook(f, [][]any{{"sku", "on_hand"}, {"A", 5}, {"B", 6}}),
+		"sku,on_hand,sale_starts_at,watch,metadata\nTotal,1.2E+03,46392.4,x,{}\n", "PK\x03\x04", sheets(f, []any{"sku", "on_hand"}, []any{"A", 5}, []any{"B", 6}),
 	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		file, err := Read(data, Options{AllPlaces: len(data)%2 == 0})
+		file, err := read(string(data), []string{"", "locations=all", "rows=add&zone=UTC", "columns=sku=#1,on_hand=#2", "heading=0&columns=sku=#2"}[len(data)%5])
 		if _, ours := errors.AsType[Error](err); err != nil && !ours {
 			t.Fatalf("%T: %v", err, err)
 		}
@@ -348,52 +418,21 @@ func FuzzRead(f *testing.F) {
 			if len(r.Lines) == 0 || len(r.Errors) == 0 && r.Fields != "" && !jsontext.Value(r.Patch()).IsValid() {
 				t.Errorf("%+v", r)
 			}
+			if r.Errors != nil || r.Skipped != "" || r.SKU != trim(r.SKU) {
+				continue
+			}
+			again, err := read(string(r.Finished(nil, true)), "") // as the command sends it
+			if err != nil || again.Rows[0].SKU != r.SKU || show(again.Rows[0].Units) != show(r.Units) || show(again.Rows[0].Counted) != show(r.Counted) {
+				t.Errorf("%s is read as %+v: %v", r.Finished(nil, true), again.Rows, err)
+			}
 		}
 	})
-}
-
-// TestExport: what is exported is read again, whatever the name is, and no field of a SKU is forgotten.
-func TestExport(t *testing.T) {
-	sku := api.SKU{Sums: api.Sums{Available: 95, OnHand: 130, Booked: 120, SafetyStock: 10}, Metadata: []byte(`{"a":"b;c"}`)}
-	sku.BackorderLimit, sku.LowAt = 5, 20
-	sku.MaxPerBuyer, sku.MaxTTLSeconds, sku.DefaultTTLSeconds, sku.LateConfirm = 2, 600, 60, api.LateConfirmReject
-	sku.SaleStartsAt, sku.Watch, sku.BuyerRequired = 1_790_000_000_000, true, true
-	for _, name := range []string{"demo", "00417", "=1+1", "@a", `-5" "x`, "'tis", "12/5", "MAR-1", "TEE BLACK XL", "Mütze"} {
-		sku.SKU = name
-		var text strings.Builder
-		w := csv.NewWriter(&text)
-		w.Comma = ';' // as a German Excel saves it
-		if err := w.WriteAll([][]string{Headings(), Cells(&sku)}); err != nil {
-			t.Fatal(err)
-		}
-		if formula := strings.Contains(text.String(), `="`); formula != strings.ContainsAny(name, "0=@-/'") {
-			t.Errorf("a spreadsheet may change %s", text.String())
-		}
-		f, err := Read([]byte(text.String()), Options{})
-		if err != nil || len(f.Rows) != 1 || len(f.Rows[0].Errors)+len(f.Ignored) > 0 {
-			t.Fatalf("%s: %+v, %v", text.String(), f, err)
-		}
-		r := &f.Rows[0]
-		var got api.ImportSKU
-		if err := json.Unmarshal(r.Document(), &got); err != nil || got.SKU != name || *r.Units != 100 || *r.Counted != 130 || *r.Booked != 120 {
-			t.Errorf("%s: %s, %v", name, r.Document(), err)
-		}
-		want := api.PatchSKURequest{SafetyStock: 10, PolicyRequest: api.PolicyRequest(sku.Policy), Metadata: sku.Metadata}
-		if !reflect.DeepEqual(got.PatchSKURequest, want) {
-			t.Errorf("%s: %+v", name, got)
-		}
-	}
-	for _, field := range reflect.VisibleFields(reflect.TypeFor[api.ImportSKU]()) {
-		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); !field.Anonymous && !slices.Contains(exported, name) {
-			t.Errorf("an export lacks %s", name)
-		}
-	}
 }
 
 // TestCountOfOnePlace: what was not counted anew in another place is still there.
 func TestCountOfOnePlace(t *testing.T) {
 	for last, want := range map[string]string{"": "-", "50": "55"} {
-		f, err := Read([]byte(strings.Replace(shopify, "40,42,\n", "40,42,"+last+"\n", 1)), Options{AllPlaces: true})
+		f, err := read(strings.Replace(shopify, "40,42,\n", "40,42,"+last+"\n", 1), "locations=all")
 		if err != nil || show(f.Rows[0].Counted) != want {
 			t.Errorf("%q: %+v, %v", last, f, err)
 		}

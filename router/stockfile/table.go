@@ -1,7 +1,12 @@
 package stockfile
 
 import (
+	"hash/maphash"
+	"iter"
+	"slices"
+	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"stockade/router/api"
@@ -10,88 +15,142 @@ import (
 // table gathers the rows of a file. Of each it keeps the cells that mean something, so that its memory does not depend
 // on how wide the file is.
 type table struct {
-	options Options
-	columns []column // empty until the headings were found
-	ignored []string
-	sheets  []string // that were not read
-	records []record
-	above   int  // rows above the headings
-	typed   bool // it comes from JSON: cells have types, and nobody adds totals
+	Options
+	File
+	bytes     evidence
+	separator string // "": it is no text, so that each cell has its place
+	typed     bool   // it comes from JSON, where nobody adds totals
+	own       bool   // and there it has the names of the API
+	hidden    bool   // the row that is being added
 
-	from1904 bool // the workbook counts days from then
+	heading, width int // the last line of the headings, and their cells
+	units          int // the place of the first column with units; -1: there is none
+	headings       []string
+	numeric        []bool // by place: the column means nothing, and has numbers
+	columns        []column
+	records        []record
+
+	decimal, dates api.ImportPart
+	zone           *time.Location
 }
 
 // record is a row of the file.
 type record struct {
-	line  int
-	cells []string         // by column; the last ones may be missing
-	wrong []api.FieldError // why there are none
+	line          int
+	cells         []string // by column
+	width, filled int      // of all its cells; width is negative if it has more than there are headings, and they are not empty
+	others        uint64   // stands for all cells but those with units
+	hidden        bool
+	wrong         []api.FieldError
 }
 
-// row takes the next row: one above the table, the headings, or one with data.
-func (t *table) row(line int, cells []string) error {
-	if t.columns != nil {
-		return t.add(line, cells)
-	}
-	if t.columns, t.ignored = t.meant(cells); t.columns == nil {
-		if t.above++; t.above > headingWithin {
-			return errorf("has no column of SKUs in its first %d rows%s", headingWithin, nameThem)
+// headingWithin is how many rows may be above the one with the headings: titles, dates, notes.
+const headingWithin = 50
+
+// head gives the first rows, to find the headings in.
+func (t *table) head(rows iter.Seq[[]string]) (head [][]string) {
+	name, _, _ := t.encoding()
+	chosen, _ := strconv.Atoi(t.Chosen["heading"])
+	for cells := range rows {
+		for i := range cells {
+			cells[i] = clean(decode(name, shown(cells[i])))
 		}
+		if head = append(head, cells); len(head) > max(headingWithin, chosen)+1 {
+			break
+		}
+	}
+	return head
+}
+
+// addAll adds the rows below the headings, unless there is an error already.
+func (t *table) addAll(rows iter.Seq[[]string], err error) error {
+	line := 0
+	for cells := range rows {
+		if line++; err == nil && line > t.heading {
+			err = t.add(record{line: line}, cells)
+		}
+		if err != nil {
+			break
+		}
+	}
+	return err
+}
+
+var seed = maphash.MakeSeed()
+
+// add keeps a row, unless it has nothing, or the headings once more as on each page of a report.
+func (t *table) add(r record, cells []string) error {
+	r.cells, r.width, r.hidden = make([]string, len(t.columns)), len(cells), t.hidden
+	headings, next := 0, 0
+	for at, cell := range cells {
+		var c *column
+		if next < len(t.columns) && t.columns[next].at == at {
+			c, r.cells[next] = &t.columns[next], strings.Clone(t.columns[next].pick(cell))
+			if next++; t.heading > 0 && strings.TrimSpace(cell) == c.heading {
+				headings++
+			}
+		}
+		switch {
+		case strings.TrimSpace(cell) == "":
+			continue
+		case at >= t.width:
+			r.width = -len(cells)
+		case c == nil:
+			t.numeric[at] = t.numeric[at] || len(cell) < 20 && isFigure(cell)
+		}
+		if r.filled++; c == nil || !c.units() {
+			r.others += maphash.String(seed, cell) * uint64(2*at+1)
+		}
+	}
+	ruler := !slices.ContainsFunc(r.cells, func(cell string) bool { return strings.Trim(cell, "-=+_ ") != "" })
+	if r.wrong == nil && (ruler && !t.typed || headings == len(t.columns)) {
 		return nil
 	}
-	t.prefer()
-	for field, heading := range t.options.Columns {
-		if !t.has(field) {
-			return errorf("has no column %q to take for %s, only %s", heading, field, strings.Join(append(t.headings(), t.ignored...), ", "))
-		}
-	}
-	return t.ambiguous()
-}
-
-// headings are those of the columns that mean something.
-func (t *table) headings() (all []string) {
-	for i := range t.columns {
-		all = append(all, t.columns[i].heading)
-	}
-	return all
-}
-
-// has reports whether there is a column for a field.
-func (t *table) has(field string) bool {
-	for i := range t.columns {
-		if t.columns[i].field == field {
-			return true
-		}
-	}
-	return false
-}
-
-// add keeps a row, unless it has nothing.
-func (t *table) add(line int, cells []string) error {
-	kept := make([]string, len(t.columns))
-	empty := true
-	for i, c := range t.columns {
-		if c.at < len(cells) {
-			kept[i] = clean(cells[c.at])
-			empty = empty && kept[i] == ""
-		}
-	}
-	if empty {
-		return nil
-	}
-	return t.keep(record{line: line, cells: kept})
-}
-
-func (t *table) keep(r record) error {
-	if len(t.records) == MaxRows {
-		return errorf("has more than %d rows: divide it", MaxRows)
+	if len(t.records) == MaxRows && !t.Large {
+		return errorf("has more than %d rows: stockade sku import sends such a file in parts", MaxRows)
 	}
 	t.records = append(t.records, r)
 	return nil
 }
 
-// clean is the text of a cell without what only keeps spreadsheets from reading it as something else, as '00417 and
-// ="00417" do.
+// misfits refuses the rows of a text that have more or fewer cells than there are headings. Only empty cells at the end may be
+// too many or left out, and only if no other number can have slipped into the place of the units.
+func (t *table) misfits() {
+	alike := !slices.ContainsFunc(t.records, func(r record) bool { return r.width != t.records[0].width })
+	for i := range t.records {
+		r := &t.records[i]
+		more := r.width - t.width
+		numbers := func(from, to int) bool {
+			return slices.Contains(t.numeric[min(max(from, 0), t.width):min(max(to, 0), t.width)], true)
+		}
+		before, after := t.separator == "comma" && numbers(t.units-1, t.units), numbers(t.units+1, t.units+1+max(more, -more))
+		switch {
+		case t.separator == "" || more == 0:
+		case more > 0 && (!before && !after || alike && before != after):
+		case more < 0 && r.width > max(t.units, 0) && !after:
+		default:
+			r.wrong = []api.FieldError{api.FieldAt("", "has "+strconv.Itoa(max(r.width, -r.width))+" cells, but there are "+strconv.Itoa(t.width)+
+				" headings: put a text that has the separator into quotes, and leave no cell out")}
+		}
+	}
+}
+
+// A cell of a workbook, or of JSON, that is a number has two texts, with a zero between them: as it is shown and as it is stored.
+const stored = "\x00"
+
+func shown(cell string) string { text, _, _ := strings.Cut(cell, stored); return text }
+
+// pick gives the text of a cell that counts in the column. What is stored begins with the zero.
+func (c *column) pick(cell string) string {
+	text, value, both := strings.Cut(cell, stored)
+	if both && (kinds[c.field] != isText || c.field == fieldSKU && !isFigure(value)) {
+		return stored + value
+	}
+	return text
+}
+
+// clean is the text of a cell without spaces at its ends, visible or not, and without what only keeps spreadsheets from reading it
+// as something else, as '00417 and ="00417" do.
 func clean(cell string) string {
 	cell = trim(cell)
 	if inner, ok := strings.CutPrefix(cell, `="`); ok && strings.HasSuffix(inner, `"`) {
@@ -100,12 +159,11 @@ func clean(cell string) string {
 	return trim(strings.TrimPrefix(cell, "'"))
 }
 
-// trim removes spaces at the ends, visible or not.
 func trim(s string) string {
 	return strings.Trim(s, " \t\n\u00A0\u202F\u2007\u3000\uFEFF\u200B\u200E\u200F")
 }
 
-// visible is a name without what nobody sees in it. Text from web pages has such spaces and marks.
+// visible is a text in one line, without what nobody sees in it. Text from web pages has such spaces and marks.
 func visible(name string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -118,16 +176,13 @@ func visible(name string) string {
 	}, name)
 }
 
-// quoted is a text of the file as a part of a sentence.
-func quoted(s string) string {
-	const most = 60
+// short is a text in one line of at most so many bytes.
+func short(s string, most int) string {
 	if len(s) > most {
 		s = strings.ToValidUTF8(s[:most], "") + "…"
 	}
-	return `"` + strings.Map(func(r rune) rune {
-		if r < ' ' {
-			return ' '
-		}
-		return r
-	}, s) + `"`
+	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return r == ' ' || unicode.IsControl(r) }), " ")
 }
+
+// quoted is a text of the file as a part of a sentence.
+func quoted(s string) string { return `"` + short(s, 60) + `"` }

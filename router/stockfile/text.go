@@ -1,143 +1,188 @@
 package stockfile
 
 import (
-	"encoding/csv"
+	"bufio"
 	"errors"
 	"io"
+	"iter"
+	"regexp"
+	"slices"
 	"strings"
+
+	"stockade/router/api"
 )
 
-// headingWithin is how many rows may be above the one with the headings: titles, dates, notes.
-const headingWithin = 50
+// longestRow is how much of a text is held ahead: a gigabyte is read in pieces.
+const longestRow = 8 << 20
 
-// dialect is how a table in text is written.
-type dialect struct {
-	separator rune
-	quote     rune
-	above     int // lines in front of the table
+// separators have names where an address or a shell would change them. Two spaces or more are columns of a fixed width.
+var separators = map[string]string{"comma": ",", "semicolon": ";", "tab": "\t", "spaces": "  "}
+
+// text is the rest of a file, with one kind of line ends.
+type text struct {
+	in        *bufio.Reader // nil: all is in ahead
+	ahead     string
+	err       error
+	separator string
+	quote     byte
 }
 
-// readText reads a table in text. Its separator is the one with which most headings mean something.
-func (t *table) readText(text string) error {
-	if !strings.Contains(strings.TrimSpace(text), "\n") {
-		return errorf("has only one line, but a table has a row of headings, such as sku and on_hand, and a row for each SKU")
-	}
-	d, separators := dialect{quote: '"'}, []rune{',', ';', '\t', '|'}
-	if hint, rest, more := strings.Cut(text, "\n"); more && len(hint) > 4 && strings.EqualFold(hint[:4], "sep=") {
-		separators, text, d.above = append([]rune(hint[4:])[:1], separators...), rest, 1
-	}
-	most := 0
-	for _, separator := range separators {
-		try := dialect{separator, '"', d.above}
-		row, columns := t.headed(text, try)
-		if columns <= most {
-			continue
+// fill reads on to the end of a line.
+func (x *text) fill(e *evidence) {
+	piece, err := io.ReadAll(io.LimitReader(x.in, 2*longestRow))
+	if x.err = err; err == nil {
+		var end []byte
+		if end, err = x.in.ReadSlice('\n'); errors.Is(err, bufio.ErrBufferFull) {
+			err = nil
 		}
-		if most, d = columns, try; strings.HasPrefix(row, "'") && strings.HasSuffix(row, "'") {
-			d.quote = '\''
+		piece = append(piece, end...)
+	}
+	if err != nil {
+		if x.in = nil; !errors.Is(err, io.EOF) {
+			x.err = err
 		}
 	}
-	if most == 0 {
-		return noHeading(text)
-	}
-	return t.readRows(text, d)
+	more := string(piece)
+	e.learn(more)
+	x.ahead += strings.ReplaceAll(strings.ReplaceAll(more, "\r\n", "\n"), "\r", "\n")
 }
 
-// headed gives the row with the headings, and how many of them mean something; 0: there is no such row.
-func (t *table) headed(text string, d dialect) (row string, columns int) {
-	rows := newReader(text, d)
-	for range headingWithin {
-		cells, _, err := rows.next()
-		if err != nil {
+// readText reads a table in text, or JSON. The separator is the one with which the headings make most sense.
+func (t *table) readText(in *bufio.Reader) error {
+	x := &text{in: bufio.NewReader(t.decoded(in)), quote: '"'}
+	x.fill(&t.bytes)
+	x.ahead = strings.TrimPrefix(x.ahead, "\uFEFF")
+	switch all := strings.TrimSpace(x.ahead); {
+	case x.err != nil:
+		return x.err
+	case all == "":
+		return errorf("is empty")
+	case strings.Contains(all, "\x00") || all[0] == '<' && strings.Contains(all, "</"):
+		return errorf("is no table that can be read: unpack it, or open it in a spreadsheet and save it as .xlsx or .csv, without a password")
+	case all[0] == '{' || all[0] == '[' && !bracketed.MatchString(all):
+		for x.in != nil {
+			x.fill(&t.bytes)
+		}
+		return errors.Join(x.err, t.readJSON(x.ahead))
+	case !strings.Contains(all, "\n") && t.Chosen["heading"] != "0":
+		return ErrOneLine
+	}
+	p := api.ImportPart{Parameter: "separator", Reason: "with it the headings make most sense"}
+	candidates, best := []string{"comma", "semicolon", "tab", "|", "^", "~", "spaces"}, -1
+	if hint, ok := strings.CutPrefix(strings.ToLower(x.ahead[:min(5, len(x.ahead))]), "sep="); ok && ascii(hint) {
+		candidates = append(candidates, hint)
+	}
+	for _, name := range candidates {
+		head := t.head(x.with(name).rows(t))
+		line, score := t.headingIn(head)
+		if p.Options = append(p.Options, option(name, "")); score > best {
+			p.Value, best = name, score
+			if h := head[max(line, 1)-1]; len(h) > 1 && strings.HasSuffix(h[0], "'") && strings.HasSuffix(h[len(h)-1], "'") {
+				x.quote = '\''
+			}
+		}
+	}
+	t.separator = t.settle(p).Value
+	err := t.begin(t.head(x.with(t.separator).rows(t)))
+	x.separator = x.with(t.separator).separator
+	return errors.Join(t.addAll(x.rows(t), err), x.err)
+}
+
+// ErrOneLine is a text without line ends.
+const ErrOneLine = Error("has only one line, but a table has a row of headings, such as sku and on_hand, and a row for each SKU")
+
+// bracketed begins a table, such as [SKU], and no JSON.
+var bracketed = regexp.MustCompile(`^\[\pL`)
+
+// with is what was read so far, with a separator.
+func (x *text) with(name string) *text {
+	if s, named := separators[name]; named {
+		name = s
+	}
+	return &text{ahead: x.ahead, separator: name, quote: x.quote}
+}
+
+// rows are those that a spreadsheet would show: one for each record, whatever is in its cells.
+func (x *text) rows(t *table) iter.Seq[[]string] {
+	return func(yield func([]string) bool) {
+		for line := 1; x.ahead != ""; line++ {
+			cells, rest := x.split(x.ahead, false)
+			if t.width > 0 && line > t.heading {
+				cells, rest = x.fitted(t, cells, rest)
+			}
+			if x.ahead = rest; x.in != nil && len(rest) < longestRow {
+				x.fill(&t.bytes)
+			}
+			if !yield(cells) {
+				return
+			}
+		}
+	}
+}
+
+// fitted reads a row again whose quotes were not meant as the standard has them: inches, or quotes within quotes.
+func (x *text) fitted(t *table, cells []string, rest string) ([]string, string) {
+	row := strings.TrimSuffix(x.ahead[:len(x.ahead)-len(rest)], "\n")
+	first, _, several := strings.Cut(row, "\n")
+	if several && !slices.ContainsFunc(strings.Split(row, "\n"), func(line string) bool { // each line is a row of its own
+		own, _ := x.split(line, false)
+		return line != "" && (len(own) != t.width || t.units < 0 || !isFigure(own[t.units]))
+	}) {
+		cells, _ = x.split(first, false)
+		return cells, x.ahead[len(first)+1:]
+	}
+	if len(cells) != t.width && strings.IndexByte(row, x.quote) >= 0 {
+		if loose, _ := x.split(row, true); len(loose) == t.width {
+			return loose, rest
+		}
+	}
+	return cells, rest
+}
+
+// split gives the cells of the first row of a text.
+func (x *text) split(text string, loose bool) (cells []string, rest string) {
+	blank := strings.ReplaceAll(" \t", x.separator, "")
+	end := -1 // how much of text is left behind this line
+	for {
+		text = strings.TrimLeft(text, blank)
+		cell, after, ok := x.quoted(text, blank, loose)
+		if !ok {
+			if end < 0 || end > len(text) {
+				line, _, _ := strings.Cut(text, "\n")
+				end = len(text) - len(line)
+			}
+			cell, _, _ = strings.Cut(text[:len(text)-end], x.separator)
+			after = text[len(cell):]
+		}
+		cells = append(cells, cell)
+		if text, ok = strings.CutPrefix(after, x.separator); !ok {
+			return cells, strings.TrimPrefix(after, "\n")
+		}
+	}
+}
+
+// quoted reads a cell in quotes. It is none if a single quote in it is not at its end; loose: then that is a character, and so is one
+// behind a backslash.
+func (x *text) quoted(text, blank string, loose bool) (cell, after string, ok bool) {
+	q := string(x.quote)
+	for i := 1; strings.HasPrefix(text, q); i++ {
+		n := strings.Index(text[i:], q)
+		if n < 0 {
 			break
 		}
-		if columns, _ := t.meant(cells); columns != nil {
-			return strings.Join(cells, string(d.separator)), len(columns)
+		i += n
+		if after = text[i+1:]; !strings.HasPrefix(after, x.separator) {
+			after = strings.TrimLeft(after, blank)
+		}
+		switch {
+		case loose && text[i-1] == '\\':
+		case strings.HasPrefix(text[i+1:], q):
+			i++
+		case after == "" || after[0] == '\n' || strings.HasPrefix(after, x.separator):
+			return strings.ReplaceAll(text[1:i], q+q, q), after, true
+		case !loose:
+			return "", "", false
 		}
 	}
-	return "", 0
-}
-
-// nameThem is what ends a file without headings.
-const nameThem = ": write sku above the column that has them, and on_hand above the one with the units"
-
-// noHeading says why a text has no headings.
-func noHeading(text string) error {
-	first, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
-	return errorf("has no column of SKUs%s. It begins with %s", nameThem, quoted(first))
-}
-
-// readRows reads the headings, and the rows below.
-func (t *table) readRows(text string, d dialect) error {
-	rows := newReader(text, d)
-	for {
-		cells, line, err := rows.next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err == nil {
-			err = t.row(line+d.above, cells)
-		}
-		if err != nil {
-			return err
-		}
-	}
-}
-
-// reader reads the rows of a table.
-type reader struct {
-	text string
-	csv  *csv.Reader
-	swap *strings.Replacer // the csv package knows only double quotes
-
-	within int // line ends in the cells so far
-}
-
-func newReader(text string, d dialect) *reader {
-	r := &reader{text: text}
-	if d.quote == '\'' {
-		r.swap = strings.NewReplacer(`"`, `'`, `'`, `"`)
-		r.text = r.swap.Replace(text)
-	}
-	r.csv = r.strict(r.text, d.separator)
-	return r
-}
-
-func (*reader) strict(text string, separator rune) *csv.Reader {
-	c := csv.NewReader(strings.NewReader(text))
-	c.Comma, c.FieldsPerRecord, c.ReuseRecord, c.TrimLeadingSpace = separator, -1, true, separator != '\t'
-	return c
-}
-
-// next gives the cells of the next row, which may be used until the next call, and its line as a spreadsheet numbers it:
-// one for each row, whatever is in its cells. The error is io.EOF or an Error.
-func (r *reader) next() (cells []string, line int, err error) {
-	start := r.csv.InputOffset()
-	cells, err = r.csv.Read()
-	if wrong, ok := errors.AsType[*csv.ParseError](err); ok { // a quote within a cell, or one that is never closed
-		line = wrong.StartLine
-		row := strings.Trim(r.text[start:r.csv.InputOffset()], "\n")
-		if strings.Contains(row, "\n") {
-			return nil, line, errorf("has a quote in line %d that is not closed, so that the rows below would be lost: close it, or delete it", line)
-		}
-		loose := r.strict(row, r.csv.Comma)
-		loose.LazyQuotes = true
-		if cells, err = loose.Read(); err != nil {
-			return nil, line, errorf("can't be read in line %d: %v", line, err)
-		}
-	} else if err != nil {
-		return nil, 0, err
-	} else {
-		line, _ = r.csv.FieldPos(0)
-	}
-	line -= r.within
-	for _, cell := range cells {
-		r.within += strings.Count(cell, "\n")
-	}
-	if r.swap != nil {
-		for i := range cells {
-			cells[i] = r.swap.Replace(cells[i])
-		}
-	}
-	return cells, line, nil
+	return "", "", false
 }

@@ -6,27 +6,27 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	_ "time/tzdata" // images and Windows have no zones
 
 	"github.com/go-json-experiment/json/jsontext"
+	"github.com/xuri/excelize/v2"
 
 	"stockade/router/api"
 )
 
 // What spreadsheets and people write for yes and no.
 var (
-	yes = []string{"true", "1", "yes", "y", "wahr", "ja", "vrai", "oui", "verdadero", "si", "vero", "waar", "x", "on"}
-	no  = []string{"false", "0", "no", "n", "falsch", "nein", "faux", "non", "falso", "onwaar", "nee", "off"}
+	yes = strings.Fields("true 1 yes y wahr ja vrai oui verdadero si vero waar x on ✓ ✔ ☑")
+	no  = strings.Fields("false 0 no n falsch nein faux non falso onwaar nee off ✗ ✘ ☐")
 )
 
 // flag gives a cell as true or false, or says what is wrong with it.
 func flag(text string) (value, wrong string) {
-	switch word := plain(text); {
-	case slices.Contains(yes, word):
-		return "true", ""
-	case slices.Contains(no, word):
-		return "false", ""
+	word := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(text, stored)), "í", "i")
+	if slices.Contains(yes, word) || slices.Contains(no, word) {
+		return strconv.FormatBool(slices.Contains(yes, word)), ""
 	}
-	return "", "is " + quoted(text) + ", but must be true or false"
+	return "", "but must be true or false"
 }
 
 // object gives a cell as a JSON object in canonical form; anything else becomes a text, which the API refuses.
@@ -45,63 +45,106 @@ func quote(text string) string {
 }
 
 var (
-	yearFirst = regexp.MustCompile(`^(\d{4})[-/.](\d{1,2})[-/.](\d{1,2})(?:[T ]+(.*))?$`)
-	dayFirst  = regexp.MustCompile(`^(\d{1,2})\.(\d{1,2})\.(\d{4})(?:[T ]+(.*))?$`)
-	slashes   = regexp.MustCompile(`^(\d{1,2})[/-](\d{1,2})[/-](\d{4})(?:[T ]+(.*))?$`)
-	clock     = regexp.MustCompile(`(?i)^(\d{1,2}:\d{2}(?::\d{2}(?:\.\d+)?)?) ?(z|utc|gmt|[+-]\d{2}:?\d{2})?$`)
-	serial    = regexp.MustCompile(`^\d{5}([.,]\d+)?$`)
+	dated  = regexp.MustCompile(`^(\d{4}|\d{1,2})([-/.])(\d{1,2})[-/.](\d{4}|\d{1,2})(?:,?[T ]+(.+))?$`)
+	serial = regexp.MustCompile(`^\d{5}([.,]\d+)?$`) // days, as spreadsheets count them
+	clocks = strings.NewReplacer(" ", "", "\u202F", "", "UTC+", "+", "UTC", "Z", "GMT+", "+", "GMT", "Z", "UHR", "")
 )
 
-// serialZero is the day 0 of spreadsheets.
-var serialZero = time.Date(1899, 12, 30, 0, 0, 0, 0, time.UTC)
-
-// moment gives a cell as a time in RFC 3339, or says why it may mean several.
-func moment(text string) (value, wrong string) {
-	var year, month, day, rest string
-	if m := yearFirst.FindStringSubmatch(text); m != nil {
-		year, month, day, rest = m[1], m[2], m[3], m[4]
-	} else if m := dayFirst.FindStringSubmatch(text); m != nil {
-		year, month, day, rest = m[3], m[2], m[1], m[4]
-	} else if m := slashes.FindStringSubmatch(text); m != nil {
-		return "", "is " + quoted(text) + ", which does not tell day and month apart: write it as " + example(m[3], "MM", "DD", "10:00", "Z")
-	} else if serial.MatchString(text) {
-		days, _ := strconv.ParseFloat(strings.Replace(text, ",", ".", 1), 64) // it is a number
-		at := serialZero.Add(time.Duration(days * 24 * float64(time.Hour))).Round(time.Second)
-		return "", "is " + quoted(text) + ", which is " + at.Format("2006-01-02 15:04") + " without a time zone: write it as " + at.Format("2006-01-02T15:04") + "Z if that is UTC"
-	} else {
-		return "", "is " + quoted(text) + ", but must be a time such as 2026-11-27T18:00:00Z"
+// settleDates finds whether the day or the month is first, if the file has dates such as 1/5/2027.
+func (t *table) settleDates() {
+	var dayFirst, monthFirst bool
+	var doubted []string
+	for i, c := range t.columns {
+		for j := 0; kinds[c.field] == isTime && j < len(t.records); j++ {
+			if m := dated.FindStringSubmatch(t.records[j].cells[i]); m != nil && len(m[1]) < 4 && m[2] != "." {
+				first, _ := strconv.Atoi(m[1])
+				second, _ := strconv.Atoi(m[3])
+				if dayFirst, monthFirst = dayFirst || first > 12, monthFirst || second > 12; doubted == nil || first != second {
+					doubted = m
+				}
+			}
+		}
 	}
-	m := clock.FindStringSubmatch(rest)
-	if rest != "" && m == nil {
-		return "", "is " + quoted(text) + ", but must be a time such as 2026-11-27T18:00:00Z"
+	if doubted == nil {
+		return
 	}
-	if m == nil {
-		return "", "is " + quoted(text) + ", a day without time and time zone: write it as " + example(year, month, day, "00:00", "Z") + " if it begins in UTC"
+	p := api.ImportPart{Parameter: "dates", Value: either(monthFirst, "mdy", "dmy"), Reason: "there are only twelve months"}
+	for _, order := range []string{"dmy", "mdy"} {
+		if day, ok := dayOf(doubted, order); ok {
+			p.Options = append(p.Options, option(order, doubted[0]+" is "+day.Format("2 January 2006")))
+		}
 	}
-	if m[2] == "" {
-		return "", "is " + quoted(text) + ", which has no time zone: write it as " + example(year, month, day, m[1], "Z") + " if that is UTC, or with an offset such as +01:00"
+	if dayFirst == monthFirst && (dayFirst || len(p.Options) == 2 && p.Options[0].Result != p.Options[1].Result) {
+		p.Value, p.Reason, p.Asked = "", "nothing tells day and month apart", true
 	}
-	zone := strings.ToUpper(m[2])
-	switch {
-	case zone == "UTC" || zone == "GMT":
-		zone = "Z"
-	case len(zone) == 5:
-		zone = zone[:3] + ":" + zone[3:]
-	}
-	at := m[1]
-	if strings.Count(at, ":") == 1 {
-		at += ":00"
-	}
-	var t api.Time
-	if t.UnmarshalText([]byte(example(year, month, day, at, zone))) != nil {
-		return "", "is " + quoted(text) + ", which is no time that exists"
-	}
-	return t.String(), ""
+	t.dates = t.settle(p)
 }
 
-// example puts a time together.
-func example(year, month, day, clock, zone string) string {
-	two := func(s string) string { return strings.Repeat("0", max(0, 2-len(s))) + s }
-	hour, rest, _ := strings.Cut(clock, ":")
-	return year + "-" + two(month) + "-" + two(day) + "T" + two(hour) + ":" + rest + zone
+// dayOf reads the day that dated has found.
+func dayOf(m []string, order string) (time.Time, bool) {
+	year, month, day := m[4], m[3], m[1]
+	if len(m[1]) == 4 {
+		year, day = day, year
+	} else if order == "mdy" && m[2] != "." {
+		month, day = day, month
+	}
+	at, err := time.Parse("2006-1-2", either(len(year) == 2, "20", "")+year+"-"+month+"-"+day)
+	return at, err == nil
+}
+
+// moment gives a cell as a time in RFC 3339, or says why it may mean several. A day alone is enough for what is expected.
+func (t *table) moment(text, field string) (value, wrong string) {
+	if text = strings.TrimPrefix(text, stored); serial.MatchString(text) {
+		days, _ := strconv.ParseFloat(strings.Replace(text, ",", ".", 1), 64) // it is a number
+		text = dateOf(days, false, false)
+	}
+	m := dated.FindStringSubmatch(text)
+	if m == nil {
+		return "", "but must be a time such as 2026-11-27 18:00"
+	}
+	day, exists := dayOf(m, t.dates.Value)
+	switch {
+	case t.dates.Asked && len(m[1]) < 4 && m[2] != ".":
+		return "", "which does not tell day and month apart: choose with dates=dmy or dates=mdy"
+	case m[5] == "" && field == "expected_at":
+		m[5] = "0:00"
+	case m[5] == "":
+		return "", "a day without a time: write one behind it, such as 00:00"
+	}
+	for _, layout := range []string{"15:04:05Z07:00", "15:04Z07:00", "15:04:05Z0700", "15:04Z0700", "15:04:05Z07", "15:04:05", "15:04", "3:04:05PM", "3:04PM", "3PM"} {
+		at, err := time.Parse("2006-01-02 "+layout, day.Format("2006-01-02 ")+clocks.Replace(strings.ToUpper(m[5])))
+		if err == nil && exists && strings.Contains(layout, "Z") {
+			return api.TimeOf(at).String(), ""
+		} else if err == nil && exists {
+			return t.inZone(at)
+		}
+	}
+	return "", "which is no time that exists"
+}
+
+// inZone gives the moment at which the clocks of the zone that was chosen show a time.
+func (t *table) inZone(wall time.Time) (value, wrong string) {
+	if t.zone == nil {
+		name := t.settle(api.ImportPart{Parameter: "zone", Reason: "a time of the file has none", Asked: true}).Value
+		if t.zone, _ = time.LoadLocation(name); name == "" {
+			t.zone = nil
+			return "", "which has no time zone: choose with zone=Europe/Berlin or another"
+		}
+	}
+	at := time.Date(wall.Year(), wall.Month(), wall.Day(), wall.Hour(), wall.Minute(), wall.Second(), wall.Nanosecond(), t.zone)
+	shows := func(at time.Time) bool { return at.Format(time.DateTime) == wall.Format(time.DateTime) }
+	if !shows(at) || shows(at.Add(time.Hour)) || shows(at.Add(-time.Hour)) {
+		return "", "when the clocks of " + t.zone.String() + " are changed: write it with an offset, such as +01:00"
+	}
+	return api.TimeOf(at).String(), ""
+}
+
+// dateOf writes the days that a spreadsheet counts. Midnight is only a day unless the clock is shown.
+func dateOf(days float64, from1904, clock bool) string {
+	at, _ := excelize.ExcelDateToTime(days, from1904) // they are not negative
+	text := at.Round(time.Second).Format(time.DateTime)
+	if clock {
+		return text
+	}
+	return strings.TrimSuffix(text, " 00:00:00")
 }

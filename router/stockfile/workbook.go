@@ -2,88 +2,163 @@ package stockfile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"io"
+	"iter"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/xuri/excelize/v2"
+
+	"stockade/router/api"
 )
 
-// maxUnpacked limits what a workbook may take when it is unpacked: a few times the size of the largest table.
+// maxUnpacked limits what a workbook in a request may take when it is unpacked: a few times the size of the largest table.
 const maxUnpacked = 256 << 20
 
-// readWorkbook reads the first sheet of a workbook that has a column of SKUs.
-func (t *table) readWorkbook(data []byte) error {
-	book, err := excelize.OpenReader(bytes.NewReader(data), excelize.Options{UnzipSizeLimit: maxUnpacked, UnzipXMLSizeLimit: maxUnpacked})
-	if err != nil {
-		return errorf("can't be read as a workbook: open it in a spreadsheet, and save it as .xlsx or .csv")
-	}
-	defer func() { _ = book.Close() }() // it has no files
-	props, err := book.GetWorkbookProps()
-	t.from1904 = err == nil && props.Date1904 != nil && *props.Date1904
-	sheets := book.GetSheetList()
-	for i, sheet := range sheets {
-		t.above = 0
-		if err := t.readSheet(book, sheet); err != nil {
-			if _, ours := errors.AsType[Error](err); ours && t.columns != nil {
-				return err
-			} else if !ours {
-				return errorf("can't be read in the sheet %s: %v", quoted(sheet), err)
-			}
-		}
-		if t.columns != nil {
-			t.sheets = slices.Delete(sheets, i, i+1)
-			return nil
-		}
-	}
-	return errorf("has no column of SKUs in any sheet%s", nameThem)
+// uncalculated stands in a cell whose formula has no stored value.
+const uncalculated = "#UNCALCULATED"
+
+var (
+	formula      = regexp.MustCompile(`(<c(?: r="\w+")?)([^>]*[^>/])?>\s*<f(?:\s[^>]*)?(?:/>|>[^<]*</f>)\s*(<v\s*/>|<v>0?</v>)?\s*</c>`)
+	hiddenColumn = regexp.MustCompile(`<col [^>]*hidden="(1|true)"`)
+	explains     = regexp.MustCompile(`(?i)instruction|example|sample|read ?me|help|anleitung|beispiel`)
+	noDigits     = regexp.MustCompile(`\D`)
+)
+
+// workbook is a file of a spreadsheet.
+type workbook struct {
+	*excelize.File
+	from1904, hides bool // it counts days from then; it has hidden columns
+	err             error
 }
 
-// count1900 changes days that are counted from 1904, as in workbooks of older Macs, to those that all others have.
-func (t *table) count1900(cells []string) {
-	const between = 1462
-	for _, c := range t.columns {
-		if kinds[c.field] == isTime && c.at < len(cells) && serial.MatchString(cells[c.at]) {
-			days, _ := strconv.ParseFloat(cells[c.at], 64) // it is a number
-			cells[c.at] = strconv.FormatFloat(days+between, 'f', -1, 64)
+// readWorkbook reads the visible sheet that has most SKUs with units. It asks if another one has some of the same, or comes
+// before it with nearly as many.
+func (t *table) readWorkbook(in io.Reader) error {
+	limit := either[int64](t.Large, 64*maxUnpacked, maxUnpacked)
+	file, err := excelize.OpenReader(in, excelize.Options{UnzipSizeLimit: limit, UnzipXMLSizeLimit: limit})
+	if err != nil || len(file.GetSheetList()) == 0 {
+		return errorf("can't be read as a workbook: unpack it, or open it in a spreadsheet and save it as .xlsx or .csv")
+	}
+	defer func() { _ = file.Close() }() // it has no files
+	book, names := prepared(file), file.GetSheetList()
+	p, best := api.ImportPart{Parameter: "sheet", Reason: "no visible sheet has more SKUs"}, &table{Options: t.Options}
+	var most map[string]bool
+	for _, name := range names {
+		visible, _ := book.GetSheetVisible(name) // it exists
+		p.Options = append(p.Options, option(name, either(visible, "", "hidden")))
+		if name != t.Chosen["sheet"] && (!visible || t.Chosen["sheet"] != "" || len(names) > 1 && explains.MatchString(name)) {
+			continue
+		}
+		s := &table{Options: t.Options, bytes: evidence{known: true}}
+		wrong := s.addAll(book.rows(name, s), s.begin(s.head(book.rows(name, s))))
+		goods := s.goods()
+		p.Options[len(p.Options)-1].Result = strconv.Itoa(len(goods)) + " SKUs with units"
+		for sku := range goods {
+			p.Asked = p.Asked || most[sku] || len(goods) >= len(most) && len(goods) < 2*len(most)
+		}
+		if p.Value == "" || len(goods) > len(most) || len(most) == 0 && len(s.records) > len(best.records) {
+			p.Value, best, most, err = name, s, goods, wrong
+		}
+	}
+	*t, p.Reason = *best, either(p.Asked, "several sheets may be meant", p.Reason)
+	t.Sheets = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == p.Value })
+	switch t.settle(p); {
+	case book.err != nil:
+		return errorf("can't be read: %v", book.err)
+	case p.Asked:
+		return errorf("has several sheets that may be meant: choose with sheet=%s", strings.Join(names, " or sheet="))
+	case p.Value == "":
+		return errorf("has no such sheet, or none that is visible and has goods: choose with sheet=%s", strings.Join(names, " or sheet="))
+	}
+	return err
+}
+
+// goods are the SKUs of a sheet that have a number of units.
+func (t *table) goods() map[string]bool {
+	all, sku, units := make(map[string]bool), t.column(fieldSKU), slices.IndexFunc(t.columns, column.units)
+	for _, r := range t.records {
+		if units >= 0 && (isFigure(r.cells[units]) || r.cells[units] == uncalculated) {
+			all[r.cells[sku]] = true
+		}
+	}
+	return all
+}
+
+// prepared marks the formulas that no spreadsheet has calculated: the library would give them as empty, or as the 0 that some
+// programs write beside the wish to calculate everything.
+func prepared(file *excelize.File) *workbook {
+	props, _ := file.GetWorkbookProps() // without them the defaults hold
+	calc, _ := file.GetCalcProps()
+	book, stale := &workbook{File: file, from1904: *cmp.Or(props.Date1904, new(false))}, *cmp.Or(calc.FullCalcOnLoad, new(false))
+	for path, content := range file.Pkg.Range {
+		xml, _ := content.([]byte)
+		if name, _ := path.(string); !strings.Contains(name, "worksheets/") {
+			continue
+		}
+		if book.hides = book.hides || hiddenColumn.Match(xml[:min(len(xml), 1<<16)]); !bytes.Contains(xml, []byte("</f>")) {
+			continue
+		}
+		file.Pkg.Store(path, formula.ReplaceAllFunc(xml, func(cell []byte) []byte {
+			m := formula.FindSubmatch(cell)
+			if zero := bytes.Contains(m[3], []byte("0")); zero && !stale || !zero && m[3] != nil && bytes.Contains(m[2], []byte(`t="str"`)) {
+				return cell
+			}
+			return []byte(string(m[1]) + ` t="e"><v>` + uncalculated + `</v></c>`)
+		}))
+	}
+	return book
+}
+
+// rows reads a sheet twice at the same time: as it is stored, for numbers are exact there, and as it is shown.
+func (b *workbook) rows(sheet string, t *table) iter.Seq[[]string] {
+	return func(yield func([]string) bool) {
+		values, err := b.Rows(sheet)
+		looks, failed := b.Rows(sheet)
+		if b.err = errors.Join(b.err, err, failed); b.err != nil {
+			return
+		}
+		defer func() { b.err = errors.Join(b.err, values.Error(), values.Close(), looks.Close()) }()
+		hidden := make(map[int]bool)
+		for values.Next() && looks.Next() {
+			t.hidden = values.GetRowOpts().Hidden
+			cells, err := values.Columns(excelize.Options{RawCellValue: true})
+			texts, failed := looks.Columns()
+			for i, text := range append(texts, make([]string, len(cells))...)[:len(cells)] {
+				if _, known := hidden[i]; !known && b.hides && t.width == 0 {
+					letters, _ := excelize.ColumnNumberToName(i + 1)
+					visible, err := b.GetColVisible(sheet, letters)
+					hidden[i] = err == nil && !visible
+				}
+				if cells[i] = b.cell(text, cells[i]); hidden[i] && text != "" { // so its heading means nothing, unless it is chosen
+					cells[i] = text + " (hidden)"
+				}
+			}
+			if b.err = errors.Join(b.err, err, failed); b.err != nil || !yield(cells) {
+				return
+			}
 		}
 	}
 }
 
-// readSheet reads the rows of a sheet twice at the same time: as they are stored, for numbers are exact there, and as they
-// are shown, for only there an article number keeps its zeros.
-func (t *table) readSheet(book *excelize.File, sheet string) error {
-	stored, err := book.Rows(sheet)
-	if err != nil {
-		return err
+// cell gives the text of a cell, and with a number or a date also what is stored.
+func (b *workbook) cell(text, value string) string {
+	days, err := strconv.ParseFloat(value, 64)
+	number := exact(value)
+	whole, _, _ := strings.Cut(number, ".")
+	switch {
+	case err != nil || text == value && !strings.Contains(value, "."):
+		return value
+	case text == "TRUE" || text == "FALSE":
+		return text
+	case text == "" || exponent.MatchString(text) || isFigure(text) && text[0] != '0' && strings.Contains(noDigits.ReplaceAllString(text, ""), whole):
+		return either(text == value, text, number) + stored + number
+	case days > 366 && !strings.Contains(noDigits.ReplaceAllString(text, ""), whole):
+		return text + stored + dateOf(days, b.from1904, strings.Contains(text, ":"))
 	}
-	defer func() { _ = stored.Close() }()
-	shown, err := book.Rows(sheet)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = shown.Close() }()
-	for line := 1; stored.Next() && shown.Next(); line++ {
-		cells, err := stored.Columns(excelize.Options{RawCellValue: true})
-		if err != nil {
-			return err
-		}
-		looks, err := shown.Columns()
-		if err != nil {
-			return err
-		}
-		for i := range cells {
-			if i < len(looks) && strings.HasPrefix(looks[i], "0") && strings.TrimLeft(looks[i], "0") == cells[i] {
-				cells[i] = looks[i]
-			}
-		}
-		if t.from1904 {
-			t.count1900(cells)
-		}
-		if err := t.row(line, cells); err != nil {
-			return err
-		}
-	}
-	return stored.Error()
+	return text + stored + number
 }

@@ -147,19 +147,22 @@ type ExistRequest struct {
 	Waits *allocator.ReservationID
 	// Counts asks the anchor what would be on hand after counts of all the SKUs.
 	Counts []allocator.Counted
+	// Keys asks the anchor what was done with them, one for each SKU.
+	Keys []allocator.Key `json:",omitempty"`
 }
 
 func (r ExistRequest) valid() bool {
-	return len(r.SKUs) <= MaxSKUsPerRequest && (r.Waits == nil || len(r.SKUs) == 1) && (r.Counts == nil || len(r.Counts) == len(r.SKUs))
+	return len(r.SKUs) <= MaxSKUsPerRequest && (r.Waits == nil || len(r.SKUs) == 1) && (r.Counts == nil || len(r.Counts) == len(r.SKUs)) && len(r.Keys) <= len(r.SKUs)
 }
 
 // ExistAnswer answers an ExistRequest.
 type ExistAnswer struct {
-	Exist  []bool               // as in the request
-	Sales  []allocator.Sales    // the same, if they were asked for
-	Place  int                  // if Waits was asked for; 0: it is not on the list
-	OnHand []allocator.Quantity // if Counts was asked for
-	Reason Reason               // if not ReasonNone, there is no answer
+	Exist  []bool                  // as in the request
+	Sales  []allocator.Sales       // the same, if they were asked for
+	Place  int                     // if Waits was asked for; 0: it is not on the list
+	OnHand []allocator.Quantity    // if Counts was asked for
+	Bodies []allocator.Fingerprint `json:",omitempty"` // by key; 0: nothing
+	Reason Reason                  // if not ReasonNone, there is no answer
 	Leader NodeID
 }
 

@@ -245,33 +245,28 @@ func (d *Dispatcher) SKUs(ctx context.Context, r SKUsRequest) ([]allocator.SKUSu
 // Exist tells which SKUs of an anchor shard exist, and retries until ctx ends.
 // The error is an *UnavailableError.
 func (d *Dispatcher) Exist(ctx context.Context, r ExistRequest) ([]bool, error) {
-	a, err := d.exist(ctx, r)
+	a, err := d.Ask(ctx, r)
 	return a.Exist, err
 }
 
 // Sales tells what a shard knows of the sales of SKUs, like Exist.
 func (d *Dispatcher) Sales(ctx context.Context, shard allocator.ShardID, skus []allocator.SKU) ([]allocator.Sales, error) {
-	a, err := d.exist(ctx, ExistRequest{Shard: shard, SKUs: skus, Sales: true})
+	a, err := d.Ask(ctx, ExistRequest{Shard: shard, SKUs: skus, Sales: true})
 	return a.Sales, err
-}
-
-// AfterCounts tells what would be on hand of SKUs of an anchor shard after they were counted, like Exist.
-func (d *Dispatcher) AfterCounts(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU, counts []allocator.Counted) ([]allocator.Quantity, error) {
-	a, err := d.exist(ctx, ExistRequest{Shard: anchor, SKUs: skus, Counts: counts})
-	return a.OnHand, err
 }
 
 // Place tells where a reservation stands on the waiting list of a SKU, from 1 on; 0: nowhere. See Exist.
 func (d *Dispatcher) Place(ctx context.Context, anchor allocator.ShardID, sku allocator.SKU, id allocator.ReservationID) (int, error) {
-	a, err := d.exist(ctx, ExistRequest{Shard: anchor, SKUs: []allocator.SKU{sku}, Waits: &id})
+	a, err := d.Ask(ctx, ExistRequest{Shard: anchor, SKUs: []allocator.SKU{sku}, Waits: &id})
 	return a.Place, err
 }
 
-func (d *Dispatcher) exist(ctx context.Context, r ExistRequest) (a ExistAnswer, err error) {
+// Ask has the leader of a shard answer, after a barrier.
+func (d *Dispatcher) Ask(ctx context.Context, r ExistRequest) (a ExistAnswer, err error) {
 	err = d.read(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
 		var err error
 		a, err = n.Exist(ctx, r)
-		if err == nil && a.Reason == ReasonNone && (len(a.Exist) != len(r.SKUs) || r.Sales && len(a.Sales) != len(r.SKUs) || len(a.OnHand) != len(r.Counts)) {
+		if err == nil && a.Reason == ReasonNone && (len(a.Exist) != len(r.SKUs) || r.Sales && len(a.Sales) != len(r.SKUs) || len(a.OnHand) != len(r.Counts) || len(a.Bodies) != len(r.Keys)) {
 			err = fmt.Errorf("asked for %d SKUs, %d were answered", len(r.SKUs), len(a.Exist))
 		}
 		return a.Reason, a.Leader, err

@@ -136,7 +136,7 @@ func (c *Client) Stream(ctx context.Context, r Request) (io.ReadCloser, error) {
 	var silent error // ports that can't be reached
 	for _, base := range c.bases {
 		answer, err := c.send(ctx, base, r)
-		if dial, ok := errors.AsType[*net.OpError](err); !ok || dial.Op != "dial" {
+		if !Unreached(err) {
 			return answer, err
 		}
 		if silent != nil {
@@ -253,4 +253,10 @@ func FieldOfAPI(e api.FieldError) string {
 		return *e.Pointer
 	}
 	return "the request:"
+}
+
+// Unreached reports whether a request failed before it was sent.
+func Unreached(err error) bool {
+	dial, ok := errors.AsType[*net.OpError](err)
+	return ok && dial.Op == "dial"
 }

@@ -209,6 +209,38 @@ export interface HistoryRow {
   committed: number
 }
 
+export interface ImportColumn {
+  heading: string
+  /** What it is taken for; absent: nothing. */
+  field?: string
+  /** Its first cell. */
+  example?: string
+}
+
+export interface ImportOption {
+  value: string
+  /** What it makes of the file, by an example. */
+  result?: string
+}
+
+export interface ImportPart {
+  /** Of the import, which chooses it. */
+  parameter: string
+  value: string
+  reason: string
+  /** It must be chosen: until then the rows that depend on it are refused. */
+  asked?: boolean
+  options?: ImportOption[]
+}
+
+/** How a stock file is read. Of one that is refused: as far as that is known. */
+export interface ImportReading {
+  /** Those that matter for this file. */
+  parts?: ImportPart[]
+  /** All that it has, in their order. */
+  columns?: ImportColumn[]
+}
+
 /** Units were returned or shipped after the retention, when the record of their reservation is gone. lines has what is still sold. */
 export interface LateReturn {
   id: string
@@ -281,6 +313,7 @@ export interface Problem {
   /** Of a refused cart: every SKU of which there are too few units, and all of an any_of. */
   shortages?: Shortage[]
   shards?: ShardReadiness[]
+  reading?: ImportReading
 }
 
 /** For programs. /problems/{code} explains each. */

@@ -1,5 +1,5 @@
 // One SKU: what is left, where its units are, its rules, and what buyers hold.
-import {ask, attempt, clock, count, duration, el, field, json, keyed, local, say, skuLink, skuPath, stamp, text, units} from './ui.js';
+import {ask, attempt, clock, count, duration, el, field, json, keyed, local, say, skuLink, skuPath, stamp, text, units, when} from './ui.js';
 import {buttons} from './actions.js';
 import {link} from './after.js';
 import {release} from './find.js';
@@ -119,10 +119,10 @@ function policy(name) {
     ];
     if (sku.max_hold_seconds) rows.push(['Held at most, with extensions', duration(1000 * sku.max_hold_seconds)]);
     if (sku.backordered) rows.push(['Still to come for buyers', count(sku.backordered)]);
-    if (sku.expected_at) rows.push(['More expected', new Date(sku.expected_at).toLocaleString('en-GB')]);
-    for (const b of sku.borrowed ?? []) rows.push([`Goes back to ${b.from}`, `${count(b.quantity)}, at ${new Date(b.back_at).toLocaleString('en-GB')}`]);
-    if (sku.sale_starts_at) rows.push(['Opens', new Date(sku.sale_starts_at).toLocaleString('en-GB')]);
-    if (sku.sale_ends_at) rows.push(['Ends', new Date(sku.sale_ends_at).toLocaleString('en-GB')]);
+    if (sku.expected_at) rows.push(['More expected', when(sku.expected_at)]);
+    for (const b of sku.borrowed ?? []) rows.push([`Goes back to ${b.from}`, `${count(b.quantity)}, at ${when(b.back_at)}`]);
+    if (sku.sale_starts_at) rows.push(['Opens', when(sku.sale_starts_at)]);
+    if (sku.sale_ends_at) rows.push(['Ends', when(sku.sale_ends_at)]);
     keyed(list, rows, ([key]) => key, ([key]) => {
       const value = el('dd');
       return {element: el('div', {}, el('dt', {}, key), value), update: ([, v]) => text(value, v)};

@@ -92,7 +92,7 @@ export function skus() {
     ondrop(event) { event.preventDefault(); element.classList.remove('over'); if (event.dataTransfer.files[0]) take(event.dataTransfer.files[0]); },
   }, el('div.headline', {}, el('h1', {}, 'SKUs'), search, make, choose, save, stop, file), imported.element, bar, found,
   el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'All SKUs'}, table), more,
-  el('p.note.aside', {}, 'Drop the stock export of a shop, a spreadsheet or JSON anywhere on this page: first you see what it would do.'));
+  el('p.note.aside', {}, 'Drop the stock export of a shop, a spreadsheet or JSON anywhere on this page: first you see what it would do. ', el('a', {href: 'console/template.xlsx', download: 'skus.xlsx'}, 'A template for Excel')));
   refresh();
   return {title: 'SKUs', sku: live.sku, element, update(m) {
     if (!m.uncounted && Date.now() - read > REFRESH * Math.ceil(all.length / PAGE || 1)) refresh();

@@ -66,6 +66,9 @@ export function local(at) {
 
 export const day = (at) => new Date(at).toLocaleDateString('en-GB', {day: 'numeric', month: 'short'});
 
+// when is a time that nobody can misread: with the month in letters, and the zone.
+export const when = (at) => new Date(at).toLocaleString('en-GB', {weekday: 'short', day: 'numeric', month: 'short', year: 'numeric', hour: '2-digit', minute: '2-digit', second: new Date(at).getSeconds() ? '2-digit' : undefined, timeZoneName: 'short'});
+
 // stamp is a time with its day, unless that is today.
 export const stamp = (at) => (new Date(at).toDateString() === new Date().toDateString() ? '' : `${day(at)}, `) + clock(at);
 
@@ -129,7 +132,7 @@ async function refusal(answer) {
   const text = await answer.text();
   let problem = {};
   try { problem = JSON.parse(text); } catch { /* a demo's or a proxy's plain text */ }
-  return Object.assign(new Refusal(sentence(problem) ?? (text.trim() || `The answer was ${answer.status}.`)), {code: problem.code});
+  return Object.assign(new Refusal(sentence(problem) ?? (text.trim() || `The answer was ${answer.status}.`)), {code: problem.code, problem});
 }
 
 // sentence is what a problem says: what is wrong with each field, or else its detail.

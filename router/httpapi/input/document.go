@@ -7,6 +7,8 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"math"
+	"math/big"
 	"reflect"
 	"slices"
 	"strconv"
@@ -391,9 +393,18 @@ func (d *Document) integer(l *limit) int64 {
 		return 0
 	}
 	n, err := strconv.ParseInt(string(raw), 10, 64)
+	if err != nil { // 5.0 is 5, as programs write it that have only floats
+		exact, ok := new(big.Rat), false
+		if f, _ := strconv.ParseFloat(string(raw), 64); len(raw) < 40 && math.Abs(f) < 1e18 && (f != 0 || !bytes.ContainsAny(raw, "eE")) { // else it may take long
+			_, ok = exact.SetString(string(raw))
+		}
+		if ok && exact.IsInt() {
+			n, err = exact.Num().Int64(), nil
+		}
+	}
 	switch {
 	case err != nil && bytes.ContainsAny(raw, ".eE"):
-		d.wrong("", "must be a whole number, without fraction or exponent")
+		d.wrong("", "must be a whole number from "+l.span())
 	case err != nil || n < l.min || n > l.max:
 		d.wrong("", "must be "+l.span())
 	}

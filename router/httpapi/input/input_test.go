@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	stdjson "encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"reflect"
@@ -72,6 +73,20 @@ var bodies = []any{
 	api.PutSKURequest{}, api.PatchSKURequest{}, api.RestockRequest{}, api.AdjustRequest{}, api.PutTokenRequest{},
 }
 
+// TestWholeFloats: programs that have only floats write 5 as 5.0.
+func TestWholeFloats(t *testing.T) {
+	for text, want := range map[string]int64{"5.0": 5, "-5.000": -5, "1.2e3": 1200, "0.0": 0, "5.5": -1, "1e30": -1} {
+		var d Document
+		var got api.AdjustRequest
+		if d.Read([]byte(`{"reason":"x","delta":`+text+`}`), &got); d.Errors != nil {
+			got.Delta = -1
+		}
+		if got.Delta != want {
+			t.Errorf("%s is %d: %v", text, got.Delta, d.Errors)
+		}
+	}
+}
+
 // The most that reading a body may take. An object in the metadata of a patch is two bytes or
 // more, and becomes a map: that took 38 for each. An item of a batch that is no object is two
 // bytes, and becomes one with an error: that took 290 for each.
@@ -127,7 +142,10 @@ func checkRead(t *testing.T, kind reflect.Type, body []byte) {
 	}
 	strict := stdjson.NewDecoder(bytes.NewReader(body))
 	strict.DisallowUnknownFields()
-	if err := strict.Decode(other.Interface()); err != nil {
+	err := strict.Decode(other.Interface())
+	if wrong, ok := errors.AsType[*stdjson.UnmarshalTypeError](err); ok && strings.HasPrefix(wrong.Value, "number ") {
+		return // such as 5.0
+	} else if err != nil {
 		t.Fatalf("encoding/json does not take %q: %v", body, err)
 	}
 	for _, v := range []reflect.Value{got, other} {

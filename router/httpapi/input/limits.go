@@ -53,21 +53,26 @@ var limits = map[string]limit{
 	"buyer_id":            {min: 1, max: allocator.MaxBuyerLen},
 	"buyer_required":      {},
 	"code":                {min: 1, max: allocator.MaxReferenceLen},
-	"columns":             {is: func(s string) bool { return s == "" || len(Columns(s)) > 0 }, rule: "must name headings of the file by field, such as on_hand=Stock"},
+	"columns":             {is: func(s string) bool { return s == "" || stockfile.Columns(s) != nil }, rule: "must name headings of the file by field, such as on_hand=Stock"},
 	"components":          {max: allocator.MaxLines},
 	"consistency":         oneOf("strong"),
 	"counted":             {min: 0, max: int64(allocator.MaxOnHand)},
 	"counted_at":          {is: isTime, rule: timeRule},
 	"counts":              {min: 1, max: MaxItems, batch: true},
 	"cursor":              {max: allocator.MaxReferenceLen},
+	"dates":               oneOf("dmy", "mdy"),
+	"decimal":             oneOf("point", "comma"),
 	"default_ttl_seconds": {min: 1, max: maxTTLSeconds},
+	"delivery":            {min: 1, max: allocator.MaxReferenceLen},
 	"delta":               {min: -maxQuantity, max: maxQuantity},
 	"disposition":         oneOf(api.DispositionResell, api.DispositionWriteOff),
 	"dry_run":             yesOrNo,
+	"encoding":            {is: func(s string) bool { return stockfile.Encoding(s) != nil }, rule: "must be the name of an encoding, such as utf-8, windows-1250 or shift_jis"},
 	"existing":            oneOf("policy", "count", "policy,count", "count,policy"),
 	"expected_at":         {},
 	"from":                oneOf(api.FromUnshipped, api.FromShipped),
 	"happened_at":         {},
+	"heading":             {is: isLine, rule: "must be the number of a line up to 1000, or 0 if there are no headings"},
 	"id":                  {min: 1, max: allocator.MaxReferenceLen},
 	"idempotency_key":     {is: ValidKey, rule: KeyRule},
 	"instead_of":          {min: 1, max: allocator.MaxLines},
@@ -88,6 +93,8 @@ var limits = map[string]limit{
 	"older_than":          {is: isSeconds, rule: "must be a whole number of seconds"},
 	"on_hand":             {min: 0, max: maxQuantity},
 	"op":                  oneOf(api.ActionConfirm, api.ActionCancel, api.ActionExtend, api.ActionChange, api.ActionExchange, api.ActionReturn, api.ActionShip),
+	"opens_at":            {is: isTime, rule: timeRule},
+	"paused":              yesOrNo,
 	"plan":                {max: maxKeyLen},
 	"preorders":           oneOf("ready", "waiting"),
 	"prefix":              {is: isPrefix, rule: skuRule, name: true},
@@ -99,12 +106,16 @@ var limits = map[string]limit{
 	"reservations":        {min: 1, max: MaxItems, batch: true},
 	"revision":            {min: 1, max: 1<<53 - 1},
 	"role":                oneOf(formation.RoleRead, formation.RoleSell, formation.RoleStock, formation.RoleAdmin),
+	"rows":                oneOf("add", "first"),
 	"safety_stock":        {min: 0, max: maxQuantity},
 	"sale_ends_at":        {},
 	"sale_starts_at":      {},
+	"separator":           {is: isSeparator, rule: "must be comma, semicolon, tab, spaces, or one other character"},
 	"sha256":              {is: isSHA256, rule: "must be the SHA-256 of the token in 64 hexadecimal digits"},
 	"shard":               {is: isShard, rule: "must be a shard's number"},
+	"sheet":               {min: 1, max: maxKeyLen},
 	"since":               {is: isTime, rule: timeRule},
+	"skip":                {min: 1, max: maxCursor},
 	"sku":                 {is: isSKU, rule: skuRule, name: true},
 	"sku_prefix":          {is: isPrefix, rule: skuRule, name: true},
 	"skus":                {min: 1, max: MaxItems},
@@ -112,6 +123,7 @@ var limits = map[string]limit{
 	"split":               {},
 	"step":                {is: isStep, rule: "must be from 1 to 3600 seconds"},
 	"strict":              yesOrNo,
+	"sums":                oneOf("skip", "goods"),
 	"to":                  {min: 1, max: shardrpc.MaxNodeIDLen},
 	"to_sku":              {is: isSKU, rule: skuRule, name: true},
 	"token":               {min: 1, max: shardrpc.MaxNodeIDLen},
@@ -122,19 +134,7 @@ var limits = map[string]limit{
 	"wait_ms":             {min: 0, max: int64(router.MaxWait / time.Millisecond)},
 	"watch":               {},
 	"with":                oneOf("available"),
-}
-
-// Columns reads FIELD=HEADING,…; nil: it can't.
-func Columns(text string) map[string]string {
-	all := make(map[string]string)
-	for item := range strings.SplitSeq(text, ",") {
-		field, heading, ok := strings.Cut(item, "=")
-		if !ok || heading == "" || !stockfile.HasField(field) {
-			return nil
-		}
-		all[field] = heading
-	}
-	return all
+	"zone":                {is: isZone, rule: "must be the name of a time zone, such as Europe/Berlin or UTC"},
 }
 
 // Check says what is wrong with a parameter, after its name; "" when nothing is. plain: SKUs must be as format 3 has them.
@@ -188,6 +188,20 @@ func isBuyer(s string) bool { return len(s) <= allocator.MaxBuyerLen && utf8.Val
 const timeRule = "must be a time as in RFC 3339, such as 2026-11-27T20:00:00Z"
 
 func isTime(s string) bool { return new(api.Time).UnmarshalText([]byte(s)) == nil }
+
+func isZone(s string) bool {
+	_, err := time.LoadLocation(s)
+	return err == nil && s != "" && s != "Local"
+}
+
+func isSeparator(s string) bool {
+	return slices.Contains([]string{"comma", "semicolon", "tab", "spaces"}, s) || len(s) == 1 && s[0] < utf8.RuneSelf && !strings.ContainsAny(s, "\"\n\r\x00")
+}
+
+func isLine(s string) bool {
+	n, err := strconv.ParseUint(s, 10, 16)
+	return err == nil && n <= 1000
+}
 
 func isStep(s string) bool {
 	n, err := strconv.ParseUint(s, 10, 16)

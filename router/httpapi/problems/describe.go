@@ -26,6 +26,15 @@ type Error struct {
 // Error implements error.
 func (e *Error) Error() string { return e.Detail }
 
+// Unread is a stock file that was refused, with what is known of how it is read.
+type Unread struct {
+	Cause   error
+	Reading *api.ImportReading
+}
+
+// Error implements error.
+func (e *Unread) Error() string { return e.Cause.Error() }
+
 // Origin is where an error comes from.
 type Origin struct {
 	IDs     allocator.IDMark // of the cluster
@@ -54,8 +63,13 @@ func describeOther(err error, o Origin) *api.Problem {
 		change *formation.RefusedError
 		sold   router.ShippingUnknown
 		part   *router.ComponentOf
+		file   *Unread
 	)
 	switch {
+	case errors.As(err, &file):
+		p := describeOther(file.Cause, o)
+		p.Reading = file.Reading
+		return p
 	case errors.As(err, &wrong):
 		return invalid(wrong.Errors, o.Pointer)
 	case errors.As(err, &gone):

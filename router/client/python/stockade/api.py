@@ -229,6 +229,32 @@ class HistoryRow(TypedDict):
     committed: int  # Units sold that are still in the house, in the end.
 
 
+class ImportColumn(TypedDict):
+    heading: str
+    field: NotRequired[str]  # What it is taken for; absent: nothing.
+    example: NotRequired[str]  # Its first cell.
+
+
+class ImportOption(TypedDict):
+    value: str
+    result: NotRequired[str]  # What it makes of the file, by an example.
+
+
+class ImportPart(TypedDict):
+    parameter: str  # Of the import, which chooses it.
+    value: str
+    reason: str
+    asked: NotRequired[bool]  # It must be chosen: until then the rows that depend on it are refused.
+    options: NotRequired[list[ImportOption]]
+
+
+class ImportReading(TypedDict):
+    """How a stock file is read. Of one that is refused: as far as that is known."""
+
+    parts: NotRequired[list[ImportPart]]  # Those that matter for this file.
+    columns: NotRequired[list[ImportColumn]]  # All that it has, in their order.
+
+
 class LateReturn(TypedDict):
     """Units were returned or shipped after the retention, when the record of their reservation is gone. lines has what is still sold."""
 
@@ -283,6 +309,7 @@ class Problem(TypedDict):
     errors: NotRequired[list[FieldError]]
     shortages: NotRequired[list[Shortage]]  # Of a refused cart: every SKU of which there are too few units, and all of an any_of.
     shards: NotRequired[list[ShardReadiness]]
+    reading: NotRequired[ImportReading]
 
 
 class PurchaseToken(TypedDict):

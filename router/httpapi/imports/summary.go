@@ -1,4 +1,4 @@
-package httpapi
+package imports
 
 import (
 	"cmp"
@@ -10,22 +10,21 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/text/unicode/norm"
+
 	"stockade/allocator"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 )
 
-// plan stands for what an import does to each SKU, and behind a dash for what was booked, if the file does not tell. It
-// must be taken before that.
-func (im *importing) plan() string {
+// Plan stands for what an import does to each SKU, and behind a dash for what was booked, if the file does not tell. The results must be
+// those from before it is done.
+func (im *Import) Plan(results []api.ImportResult) string {
 	all := sha256.New()
-	for i := range im.steps {
-		s, row := &im.steps[i], &im.file.Rows[i]
-		why := ""
-		if s.err != nil {
-			why = s.err.Error()
-		}
-		fmt.Fprintf(all, "%q %s %q %s %s %s %s %d\n", row.SKU, s.outcome, why, given(row.Units), given(row.Counted), given(row.Booked), row.Fields, cmp.Or(row.Time, im.countedAt))
+	fmt.Fprintf(all, "%q %t %d\n", im.Delivery, im.Paused, im.OpensAt)
+	for i := range results {
+		r, row := &results[i], &im.File.Rows[i]
+		fmt.Fprintf(all, "%q %s %d %s %s %s %s %d\n", row.SKU, r.Outcome, r.Status, given(row.Units), given(row.Counted), given(row.Booked), row.Fields, cmp.Or(row.Time, im.CountedAt))
 	}
 	plan := hex.EncodeToString(all.Sum(nil)[:8])
 	if im.booked != nil {
@@ -35,8 +34,8 @@ func (im *importing) plan() string {
 	return plan
 }
 
-// outdated refuses an import that is not what was planned any more.
-func outdated(planned, now string) error {
+// Outdated refuses an import that is not what was planned any more.
+func Outdated(planned, now string) error {
 	detail := "the import would now do something else than its plan says: make a new one with dry_run=1"
 	_, then, _ := strings.Cut(planned, "-")
 	if _, booked, counts := strings.Cut(now, "-"); counts && then != "" && then != booked {
@@ -53,9 +52,17 @@ func given(n *int64) string {
 	return strconv.FormatInt(*n, 10)
 }
 
-// summary adds the results up.
-func (im *importing) summary(plan string, results []api.ImportResult) *api.ImportSummary {
-	s := &api.ImportSummary{DryRun: im.dry, Plan: plan, Changes: im.changes(results), Reasons: []api.ImportReason{}, Ignored: nonNil(im.file.Ignored), Sheets: nonNil(im.file.Sheets), Similar: nonNil(im.file.Similar)}
+// Summary adds the results up.
+func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
+	s := &api.ImportSummary{
+		Reading: im.File.Reading, Changes: largestChanges(results), Reasons: []api.ImportReason{}, Ignored: []string{}, Sheets: append([]string{}, im.File.Sheets...), Similar: alike(results),
+	}
+	for _, c := range s.Reading.Columns {
+		if c.Field == "" && c.Heading != "" {
+			s.Ignored = append(s.Ignored, c.Heading)
+		}
+	}
+	im.goods(s, results)
 	counts := map[api.ImportOutcome]*int{
 		api.ImportCreated: &s.Created, api.ImportChanged: &s.Changed, api.ImportSame: &s.Same, api.ImportSkipped: &s.Skipped, api.ImportRefused: &s.Refused,
 	}
@@ -74,7 +81,7 @@ func (im *importing) summary(plan string, results []api.ImportResult) *api.Impor
 			s.Reasons, lines = append(s.Reasons, api.ImportReason{Outcome: r.Outcome, Code: r.Problem.Code, Detail: inWords(r.Problem)}), append(lines, nil)
 		}
 		s.Reasons[n].Count++
-		lines[n] = append(lines[n], im.file.Rows[i].Lines...)
+		lines[n] = append(lines[n], im.File.Rows[i].Lines...)
 	}
 	for i := range s.Reasons {
 		r := &s.Reasons[i]
@@ -89,12 +96,12 @@ func (im *importing) summary(plan string, results []api.ImportResult) *api.Impor
 // mostChanges is how many changes a summary has: what is wrong in a file is most often far off.
 const mostChanges = 10
 
-// changes are those of SKUs that were there, the largest first.
-func (im *importing) changes(results []api.ImportResult) []api.ImportChange {
+// largestChanges are those of SKUs that were there.
+func largestChanges(results []api.ImportResult) []api.ImportChange {
 	all := []api.ImportChange{}
 	for i := range results {
-		if r, s := &results[i], &im.steps[i]; r.Outcome == api.ImportChanged {
-			all = append(all, api.ImportChange{SKU: r.SKU, Before: s.before, After: s.after})
+		if r := &results[i]; r.Outcome == api.ImportChanged {
+			all = append(all, api.ImportChange{SKU: r.SKU, Before: r.Before, After: r.After, Rules: r.Rules})
 		}
 	}
 	by := func(c api.ImportChange) int64 { return max(c.After-c.Before, c.Before-c.After) }
@@ -110,7 +117,72 @@ func ofEach(detail, sku string) string {
 	return strings.Replace(detail, " SKU "+sku+" ", " each SKU ", 1)
 }
 
-func nonNil(texts []string) []string { return append([]string{}, texts...) }
+// goods tells of the new SKUs when they are on sale, and shows some. A file that was misread gives itself away by the largest
+// numbers, or by a name that is unlike all others.
+func (im *Import) goods(s *api.ImportSummary, results []api.ImportResult) {
+	var all []int
+	forms, common := make([]string, len(results)), make(map[string]int)
+	for i := range results {
+		r := &results[i]
+		if r.Outcome != api.ImportCreated {
+			continue
+		}
+		all, forms[i], s.Units = append(all, i), formOf(r.SKU), s.Units+r.After
+		switch common[forms[i]]++; {
+		case r.Paused:
+			s.Paused++
+		case r.OpensAt == 0:
+			s.OnSale++
+		default:
+			s.FirstOpening, s.LastOpening = min(cmp.Or(s.FirstOpening, r.OpensAt), r.OpensAt), max(s.LastOpening, r.OpensAt)
+		}
+	}
+	s.New = []api.ImportNew{}
+	for _, kind := range []struct {
+		why string
+		by  func(i int) int64
+	}{{"first", func(i int) int64 { return int64(i) }}, {"largest", func(i int) int64 { return -results[i].After }}, {"strangest", func(i int) int64 { return int64(common[forms[i]]) }}} {
+		for n := 0; len(all) > 0 && (n < someOfEach || len(all)+len(s.New) <= 3*someOfEach); n++ {
+			i := slices.MinFunc(all, func(a, b int) int { return cmp.Compare(kind.by(a), kind.by(b)) })
+			all = slices.DeleteFunc(all, func(other int) bool { return other == i })
+			row := &im.File.Rows[i]
+			s.New = append(s.New, api.ImportNew{SKU: row.SKU, Name: row.Name, Units: results[i].After, Rules: results[i].Rules, Why: kind.why})
+		}
+	}
+}
+
+// someOfEach is how many of the first, of the largest and of the strangest new SKUs are shown.
+const someOfEach = 3
+
+// formOf is the same for names such as TEE-1 and SHIRT-27.
+func formOf(name string) string {
+	return string(slices.Compact([]rune(strings.Map(func(r rune) rune {
+		switch {
+		case r >= '0' && r <= '9':
+			return '9'
+		case r >= 'A' && r <= 'Z':
+			return 'A'
+		case r >= 'a' && r <= 'z':
+			return 'a'
+		}
+		return r
+	}, name))))
+}
+
+// alike finds SKUs that only look the same, and names some.
+func alike(results []api.ImportResult) []string {
+	const most = 50
+	pairs, seen := []string{}, make(map[string]string, len(results))
+	for i := range results {
+		sku := results[i].SKU
+		folded := strings.ToLower(norm.NFKC.String(sku))
+		if other := seen[folded]; other != "" && other != sku && len(pairs) < most {
+			pairs = append(pairs, other+" and "+sku)
+		}
+		seen[folded] = sku
+	}
+	return pairs
+}
 
 // inWords is the detail of a problem, with all that is wrong with a row.
 func inWords(p *api.Problem) string {
@@ -161,22 +233,4 @@ func ranges(lines []int) string {
 		parts = append(parts, part)
 	}
 	return strings.Join(parts, ", ")
-}
-
-// importLog is what the log and the diary say of an import.
-type importLog struct {
-	Created int `json:"created"`
-	Changed int `json:"changed,omitzero"`
-	Refused int `json:"refused"`
-	changedSKUs
-}
-
-func logged(s *api.ImportSummary, results []api.ImportResult) *importLog {
-	l := &importLog{Created: s.Created, Changed: s.Changed, Refused: s.Refused}
-	for i := range results {
-		if o := results[i].Outcome; o == api.ImportCreated || o == api.ImportChanged {
-			l.add(results[i].SKU)
-		}
-	}
-	return l
 }

@@ -1,18 +1,22 @@
-package stockfile
+package imports
 
 import (
 	"encoding/json"
+	"errors"
+	"io"
 	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/xuri/excelize/v2"
+
 	"stockade/router/api"
 )
 
-// exported are the fields of an export, in their order. Read reads them all.
+// exported are the fields of an export, in their order. An import reads them all.
 var exported = []string{
-	fieldSKU, fieldAvailable, fieldOnHand, fieldBooked, fieldSafety, "backorder_limit", "low_at", "max_per_reservation", "max_per_buyer", "default_ttl_seconds", "max_ttl_seconds",
-	"late_confirm", "sale_starts_at", "sale_ends_at", "watch", "require_token", "buyer_required", "components", "metadata", "expected_at", "limit_group", "max_hold_seconds",
+	"sku", "available", "on_hand", "booked", "safety_stock", "backorder_limit", "low_at", "max_per_reservation", "max_per_buyer", "default_ttl_seconds", "max_ttl_seconds",
+	"late_confirm", "sale_starts_at", "sale_ends_at", "watch", "require_token", "buyer_required", "components", "metadata", "expected_at", "limit_group", "max_hold_seconds", "name",
 }
 
 // Headings is the first row of an export. By its byte-order mark spreadsheets know UTF-8.
@@ -40,7 +44,7 @@ func Cells(s *api.SKU) []string {
 		literal(s.SKU), number(there), number(s.OnHand), number(s.Booked), number(s.SafetyStock), number(s.BackorderLimit), number(s.LowAt), number(s.MaxPerReservation), number(s.MaxPerBuyer),
 		number(s.DefaultTTLSeconds), number(s.MaxTTLSeconds), string(s.LateConfirm), moment(s.SaleStartsAt), moment(s.SaleEndsAt),
 		strconv.FormatBool(s.Watch), strconv.FormatBool(s.RequireToken), strconv.FormatBool(s.BuyerRequired), components, string(s.Metadata), moment(s.ExpectedAt),
-		literal(s.LimitGroup), number(s.MaxHoldSeconds),
+		literal(s.LimitGroup), number(s.MaxHoldSeconds), literal(api.NameIn(s.Metadata)),
 	}
 }
 
@@ -53,4 +57,21 @@ func literal(text string) string {
 		return `="` + strings.ReplaceAll(text, `"`, `""`) + `"`
 	}
 	return text
+}
+
+// Template writes an empty workbook with the console's words as headings. Its formats keep a spreadsheet from making a number or a
+// date of a SKU.
+func Template(w io.Writer) error {
+	const sheet, text = "Sheet1", 49
+	book := excelize.NewFile()
+	var errs []error
+	style := func(s excelize.Style) int {
+		id, err := book.NewStyle(&s)
+		errs = append(errs, err)
+		return id
+	}
+	texts, times, bold := style(excelize.Style{NumFmt: text}), style(excelize.Style{CustomNumFmt: new("yyyy-mm-dd hh:mm")}), style(excelize.Style{Font: &excelize.Font{Bold: true}})
+	return errors.Join(append(errs, book.SetColStyle(sheet, "A:B", texts), book.SetColStyle(sheet, "G:H", times), book.SetColWidth(sheet, "A", "H", 22),
+		book.SetSheetRow(sheet, "A1", &[]string{"SKU", "Name", "On hand", "Units per buyer", "Units per reservation", "Kept back", "Opens", "Ends"}),
+		book.SetRowStyle(sheet, 1, 1, bold), book.Write(w))...)
 }

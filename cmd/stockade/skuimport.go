@@ -1,0 +1,258 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"stockade/allocator"
+	"stockade/cmd/stockade/admin"
+	"stockade/router/api"
+	"stockade/router/httpapi/imports"
+	"stockade/router/httpapi/input"
+	"stockade/router/httpapi/problems"
+	"stockade/router/stockfile"
+	"stockade/shard/sleep"
+)
+
+// importFlags are the parameters of an import that are texts, each with its help.
+var importFlags = [][2]string{
+	{"existing", "what to change of SKUs that exist: `policy,count`, or one of them"},
+	{"booked", "`now`: nothing came in or left since the count, for a file without the column booked"},
+	{"delivery", "the units have come in with the delivery `REFERENCE`: add them, once for each SKU"},
+	{"encoding", "the `NAME` of the file's encoding, such as windows-1250"},
+	{"separator", "what is between cells: `comma`, semicolon, tab, spaces, or one character"},
+	{"sheet", "the `NAME` of the sheet of a workbook"},
+	{"heading", "the `LINE` with the headings; 0: there are none"},
+	{"columns", "which columns to take, as `FIELD=HEADING,...`; #3 is the third, and no heading is none"},
+	{"decimal", "the decimal mark: `point` or comma"},
+	{"dates", "the order of dates such as 1/5/2027: `dmy` or mdy"},
+	{"zone", "the time `ZONE` of times without one, such as Europe/Berlin"},
+	{"rows", "several rows of one SKU: `add` them up, or take the first"},
+	{"locations", "`all`: the file has all places where its SKUs are, so add them up"},
+	{"skip", "the places and conditions that are no stock, as `NAME,...`, or none"},
+	{"sums", "rows that may add others up: `skip` them, or they are goods"},
+}
+
+func newSKUImportCommand() *cobra.Command {
+	cmd := withAPI(&cobra.Command{
+		Use:   "import FILE",
+		Short: "Create and change many SKUs from a file",
+		Long: `Create a SKU for each row of FILE: the stock export of a shop, a spreadsheet (.xlsx,
+.csv, .txt), or JSON, of any size. - reads standard input.
+
+--dry-run shows how the file is read and what would happen, and changes nothing.
+Each part of the reading has a flag. Where a file may mean two things it says so,
+and names the flag. Rows that are wrong keep no others, and an import can be
+repeated: SKUs that exist stay as they are, unless --existing or --delivery says
+what to change.`,
+		Example: `  stockade sku import inventory.csv --dry-run
+  stockade sku import tonight.xlsx --opens-at 2026-11-27T20:00:00+01:00
+  stockade sku import note.csv --delivery DN-4711
+  stockade sku import edited-export.csv --existing policy,count`,
+		Args: cobra.ExactArgs(1),
+	})
+	f := cmd.Flags()
+	f.SortFlags = false
+	f.Bool("dry-run", false, "say what would happen, and change nothing")
+	f.Bool("paused", false, "new SKUs are paused")
+	addMomentFlag(cmd, new(api.Time), "opens-at", "when new SKUs open, unless their rows say")
+	addMomentFlag(cmd, new(api.Time), "counted-at", "when the units were counted, for a file without the column counted_at")
+	for _, flag := range importFlags {
+		f.String(flag[0], "", flag[1])
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		u, err := newUpload(cmd)
+		if err == nil {
+			err = u.read(args[0])
+		}
+		if err != nil {
+			return err
+		}
+		failed := u.send()
+		s := u.Summary(u.results)
+		s.DryRun, s.Plan = u.parameter("dry_run") != "", u.Plan(u.results)
+		if failed != nil && u.sent == 0 {
+			return translate(cmd, "", failed)
+		}
+		if err := output(cmd, s, showImport); err != nil || s.Refused == 0 {
+			return err
+		}
+		return fmt.Errorf("refused: %d of %d SKUs in %s", s.Refused, s.Created+s.Changed+s.Same+s.Refused, args[0])
+	}
+	return cmd
+}
+
+// upload reads a file here, since sums, marks and rows of one SKU are judged over all of it, and sends its finished rows in parts.
+type upload struct {
+	*imports.Import
+	cmd     *cobra.Command
+	client  *admin.Client
+	results []api.ImportResult // by row
+	sent    int                // rows that were answered
+}
+
+// parameter gives the flag for one of the API; "": it is not set.
+func (u *upload) parameter(name string) string {
+	if value := u.cmd.Flags().Lookup(strings.ReplaceAll(name, "_", "-")).Value; value.Type() != "bool" || value.String() == "true" {
+		return value.String()
+	}
+	return ""
+}
+
+func newUpload(cmd *cobra.Command) (u *upload, err error) {
+	u = &upload{cmd: cmd}
+	for _, flag := range importFlags {
+		if name, value := flag[0], u.parameter(flag[0]); value != "" && input.Check(name, value, false) != "" {
+			return nil, usagef(cmd, "--%s %s", name, input.Check(name, value, false))
+		}
+	}
+	var wrong []api.FieldError
+	if u.Import, wrong = imports.New(u.parameter); wrong != nil {
+		return nil, usagef(cmd, "--%s %s", wrong[0].Parameter, asFlags(wrong[0].Detail))
+	}
+	u.client, err = clientFor(cmd)
+	return u, err
+}
+
+func (u *upload) read(name string) error {
+	file := u.cmd.InOrStdin()
+	if name != "-" {
+		opened, err := os.Open(name)
+		if err != nil {
+			return err // it names the file
+		}
+		defer func() { _ = opened.Close() }() // it was only read
+		if is, err := opened.Stat(); err == nil && is.IsDir() {
+			return fmt.Errorf("%s is a directory: name a file in it", name)
+		}
+		file = opened
+	}
+	shown := newProgress(u.cmd, file)
+	err := u.Read(shown, u.parameter, stockfile.Options{Large: true, Language: cmp.Or(os.Getenv("LC_ALL"), os.Getenv("LANG")), Exists: func(sku string) bool {
+		_, err := u.client.Do(u.cmd.Context(), admin.Request{Method: http.MethodGet, Path: skuPath(sku, "")})
+		return err == nil
+	}})
+	shown.clear()
+	if _, ours := errors.AsType[stockfile.Error](err); ours {
+		w := tabwriter.NewWriter(u.cmd.ErrOrStderr(), 0, 0, 2, ' ', 0)
+		showReading(w, &u.File.Reading, true)
+		_ = w.Flush() // the error below says what matters
+		return fmt.Errorf("%s %s", name, asFlags(err.Error()))
+	}
+	return err
+}
+
+// A part has so many rows or bytes: a second of work, and well within the limits of a request.
+const (
+	partRows  = 10_000
+	partBytes = 8 << 20
+)
+
+// send sends all rows that can be taken. After a part that failed as a whole the rest is not sent, and has its problem.
+func (u *upload) send() (failed error) {
+	u.results = make([]api.ImportResult, len(u.File.Rows))
+	var rows, bundles []int // components come before what consists of them
+	for i := range u.results {
+		var unfit bool
+		if u.results[i], unfit = u.Unfit(i); unfit {
+			continue
+		}
+		if strings.Contains(u.File.Rows[i].Fields, `,"components":[`) {
+			bundles = append(bundles, i)
+		} else {
+			rows = append(rows, i)
+		}
+	}
+	rows = append(rows, bundles...)
+	for rest := rows; len(rest) > 0; {
+		n, size := 0, 0
+		for ; n < min(len(rest), partRows) && size < partBytes; n++ {
+			size += len(u.File.Rows[rest[n]].Fields)
+		}
+		if failed = u.insist(rest[:n]); failed != nil {
+			u.giveUp(rest, failed)
+			break
+		}
+		if rest, u.sent = rest[n:], u.sent+n; len(rows) > n {
+			fmt.Fprintf(u.cmd.ErrOrStderr(), "%d of %d rows\n", u.sent, len(rows))
+		}
+	}
+	return failed
+}
+
+// giveUp gives rows that have no result the problem that ended the import.
+func (u *upload) giveUp(rows []int, why error) {
+	p := problems.New(problems.UnknownOutcome, "The import ended here: "+why.Error()+". Import the file again: nothing is done twice.")
+	for _, i := range rows {
+		if r := &u.results[i]; r.Outcome == "" {
+			r.Outcome, r.Status, r.Problem = api.ImportRefused, p.Status, p
+		}
+	}
+}
+
+// How often rows are sent whose shard, or whose node, does not answer, and the pause before the next time.
+const (
+	importTries = 5
+	importPause = time.Second
+)
+
+// insist sends rows until each has a final answer. One that was sent before, and now exists as the row says, is done.
+func (u *upload) insist(rows []int) error {
+	for try := 1; ; try++ {
+		err := u.post(u.cmd.Context(), rows)
+		if err == nil {
+			rows = slices.DeleteFunc(slices.Clone(rows), func(i int) bool {
+				r, row := &u.results[i], &u.File.Rows[i]
+				if try > 1 && r.Problem != nil && r.Problem.Code == allocator.CodeSKUExists.String() && r.Rules == "" && row.Units != nil && r.Before == *row.Units {
+					r.Outcome, r.Status, r.Problem = api.ImportSame, http.StatusOK, nil
+				}
+				return r.Problem == nil || !r.Problem.Retryable
+			})
+		}
+		p, answered := errors.AsType[*admin.Problem](err)
+		if len(rows) == 0 || try == importTries || answered && !p.Retryable || try == 1 && u.sent == 0 && admin.Unreached(err) || !sleep.For(u.cmd.Context(), importPause) {
+			return err
+		}
+		fmt.Fprintf(u.cmd.ErrOrStderr(), "%d rows are sent again\n", len(rows))
+	}
+}
+
+// post sends rows once, and notes their results in the terms of the file.
+func (u *upload) post(ctx context.Context, rows []int) error {
+	var body []byte
+	for _, i := range rows {
+		body = u.File.Rows[i].Finished(body, u.Count)
+	}
+	query := make(map[string]string)
+	for _, name := range imports.Parameters {
+		query[name] = u.parameter(name)
+	}
+	answer, err := u.client.Stream(ctx, admin.Request{
+		Method: http.MethodPost, Path: "/v1/skus/import", Query: query, Header: map[string]string{"Content-Type": "application/x-ndjson"}, Body: bytes.NewReader(body),
+	})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = answer.Close() }()
+	lines := json.NewDecoder(answer)
+	for _, i := range rows {
+		var r api.ImportResult
+		if err := lines.Decode(&r); err != nil {
+			return fmt.Errorf("read the answer: %w", err)
+		}
+		u.results[i] = u.Adopt(i, r)
+	}
+	return nil
+}

@@ -1,0 +1,94 @@
+// How a file is read, and the choice of another reading. What was chosen is kept for the next file with the same headings.
+import {el} from './ui.js';
+import {RULES} from './rules.js';
+
+const FIELDS = {
+  '': 'Nothing', sku: 'SKU', name: 'Name', on_hand: 'Units in the house', available: 'Units for sale', stock: 'Units', reserved: 'Units that are promised', unsellable: 'Units that can’t be sold',
+  place: 'Place', condition: 'Condition', ...RULES,
+};
+const ADDED = ['on_hand', 'available', 'stock', 'reserved', 'unsellable', 'place', 'condition']; // several columns can have these
+const PARTS = {
+  encoding: 'Encoding', separator: 'Separator', sheet: 'Sheet', heading: 'Line of the headings', columns: 'Columns', decimal: 'Decimal mark', dates: 'Dates', zone: 'Time zone',
+  rows: 'Several rows of one SKU', skip: 'Left out', sums: 'Rows that may be sums',
+};
+const VALUES = {add: 'add them up', first: 'take the first', dmy: 'day first', mdy: 'month first', skip: 'leave them out', goods: 'they are goods'};
+const KEPT = ['encoding', 'separator', 'sheet', 'heading', 'columns', 'decimal', 'dates', 'zone', 'rows', 'skip'];
+
+const formOf = (r) => `reading ${JSON.stringify(r.columns.map((c) => c.heading))}`;
+const listed = (text) => [...text.matchAll(/"((?:[^"]|"")*)"|[^,]+/g)].map((m) => m[1]?.replaceAll('""', '"') ?? m[0]).filter((v) => v !== 'none');
+const joined = (values) => [...new Set(values)].map((v) => (/[,"]/.test(v) ? `"${v.replaceAll('"', '""')}"` : v)).join(',') || 'none';
+
+// reading shows one. changed is called when something else was chosen.
+export function reading(/** @type {() => void} */ changed) {
+  let chosen = {};
+  let form = '';
+  let kept = false;
+  const summary = el('summary');
+  const body = el('div');
+  const element = el('details.reading', {}, summary, body);
+  const choose = (name, value) => { chosen[name] = value; changed(); };
+  const pairs = () => chosen.columns?.split(/,(?=[a-z_]+=)/).filter(Boolean) ?? [];
+
+  // point says what a column is for. The others keep what they are for, unless only one can be for that.
+  const point = (r, at, field) => {
+    const {field: before = '', heading} = r.columns[at];
+    const others = r.columns.flatMap((c, i) => (i !== at && before && c.field === before ? [`${before}=#${i + 1}`] : []));
+    const rest = pairs().filter((p) => !p.endsWith(`=#${at + 1}`) && !p.endsWith(`=${heading}`) && !p.startsWith(`${before}=`) && !(p.startsWith(`${field}=`) && (p === `${field}=` || !ADDED.includes(field))));
+    choose('columns', [...rest, ...(before && !others.length ? [`${before}=`] : others), ...(field ? [`${field}=#${at + 1}`] : [])].join(','));
+  };
+  const control = (p) => {
+    const {parameter: name, value} = p;
+    const options = name === 'zone' ? [...new Set([value, 'UTC', ...Intl.supportedValuesOf('timeZone')])].map((z) => ({value: z})) : p.options ?? [];
+    if (name === 'heading') return el('input', {name, type: 'number', min: 0, max: 1000, value, onchange: (e) => choose(name, e.target.value)});
+    if (name === 'skip') {
+      const out = listed(value);
+      return el('span.choices', {}, ...options.map((o, i) => el('label', {}, el('input', {name: `skip${i}`, type: 'checkbox', checked: out.includes(o.value),
+        onchange: (e) => choose(name, joined(e.target.checked ? [...out, o.value] : out.filter((v) => v !== o.value)))}), ` ${o.value}: ${o.result}`)));
+    }
+    const said = (o) => [VALUES[o.value] ?? (name === 'columns' ? o.value.replace(/^\w+=$/, 'yes and no').replace(/\w+=/g, '').replaceAll(',', ' + ') : o.value), o.result].filter(Boolean).join(': ');
+    const all = p.asked || !value || options.some((o) => o.value === value) ? options : [{value}, ...options];
+    return el('select', {name, onchange: (e) => choose(name, name === 'columns' ? [...pairs(), e.target.value].join(',') : e.target.value)},
+      p.asked ? el('option', {value: '', disabled: true, selected: true}, 'Choose …') : null, ...all.map((o) => el('option', {value: o.value, selected: !p.asked && o.value === value}, said(o))));
+  };
+  const part = (p) => el(p.parameter === 'skip' ? 'div.field' : 'label.field', {}, el('span', {}, PARTS[p.parameter]), control(p),
+    el(p.asked ? 'small.bad' : 'small.note', {}, p.parameter === 'zone' && !chosen.zone ? 'that of this browser' : p.reason));
+  const columns = (r) => el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Columns of the file'}, el('table.columns', {}, el('tbody', {},
+    el('tr', {}, ...r.columns.map((c, i) => el('th', {scope: 'col'}, c.heading || `Column ${i + 1}`))),
+    el('tr', {}, ...r.columns.map((c) => el('td.note', {}, c.example ?? ''))),
+    el('tr', {}, ...r.columns.map((c, i) => el('td', {}, el('select', {name: `column${i}`, ariaLabel: `What ${c.heading || `column ${i + 1}`} is`, onchange: (e) => point(r, i, e.target.value)},
+      ...Object.entries({...FIELDS, [c.field ?? '']: FIELDS[c.field ?? ''] ?? c.field}).map(([value, name]) => el('option', {value, selected: value === (c.field ?? '')}, name)))))))));
+
+  return {
+    element,
+    parameters: () => ({zone: Intl.DateTimeFormat().resolvedOptions().timeZone, ...Object.fromEntries(Object.entries(chosen).filter(([, v]) => v))}),
+    reset() { [chosen, form, kept, element.open] = [{}, '', false, false]; },
+
+    // recall takes what was chosen for such a file before, once, and tells whether there is something.
+    recall(r) {
+      if (form || !r?.columns) return false;
+      chosen = JSON.parse(localStorage.getItem(form = formOf(r))) ?? {};
+      const now = Object.fromEntries((r.parts ?? []).map((p) => [p.parameter, p]));
+      if (now.encoding?.value.startsWith('utf')) delete chosen.encoding; // the file tells
+      for (const name of ['decimal', 'dates']) if (now[name] && !now[name].asked) delete chosen[name];
+      if (!now.sheet?.options.some((o) => o.value === chosen.sheet)) delete chosen.sheet;
+      if (chosen.skip) chosen.skip = joined([...listed(chosen.skip), ...listed(now.skip?.value ?? '')]);
+      kept = Object.keys(chosen).length > 0;
+      return kept;
+    },
+    keep() { localStorage.setItem(form, JSON.stringify(chosen, KEPT)); },
+
+    show(r, open) {
+      element.hidden = !r?.parts && !r?.columns;
+      if (element.hidden) return;
+      const focus = element.contains(document.activeElement) && document.activeElement.name;
+      const parts = (r.parts ?? []).filter((p) => p.parameter !== 'columns' || p.options);
+      const asked = (r.parts ?? []).some((p) => p.asked);
+      const taken = (r.columns ?? []).flatMap((c, i) => (c.field ? [`${FIELDS[c.field] ?? c.field} from “${c.heading || `column ${i + 1}`}”`] : []));
+      summary.replaceChildren(el('b', {}, asked ? 'How shall it be read?' : kept ? 'Read as the last such file' : 'How it is read'), ` ${taken.join(', ')}`);
+      element.open ||= asked || open;
+      body.replaceChildren(...[r.columns && columns(r), el('div.parts', {}, ...parts.map(part)),
+        kept && el('button', {onclick() { localStorage.removeItem(form); [chosen, kept] = [{}, false]; changed(); }}, 'Forget what was chosen')].filter(Boolean));
+      if (focus) body.querySelector(`[name=${focus}]`)?.focus();
+    },
+  };
+}

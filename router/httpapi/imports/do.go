@@ -1,0 +1,187 @@
+package imports
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"stockade/allocator"
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/httpapi/input"
+	"stockade/router/httpapi/problems"
+	"stockade/shard/shardrpc"
+	"stockade/shard/sleep"
+)
+
+// parallel is how many SKUs are changed at the same time: enough to share log entries, few enough to leave room for sales.
+const parallel = 1000
+
+// What a shard could not take, or did not answer, is tried so often, with such a pause: longer than the election of a leader takes.
+const (
+	tries = 4
+	pause = 500 * time.Millisecond
+)
+
+// passing reports whether an error may be over soon.
+func passing(err error) bool {
+	gone, unavailable := errors.AsType[*router.Unavailable](err)
+	_, unknown := errors.AsType[*router.UnknownOutcome](err)
+	return unknown || unavailable && (!gone.Local || gone.Reason != shardrpc.ReasonNotReady) // that one waits for an upgrade
+}
+
+// insist tries again while errors are passing.
+func insist(ctx context.Context, try func() error) error {
+	for n := 1; ; n++ {
+		if err := try(); n == tries || !passing(err) || !sleep.For(ctx, pause) {
+			return err
+		}
+	}
+}
+
+// Do does what the steps say. Counts come first: one that is refused must leave its row's policy as it is. Components come before what
+// consists of them.
+func (im *Import) Do(ctx context.Context) {
+	key := rand.Text() // so a step that is tried again is done once
+	_ = insist(ctx, func() error {
+		for i := range im.steps {
+			if s := &im.steps[i]; passing(s.err) {
+				s.err = nil
+			}
+		}
+		im.count(ctx, key)
+		for _, bundles := range []bool{false, true} {
+			_ = router.InParallel(parallel, len(im.steps), func(i int) error {
+				if s := &im.steps[i]; s.err == nil && (s.put != nil && len(s.put.Components) > 0) == bundles {
+					s.err = im.finish(ctx, s, im.File.Rows[i].SKU, key)
+				}
+				return nil
+			})
+			if i := slices.IndexFunc(im.steps, func(s step) bool { return passing(s.err) }); i >= 0 {
+				im.postpone(im.steps[i].err)
+				return im.steps[i].err
+			}
+		}
+		return nil
+	})
+}
+
+// postpone leaves the bundles for the next try: their components may be missing.
+func (im *Import) postpone(why error) {
+	for i := range im.steps {
+		if s := &im.steps[i]; s.err == nil && s.put != nil {
+			s.err = why
+		}
+	}
+}
+
+// count brings the counts in.
+func (im *Import) count(ctx context.Context, key string) {
+	var all []*step
+	for i := range im.steps {
+		if s := &im.steps[i]; s.err == nil && s.count != nil {
+			all = append(all, s)
+		}
+	}
+	for part := range slices.Chunk(all, input.MaxItems) {
+		counts := make([]api.CountItem, len(part))
+		for i, s := range part {
+			counts[i], counts[i].IdempotencyKey = *s.count, key
+		}
+		done, err := im.Router.Counts(ctx, counts)
+		for i, s := range part {
+			if s.err = err; err == nil {
+				s.err = done[i].Err
+			}
+			if s.err != nil {
+				continue
+			}
+			if s.count, s.After = nil, done[i].OnHand; s.put != nil && done[i].Short > 0 { // the policy says so to all shards
+				s.put.IfMatch = done[i].Version
+			}
+		}
+	}
+}
+
+// finish does the rest of a step.
+func (im *Import) finish(ctx context.Context, s *step, sku, key string) error {
+	if s.put != nil {
+		s.put.Key = key
+		if _, err := im.Router.StoreSKU(ctx, s.put); err != nil {
+			return err
+		}
+		s.put = nil
+	}
+	if s.delivered != nil {
+		done, err := im.Router.Restock(ctx, sku, im.Delivery, s.delivered)
+		if err != nil {
+			return err
+		}
+		if s.delivered = nil; done.Replayed && s.Rules == "" && s.Outcome == api.ImportChanged {
+			s.Outcome, s.After = api.ImportSame, s.Before
+		}
+	}
+	return nil
+}
+
+// Results tells what becomes of each row, or has.
+func (im *Import) Results() []api.ImportResult {
+	all := make([]api.ImportResult, len(im.steps))
+	for i := range all {
+		all[i] = im.result(i, &im.steps[i])
+	}
+	return all
+}
+
+// Unfit gives the result of a row that is not taken, whatever there is of its SKU; false: it is no such row.
+func (im *Import) Unfit(row int) (api.ImportResult, bool) {
+	s := step{err: im.wrong(&im.File.Rows[row])}
+	return im.result(row, &s), s.err != nil
+}
+
+// Adopt puts the result that a finished row had elsewhere into the terms of the file: its line, and its headings.
+func (im *Import) Adopt(row int, r api.ImportResult) api.ImportResult {
+	of := &im.File.Rows[row]
+	if r.Problem != nil && r.Problem.Code == problems.Invalid {
+		errs := r.Problem.Errors
+		for i, e := range errs {
+			if own := of.Uncounted(); own != nil && strings.Contains(e.Detail, "columns=on_hand=available") {
+				errs[i] = *own
+			} else if e.Pointer != nil && *e.Pointer == "/on_hand" && of.Units == nil {
+				errs[i] = of.WithoutUnits()
+			}
+		}
+		return im.result(row, &step{err: &router.Invalid{Errors: of.Named(errs)}})
+	}
+	if r.Line = of.Lines[0]; r.Outcome == "" && r.Problem != nil { // a node of the first release has answered
+		r.Outcome = api.ImportRefused
+	}
+	r.Outcome = cmp.Or(r.Outcome, api.ImportCreated)
+	return r
+}
+
+func (im *Import) result(i int, s *step) api.ImportResult {
+	row, r := &im.File.Rows[i], s.ImportResult
+	if r.Line, r.SKU, r.Status = row.Lines[0], row.SKU, http.StatusOK; r.Outcome == api.ImportCreated {
+		r.Status = http.StatusCreated
+	}
+	if s.err == nil {
+		return r
+	}
+	p := problems.Describe(s.err, problems.Origin{Op: "import_skus", Keyed: true})
+	if p.Code == problems.UnknownOutcome {
+		p.Detail = "No answer came in time, so it may have been done or not. Import the file again: nothing is done twice."
+	}
+	if p.Code != allocator.CodeSKUExists.String() { // else it says what differs
+		r = api.ImportResult{Line: r.Line, SKU: r.SKU}
+	}
+	if r.Outcome, r.Status, r.Problem = api.ImportRefused, p.Status, p; row.Skipped != "" {
+		r.Outcome = api.ImportSkipped
+	}
+	return r
+}

@@ -1,0 +1,83 @@
+package imports
+
+import (
+	"bytes"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/xuri/excelize/v2"
+
+	"stockade/router/api"
+	"stockade/router/stockfile"
+)
+
+func unknown(c api.ImportColumn) bool { return c.Field == "" }
+
+// TestExport: what is exported is read again, whatever the name is, and no field of a SKU is forgotten.
+func TestExport(t *testing.T) {
+	sku := api.SKU{Sums: api.Sums{Available: 95, OnHand: 130, Booked: 120, SafetyStock: 10}, Metadata: []byte(`{"a":"b;c","name":"Two  spaces"}`)}
+	sku.BackorderLimit, sku.LowAt = 5, 20
+	sku.MaxPerBuyer, sku.MaxTTLSeconds, sku.DefaultTTLSeconds, sku.LateConfirm = 2, 600, 60, api.LateConfirmReject
+	sku.SaleStartsAt, sku.Watch, sku.BuyerRequired = 1_790_000_000_000, true, true
+	for _, name := range []string{"demo", "00417", "=1+1", "@a", `-5" "x`, "'tis", "12/5", "MAR-1", "TEE BLACK XL", "Mütze"} {
+		sku.SKU = name
+		var text strings.Builder
+		w := csv.NewWriter(&text)
+		w.Comma = ';' // as a German Excel saves it
+		if err := w.WriteAll([][]string{Headings(), Cells(&sku)}); err != nil {
+			t.Fatal(err)
+		}
+		if formula := strings.Contains(text.String(), `="`); formula != strings.ContainsAny(name, "0=@-/'") {
+			t.Errorf("a spreadsheet may change %s", text.String())
+		}
+		f, err := stockfile.Read(strings.NewReader(text.String()), stockfile.Options{})
+		if err != nil || len(f.Rows) != 1 || len(f.Rows[0].Errors) > 0 || slices.ContainsFunc(f.Reading.Columns, unknown) {
+			t.Fatalf("%s: %+v, %v", text.String(), f, err)
+		}
+		r := &f.Rows[0]
+		var got api.ImportSKU
+		if err := json.Unmarshal(r.Finished(nil, false), &got); err != nil || got.SKU != name || *r.Units != 100 || *r.Counted != 130 || *r.Booked != 120 {
+			t.Errorf("%s: %s, %v", name, r.Finished(nil, false), err)
+		}
+		want := api.PatchSKURequest{SafetyStock: 10, PolicyRequest: api.PolicyRequest(sku.Policy), Metadata: sku.Metadata}
+		if !reflect.DeepEqual(got.PatchSKURequest, want) {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[api.ImportSKU]()) {
+		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); !field.Anonymous && !slices.Contains(exported, name) {
+			t.Errorf("an export lacks %s", name)
+		}
+	}
+}
+
+// TestTemplate fills it in as a merchandiser would: each of its headings means something.
+func TestTemplate(t *testing.T) {
+	var file bytes.Buffer
+	if err := Template(&file); err != nil {
+		t.Fatal(err)
+	}
+	book, err := excelize.OpenReader(&file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file.Reset()
+	eight := time.Date(2031, 1, 5, 20, 0, 0, 0, time.UTC)
+	if err := errors.Join(book.SetSheetRow("Sheet1", "A2", &[]any{"00417", "Lamp", 12, 2, 1, 3, eight, eight.Add(4 * time.Hour)}), book.Write(&file)); err != nil {
+		t.Fatal(err)
+	}
+	f, err := stockfile.Read(&file, stockfile.Options{Chosen: map[string]string{"zone": "Europe/Berlin"}})
+	if err != nil || slices.ContainsFunc(f.Reading.Columns, unknown) {
+		t.Fatal(f, err)
+	}
+	const want = `{"sku":"00417","max_per_buyer":2,"max_per_reservation":1,"safety_stock":3,"sale_ends_at":"2031-01-05T23:00:00.000Z","sale_starts_at":"2031-01-05T19:00:00.000Z","metadata":{"name":"Lamp"},"on_hand":12}`
+	if got := strings.TrimSpace(string(f.Rows[0].Finished(nil, false))); got != want {
+		t.Error(got, f.Rows[0].Errors)
+	}
+}

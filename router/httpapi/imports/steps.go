@@ -1,0 +1,362 @@
+// Package imports does what a stock file says: each row becomes a step, the steps are a plan that can be looked at, and then they
+// are done. It also writes the files that an import reads.
+package imports
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+
+	"stockade/allocator"
+	"stockade/raftfsm/format"
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/httpapi/input"
+	"stockade/router/httpapi/problems"
+	"stockade/router/stockfile"
+)
+
+// Parameters say what shall be done with the rows of a file.
+var Parameters = []string{"dry_run", "existing", "booked", "counted_at", "delivery", "paused", "opens_at"}
+
+// Import is what shall be done with a file. Without a Router it can only tell what is wrong with rows, and sum results up.
+type Import struct {
+	Router *router.Router
+	File   *stockfile.File
+	Plain  bool // see input.Document
+
+	Policy, Count bool     // of SKUs that exist: what is changed
+	BookedNow     bool     // nothing came in or left since the count
+	CountedAt     api.Time // of the rows without a time of their own; 0: they need booked
+	Delivery      string   // its reference, if the units have come in
+	Paused        bool     // new SKUs are
+	OpensAt       api.Time // of new SKUs without a time of their own
+
+	booked []int64 // what BookedNow stands for, of each row with a count
+	steps  []step  // by row
+}
+
+// New makes an import of its parameters, each of which is valid, and says which of them don't go together.
+func New(parameter func(name string) string) (im *Import, wrong []api.FieldError) {
+	existing := parameter("existing")
+	im = &Import{
+		Policy: strings.Contains(existing, "policy"), Count: strings.Contains(existing, "count"), BookedNow: parameter("booked") != "",
+		Delivery: parameter("delivery"), Paused: parameter("paused") == "1" || parameter("paused") == "true",
+	}
+	_ = im.CountedAt.UnmarshalText([]byte(parameter("counted_at"))) // or there is none
+	_ = im.OpensAt.UnmarshalText([]byte(parameter("opens_at")))
+	if im.Count && im.Delivery != "" {
+		wrong = append(wrong, api.FieldError{Parameter: "delivery", Detail: "can't be combined with existing=count: the numbers of a file are what came in, or what is there"})
+	}
+	return im, wrong
+}
+
+// Read reads the file as the parameters choose. See stockfile.Read.
+func (im *Import) Read(file io.Reader, parameter func(name string) string, o stockfile.Options) (err error) {
+	o.Chosen, o.Delivery = make(map[string]string), im.Delivery != ""
+	for _, name := range stockfile.Parameters {
+		o.Chosen[name] = parameter(name)
+	}
+	im.File, err = stockfile.Read(file, o)
+	return err
+}
+
+// step is what an import does for a row. What is done of it is nil.
+type step struct {
+	api.ImportResult
+	count     *api.CountItem        // of a SKU that exists
+	put       *router.PutSKURequest // a new SKU, or another policy
+	delivered *api.RestockRequest
+	err       error // why the row is refused or skipped
+}
+
+// present is what there is of a SKU before an import.
+type present struct {
+	policy   api.PatchSKURequest
+	version  uint64
+	sums     api.Sums
+	shipping bool     // somebody has told of shipments
+	asOf     api.Time // log time
+}
+
+// Prepare finds out what each row would do, and changes nothing.
+func (im *Import) Prepare(ctx context.Context, dry bool) error {
+	var there map[string]*present
+	err := insist(ctx, func() (err error) { there, err = im.look(ctx); return err })
+	if err != nil && (dry || im.changes()) {
+		return err // else the anchors tell which SKUs exist when they are to create them
+	}
+	im.steps = make([]step, len(im.File.Rows))
+	for i := range im.steps {
+		row, s := &im.File.Rows[i], &im.steps[i]
+		if s.err = im.wrong(row); s.err != nil {
+			continue
+		}
+		if now := there[row.SKU]; now != nil {
+			s.err = im.change(s, row, now)
+		} else {
+			s.err = im.create(s, row)
+		}
+		if im.Delivery != "" && s.err == nil {
+			s.err = im.deliver(s, row, there[row.SKU])
+		}
+	}
+	return insist(ctx, func() error { return cmp.Or(im.foresee(ctx), im.recall(ctx)) })
+}
+
+// changes reports whether SKUs that exist are changed.
+func (im *Import) changes() bool { return im.Policy || im.Count || im.Delivery != "" }
+
+// deliver adds the units of a row to what its step does. A new SKU begins without them, so that the delivery is known for it too.
+func (im *Import) deliver(s *step, row *stockfile.Row, now *present) error {
+	switch {
+	case row.Units == nil:
+		return &router.Invalid{Errors: []api.FieldError{row.WithoutUnits()}}
+	case *row.Units < 0 || *row.Units > int64(allocator.MaxQuantity):
+		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", fmt.Sprintf("is %d, but what came in must be 0 to %d", *row.Units, allocator.MaxQuantity))})}
+	case *row.Units == 0:
+		return nil
+	case now == nil:
+		*s.put.OnHand = 0
+	case len(now.policy.Components) > 0:
+		return &router.Refusal{Code: allocator.CodeSKUComposed, SKU: allocator.SKU(row.SKU)}
+	}
+	s.delivered = &api.RestockRequest{Quantity: *row.Units, Reference: im.Delivery}
+	return nil
+}
+
+// recall asks of which SKUs the delivery was told before.
+func (im *Import) recall(ctx context.Context) error {
+	var lines []allocator.Line
+	var of []*step
+	for i := range im.steps {
+		if s := &im.steps[i]; s.err == nil && s.delivered != nil {
+			lines, of = append(lines, allocator.Line{SKU: allocator.SKU(im.File.Rows[i].SKU), Quantity: allocator.Quantity(s.delivered.Quantity)}), append(of, s)
+		}
+	}
+	if lines == nil {
+		return nil
+	}
+	told, same, err := im.Router.Delivered(ctx, im.Delivery, lines)
+	for i := 0; i < len(of) && err == nil; i++ {
+		switch s := of[i]; {
+		case same[i]:
+			s.delivered = nil
+		case told[i]:
+			s.err = &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: fmt.Sprintf("SKU %s has had the delivery %q with another number of units: "+
+				"give the difference a reference of its own, or correct the stock", lines[i].SKU, im.Delivery)}
+		case s.Outcome != api.ImportCreated:
+			s.Outcome, s.After = api.ImportChanged, s.Before+s.delivered.Quantity
+		}
+	}
+	return err
+}
+
+// foresee asks what will be on hand after counts that say when they were made: units may have come and gone since.
+func (im *Import) foresee(ctx context.Context) error {
+	var counts []*api.CountItem
+	var of []*step
+	for i := range im.steps {
+		if s := &im.steps[i]; s.err == nil && s.count != nil && s.count.CountedAt != 0 {
+			counts, of = append(counts, s.count), append(of, s)
+		}
+	}
+	if counts == nil {
+		return nil
+	}
+	after, err := im.Router.AfterCounts(ctx, counts)
+	for i, s := range of {
+		if err != nil {
+			break
+		}
+		if s.After = after[i]; s.After == s.Before && s.put == nil {
+			s.Outcome = api.ImportSame
+		}
+	}
+	return err
+}
+
+// look reads the SKUs of the file that exist.
+func (im *Import) look(ctx context.Context) (map[string]*present, error) {
+	var names []allocator.SKU
+	for i := range im.File.Rows {
+		if sku := allocator.SKU(im.File.Rows[i].SKU); allocator.ValidSKU(sku) {
+			names = append(names, sku)
+		}
+	}
+	there := make(map[string]*present)
+	err := im.Router.Look(ctx, names, func(s *router.Stock) {
+		p := &s.Anchor.Policy
+		there[string(s.Anchor.SKU)] = &present{
+			policy:  router.Wanted(s.Anchor),
+			version: p.Version, sums: s.Sums(),
+			shipping: s.Shipping(), asOf: api.TimeOf(s.AsOf),
+		}
+	})
+	return there, err
+}
+
+// wrong says why a row is not taken, whatever there is of its SKU.
+func (im *Import) wrong(row *stockfile.Row) error {
+	switch {
+	case row.Skipped != "":
+		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/sku", "is "+strconv.Quote(row.SKU)+", which is "+row.Skipped)})}
+	case len(row.Errors) > 0:
+		errs := row.Errors
+		if rest, ok := errors.AsType[*router.Invalid](im.read(row, row.Patch(), true, new(api.PatchSKURequest))); ok { // all at once, or the next import would be refused too
+			errs = append(errs, rest.Errors...)
+		}
+		return &router.Invalid{Errors: errs}
+	}
+	return nil
+}
+
+// create makes a step of a new SKU.
+func (im *Import) create(s *step, row *stockfile.Row) error {
+	if row.Units == nil {
+		return &router.Invalid{Errors: []api.FieldError{row.WithoutUnits()}}
+	}
+	if *row.Units < 0 { // as shops have it that sold more than there was
+		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", fmt.Sprintf("is %d, but a new SKU needs 0 or more", *row.Units))})}
+	}
+	var want api.ImportSKU
+	if err := im.read(row, row.Finished(nil, false), false, &want); err != nil {
+		return err
+	}
+	want.SaleStartsAt = cmp.Or(want.SaleStartsAt, im.OpensAt)
+	put := api.PutSKURequest{OnHand: &want.OnHand, PatchSKURequest: want.PatchSKURequest}
+	if errs := put.Validate(); len(errs) > 0 {
+		return &router.Invalid{Errors: row.Named(errs)}
+	}
+	s.put = &router.PutSKURequest{SKU: want.SKU, Paused: im.Paused, PutSKURequest: put}
+	want.Metadata = nil // it may be large, and the name is told by itself
+	s.ImportResult = api.ImportResult{Outcome: api.ImportCreated, After: want.OnHand, Paused: im.Paused, Rules: Difference(new(api.PatchSKURequest), &want.PatchSKURequest)}
+	if want.SaleStartsAt > api.TimeOf(time.Now()) {
+		s.OpensAt = want.SaleStartsAt
+	}
+	return nil
+}
+
+// read reads the JSON that a row has become.
+func (im *Import) read(row *stockfile.Row, text []byte, patch bool, into any) error {
+	d := input.Document{Patch: patch, Plain: im.Plain}
+	d.Read(text, into)
+	if len(d.Errors) > 0 {
+		return &router.Invalid{Errors: row.Named(d.Errors)}
+	}
+	return nil
+}
+
+// change makes a step of what the row says of a SKU that exists.
+func (im *Import) change(s *step, row *stockfile.Row, now *present) (err error) {
+	s.Outcome, s.Before, s.After = api.ImportSame, now.sums.OnHand, now.sums.OnHand
+	policy := now.policy
+	if row.Fields != "" && (im.Policy || !im.changes()) {
+		err = im.read(row, row.Patch(), true, &policy)
+		s.Rules = Difference(&now.policy, &policy)
+	}
+	switch {
+	case !im.changes():
+		return &router.Refusal{Code: allocator.CodeSKUExists, SKU: allocator.SKU(row.SKU)}
+	case err != nil:
+		return err
+	case s.Rules != "":
+		s.put = &router.PutSKURequest{SKU: row.SKU, IfMatch: now.version, PutSKURequest: api.PutSKURequest{PatchSKURequest: policy}}
+		if errs := s.put.Validate(); len(errs) > 0 {
+			return &router.Invalid{Errors: row.Named(errs)}
+		}
+	}
+	if im.Count {
+		if s.count, err = im.counted(row, now); err != nil {
+			return err
+		}
+	}
+	if s.count != nil && s.count.CountedAt == 0 { // else see foresee
+		s.After = s.count.Counted - s.count.Booked + now.sums.Booked
+	}
+	if s.put != nil || s.count != nil {
+		s.Outcome = api.ImportChanged
+	}
+	return nil
+}
+
+// counted is the count that a row brings; nil: there is none, or it would change nothing.
+func (im *Import) counted(row *stockfile.Row, now *present) (*api.CountItem, error) {
+	var wrong []api.FieldError // all at once: what helps against one must not lead to the next
+	if row.Counted == nil {
+		uncounted := row.Uncounted()
+		if uncounted == nil {
+			return nil, nil
+		}
+		wrong = append(wrong, *uncounted)
+	}
+	at := cmp.Or(row.Time, im.CountedAt)
+	if row.Booked == nil && !im.BookedNow && at == 0 {
+		wrong = append(wrong, row.Lacks("booked", "is missing: write the counts into an export, which has it, or say when they were made, or that nothing came in or left since: choose with counted_at=TIME or booked=now"))
+	}
+	if len(wrong) > 0 {
+		return nil, &router.Invalid{Errors: wrong}
+	}
+	count := api.CountItem{SKU: row.SKU, CountRequest: api.CountRequest{Counted: *row.Counted, Booked: now.sums.Booked}}
+	if row.Booked != nil {
+		count.Booked = *row.Booked
+	} else if at == 0 {
+		im.booked = append(im.booked, count.Booked)
+	}
+	same := count.Counted >= 0 && count.Counted-count.Booked == now.sums.OnHand-now.sums.Booked
+	if same && (at == 0 || row.Time == 0 && row.Exported && row.Booked != nil) { // else it is a count, whatever it says
+		return nil, nil
+	}
+	if at == 0 && row.Booked == nil && im.Router.Agreed().Format >= format.Facts {
+		at = now.asOf
+	}
+	if at != 0 {
+		count.Booked, count.CountedAt = 0, at
+	}
+	return &count, im.countable(row, now, &count)
+}
+
+// countable says why a count can't be brought in.
+func (im *Import) countable(row *stockfile.Row, now *present, count *api.CountItem) error {
+	switch {
+	case count.Counted < 0:
+		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", "must not be below 0")})}
+	case count.CountedAt != 0 && count.CountedAt < now.asOf-api.Time(allocator.CountableFor):
+		return &router.Refusal{Code: allocator.CodeCountTooOld, SKU: allocator.SKU(row.SKU)}
+	case now.sums.Committed > 0 && !now.shipping:
+		return router.ShippingUnknown(row.SKU)
+	}
+	return nil
+}
+
+// Difference is the merge patch that makes one policy of another; "": they are the same.
+func Difference(from, to *api.PatchSKURequest) api.MergePatch {
+	if reflect.DeepEqual(from, to) {
+		return ""
+	}
+	var before, after map[string]json.RawMessage
+	for policy, into := range map[*api.PatchSKURequest]*map[string]json.RawMessage{from: &before, to: &after} {
+		text, _ := json.Marshal(policy) // it can be written, and read
+		_ = json.Unmarshal(text, into)
+	}
+	for name, was := range before {
+		if is, has := after[name]; !has {
+			after[name] = json.RawMessage("null")
+		} else if bytes.Equal(was, is) {
+			delete(after, name)
+		}
+	}
+	if len(after) == 0 {
+		return ""
+	}
+	patch, _ := json.Marshal(after)
+	return api.MergePatch(patch)
+}

@@ -1,0 +1,76 @@
+package stockfile
+
+import (
+	"errors"
+	"strconv"
+	"testing"
+
+	"github.com/xuri/excelize/v2"
+)
+
+// formatted is a number with a format.
+type formatted struct {
+	value  any
+	format string
+}
+
+// calculated is a formula without a stored value.
+type calculated string
+
+// sheets makes a workbook. A text begins a sheet of that name, which is hidden if it is "old"; all else are rows, or changes.
+func sheets(t testing.TB, all ...any) string {
+	t.Helper()
+	book := excelize.NewFile()
+	var errs []error
+	sheet, line := "Sheet1", 0
+	for _, next := range all {
+		switch v := next.(type) {
+		case string:
+			_, err := book.NewSheet(v)
+			sheet, line, errs = v, 0, append(errs, err, book.SetSheetVisible(v, v != "old"))
+		case func(*excelize.File) error:
+			errs = append(errs, v(book))
+		case []any:
+			line++
+			for i, value := range v {
+				cell := string(rune('A'+i)) + strconv.Itoa(line)
+				switch value := value.(type) {
+				case formatted:
+					style, err := book.NewStyle(&excelize.Style{CustomNumFmt: &value.format})
+					errs = append(errs, err, book.SetCellValue(sheet, cell, value.value), book.SetCellStyle(sheet, cell, cell, style))
+				case calculated:
+					errs = append(errs, book.SetCellFormula(sheet, cell, string(value)))
+				default:
+					errs = append(errs, book.SetCellValue(sheet, cell, value))
+				}
+			}
+		}
+	}
+	data, err := book.WriteToBuffer()
+	if err = errors.Join(append(errs, err)...); err != nil {
+		t.Fatal(err)
+	}
+	return data.String()
+}
+
+// TestWorkbooks: they are read as they are shown.
+func TestWorkbooks(t *testing.T) {
+	head, a, b, c := []any{"SKU", "On hand"}, []any{"A", 5}, []any{"B", 6}, []any{"C", 9}
+	whole, twice := sheets(t, "Stock", head, a), sheets(t, "2026", head, a, b, "2027", head, []any{"A", 1})
+	check(t, []example{
+		{"formats", sheets(t, head, []any{formatted{417, "00000"}, formatted{1200, "#,##0"}}, []any{formatted{12, `"ART-"0000`}, formatted{7, `0 "pcs"`}}, []any{4006381333931, 0.1 * 3 * 10},
+			[]any{formatted{1234, "#,##0"}, formatted{1.234, "0"}}), "", `00417=1200; ART-0012=7; 4006381333931=3; 1234! is "1.234", but must be a whole number`},
+		{"dates", sheets(t, head, []any{formatted{46082, "mmm-d"}, 5}, []any{"B", formatted{46082, "d.m"}}), "", `2026-03-01! …made a date…; B! is "2026-03-01", which is no number`},
+		{"days from 1904", sheets(t, []any{"SKU", "On hand", "Opens"}, []any{"A", 1, formatted{44930.5, "d.m.yy h:mm"}}, func(f *excelize.File) error {
+			return f.SetWorkbookProps(&excelize.WorkbookPropsOptions{Date1904: new(true)})
+		}), "zone=UTC", `A=1,"sale_starts_at":"2027-01-05T12:00:00.000Z"`},
+		{"formulas", sheets(t, head, []any{"A", calculated("2+3")}, b), "", "A! …a formula without a stored value…; B=6"},
+		{"a hidden sheet", sheets(t, "old", head, a, b, c, "new", head, a), "", "A=5"},
+		{"one that explains", sheets(t, "How to", head, c, "Stock", head, a, b), "", "A=5; B=6"},
+		{"the same SKUs twice", twice, "", "the file has several sheets that may be meant…; sheet? …"},
+		{"one is chosen", twice, "sheet=2027", "A=1"},
+		{"hidden rows", sheets(t, head, a, b, func(f *excelize.File) error { return f.SetRowVisible("Sheet1", 2, false) }), "", "(A); B=6"},
+		{"a hidden column", sheets(t, []any{"SKU", "Stock", "Qty"}, []any{"A", 9, 5}, func(f *excelize.File) error { return f.SetColVisible("Sheet1", "B", false) }), "", "A=5"},
+		{"half of it", whole[:len(whole)/2], "", "the file can't be read as a workbook…"},
+	})
+}
