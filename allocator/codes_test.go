@@ -97,7 +97,7 @@ func (s *shop) picture() any {
 	stats := s.Stats()
 	stats.Records, stats.Bytes = 0, 0
 	var all []any
-	for _, sku := range s.Freeze().SKUs("", "", 1000) {
+	for _, sku := range anchoredBy(s.State) {
 		b := s.Bucket(sku.SKU)
 		b.Applied, b.Hash = 0, 0
 		all = append(all, b)

@@ -34,6 +34,7 @@ const (
 	KindBeginFacts
 	KindTurn
 	KindExchange
+	KindSetSales
 )
 
 // Command is one of the command types below. It is encoded once, where it is
@@ -339,3 +340,6 @@ type KeepReceipts struct {
 
 // BeginFacts has the shard go by the rules of format 5: see facts.go.
 type BeginFacts struct{}
+
+// SetSales stops all sales of the shard, or resumes them.
+type SetSales struct{ Turn SalesTurn }

@@ -70,20 +70,32 @@ func TestListing(t *testing.T) {
 	s := newShop(t)
 	units := map[allocator.SKU]allocator.Quantity{}
 	var names []allocator.SKU
+	var order allocator.Names
 	for i := range 300 {
 		id := s.stock(fmt.Sprintf("%c%d", "xyz"[i%3], i*7919%1000), allocator.Quantity(i+1), openPolicy())
 		units[id] = allocator.Quantity(i + 1)
-		names = append(names, id)
+		if names = append(names, id); i%70 == 0 { // the order is extended as SKUs come
+			order = order.Of(s.Freeze())
+		}
 	}
 	slices.Sort(names)
 	s.ok(&allocator.Adjust{SKU: names[0], Delta: 5, Key: s.key(), Reason: "found"})
 	units[names[0]] += 5
 	view := s.Freeze()
+	order = order.Of(view)
+	list := func(prefix string, after allocator.SKU, limit int) (rows []allocator.SKUSummary) {
+		for sku := range view.SKUs(order, prefix, after) {
+			if rows = append(rows, sku.Summary()); len(rows) == limit {
+				break
+			}
+		}
+		return rows
+	}
 	for _, limit := range []int{1, 7, 299, 300, 1000} {
 		var got []allocator.SKU
 		after := allocator.SKU("")
 		for {
-			rows := view.SKUs("", after, limit)
+			rows := list("", after, limit)
 			if len(rows) > limit {
 				t.Fatalf("%d rows, limit %d", len(rows), limit)
 			}
@@ -102,20 +114,15 @@ func TestListing(t *testing.T) {
 			t.Fatalf("limit %d: %d of %d names, or in another order", limit, len(got), len(names))
 		}
 	}
-	for _, r := range view.SKUs("y", "", 1000) {
+	for _, r := range list("y", "", 1000) {
 		if !strings.HasPrefix(string(r.SKU), "y") {
 			t.Errorf("prefix y lists %s", r.SKU)
 		}
 	}
-	if n := len(view.SKUs("y", "", 1000)); n != 100 {
+	if n := len(list("y", "", 1000)); n != 100 {
 		t.Errorf("%d names begin with y, want 100", n)
 	}
-	for _, limit := range []int{0, -1} {
-		if n := len(view.SKUs("", "", limit)); n > 0 {
-			t.Errorf("limit %d gives %d rows", limit, n)
-		}
-	}
-	if n := len(view.SKUs("nothing", "zzz", 10)) + len(view.SKUs("x", "y", 10)); n != 0 {
+	if n := len(list("nothing", "zzz", 10)) + len(list("x", "y", 10)); n != 0 {
 		t.Errorf("%d rows where there are none", n)
 	}
 }
@@ -417,4 +424,13 @@ func TestWatchedFollowsThePolicies(t *testing.T) {
 	s.ok(&allocator.PutSKU{SKU: a, Policy: openPolicy()})
 	s.ok(&allocator.PutSKU{SKU: b, Policy: watch})
 	check([]allocator.Watched{{SKU: b, Available: 9}, want[1]})
+}
+
+// anchoredBy lists the SKUs of a shard.
+func anchoredBy(s *allocator.State) (all []allocator.SKUSummary) {
+	view := s.Freeze()
+	for sku := range view.SKUs(allocator.Names{}.Of(view), "", "") {
+		all = append(all, sku.Summary())
+	}
+	return all
 }

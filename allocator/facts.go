@@ -50,7 +50,7 @@ func needsFacts(c Command) bool {
 		return c.At != 0
 	case *Wait:
 		return c.Behind != 0
-	case *Exchange:
+	case *Exchange, *SetSales:
 		return true
 	case *PutSKU:
 		return c.Policy.NeedsFacts()

@@ -13,7 +13,7 @@ var commands = [...]func(old Command) Command{
 	KindAudit: empty[Audit], KindCountBuyer: empty[CountBuyer], KindKeepReceipts: empty[KeepReceipts], KindShip: empty[Ship],
 	KindShipSold: empty[ShipSold], KindCount: empty[Count], KindChange: empty[Change], KindDeleteSKU: empty[DeleteSKU],
 	KindWait: empty[Wait], KindNoteSupply: empty[NoteSupply], KindEraseBuyer: empty[EraseBuyer], KindMoveStock: empty[MoveStock],
-	KindBeginFacts: empty[BeginFacts], KindTurn: empty[Turn], KindExchange: empty[Exchange],
+	KindBeginFacts: empty[BeginFacts], KindTurn: empty[Turn], KindExchange: empty[Exchange], KindSetSales: empty[SetSales],
 }
 
 // empty gives an empty command, in the memory of an old one if there is one.
@@ -325,6 +325,8 @@ func (c *EraseBuyer) fields(x *coder) {
 func (c *KeepReceipts) fields(x *coder) { number(x, &c.For, 1, MaxReturnsFor) }
 
 func (c *BeginFacts) fields(*coder) {}
+
+func (c *SetSales) fields(x *coder) { number(x, &c.Turn, 0, 1<<32-1) }
 
 // Parts of several commands.
 

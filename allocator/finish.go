@@ -249,9 +249,9 @@ func (s *State) retake(h handle, lines []planned, left Left) {
 			b := s.stock.at(l.bucket)
 			s.stock.countBeside(l, lines)
 			resumes := s.facts != 0 && !b.policy.Deleted
-			allowed = allowed && b.policy.LateConfirm == LateConfirmRetake && (!b.policy.Paused || resumes) &&
+			allowed = allowed && b.policy.LateConfirm == LateConfirmRetake && (!s.paused(b) || resumes) &&
 				!s.beyondBuyerLimit(l, &buyer, b)
-			if b.policy.Paused && paused == nil {
+			if s.paused(b) && paused == nil {
 				paused = l
 			}
 			s.addShortage(l)

@@ -161,3 +161,9 @@ func (*Exchange) Kind() Kind { return KindExchange }
 
 // AppendTo implements Command.
 func (c Exchange) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }
+
+// Kind implements Command.
+func (*SetSales) Kind() Kind { return KindSetSales }
+
+// AppendTo implements Command.
+func (c SetSales) AppendTo(b []byte) []byte { x := start(b, c.Kind()); c.fields(&x); return x.out }

@@ -103,6 +103,7 @@ type SKUSummary struct {
 	Created Millis
 	Updated Millis
 	SKUStock
+	Name string `json:",omitempty"` // of the product, which who lists finds in the metadata
 }
 
 // Stats are the totals of a shard, for metrics.

@@ -145,7 +145,7 @@ func (s *data) judge(t *Reserve, p *planned) Code {
 		return CodeTokenRequired
 	case b.policy.BuyerRequired && t.Buyer == (Buyer{}):
 		return CodeBuyerRequired
-	case b.policy.Paused:
+	case s.paused(b):
 		return CodeSKUPaused
 	case now < b.policy.SaleStarts, b.policy.ended(now):
 		return CodeSaleNotOpen

@@ -78,6 +78,7 @@ var scriptCommands = map[string]func(sc *script, a *arguments) Command{
 		return c
 	},
 	"receipts": func(sc *script, a *arguments) Command { return &KeepReceipts{For: Millis(a.number("for"))} },
+	"sales":    func(_ *script, a *arguments) Command { return &SetSales{Turn: SalesTurn(a.number("turn"))} },
 	"facts":    func(*script, *arguments) Command { return &BeginFacts{} },
 	"ship": func(sc *script, a *arguments) Command { // #id key= keytime= at= SKU=quantity...
 		return &Ship{Key: key16(a.text("key")), KeyTime: Millis(a.number("keytime")), At: Millis(a.number("at")), ID: a.id(sc), Lines: a.lines()}

@@ -326,7 +326,8 @@ func (r *snapshotReader) backlogs(s *State) {
 	if r.version < 4 {
 		return
 	}
-	s.behind, s.clock.allotted = r.flag(), int(r.upTo(allotsPerStamp, "tickets served"))
+	word := r.upTo(1<<33-1, "turn of sales")
+	s.turnOfSales, s.behind, s.clock.allotted = SalesTurn(word>>1), word&1 != 0, int(r.upTo(allotsPerStamp, "tickets served"))
 	s.receipts.spared = int(r.upTo(uint64(len(s.receipts.pages)), "pages with pre-orders"))
 	for n := r.upTo(uint64(s.stock.buckets.n), "backlogs"); n > 0 && r.err == nil; n-- {
 		l := s.stock.backlogs.edit(s.stock.backlogs.grow(s.stock.epoch), s.stock.epoch)

@@ -251,7 +251,11 @@ func (w *waitlists) writeTo(out *snapshotWriter) {
 func (t ticket) writeTo(w *snapshotWriter) { w.words(t.seq, uint64(t.home)<<32|uint64(t.units)) }
 
 func (v *View) writeBacklogs(w *snapshotWriter) {
-	w.flag(v.behind)
+	behind := uint64(0)
+	if v.behind {
+		behind = 1
+	}
+	w.words(uint64(v.turnOfSales)<<1 | behind)
 	w.words(uint64(v.clock.allotted), uint64(v.receipts.spared), uint64(v.stock.backlogs.n))
 	for no := range uint32(v.stock.backlogs.n) {
 		l := v.stock.backlogs.at(no)

@@ -126,6 +126,8 @@ type data struct {
 	restored  Millis   // keys from before may have been used; see Restored and beginFacts
 	facts     Millis   // since when it goes by facts.go; 0: it does not, 1: from the start
 	behind    bool     // there are units for tickets that were not served yet; see allot
+
+	turnOfSales SalesTurn
 }
 
 // clock is log time, and the work done at the current stamp.
@@ -282,6 +284,8 @@ func (s *State) dispatch(c Command) error {
 		s.eraseBuyer(c)
 	case *KeepReceipts:
 		s.keepReceipts(c.For)
+	case *SetSales:
+		s.setSales(c.Turn)
 	case *BeginFacts:
 		s.beginFacts()
 	}
@@ -300,6 +304,7 @@ func (s *State) fail(err error) error {
 func (s *State) Restored(at Millis) {
 	s.restored = max(at, s.clock.now)
 	s.records.skipUsed(s.restored)
+	s.turnOfSales = 0 // it was that of another cluster, or of another time
 }
 
 // SkipUsedIDs leaves out the ids that another history of the shard may have given until now: one that ended

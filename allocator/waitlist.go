@@ -234,7 +234,7 @@ func (s *data) offers(no uint32) Quantity {
 // line. What comes while the SKU is sold out and is too little for the first is kept, for MaxGather at most, and then goes to those behind.
 func (s *State) serve(no uint32) {
 	b := s.stock.at(no)
-	if !b.listed || !s.waits.open(&b.policy, s.clock.now) {
+	if !b.listed || !s.waits.open(&b.policy, s.clock.now) || s.paused(b) {
 		return
 	}
 	at, _ := s.waits.find(no)

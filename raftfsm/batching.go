@@ -84,7 +84,7 @@ func (p *Proposer) nextEntry(progress Progress) (f *inflight, late []*Item) {
 }
 
 // ownCommands are those that the proposer itself adds to an entry, before the items: an audit, to be as close as
-// possible to its checkpoint, and what brings the time for returns and the rules of a new format into the state. The caller
+// possible to its checkpoint, and what brings the time for returns, a stop of sales and the rules of a new format into the state. The caller
 // holds mu.
 func (p *Proposer) ownCommands(progress Progress, inFlight int) (own [][]byte) {
 	if audit := p.auditCommand(progress); audit != nil {
@@ -92,6 +92,9 @@ func (p *Proposer) ownCommands(progress Progress, inFlight int) (own [][]byte) {
 	}
 	if p.factsDue(progress) { // the first command of a new shard, which then takes keys of any age
 		own = append(own, (&allocator.BeginFacts{}).AppendTo(nil))
+	}
+	if turn := p.salesDue(progress); turn != 0 {
+		own = append(own, (&allocator.SetSales{Turn: turn}).AppendTo(nil))
 	}
 	if span := p.returnsFor; span != progress.ReturnsFor && inFlight == 0 && p.fsm.cfg.Format() >= format.Receipts {
 		own = append(own, (&allocator.KeepReceipts{For: span}).AppendTo(nil))
@@ -102,6 +105,14 @@ func (p *Proposer) ownCommands(progress Progress, inFlight int) (own [][]byte) {
 // factsDue reports whether the rules of facts are still to begin.
 func (p *Proposer) factsDue(progress Progress) bool {
 	return !progress.Facts && p.fsm.cfg.Format() >= format.Facts
+}
+
+// salesDue gives the turn of sales that the shard has missed; 0: none.
+func (p *Proposer) salesDue(progress Progress) allocator.SalesTurn {
+	if now := p.fsm.cfg.SalesTurn; now != nil && now() > progress.SalesTurn {
+		return now()
+	}
+	return 0
 }
 
 // auditCommand returns an audit of the last checkpoint, once per checkpoint,
@@ -179,7 +190,7 @@ func (p *Proposer) tickDue(progress Progress, now time.Time, inFlight int) bool 
 	if p.term.opening {
 		return true
 	}
-	return inFlight == 0 && (p.factsDue(progress) || progress.HasDue && p.clock.Until(tickAt(progress)) == 0)
+	return inFlight == 0 && (p.factsDue(progress) || p.salesDue(progress) != 0 || progress.HasDue && p.clock.Until(tickAt(progress)) == 0)
 }
 
 // tickAt is the stamp that a tick needs. It must be new, because the state does
@@ -189,10 +200,10 @@ func tickAt(progress Progress) allocator.Millis {
 }
 
 // armTick sets or stops the timer for the next tick. Before facts have begun it looks now and then whether the cluster has a newer
-// format. The caller holds mu.
+// format, and while sales are stopped whether they were resumed. The caller holds mu.
 func (p *Proposer) armTick(progress Progress, now time.Time, inFlight int) {
 	p.ticker.Stop()
-	if p.draining || inFlight > 0 || !progress.HasDue && progress.Facts && !p.term.opening {
+	if p.draining || inFlight > 0 || !progress.HasDue && progress.Facts && !progress.SalesTurn.Stopped() && !p.term.opening {
 		return
 	}
 	wait := p.term.tickAfter.Sub(now)

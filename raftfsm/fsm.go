@@ -43,6 +43,8 @@ type FSMConfig struct {
 	OnApplied func(index uint64)
 	// Selling reads in the record how many shards decide reservations (allocator.State.Split). Optional.
 	Selling func(Record) int
+	// SalesTurn is that of the cluster now, which the leader brings into the log before anything else. Optional.
+	SalesTurn func() allocator.SalesTurn
 	// OnRecord is called with the record when it may have changed, like OnApplied. Optional.
 	OnRecord func(Record)
 
@@ -58,6 +60,8 @@ type FSM struct {
 	cfg     FSMConfig
 	awaited atomic.Int32 // entries of this process whose results somebody waits for
 	closed  atomic.Bool  // a backup is being restored into the shard; see restoring
+
+	listing listing
 
 	// mu guards what follows. Readers hold it shared. Lock order: mu, then the
 	// clock's lock. Never call out while holding it.
@@ -104,6 +108,7 @@ type Progress struct {
 
 	ReturnsFor allocator.Millis // how long sold units can be returned; 0: see allocator.KeepReceipts
 	Facts      bool             // see allocator.BeginFacts
+	SalesTurn  allocator.SalesTurn
 }
 
 // NewFSM returns an FSM with an empty state.
@@ -283,7 +288,7 @@ func (f *FSM) publish() {
 	p.Commands, p.Hash = f.state.Applied(), f.state.Hash()
 	p.Due, p.HasDue = f.state.NextDue()
 	p.Checkpoint, p.CheckpointHash, p.HasCheckpoint = f.state.Checkpoint()
-	p.ReturnsFor, p.Facts = f.state.ReturnsFor(), f.state.Facts()
+	p.ReturnsFor, p.Facts, p.SalesTurn = f.state.ReturnsFor(), f.state.Facts(), f.state.SalesTurn()
 	f.mu.RUnlock()
 
 	f.published.mu.Lock()

@@ -161,6 +161,9 @@ func (r *stock) availability(sku allocator.SKU, units allocator.Quantity, all sh
 		SKU: string(sku), Status: saleStatus(p, now), SoldOut: s.lacks(units), MayReturn: s.Units() < units && s.Units()+s.Reserved() >= units,
 		EndsAt: api.Time(p.SaleEnds), AsOf: api.TimeOf(asOf),
 	}
+	if r.members.Cluster().Sales.Turn.Stopped() {
+		a.Status = api.SalePaused
+	}
 	if p.SaleStarts > now {
 		a.OpensAt = api.Time(p.SaleStarts)
 	}

@@ -96,7 +96,8 @@ func (r *core) composed(ctx context.Context) (all []allocator.SKU, err error) {
 	for anchor := range allocator.ShardID(r.inUse) {
 		ask := shardrpc.SKUsRequest{Shard: anchor, Composed: true, Limit: shardrpc.MaxSKUsPerRequest}
 		for more := true; more; {
-			rows, err := r.dispatch.SKUs(ctx, ask)
+			a, err := r.dispatch.SKUs(ctx, ask)
+			rows := a.SKUs
 			if err != nil {
 				return nil, asUnavailable(err)
 			}

@@ -69,6 +69,9 @@ func (r *cluster) look(ctx context.Context) api.Cluster {
 		Nodes: make([]api.Node, len(all)), Shards: make([]api.Shard, r.shards),
 	}
 	v.WayBackUntil = api.TimeOf(wayBackUntil(all, r.now()))
+	if of.Sales.Turn.Stopped() {
+		v.SalesStopped = new(SalesOf(of))
+	}
 	for i, m := range all {
 		member, _ := of.Member(m.Node)
 		v.Nodes[i] = api.Node{

@@ -222,7 +222,7 @@ func TestReadsNameTheShardThatIsMissing(t *testing.T) {
 			"stock":        func(ctx context.Context) error { return failed(r.Stock(ctx, "a", true)) },
 			"strong":       func(ctx context.Context) error { return failed(r.Availability(ctx, "a", true)) },
 			"availability": func(ctx context.Context) error { return failed(r.Availability(ctx, "a", false)) },
-			"list":         func(ctx context.Context) error { _, _, err := r.SKUs(ctx, "", "", 10); return err },
+			"list":         func(ctx context.Context) error { _, _, err := r.SKUs(ctx, Selection{}, "", 10); return err },
 			"reservation": func(ctx context.Context) error {
 				return failed(r.Reservation(ctx, r.IDs().Format(allocator.ReservationID{Shard: 1, Seq: 1})))
 			},
@@ -285,7 +285,7 @@ func TestListIsMergedInOrder(t *testing.T) {
 		var got []string
 		pages := 0
 		for cursor := ""; ; pages++ {
-			page, next, err := r.SKUs(t.Context(), "s-", cursor, limit)
+			page, next, err := r.SKUs(t.Context(), Selection{Prefix: "s-"}, cursor, limit)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -308,7 +308,7 @@ func TestListIsMergedInOrder(t *testing.T) {
 func TestBadCursors(t *testing.T) {
 	r := newFakeCluster(t, 2).router(t)
 	for _, cursor := range []string{"?", "MmE"} { // the latter is "2a", of another version
-		if _, _, err := r.SKUs(t.Context(), "", cursor, 1); !errors.As(err, new(*Invalid)) {
+		if _, _, err := r.SKUs(t.Context(), Selection{}, cursor, 1); !errors.As(err, new(*Invalid)) {
 			t.Errorf("%s: %v", cursor, err)
 		}
 	}

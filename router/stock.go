@@ -206,7 +206,7 @@ func Policy(p *allocator.Policy) api.Policy {
 // Summary is the document of a SKU in a list.
 func Summary(s *allocator.SKUSummary) api.SKUSummary {
 	return api.SKUSummary{
-		SKU: string(s.SKU), Version: s.Policy.Version, Paused: s.Policy.Paused,
+		SKU: string(s.SKU), Name: s.Name, Version: s.Policy.Version, Paused: s.Policy.Paused,
 		OnHand: int64(s.OnHand), Booked: int64(s.Booked), Short: int64(s.Short), SafetyStock: int64(s.Policy.SafetyStock), Policy: Policy(&s.Policy),
 		CreatedAt: api.Time(s.Created), UpdatedAt: api.Time(s.Updated),
 	}

@@ -98,6 +98,7 @@ func (r *replica) makeFSM(metrics *raftfsm.Metrics) (err error) {
 		ClusterID: cluster.ID,
 		Allocator: cluster.Allocator(r.shard),
 		Format:    func() format.Version { return r.env.cluster().Format },
+		SalesTurn: func() allocator.SalesTurn { return r.env.cluster().Sales.Turn },
 		Newest:    r.env.cfg.Newest,
 		Clock:     r.time.clock,
 		Metrics:   metrics,

@@ -84,15 +84,13 @@ func (a answers) Reservation(ctx context.Context, req shardrpc.ReservationReques
 	return answer, nil
 }
 
-// SKUs implements shardrpc.Node. It reads a frozen view, so that a long listing
-// keeps no batch waiting.
+// SKUs implements shardrpc.Node. A search reads a frozen view, so that it keeps no batch waiting.
 func (a answers) SKUs(ctx context.Context, req shardrpc.SKUsRequest) (answer shardrpc.SKUsAnswer, err error) {
 	var r *replica
 	if r, answer.Reason, answer.Leader = a.node.replicas.leader(ctx, req.Shard, false); r == nil {
 		return answer, nil
 	}
-	_, view := r.fsm.Freeze()
-	answer.SKUs = req.Of(view)
+	r.fsm.List(req.Brief(), func(view *allocator.View, names allocator.Names) { answer = req.Of(view, names) })
 	return answer, nil
 }
 

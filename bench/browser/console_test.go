@@ -34,7 +34,7 @@ const (
 )
 
 // said are answers that the page tells in its own words: a file that can't be read, a token that is needed, an outage.
-var said = regexp.MustCompile(`status of (400|401|403|503) `)
+var said = regexp.MustCompile(`status of (400|401|403|412|503) `)
 
 // views are how the pages are looked at.
 var views = []struct {
@@ -73,7 +73,7 @@ func TestConsole(t *testing.T) {
 	for _, use := range []struct {
 		name string
 		do   func()
-	}{{"numbers", b.numbers}, {"after", b.after}, {"find", b.find}, {"pre-orders", b.preorders}, {"many", b.many}, {"keyboard", b.keyboard}, {"files", b.files}, {"imports", b.imports}, {"handoff", b.handoff}, {"changes", b.changes}, {"kill", b.kill}, {"token", b.token}} {
+	}{{"numbers", b.numbers}, {"after", b.after}, {"find", b.find}, {"pre-orders", b.preorders}, {"keyboard", b.keyboard}, {"files", b.files}, {"imports", b.imports}, {"handoff", b.handoff}, {"changes", b.changes}, {"kill", b.kill}, {"token", b.token}} {
 		t.Run(use.name, func(t *testing.T) { b.t = t; use.do() })
 	}
 	b.t = t
@@ -86,24 +86,6 @@ func TestQuiet(t *testing.T) {
 	b.visit("/#/", `document.querySelector('.empty h1').textContent === 'Nothing sells at the moment' && document.querySelectorAll('.ready li').length`)
 	b.picture("light-quiet")
 	b.accessible("quiet")
-}
-
-// TestLargeCatalogue: the page of SKUs does not take the first ones for all, and search finds the others at once.
-func TestLargeCatalogue(t *testing.T) {
-	b := open(t, startDemo(t))
-	var file strings.Builder
-	for i := range 5001 {
-		fmt.Fprintf(&file, `{"sku":"a%04d","on_hand":1}`+"\n", i)
-	}
-	b.api("POST", b.url+"/v1/skus/import", file.String(), nil)
-	b.view("light", 1280, 900)
-	b.visit("/#/skus", `[...document.querySelectorAll('.note')].some((e) => e.textContent.startsWith('The first 5,000 SKUs, 5,000 on sale.'))`)
-	eval[any](b, `window.none = false; new MutationObserver(() => { none ||= document.body.textContent.includes('No SKU is called like that') }).observe(document.querySelector('main'), {childList: true, subtree: true, characterData: true}); 0`)
-	b.do(chromedp.SendKeys(chromedp.CSS(`input[type=search]`), "demo"))
-	b.wait(`document.querySelectorAll('.names tbody tr').length === 1`)
-	if eval[bool](b, `none`) {
-		t.Error("while it searched, the page said that there is none")
-	}
 }
 
 // numbers: what the page says of a SKU is what the API says.
@@ -176,20 +158,6 @@ func (b *browser) preorders() {
 	b.accessible("pre-orders")
 }
 
-// many: several SKUs are found by a part of their names, paused at once, and sell again.
-func (b *browser) many() {
-	b.visit("/#/skus", pages[2].ready)
-	b.do(chromedp.SendKeys(chromedp.CSS(`input[type=search]`), "e"))
-	b.do(chromedp.Click(chromedp.CSS(`thead input`)))
-	states := func(state string) string {
-		return `[...document.querySelectorAll('.names tbody tr')].every((e) => (e.lastChild.textContent === 'paused') === ` + state + `)`
-	}
-	b.press("Pause")
-	b.wait(states("true"))
-	b.press("Undo")
-	b.wait(states("false"))
-}
-
 // keyboard: everything can be reached and used without a mouse.
 func (b *browser) keyboard() {
 	b.visit("/#/sku/demo", `document.querySelector('.policy dd')`)
@@ -202,18 +170,18 @@ func (b *browser) keyboard() {
 		if outline := eval[string](b, `getComputedStyle(document.activeElement).outlineStyle`); name != "" && outline == "none" && !eval[bool](b, `document.activeElement === document.body`) {
 			b.t.Errorf("nothing shows that %q has the focus", name)
 		}
-		if name == "Pause" {
+		if name == "Pause demo" {
 			break
 		}
 	}
-	for _, name := range []string{"Sale", "SKUs", "Cluster", "Pause"} {
+	for _, name := range []string{"Sale", "SKUs", "Cluster", "Pause demo"} {
 		if !reached[name] {
 			b.t.Errorf("the keyboard does not reach %s, only %v", name, reached)
 		}
 	}
 	b.do(chromedp.KeyEvent("\r"))
 	b.wait(`document.querySelector('.how').textContent.startsWith('Paused')`)
-	b.wait(`document.activeElement.textContent === 'Resume' && document.activeElement.ariaDisabled !== 'true'`) // it still has the focus
+	b.wait(`document.activeElement.textContent === 'Resume demo' && document.activeElement.ariaDisabled !== 'true'`) // it still has the focus
 	b.do(chromedp.KeyEvent("\r"))
 	b.wait(`document.querySelector('.how').textContent === 'On sale'`)
 }
@@ -310,7 +278,7 @@ func (b *browser) token() {
 	link := eval[string](b, `(() => { sessionStorage.clear(); return document.querySelector('main input').value })()`)
 	b.visit(strings.TrimPrefix(link, b.url), `document.querySelector('.tiles .number')?.textContent`)
 	b.visit("/#/sku/demo", `document.querySelector('.hero .number')?.textContent`)
-	b.press("Pause")
+	b.press("Pause demo")
 	b.wait(`document.querySelector('#token').open && document.querySelector('#token-refused').textContent.startsWith('This needs a token with the role admin')`)
 	b.do(chromedp.SendKeys(chromedp.CSS(`#token input`), strings.TrimSpace(string(secret))+"\r"))
 	b.wait(`document.querySelector('.how').textContent.startsWith('Paused')`)

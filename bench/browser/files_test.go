@@ -161,18 +161,18 @@ func (b *browser) imports() {
 		file += fmt.Sprintf("TEE-%03d;Shirt number %d;19,99;%d;2\n", i, i, 20+i*7%90)
 	}
 	b.drop("tonight.csv", file+"TEE-X;Half a shirt;9,99;2,5;2\n")
-	b.picture("light-import-asks")
+	b.glance("light-import-asks")
 	for column, field := range []string{"sku", "name", "", "on_hand"} {
 		b.choose(fmt.Sprint("column", column), field)
 	}
 	says("300 SKUs will be on sale at once.")
-	b.picture("light-import")
+	b.glance("light-import")
 	b.accessible("the first look")
 	b.choose("opens_at", "2031-01-05T20:00")
 	says("300 SKUs will open Sun, 5 Jan 2031, 20:00")
 	b.press("Import 300 SKUs")
 	says("300 SKUs created, 1 refused")
-	b.picture("light-imported")
+	b.glance("light-imported")
 	var sku struct {
 		State string `json:"status"`
 	}

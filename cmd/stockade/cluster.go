@@ -37,6 +37,7 @@ the gossip address of any member in --join.`,
   stockade cluster replace c`,
 	}
 	cmd.AddCommand(newMembersCommands()...)
+	cmd.AddCommand(newSalesCommands()...)
 	cmd.AddCommand(newSplitCommand(), newUpgradeCommand(), newKeysCommand(), newRecoverCommand())
 	return cmd
 }
@@ -280,6 +281,10 @@ func newStatusCommand() *cobra.Command {
 
 // showCluster prints the nodes and the shards for people.
 func showCluster(w io.Writer, c *api.Cluster) {
+	if c.SalesStopped != nil {
+		showSales(w, c.SalesStopped)
+		fmt.Fprintln(w)
+	}
 	votes, leads := make(map[string]int), make(map[string]int)
 	for _, s := range c.Shards {
 		for _, v := range s.Voters {

@@ -120,11 +120,26 @@ func TestLiveAnswersMatchOpenAPI(t *testing.T) {
 	l.changeStock()
 	l.lists()
 	l.held()
+	l.many()
 	l.members()
 	l.pages()
 	l.everywhere()
 	l.backups()
 	l.complete()
+}
+
+// many changes many SKUs, takes that back, and stops all sales for a moment.
+func (l *live) many() {
+	var done api.BulkResult
+	l.want(200, "", "POST /v1/bulk", "", `{"prefix":"imported-","rules":{"max_per_buyer":9}}`).into(l.t, &done)
+	l.want(412, "precondition-failed", "POST /v1/bulk", "", `{"prefix":"imported-","paused":true,"expect":99}`)
+	l.want(400, "invalid-request", "POST /v1/bulk", "", `{}`)
+	l.want(200, "", "POST /v1/bulk/undo", "", `{"id":"`+done.ID+`"}`)
+	l.want(400, "invalid-request", "POST /v1/bulk/undo", "", `{"id":"none"}`)
+	for _, what := range []string{"stop", "resume"} {
+		l.want(200, "", "POST /v1/cluster/"+what+"-sales", "", "")
+		l.want(400, "invalid-request", "POST /v1/cluster/"+what+"-sales?x=1", "", "")
+	}
 }
 
 // outages are statuses that this test need not meet: without a fault of the program
@@ -136,6 +151,7 @@ var outages = map[int]bool{401: true, 403: true, 429: true, 500: true, 503: true
 func (l *live) complete() {
 	departures := map[string]int{ // what needs nodes that go, as in TestOperations, or more time
 		"POST /v1/cluster/nodes/{node}/replace": 202, "POST /v1/cluster/nodes/{node}/undrain": 409, "DELETE /v1/cluster/nodes/{node}": 202, "GET /v1/cluster/nodes/{node}/removal": 200,
+		"POST /v1/cluster/resume-sales":       409, // needs an older format: see TestStopBeforeUpgrade in router/httpapi
 		"POST /v1/cluster/upgrade":            409, // needs another version: see TestUpgradeFromRelease
 		"POST /v1/reservations/{id}/exchange": 410,
 		"POST /v1/reservations/{id}/return":   410, "POST /v1/reservations/{id}/ship": 410, // need months: see TestRefundTwice in allocator

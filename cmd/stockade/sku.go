@@ -42,7 +42,8 @@ and errors as problem documents, one line each, on standard error.`,
 		newSKUPauseCommand("pause", "Stop selling a SKU", `Stop selling a SKU, and say since when no shard sells it. Open reservations
 can still be confirmed, canceled and extended.`),
 		newSKUPauseCommand("resume", "Sell a paused SKU again", `Sell a paused SKU again, and say since when all shards do.`),
-		newSKUBuyerCommand(), newSKUAuditCommand(), newSKUHistoryCommand(), newSKUDeleteCommand(), newSKUImportCommand(), newSKUExportCommand(),
+		newSKUBuyerCommand(), newSKUAuditCommand(), newSKUHistoryCommand(), newSKUDeleteCommand(), newSKUBulkCommand(), newSKUUndoCommand(),
+		newSKUImportCommand(), newSKUExportCommand(),
 	)
 	for _, cmd := range group.Commands() {
 		if strings.Contains(cmd.Use, " SKU") { // the first argument
@@ -328,7 +329,6 @@ const listPage = 1000
 const listTimeout = 10 * time.Second
 
 func newSKUListCommand() *cobra.Command {
-	var prefix string
 	cmd := withAPI(&cobra.Command{
 		Use:   "list",
 		Short: "List the SKUs",
@@ -336,9 +336,11 @@ func newSKUListCommand() *cobra.Command {
 that are in the house. With --json every SKU is one line of JSON, printed as soon as
 it is known.`,
 	})
-	cmd.Flags().StringVar(&prefix, "prefix", "", "only SKUs that begin with this `TEXT`")
+	selection := selectionFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return listAll(cmd, "/v1/skus", map[string]string{"limit": strconv.Itoa(listPage), "with": "available", "prefix": prefix}, showSKUs)
+		query := selection()
+		query["limit"], query["with"] = strconv.Itoa(listPage), "available"
+		return listAll(cmd, "/v1/skus", query, showSKUs)
 	}
 	return cmd
 }

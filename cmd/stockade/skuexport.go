@@ -3,6 +3,8 @@ package main
 import (
 	"io"
 	"net/http"
+	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -10,7 +12,6 @@ import (
 )
 
 func newSKUExportCommand() *cobra.Command {
-	var prefix string
 	cmd := withAPI(&cobra.Command{
 		Use:   "export [FILE]",
 		Short: "Save all SKUs as a table for spreadsheets",
@@ -19,14 +20,17 @@ their policies. "stockade sku import" reads the table again, also when a spreads
 has changed it. For programs there is "stockade sku list --json".`,
 		Args: cobra.MaximumNArgs(1),
 	})
-	cmd.Flags().StringVar(&prefix, "prefix", "", "only SKUs that begin with this `TEXT`")
+	selection := selectionFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 && strings.HasPrefix(strings.ToLower(filepath.Ext(args[0])), ".xls") {
+			return usagef(cmd, "an export is comma-separated text, which spreadsheets open: name the file .csv")
+		}
 		client, err := clientFor(cmd)
 		if err != nil {
 			return err
 		}
 		answer, err := client.Stream(cmd.Context(), admin.Request{
-			Method: http.MethodGet, Path: "/v1/skus", Query: map[string]string{"prefix": prefix}, Header: map[string]string{"Accept": "text/csv"},
+			Method: http.MethodGet, Path: "/v1/skus", Query: selection(), Header: map[string]string{"Accept": "text/csv"},
 		})
 		if err != nil {
 			return translate(cmd, "", err)

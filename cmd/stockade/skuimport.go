@@ -35,13 +35,13 @@ var importFlags = [][2]string{
 	{"separator", "what is between cells: `comma`, semicolon, tab, spaces, or one character"},
 	{"sheet", "the `NAME` of the sheet of a workbook"},
 	{"heading", "the `LINE` with the headings; 0: there are none"},
-	{"columns", "which columns to take, as `FIELD=HEADING,...`; #3 is the third, and no heading is none"},
+	{"columns", "which columns to take, as `FIELD=HEADING,...`; #3 is the third column, and FIELD= takes none"},
 	{"decimal", "the decimal mark: `point` or comma"},
 	{"dates", "the order of dates such as 1/5/2027: `dmy` or mdy"},
-	{"zone", "the time `ZONE` of times without one, such as Europe/Berlin"},
+	{"time_zone", "the time `ZONE` of times without one, such as Europe/Berlin"},
 	{"rows", "several rows of one SKU: `add` them up, or take the first"},
 	{"locations", "`all`: the file has all places where its SKUs are, so add them up"},
-	{"skip", "the places and conditions that are no stock, as `NAME,...`, or none"},
+	{"skip", "places and conditions that are no stock, besides the usual ones, as `NAME,...`; none first takes those away"},
 	{"sums", "rows that may add others up: `skip` them, or they are goods"},
 }
 
@@ -54,7 +54,7 @@ func newSKUImportCommand() *cobra.Command {
 
 --dry-run shows how the file is read and what would happen, and changes nothing.
 Each part of the reading has a flag. Where a file may mean two things it says so,
-and names the flag. Rows that are wrong keep no others, and an import can be
+and names the flag. A wrong row is refused alone, and an import can be
 repeated: SKUs that exist stay as they are, unless --existing or --delivery says
 what to change.`,
 		Example: `  stockade sku import inventory.csv --dry-run
@@ -70,7 +70,7 @@ what to change.`,
 	addMomentFlag(cmd, new(api.Time), "opens-at", "when new SKUs open, unless their rows say")
 	addMomentFlag(cmd, new(api.Time), "counted-at", "when the units were counted, for a file without the column counted_at")
 	for _, flag := range importFlags {
-		f.String(flag[0], "", flag[1])
+		f.String(strings.ReplaceAll(flag[0], "_", "-"), "", flag[1])
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		u, err := newUpload(cmd)
@@ -115,7 +115,7 @@ func newUpload(cmd *cobra.Command) (u *upload, err error) {
 	u = &upload{cmd: cmd}
 	for _, flag := range importFlags {
 		if name, value := flag[0], u.parameter(flag[0]); value != "" && input.Check(name, value, false) != "" {
-			return nil, usagef(cmd, "--%s %s", name, input.Check(name, value, false))
+			return nil, usagef(cmd, "--%s %s", strings.ReplaceAll(name, "_", "-"), input.Check(name, value, false))
 		}
 	}
 	var wrong []api.FieldError
@@ -147,7 +147,9 @@ func (u *upload) read(name string) error {
 	shown.clear()
 	if _, ours := errors.AsType[stockfile.Error](err); ours {
 		w := tabwriter.NewWriter(u.cmd.ErrOrStderr(), 0, 0, 2, ' ', 0)
-		showReading(w, &u.File.Reading, true)
+		if !wantsJSON(u.cmd) {
+			showReading(w, &u.File.Reading, true)
+		}
 		_ = w.Flush() // the error below says what matters
 		return fmt.Errorf("%s %s", name, asFlags(err.Error()))
 	}
@@ -210,12 +212,19 @@ const (
 
 // insist sends rows until each has a final answer. One that was sent before, and now exists as the row says, is done.
 func (u *upload) insist(rows []int) error {
+	query, first := make(map[string]string), api.TimeOf(time.Now())
+	for _, name := range imports.Parameters {
+		query[name] = u.parameter(name)
+	}
 	for try := 1; ; try++ {
-		err := u.post(u.cmd.Context(), rows)
+		if try == 2 && u.BookedNow && u.CountedAt == 0 { // else what has left since the first try would come back
+			query["counted_at"] = first.String()
+		}
+		err := u.post(u.cmd.Context(), query, rows)
 		if err == nil {
 			rows = slices.DeleteFunc(slices.Clone(rows), func(i int) bool {
 				r, row := &u.results[i], &u.File.Rows[i]
-				if try > 1 && r.Problem != nil && r.Problem.Code == allocator.CodeSKUExists.String() && r.Rules == "" && row.Units != nil && r.Before == *row.Units {
+				if try > 1 && r.Problem != nil && r.Problem.Code == allocator.CodeSKUExists.String() && r.Rules == "" && row.Units != nil && r.Before == *row.Units && r.Paused == u.Paused {
 					r.Outcome, r.Status, r.Problem = api.ImportSame, http.StatusOK, nil
 				}
 				return r.Problem == nil || !r.Problem.Retryable
@@ -230,14 +239,10 @@ func (u *upload) insist(rows []int) error {
 }
 
 // post sends rows once, and notes their results in the terms of the file.
-func (u *upload) post(ctx context.Context, rows []int) error {
+func (u *upload) post(ctx context.Context, query map[string]string, rows []int) error {
 	var body []byte
 	for _, i := range rows {
 		body = u.File.Rows[i].Finished(body, u.Count)
-	}
-	query := make(map[string]string)
-	for _, name := range imports.Parameters {
-		query[name] = u.parameter(name)
 	}
 	answer, err := u.client.Stream(ctx, admin.Request{
 		Method: http.MethodPost, Path: "/v1/skus/import", Query: query, Header: map[string]string{"Content-Type": "application/x-ndjson"}, Body: bytes.NewReader(body),

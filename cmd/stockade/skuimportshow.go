@@ -58,7 +58,7 @@ func rulesOf(patch api.MergePatch) string {
 
 // showImport prints what an import did, or would do.
 func showImport(w io.Writer, s *api.ImportSummary) {
-	is := "are"
+	is := "now"
 	if s.DryRun {
 		fmt.Fprintf(w, "Nothing was changed. The import would do this:\n")
 		is = "will be"
@@ -67,8 +67,8 @@ func showImport(w io.Writer, s *api.ImportSummary) {
 		n    int
 		what string
 	}{
-		{s.Created, "created, with " + strconv.FormatInt(s.Units, 10) + " units"}, {s.OnSale, "of them " + is + " on sale at once"}, {s.Paused, "of them " + is + " paused"},
-		{s.Created - s.OnSale - s.Paused, "of them open " + openings(s)},
+		{s.Created, "created, with " + strconv.FormatInt(s.Units, 10) + " units"}, {s.OnSale, is + " on sale at once"}, {s.Paused, is + " paused"},
+		{s.Created - s.OnSale - s.Paused, "will open " + openings(s)},
 		{s.Changed, "changed"}, {s.Same, "already as in the file"}, {s.Skipped, "left out"}, {s.Refused, "refused"},
 	} {
 		if line.n > 0 {
@@ -76,12 +76,12 @@ func showImport(w io.Writer, s *api.ImportSummary) {
 		}
 	}
 	if s.DryRun && s.OnSale > 0 {
-		fmt.Fprintln(w, "--paused or --opens-at keeps new SKUs from being sold at once.")
+		fmt.Fprintln(w, "--paused, or --opens-at with a time to come, keeps new SKUs from being sold at once.")
 	}
 	showGoods(w, s)
 	for _, r := range s.Reasons {
 		lines := "line"
-		if r.Count > 1 {
+		if strings.ContainsAny(r.Lines, ",-") {
 			lines = "lines"
 		}
 		fmt.Fprintf(w, "\n%s %s: %s\n", lines, r.Lines, asFlags(r.Detail))
@@ -106,7 +106,7 @@ func openings(s *api.ImportSummary) string {
 // showGoods prints some new SKUs, and the largest changes.
 func showGoods(w io.Writer, s *api.ImportSummary) {
 	if len(s.New) > 0 {
-		fmt.Fprintln(w, "\nNEW\tUNITS\tSHOWN AS\tNAME\tRULES")
+		fmt.Fprintln(w, "\nNEW\tUNITS\tAMONG THE\tNAME\tRULES")
 	}
 	for _, n := range s.New {
 		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\n", n.SKU, n.Units, n.Why, n.Name, rulesOf(n.Rules))

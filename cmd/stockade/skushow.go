@@ -5,6 +5,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"stockade/router/api"
 )
@@ -92,13 +93,22 @@ func effect(e api.Effect) string {
 
 // showSKUs prints a line for each SKU.
 func showSKUs(w io.Writer, all []api.SKUSummary) {
-	fmt.Fprintf(w, "SKU\tAVAILABLE\tON HAND\tVERSION\tPAUSED\n")
+	fmt.Fprintf(w, "SKU\tAVAILABLE\tON HAND\tVERSION\tPAUSED\tOPENS\tENDS\tPER BUYER\tNAME\n")
 	for _, sku := range all {
 		available := "?" // it was deleted a moment ago
 		if sku.Available != nil {
 			available = strconv.FormatInt(*sku.Available, 10)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%t\n", sku.SKU, available, sku.OnHand, sku.Version, sku.Paused)
+		plan := []string{"-", "-", "-"}
+		for i, at := range []api.Time{sku.SaleStartsAt, sku.SaleEndsAt} {
+			if at != 0 {
+				plan[i] = at.String()
+			}
+		}
+		if sku.MaxPerBuyer != 0 {
+			plan[2] = strconv.FormatInt(sku.MaxPerBuyer, 10)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%t\t%s\t%s\n", sku.SKU, available, sku.OnHand, sku.Version, sku.Paused, strings.Join(plan, "\t"), strings.Join(strings.FieldsFunc(sku.Name, unicode.IsControl), " "))
 	}
 }
 

@@ -23,7 +23,8 @@ type Version uint8
 //	      SKUs that are not plain; shards without stock, and splits
 //	5     what was done is known for as long as units can be returned; facts say when they happened;
 //	      orders that lack units, and their turns; the first of a waiting list gathers units;
-//	      exchanges; limits that SKUs share; the longest hold; SKUs that begin paused
+//	      exchanges; limits that SKUs share; the longest hold; SKUs that begin paused;
+//	      all sales can be stopped
 const Newest Version = 5
 
 // First is the first format that was released. Every program reads it, so it is for processes that don't

@@ -19,6 +19,8 @@ type Cluster struct {
 	// go back to the version from before.
 	WayBackUntil Time `json:"way_back_until,omitzero"`
 
+	SalesStopped *Sales `json:"sales_stopped,omitempty"` // nil: the cluster sells
+
 	Operations []Operation `json:"operations,omitzero"` // as in Operations, where that is asked for
 }
 

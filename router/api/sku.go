@@ -204,6 +204,7 @@ type Bucket struct {
 // SKUSummary is one row of a list of SKUs.
 type SKUSummary struct {
 	SKU         string   `json:"sku"`
+	Name        string   `json:"name,omitempty"` // of the product: see NameIn
 	Version     uint64   `json:"version"`
 	Paused      bool     `json:"paused"`
 	OnHand      int64    `json:"on_hand"`            // units in the house
@@ -220,7 +221,8 @@ type SKUSummary struct {
 // SKUPage is a page of a list of SKUs, in the order of their names.
 type SKUPage struct {
 	Data       []SKUSummary `json:"data"`
-	NextCursor *string      `json:"next_cursor"` // nil on the last page
+	NextCursor *string      `json:"next_cursor"`    // nil on the last page
+	Total      *int         `json:"total,omitzero"` // only in a list with it: how many there are on all pages
 }
 
 // Buyer says how many units of a SKU count against a buyer's limit: those that are

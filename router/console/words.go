@@ -26,6 +26,8 @@ func state(m *api.Moment, now time.Time) string {
 		return ""
 	}
 	switch at := api.TimeOf(now); {
+	case m.Cluster.SalesStopped != nil:
+		return "All sales are stopped"
 	case v.Paused:
 		return "Paused: nobody can reserve"
 	case v.SaleStartsAt > at:

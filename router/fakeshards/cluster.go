@@ -347,7 +347,8 @@ func (n *node) SKUs(_ context.Context, r shardrpc.SKUsRequest) (a shardrpc.SKUsA
 		return a, shardrpc.ErrUnreachable
 	}
 	if a.Reason, a.Leader = n.answers(r.Shard); a.Reason == shardrpc.ReasonNone {
-		a.SKUs = r.Of(n.c.States[r.Shard].Freeze())
+		view := n.c.States[r.Shard].Freeze()
+		a = r.Of(view, allocator.Names{}.Of(view))
 	}
 	return a, nil
 }

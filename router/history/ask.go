@@ -33,6 +33,7 @@ type Notes struct {
 	Before Mark   // they are older than this
 	SKU    string `json:",omitempty"` // only those about it; empty: all
 	Wide   bool   `json:",omitempty"` // and those about no SKU
+	Undo   string `json:",omitempty"` // instead the pieces that take this change back
 	Most   int
 }
 
@@ -78,6 +79,9 @@ func (s *Store) Answer(ctx context.Context, asked []byte) ([]byte, error) {
 		s.counts.Load().settle(ctx)
 		f.Rows, err = s.Rows(q.Rows)
 	case q.Notes != nil:
+		if q.Notes.Undo != "" {
+			s.counts.Load().settle(ctx)
+		}
 		f.Notes, err = s.Notes(q.Notes)
 	case q.Erase != "":
 		err = s.erase(q.Erase)
@@ -104,6 +108,7 @@ func (r *Recorder) Notes(ctx context.Context, asked Notes) (notes []Note, silent
 	for i := range all {
 		notes = append(notes, all[i].Notes...)
 	}
+	notes = slices.DeleteFunc(notes, func(n Note) bool { return !asked.lists(n.ID) }) // nodes of earlier releases give all
 	slices.SortFunc(notes, func(a, b Note) int { return bytes.Compare(b.Mark(), a.Mark()) })
 	notes = slices.CompactFunc(notes, func(a, b Note) bool { return a.ID == b.ID && a.At == b.At })
 	return notes[:min(len(notes), asked.Most)], silent

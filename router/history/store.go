@@ -275,6 +275,9 @@ func (s *Store) Notes(asked *Notes) (all []Note, err error) {
 				k, v = c.Prev()
 			}
 			for ; bytes.Compare(k, from) >= 0 && len(all) < asked.Most; k, v = c.Prev() {
+				if !asked.lists(string(k[min(len(k), len(from)):])) {
+					continue
+				}
 				var n Note
 				if err := json.Unmarshal(v, &n); err != nil {
 					return fmt.Errorf("%w: %w", bbolterrors.ErrInvalid, err)

@@ -97,6 +97,9 @@ func (c *call) changes() bool {
 	if l, ok := c.seen.detail.(*importLog); ok && len(l.SKUs) == 0 {
 		return false
 	}
+	if l, ok := c.seen.detail.(*bulkLog); ok && len(l.SKUs) == 0 {
+		return false
+	}
 	return done && (c.route.method != http.MethodGet || c.route.op == opBackup) && !c.yes("dry_run")
 }
 

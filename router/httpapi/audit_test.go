@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -66,7 +67,7 @@ func TestWhoDidWhat(t *testing.T) {
 // out of it.
 func TestChangesHaveAState(t *testing.T) {
 	for _, r := range opsRoutes {
-		if changes := r.role == admin && r.method != http.MethodGet && r.handle != nil; changes && r.state == nil && r.op != "import_skus" && r.op != "erase_buyer" {
+		if changes := r.role == admin && r.method != http.MethodGet && r.handle != nil; changes && r.state == nil && !slices.Contains([]string{opImport, opBulk, "undo_change", "erase_buyer"}, r.op) {
 			t.Errorf("%s has no state", r.op)
 		}
 	}

@@ -12,30 +12,17 @@ import (
 
 const csvType = "text/csv"
 
-// exportPage is how many SKUs are read before they are written.
-const exportPage = 1000
-
-// exportSKUs is GET /v1/skus for who wants a table: all SKUs that begin with prefix. When it fails in the middle the
+// exportSKUs is GET /v1/skus for who wants a table: all SKUs of a selection. When it fails in the middle the
 // connection breaks.
-func exportSKUs(c *call, prefix string) error {
+func exportSKUs(c *call, s router.Selection) error {
 	c.ctx = c.r.Context() // it takes as long as it needs
 	table := csv.NewWriter(patientWriter{c, http.NewResponseController(c.w), csvType + "; charset=utf-8", "skus.csv"})
 	err := table.Write(imports.Headings())
-	for cursor, more := "", true; more && err == nil; more = cursor != "" {
-		var rows []allocator.SKUSummary
-		if rows, cursor, err = c.Router.SKUs(c.ctx, prefix, cursor, exportPage); err != nil {
-			break
-		}
-		names := make([]allocator.SKU, len(rows))
-		for i := range rows {
-			names[i] = rows[i].SKU
-		}
-		err = c.Router.Look(c.ctx, names, func(s *router.Stock) {
-			sku := s.SKU()
-			_ = table.Write(imports.Cells(&sku)) // the table keeps the error
-		})
-		err = cmp.Or(err, table.Error())
-	}
+	err = cmp.Or(err, c.Router.EachPage(c.ctx, s, func(rows []allocator.SKUSummary) error {
+		return cmp.Or(c.Router.Look(c.ctx, router.NamesOf(rows), func(s *router.Stock) {
+			_ = table.Write(imports.Cells(new(s.SKU()))) // the table keeps the error
+		}), table.Error())
+	}))
 	if err == nil {
 		table.Flush()
 		err = table.Error()

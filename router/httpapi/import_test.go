@@ -132,7 +132,7 @@ func TestImportFirstLook(t *testing.T) {
 		file += fmt.Sprintf("CUP-%d;Cup;%d;\n", i, 10+i)
 	}
 	file += "Summe?x;;3;5.1.2131 20:00\n"
-	s := h.imported("dry_run=1&zone=Europe/Berlin", file)
+	s := h.imported("dry_run=1&time_zone=Europe/Berlin", file)
 	var shown []string
 	for _, n := range s.New {
 		shown = append(shown, fmt.Sprint(n.SKU, " ", n.Units, " ", n.Why))
@@ -141,7 +141,7 @@ func TestImportFirstLook(t *testing.T) {
 	if got := strings.Join(shown, ", "); !strings.HasPrefix(got, want) || s.OnSale != 20 || s.Units != 393 || s.FirstOpening.String() != "2131-01-05T19:00:00.000Z" || s.New[0].Name != "Cup" {
 		t.Errorf("%s\n%+v", got, s)
 	}
-	h.do("POST", "/v1/skus/import?paused=1&zone=Europe/Berlin&plan="+s.Plan, file).problem(http.StatusPreconditionFailed, "precondition-failed")
+	h.do("POST", "/v1/skus/import?paused=1&time_zone=Europe/Berlin&plan="+s.Plan, file).problem(http.StatusPreconditionFailed, "precondition-failed")
 	if s = h.imported("paused=1", file); s.Paused != 20 || s.OnSale != 0 || s.Refused != 1 {
 		t.Errorf("paused: %+v", s)
 	}

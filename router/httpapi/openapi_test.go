@@ -331,6 +331,10 @@ var goodRequests = []struct{ method, path, body string }{
 	{"POST", "/v1/cluster/shards/1/handoff?to=n1", ""},
 	{"POST", "/v1/cluster/split", ""},
 	{"POST", "/v1/cluster/upgrade", ""},
+	{"POST", "/v1/cluster/stop-sales", ""},
+	{"POST", "/v1/cluster/resume-sales", ""},
+	{"POST", "/v1/bulk", `{"all":true,"paused":true}`},
+	{"POST", "/v1/bulk/undo", `{"id":"x"}`},
 }
 
 // TestEveryOperationFails sends a valid request to every operation while the

@@ -89,7 +89,7 @@ func (q *request) idempotencyKey() string {
 	value, given := q.header(headerKey)
 	key, ok := parseKey(value)
 	switch {
-	case given && q.route.body >= list: // it would promise something that is not kept
+	case given && q.route.body >= list && q.route.op != opBulk: // it would promise something that is not kept
 		q.badHeader(headerKey, "has no meaning for a batch: give each item its own idempotency_key")
 	case given && !ok:
 		q.badHeader(headerKey, input.KeyRule+", bare or as a quoted string")

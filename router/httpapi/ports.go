@@ -71,6 +71,8 @@ const (
 	opDeleteSKU    = "delete_sku"
 	opPutSKU       = "put_sku"
 	opImport       = "import_skus"
+	opStopSales    = "stop_sales"
+	opBulk         = "change_skus"
 	opPprof        = "pprof"
 	opBackup       = "backup"
 )
@@ -121,7 +123,9 @@ var dataRoutes = []route{
 
 // opsRoutes are those of the ops port.
 var opsRoutes = []route{
-	{method: "GET", path: "/v1/skus", op: "list_skus", role: read, sees: true, query: []string{"prefix", "limit", "cursor", "with", "top"}, handle: listSKUs},
+	{method: "GET", path: "/v1/skus", op: "list_skus", role: read, sees: true, query: []string{"prefix", "limit", "cursor", "with", "top", "search", "filter"}, handle: listSKUs},
+	{method: "POST", path: "/v1/bulk", op: opBulk, role: admin, sees: true, query: []string{"dry_run"}, waits: true, repeatable: true, body: list, handle: with(changeMany)},
+	{method: "POST", path: "/v1/bulk/undo", op: "undo_change", role: admin, waits: true, repeatable: true, handle: with(undoMany)},
 	{method: "POST", path: "/v1/skus/import", op: opImport, role: admin, query: importParameters, waits: true, body: table, handle: importSKUs},
 	{method: "GET", path: ofSKU, op: "get_sku", role: read, query: []string{"consistency"}, handle: getSKU},
 	{method: "PUT", path: ofSKU, op: opPutSKU, role: admin, state: stateOfSKU, handle: with(putSKU)},
@@ -156,6 +160,8 @@ var opsRoutes = []route{
 	{method: "DELETE", path: ofNode, op: "remove_node", role: admin, repeatable: true, body: optional, state: stateOfNode, handle: changeNode(formation.Remove)},
 	{method: "POST", path: "/v1/cluster/shards/{shard}/handoff", op: "handoff_shard", role: admin, query: []string{"to"}, repeatable: true, body: optional, state: stateOfShard, handle: with(handoff)},
 	{method: "POST", path: "/v1/cluster/split", op: "split_cluster", role: admin, repeatable: true, body: optional, state: stateOfSplit, handle: with(splitCluster)},
+	{method: "POST", path: "/v1/cluster/stop-sales", op: opStopSales, role: admin, repeatable: true, body: optional, state: stateOfSales, handle: with(setSales(true))},
+	{method: "POST", path: "/v1/cluster/resume-sales", op: "resume_sales", role: admin, repeatable: true, body: optional, state: stateOfSales, handle: with(setSales(false))},
 	{method: "POST", path: "/v1/cluster/upgrade", op: "upgrade_cluster", role: admin, repeatable: true, body: optional, state: stateOfFormat, handle: with(upgradeCluster)},
 	{method: "GET", path: "/v1/cluster/tokens", op: "list_tokens", role: admin, handle: listTokens},
 	{method: "PUT", path: ofToken, op: "put_token", role: admin, repeatable: true, state: stateOfToken, handle: with(putToken)},

@@ -183,15 +183,11 @@ func listAvailability(c *call) error {
 	if err := c.permit(prefix); err != nil {
 		return err
 	}
-	rows, cursor, err := c.Router.SKUs(c.ctx, prefix, c.query.Get("cursor"), c.page())
+	rows, cursor, err := c.Router.SKUs(c.ctx, router.Selection{Prefix: prefix}, c.query.Get("cursor"), c.page())
 	if err != nil {
 		return err
 	}
-	names := make([]allocator.SKU, len(rows))
-	for i := range rows {
-		names[i] = rows[i].SKU
-	}
-	known, _, err := c.Router.Availabilities(c.ctx, names)
+	known, _, err := c.Router.Availabilities(c.ctx, router.NamesOf(rows))
 	page := api.AvailabilityPage{Data: known, NextCursor: next(cursor)}
 	if page.NextCursor == nil && c.query.Get("cursor") == "" {
 		page.Total = new(api.TotalOf(known))

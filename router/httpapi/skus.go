@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"stockade/allocator"
@@ -173,56 +172,6 @@ func next(cursor string) *string {
 		return nil
 	}
 	return &cursor
-}
-
-// listSKUs is GET /v1/skus.
-func listSKUs(c *call) error {
-	prefix := c.query.Get("prefix")
-	if err := c.permit(prefix); err != nil {
-		return err
-	}
-	if strings.HasPrefix(c.r.Header.Get("Accept"), csvType) {
-		return exportSKUs(c, prefix)
-	}
-	if c.query.Has("top") {
-		return busiest(c, prefix)
-	}
-	rows, cursor, err := c.Router.SKUs(c.ctx, prefix, c.query.Get("cursor"), c.page())
-	page := api.SKUPage{Data: make([]api.SKUSummary, len(rows)), NextCursor: next(cursor)}
-	names := make([]allocator.SKU, len(rows))
-	for i := range rows {
-		page.Data[i], names[i] = router.Summary(&rows[i]), rows[i].SKU
-	}
-	if err == nil && c.query.Has("with") { // what only all shards together know
-		var available map[allocator.SKU]int64
-		available, err = c.Router.AvailableOf(c.ctx, names)
-		for i, sku := range names {
-			if n, ok := available[sku]; ok {
-				page.Data[i].Available = &n
-			}
-		}
-	}
-	return c.answer(page, err)
-}
-
-// busiest answers with the SKUs that are asked for most. It has one page.
-func busiest(c *call, prefix string) error {
-	page := api.SKUPage{Data: []api.SKUSummary{}}
-	for _, busy := range c.Watch.Busy(c.ctx, c.Router) {
-		if len(page.Data) == c.page() || !strings.HasPrefix(busy.SKU, prefix) {
-			continue
-		}
-		stock, err := c.Router.Stock(c.ctx, busy.SKU, false)
-		if err != nil {
-			return err
-		}
-		v := stock.SKU()
-		page.Data = append(page.Data, api.SKUSummary{
-			SKU: v.SKU, Version: v.Version, Paused: v.Paused, OnHand: v.OnHand, Booked: v.Booked, Short: v.Short, Available: &v.Available, Rate: &busy.Rate,
-			SafetyStock: int64(stock.Anchor.Policy.SafetyStock), Policy: v.Policy, CreatedAt: v.CreatedAt, UpdatedAt: v.UpdatedAt,
-		})
-	}
-	return c.answer(page, nil)
 }
 
 // getBuyer is GET /v1/skus/{sku}/buyers/{buyer}.

@@ -55,21 +55,24 @@ func Columns(text string) (all [][2]string) {
 	return all
 }
 
-// means is meaning for the heading at a place, with what was chosen.
+// means is meaning for the heading at a place, with what was chosen. All units of a delivery are one field: what came in.
 func (t *table) means(heading string, at int) (field string, rank int) {
 	if field, rank = meaning(heading); t.Delivery && delivered.MatchString(plain(heading)) {
 		field, rank = fieldStock, 3
 	}
-	counts := func(field string) bool { return field == fieldOnHand || field == fieldStock }
+	counts := func(field string) bool {
+		return field == fieldOnHand || field == fieldStock || t.Delivery && column{field: field}.units()
+	}
 	for _, chosen := range Columns(t.Chosen["columns"]) {
-		if chosen[1] == "#"+strconv.Itoa(at+1) || plain(heading) != "" && plain(chosen[1]) == plain(heading) {
-			return chosen[0], rankChosen
+		if chosen[1] == "#"+strconv.Itoa(at+1) || plain(heading) != "" && plain(chosen[1]) == plain(heading) && !isFigure(heading) {
+			field, rank = chosen[0], rankChosen
+			break
 		}
-		if chosen[0] == field || counts(chosen[0]) && counts(field) && chosen[1] != "" {
+		if at >= 0 && (chosen[0] == field || counts(chosen[0]) && counts(field) && chosen[1] != "") {
 			field = ""
 		}
 	}
-	return field, rank
+	return either(t.Delivery && counts(field), fieldStock, either(t.Delivery && field == fieldReserved, "", field)), rank
 }
 
 // headingIn finds the line of the headings: that with SKUs and most other meanings, or else with most words and no number.
@@ -134,11 +137,13 @@ func (t *table) begin(head [][]string) error {
 		}
 		t.Reading.Columns = append(t.Reading.Columns, c)
 	}
-	t.keep(func(int) bool { return true })
+	if t.keep(func(int) bool { return true }); len(t.columns) > mostMeant {
+		return errorf("has more than %d columns that mean something: leave some out", mostMeant)
+	}
 	for _, chosen := range Columns(t.Chosen["columns"]) {
 		if n := len(slices.DeleteFunc(slices.Clone(t.headings), func(h string) bool { return plain(h) != plain(chosen[1]) })); n > 1 && plain(chosen[1]) != "" {
 			return t.askColumns("has the column "+quoted(chosen[1])+" twice", chosen[0]+"=#NUMBER")
-		} else if n == 0 && chosen[1] != "" && (chosen[1][0] != '#' || t.column(chosen[0]) < 0) {
+		} else if n == 0 && chosen[1] != "" && !slices.ContainsFunc(t.columns, func(c column) bool { return chosen[1] == "#"+strconv.Itoa(c.at+1) }) {
 			return t.askColumns("has no column "+quoted(chosen[1])+", only "+short(strings.Join(t.headings, ", "), 300), chosen[0]+"=HEADING")
 		}
 	}
@@ -213,21 +218,30 @@ func (t *table) settleColumns() error {
 	ticks := func(i int) bool { // such as "available" beside "stock"
 		return t.columns[i].units() && t.some(i, tick) && !t.some(i, func(cell string) bool { return !tick(cell) })
 	}
-	numbers := func(field string) bool { return t.column(field) >= 0 && !ticks(t.column(field)) }
-	t.keep(func(i int) bool {
-		c, words := t.columns[i], func(cell string) bool { return !isFigure(cell) }
-		return !ticks(i) || c.rank > 2 && (c.field != fieldAvailable || !numbers(fieldStock) && !t.some(i, words) || t.own)
-	})
-	available, onHand, stock := t.column(fieldAvailable), t.column(fieldOnHand), t.column(fieldStock)
-	if available >= 0 && ticks(available) && numbers(fieldOnHand) && t.columns[available].rank != rankChosen && t.column(fieldBooked)+t.column(fieldReserved) == -2 && !t.own {
-		return t.askColumns("has only 0 and 1 in the column "+quoted(t.columns[available].heading)+", which may be units or yes and no", "available="+t.columns[available].heading, "available=")
+	t.keep(func(i int) bool { return !ticks(i) || t.columns[i].rank > 2 })
+	available, other := t.column(fieldAvailable), max(t.column(fieldOnHand), t.column(fieldStock))
+	if available >= 0 && other >= 0 && ticks(available) && !ticks(other) && t.columns[available].rank != rankChosen && !t.own {
+		yes := 0 // rows in which 1 stands for more; it is no flag, or no right one, where 0 does
+		for _, r := range t.records {
+			if n := figure(r.cells[other], "point"); n != "0" && n != "1" && n != "" {
+				yes += either(figure(r.cells[available], "point") == "1", 1, -len(t.records))
+			}
+		}
+		if c := t.columns[available]; yes > 1 && t.column(fieldReserved) < 0 || !t.some(available, isFigure) {
+			t.keep(func(i int) bool { return i != available })
+		} else if t.column(fieldReserved) < 0 {
+			return t.askColumns("has only 0 and 1 in the column "+quoted(c.heading)+", which may be units or yes and no", "available="+c.heading, "available=")
+		}
 	}
+	available = t.column(fieldAvailable)
 	t.keep(func(i int) bool {
 		switch c := t.columns[i]; c.field {
 		case fieldCondition:
-			return t.Chosen["skip"] != "" || t.some(i, func(cell string) bool { return noStock.MatchString(plain(cell)) })
+			return t.some(i, func(cell string) bool { return unsellable(cell) || !isFigure(cell) && cell != t.records[0].cells[i] }) || t.Chosen["skip"] != ""
+		case "sale_starts_at":
+			return c.rank > 1 || t.some(i, func(cell string) bool { return strings.Contains(cell, ":") })
 		case fieldReserved, fieldUnsellable:
-			return onHand+stock > -2 && (available < 0 || c.field == fieldUnsellable) && t.some(i, func(cell string) bool { return isFigure(cell) })
+			return other >= 0 && (available < 0 || c.field == fieldUnsellable) && t.some(i, func(cell string) bool { return isFigure(cell) })
 		}
 		return t.columns[i].field != fieldName || t.column(fieldName) == i
 	})

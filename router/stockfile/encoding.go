@@ -42,9 +42,10 @@ func decode(name, raw string) string {
 
 // evidence is what the bytes of a text tell of its encoding.
 type evidence struct {
-	known      bool // from the start: the text is UTF-8 by now
-	good, bad  int  // characters beyond ASCII that are UTF-8, and bytes that are not
-	mac, other bool // lines end as on old Macs, or not
+	known      bool   // from the start: the text is UTF-8 by now
+	good, bad  int    // characters beyond ASCII that are UTF-8, and bytes that are not
+	first      string // cell beyond ASCII
+	mac, other bool   // lines end as on old Macs, or not
 }
 
 // decoded gives UTF-8 if the encoding was chosen or the file begins with it. Else cells are decoded when all of them are known.
@@ -59,17 +60,16 @@ func (t *table) decoded(in *bufio.Reader) io.Reader {
 	case text[:2] == "\xFF\xFE", text[1] == 0:
 		p.Value = "utf-16le"
 	}
-	if p = t.settle(p); p.Value == "" {
+	if t.bytes.known = p.Value+t.Chosen["encoding"] != ""; !t.bytes.known {
 		return in
 	}
-	t.bytes.known = true
-	return Encoding(p.Value).NewDecoder().Reader(in)
+	return Encoding(t.settle(p).Value).NewDecoder().Reader(in)
 }
 
 func (e *evidence) learn(text string) {
 	e.mac, e.other = e.mac || strings.Contains(text, "\r"), e.other || strings.Contains(text, "\n")
-	for _, r := range text {
-		if r == utf8.RuneError {
+	for i, r := range text {
+		if r == utf8.RuneError && !strings.HasPrefix(text[i:], "\uFFFD") {
 			e.bad++
 		} else if r >= utf8.RuneSelf {
 			e.good++
@@ -99,15 +99,19 @@ func ascii(text string) bool {
 	return strings.IndexFunc(text, func(r rune) bool { return r >= utf8.RuneSelf }) < 0
 }
 
-// settleEncoding decodes the cells. It asks if a SKU would read differently, unless the SKUs that exist tell.
+// settleEncoding decodes the cells. It asks if a SKU would read differently, unless the SKUs that exist tell. Without a column of them
+// it asks about a heading.
 func (t *table) settleEncoding(sku int) (asked bool) {
 	if t.bytes.known {
 		return false
 	}
 	name, reason, sure := t.encoding()
 	var doubted []string
-	for i := 0; i < len(t.records) && len(doubted) < 5 && !sure && sku >= 0; i++ {
-		raw := t.records[i].cells[sku]
+	for i := 0; i < max(len(t.records), 1) && len(doubted) < 5 && !sure; i++ {
+		raw := t.bytes.first
+		if sku >= 0 {
+			raw = t.records[i].cells[sku]
+		}
 		if western := decode(codePages[0][0], raw); !ascii(shared.ReplaceAllString(western, "")) || western != decode(name, raw) {
 			doubted = append(doubted, raw)
 		}
@@ -128,7 +132,7 @@ func (t *table) settleEncoding(sku int) (asked bool) {
 	if len(existing) == 1 {
 		p.Value, p.Reason, p.Asked = existing[0], "so its SKUs are those that exist", false
 	} else if p.Asked {
-		p.Value, p.Reason = cmp.Or(append(p.Options, option(name, ""))[0].Value, name), "it is not UTF-8, and its SKUs read differently in each encoding"
+		p.Value, p.Reason = cmp.Or(append(p.Options, option(name, ""))[0].Value, name), "it is not UTF-8, and reads differently in each encoding"
 	}
 	for i := 0; i < len(t.records) && t.bytes.bad > 0; i++ {
 		for j, raw := range t.records[i].cells {

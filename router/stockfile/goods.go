@@ -31,32 +31,30 @@ func (t *table) labels(r *record) (all []string) {
 // skip leaves out the rows whose place or condition is no stock, and those that a workbook hides.
 func (t *table) skip(rows []Row) {
 	const most = 100
-	p, units := api.ImportPart{Parameter: "skip", Reason: "units there are not for sale"}, make(map[string]int64)
-	var proposed []string
+	chosen, _ := csv.NewReader(strings.NewReader(strings.ToLower(t.Chosen["skip"]))).Read()
+	p := api.ImportPart{Parameter: "skip", Reason: "rows of places and conditions that are no stock are left out"}
+	units, out, listed := make(map[string]int64), make(map[string]bool), []string{}
 	for i := range rows {
 		for _, label := range t.labels(rows[i].from) {
-			if _, known := units[label]; !known && len(p.Options) < most {
-				p.Options = append(p.Options, option(label, ""))
+			if _, known := units[label]; !known {
+				usual := label == "hidden" || unsellable(label) || slices.Contains(totals, plain(label))
+				out[label] = usual && !slices.Contains(chosen, "none") || slices.ContainsFunc(chosen, func(s string) bool { return trim(s) == strings.ToLower(label) })
+				if len(p.Options) < most {
+					p.Options = append(p.Options, option(label, ""))
+				}
 			}
-			if _, known := units[label]; !known && (label == "hidden" || noStock.MatchString(plain(label)) || slices.Contains(totals, plain(label))) {
-				proposed = append(proposed, either(strings.ContainsAny(label, `,"`), `"`+strings.ReplaceAll(label, `"`, `""`)+`"`, label))
-			}
-			units[label] += *cmp.Or(rows[i].Units, new(int64))
-		}
-	}
-	for i := range p.Options {
-		p.Options[i].Result = strconv.FormatInt(units[p.Options[i].Value], 10) + " units"
-	}
-	if p.Value = cmp.Or(strings.Join(proposed, ","), "none"); p.Options == nil {
-		return
-	}
-	skipped, _ := csv.NewReader(strings.NewReader(t.settle(p).Value)).Read()
-	for i := range rows {
-		for _, label := range t.labels(rows[i].from) {
-			if slices.ContainsFunc(skipped, func(s string) bool { return strings.EqualFold(strings.TrimSpace(s), label) }) {
+			if units[label] += *cmp.Or(rows[i].Units, new(int64)); out[label] {
 				rows[i].Skipped = either(slices.Contains(totals, plain(label)), theSum, "marked as "+quoted(label))
 			}
 		}
+	}
+	for i, o := range p.Options {
+		if p.Options[i].Result = strconv.FormatInt(units[o.Value], 10) + " in all"; out[o.Value] {
+			listed = append(listed, either(strings.ContainsAny(o.Value, `,"`), `"`+strings.ReplaceAll(o.Value, `"`, `""`)+`"`, o.Value))
+		}
+	}
+	if p.Value = cmp.Or(strings.Join(listed, ","), "none"); p.Options != nil {
+		t.Reading.Parts = append(t.Reading.Parts, p)
 	}
 }
 
@@ -66,19 +64,24 @@ func (t *table) findSums(rows []Row) {
 	if t.typed || len(rows) < 2 {
 		return
 	}
+	for i := range rows {
+		r := &rows[i]
+		r.from.sum = r.SKU == "" || slices.ContainsFunc(strings.Fields(r.SKU), func(word string) bool { return slices.Contains(totals, plain(word)) })
+	}
 	sums := t.sumPlaces(rows)
 	findRuns(rows, slices.All(rows), sums)
 	findRuns(rows, slices.Backward(rows), sums)
 	p := api.ImportPart{Parameter: "sums", Reason: "a row may add others up", Asked: true}
 	for i := range rows {
 		r := &rows[i]
-		switch named := r.calledSum(); {
+		switch named := r.from.sum; {
 		case r.Units == nil || r.Skipped != "" || !sums[i] && (!named || r.SKU == ""):
 		case sums[i] && named:
 			r.Skipped = theSum
+		case t.own:
 		default:
 			if p.Options == nil {
-				p.Options = []api.ImportOption{option("skip", r.SKU+" is left out"), option("goods", r.SKU+" has "+strconv.FormatInt(*r.Units, 10)+" units")}
+				p.Options = []api.ImportOption{option("skip", r.SKU+" is left out"), option("goods", r.SKU+" has "+strconv.FormatInt(*r.Units, 10))}
 				p = t.settle(p)
 			}
 			if p.Asked {
@@ -90,11 +93,6 @@ func (t *table) findSums(rows []Row) {
 	}
 }
 
-// calledSum reports whether a row has no name, or a word for sums in it.
-func (r *Row) calledSum() bool {
-	return r.SKU == "" || slices.ContainsFunc(strings.Fields(r.SKU), func(word string) bool { return slices.Contains(totals, plain(word)) })
-}
-
 // findRuns marks the rows that have as many units as all before them, or as those since the last such row.
 func findRuns(rows []Row, order func(func(int, Row) bool), sums map[int]bool) {
 	var run, all int64
@@ -104,7 +102,7 @@ func findRuns(rows []Row, order func(func(int, Row) bool), sums map[int]bool) {
 		if r.Units == nil || r.Skipped == theSum {
 			continue
 		}
-		named, shape := r.calledSum(), shapeOf(r.SKU)
+		named, shape := r.from.sum, shapeOf(r.SKU)
 		worded := !strings.ContainsAny(r.SKU, "0123456789") || strings.Contains(r.SKU, " ")
 		unlike := worded && *r.Units > 0 && (n > 1 || n == 0 && *r.Units == all) && (shapes&shape == 0 || r.from.filled < min(fewest, 4))
 		if (n > 0 && *r.Units == run || *r.Units == all && shapes != 0) && (named || unlike) || sums[i] {
@@ -214,7 +212,7 @@ func twice(rows []*Row, how string, chosen bool) string {
 // join takes another row of the SKU in. With first its numbers count only if the row has none.
 func (r *Row) join(other *Row, first bool) {
 	r.Lines, other.Lines, r.Name = append(r.Lines, other.Lines...), nil, cmp.Or(r.Name, other.Name)
-	if first && r.Units != nil {
+	if first && r.Units != nil && other.Units != nil {
 		return
 	}
 	if r.Counted != nil || other.Counted != nil { // where nobody counted, there is what there was

@@ -31,8 +31,11 @@ func (t *table) readJSON(text string) error {
 		}
 		return errorf("is no valid JSON in line %d: it ends too early", 1+strings.Count(trimmed, "\n"))
 	} else if err != nil {
-		items = nil
-		for number, line := range strings.Split(text, "\n") {
+		number := -1
+		for line := range strings.SplitSeq(text, "\n") {
+			if number++; len(items) > MaxRows && !t.Large {
+				return errTooLong
+			}
 			some, err := t.items(line)
 			if err != nil {
 				some = []item{{record: record{wrong: []api.FieldError{wrongJSON(err)}}}}
@@ -46,15 +49,15 @@ func (t *table) readJSON(text string) error {
 	places := make(map[string]int)
 	for _, it := range items {
 		for _, m := range it.members {
-			if _, known := places[m[0]]; !known && len(names) < mostFields {
-				places[m[0]], names = len(names), append(names, m[0])
+			if _, known := places[strings.ToLower(m[0])]; !known && len(names) < mostFields {
+				places[strings.ToLower(m[0])], names = len(names), append(names, m[0])
 			}
 		}
 	}
 	cells := func(it item) []string {
 		row := make([]string, len(names))
 		for _, m := range it.members {
-			if at, known := places[m[0]]; known {
+			if at, known := places[strings.ToLower(m[0])]; known {
 				row[at] = m[1]
 			}
 		}
@@ -67,7 +70,7 @@ func (t *table) readJSON(text string) error {
 	for i := 0; i < len(items) && err == nil; i++ {
 		it := &items[i]
 		for _, m := range it.members { // in the API's own form an unknown name is a mistake
-			if at, known := places[m[0]]; t.own && (!known || t.Reading.Columns[at].Field == "") && t.Chosen["columns"] == "" {
+			if at, known := places[strings.ToLower(m[0])]; t.own && (!known || t.Reading.Columns[at].Field == "") && t.Chosen["columns"] == "" {
 				it.wrong = append(it.wrong, api.FieldAt(string(jsontext.Pointer("").AppendToken(m[0])), "is unknown: leave it out"))
 			}
 		}
@@ -93,7 +96,7 @@ func (t *table) items(text string) (all []item, err error) {
 	d := jsontext.NewDecoder(strings.NewReader(text), jsontext.AllowInvalidUTF8(true))
 	for line, seen := 1, 0; ; {
 		value, err := d.ReadValue()
-		if errors.Is(err, io.EOF) {
+		if errors.Is(err, io.EOF) || len(all) > MaxRows && !t.Large {
 			return all, nil
 		} else if err != nil {
 			return nil, err
@@ -112,7 +115,7 @@ func (t *table) items(text string) (all []item, err error) {
 
 // within finds the objects that have a SKU. At the top, and in a list there, every value is meant to be one.
 func (t *table) within(value string, depth int) (found []item) {
-	own, parts := item{}, partsOf(value)
+	own, parts := item{}, partsOf(value, either(t.Large, len(value), MaxRows+1))
 	for _, p := range parts {
 		if field, rank := t.means(p[0], -2); field == fieldSKU && !strings.ContainsAny(p[1][:1], "{[tf") {
 			if own.members = flat("", parts, 0); rank > 1 {
@@ -121,9 +124,11 @@ func (t *table) within(value string, depth int) (found []item) {
 		}
 	}
 	for _, p := range parts {
-		if depth == 0 && value[0] == '[' {
+		if len(found) > MaxRows && !t.Large {
+			break
+		} else if depth == 0 && value[0] == '[' {
 			found = append(found, t.within(p[1], -1)...)
-		} else if depth < mostDepth {
+		} else if depth < mostDepth && kinds[p[0]] != isObject {
 			found = append(found, t.within(p[1], max(depth, 0)+1)...)
 		}
 	}
@@ -138,13 +143,13 @@ func (t *table) within(value string, depth int) (found []item) {
 	return []item{own}
 }
 
-// partsOf gives the names and values in an object, or the values in an array. The JSON is valid.
-func partsOf(value string) (parts [][2]string) {
+// partsOf gives the names and values in an object, or the values in an array, so many at most. The JSON is valid.
+func partsOf(value string, most int) (parts [][2]string) {
 	if value[0] != '{' && value[0] != '[' {
 		return nil
 	}
 	d := jsontext.NewDecoder(strings.NewReader(value), jsontext.AllowInvalidUTF8(true))
-	for _, _ = d.ReadToken(); byte(d.PeekKind()) != value[0]+2; { // to '}' or ']'
+	for _, _ = d.ReadToken(); byte(d.PeekKind()) != value[0]+2 && len(parts) < most; { // to '}' or ']'
 		var name string
 		if value[0] == '{' {
 			token, _ := d.ReadToken()
@@ -161,7 +166,7 @@ func flat(outer string, parts [][2]string, depth int) (members [][2]string) {
 	for _, p := range parts {
 		switch value := p[1]; {
 		case value[0] == '{' && kinds[p[0]] != isObject && depth < mostDepth:
-			members = append(members, flat(outer+p[0]+".", partsOf(value), depth+1)...)
+			members = append(members, flat(outer+p[0]+".", partsOf(value, mostFields), depth+1)...)
 			continue
 		case value == "null":
 			p[1] = ""
@@ -171,7 +176,7 @@ func flat(outer string, parts [][2]string, depth int) (members [][2]string) {
 		case value[0] == '"':
 			p[1] = value[1 : len(value)-1]
 		case value[0] == '-' || value[0] >= '0' && value[0] <= '9':
-			p[1] = exact(value) + stored + exact(value)
+			p[1] = value + stored + exact(value)
 		}
 		members = append(members, [2]string{outer + p[0], p[1]})
 	}

@@ -71,7 +71,7 @@ func (t *table) settleDecimal() {
 	case commas && t.separator != "semicolon" && (small || leftover && t.separator == "comma"):
 		p.Reason = "only numbers of four digits and more have a comma"
 	default:
-		p.Value, p.Reason, p.Asked = "", "nothing tells what "+doubted+" is", true
+		p.Value, p.Reason, p.Asked = "", "no other number shows whether the mark in "+doubted+" divides thousands", true
 	}
 	p.Options = []api.ImportOption{option("point", doubted+" is "+figure(doubted, "point")), option("comma", doubted+" is "+figure(doubted, "comma"))}
 	t.decimal = t.settle(p)
@@ -95,7 +95,8 @@ func (t *table) number(text string) (digits, wrong string) {
 		return "", "which may be " + either(strings.Contains(text, ","), digits+" or "+other, other+" or "+digits) + ": choose with decimal=point or decimal=comma"
 	}
 	if strings.Contains(digits, ".") {
-		return "", "but must be a whole number"
+		whole := figure(text, "point") // with the other mark
+		return "", "but must be a whole number" + either(whole == "" || strings.Contains(whole, "."), "", ". If it is "+whole+", choose with decimal=point")
 	}
 	return digits, ""
 }

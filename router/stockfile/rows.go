@@ -22,7 +22,8 @@ var noSKU = []struct {
 	why string
 }{
 	{regexp.MustCompile(`^\d([.,]\d+)?E\+\d\d$`), "a long number that a spreadsheet has shortened: format the column as a number without decimals there, and save it again"},
-	{regexp.MustCompile(`^#([A-ZÜ/0]+[!?]|N/[AD]|NV)$`), "an error of a spreadsheet"},
+	{regexp.MustCompile(`^(#[A-ZÜ/0]+[!?]|#?N/[AD]|#NV|NULL|null|[Nn]a[Nn]|None|-|\\N)$`), "which programs write for an error, or for nothing"},
+	{regexp.MustCompile(`^\d{3,}\.0$`), "a number to which a program has added a decimal"},
 	{regexp.MustCompile(`^\x00|^\d{1,2}(-|\. )(Jan|Feb|Mar|Mrz|Apr|Ma[iy]|Ju[nl]|Aug|Sep|O[ck]t|Nov|De[cz])$`), "which a spreadsheet has made a date: format the column as text, and write the SKU again"},
 	{regexp.MustCompile(`^[^\s,]*[\pL\d],\s?\pL[^\s,]*[-_\d][^\s,]*(,\s?[^\s,]+)*$|\n`), "which looks like several SKUs: give each a row with its own units"},
 	{regexp.MustCompile(`^"[^"]*$`), "with a quote that is not closed: close it, or delete it"},
@@ -34,7 +35,10 @@ func (t *table) makeRows() error {
 		return errorf("has no rows below its headings")
 	}
 	garbled := t.settleEncoding(t.column(fieldSKU))
-	for _, r := range t.records {
+	t.own = t.own || t.column(fieldBooked) >= 0
+	for j, sku := 0, t.column(fieldSKU); j < len(t.records); j++ {
+		r := &t.records[j]
+		r.literal = t.own || t.typed || clean(r.cells[sku]) != trim(r.cells[sku])
 		for i := range r.cells {
 			r.cells[i] = either(t.typed, trim, clean)(r.cells[i])
 		}
@@ -87,6 +91,7 @@ func (t *table) convert(r *record) Row {
 		switch {
 		case c.field == fieldSKU && text != "":
 			row.SKU = norm.NFC.String(visible(strings.TrimPrefix(text, stored)))
+			wrong = cmp.Or(wrong, either(t.typed, "", doubt(text, r.literal)))
 		case text == "" || wrong != "" || c.field == fieldPlace || c.field == fieldCondition:
 		case c.field == fieldName:
 			row.Name = short(visible(text), longestName)
@@ -107,11 +112,11 @@ func (t *table) convert(r *record) Row {
 		if c.units() && wrong != "" && plain(text) == "notstocked" { // as Shopify writes it
 			row.Skipped = "not stocked"
 		} else if wrong != "" {
-			row.Errors = append(row.Errors, c.fault("is "+quoted(text)+", "+wrong))
+			row.Errors = append(row.Errors, c.fault("is "+either(text == uncalculated, "", quoted(text)+", ")+wrong))
 		}
 	}
 	if r.wrong != nil {
-		row.Errors = r.wrong
+		row.Errors, row.Skipped = r.wrong, either(r.width == 1 && !t.typed && row.SKU != "", "a line without units", "")
 	}
 	slices.Sort(fields) // whatever the order of the columns
 	row.Fields = strings.Join(fields, "")
@@ -136,17 +141,21 @@ func (t *table) value(c column, text string) (value, wrong string) {
 		return object(text), ""
 	case kind == isWord:
 		text = strings.ToLower(text)
-	case c.field == fieldSKU && !t.typed:
-		for _, no := range noSKU {
-			if no.MatchString(text) {
-				return "", no.why
-			}
-		}
-	}
-	if c.field == fieldSKU && strings.Contains(text, "\uFFFD") {
-		return "", "which has a byte that is no character: choose with encoding=NAME"
 	}
 	return quote(text), ""
+}
+
+// doubt says why a cell is no SKU, unless it is marked as a text; "": it is one.
+func doubt(text string, literal bool) string {
+	if strings.Contains(text, "\uFFFD") {
+		return "which has a byte that is no character: choose with encoding=NAME"
+	}
+	for i, no := range noSKU {
+		if (!literal || i == 0) && no.MatchString(text) {
+			return no.why + either(i < 2, "", ". If it is a SKU, write ' before it")
+		}
+	}
+	return ""
 }
 
 // count takes the numbers of a row by what they mean.

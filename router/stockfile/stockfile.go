@@ -23,7 +23,7 @@ const (
 )
 
 // Parameters choose the parts of a reading.
-var Parameters = []string{"encoding", "separator", "sheet", "heading", "columns", "decimal", "dates", "zone", "rows", "locations", "skip", "sums"}
+var Parameters = []string{"encoding", "separator", "sheet", "heading", "columns", "decimal", "dates", "time_zone", "rows", "locations", "skip", "sums"}
 
 // Options say what a file does not tell by itself.
 type Options struct {

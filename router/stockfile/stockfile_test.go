@@ -109,6 +109,8 @@ func TestShape(t *testing.T) {
 		{"without headings", "A,40\nB,5\n", "", `the file has no column that is known to have SKUs, only "A, 40": choose with columns=sku=HEADING,on_hand=HEADING; columns? []`},
 		{"its columns by their numbers", "SKU-1,40\nSKU-2,5\n", "columns=sku=#1,on_hand=#2", "SKU-1=40; SKU-2=5"},
 		{"headings in a chosen line", "sku,qty\nA,1\nsku,x,qty\nB,1,2\n", "heading=3", "B=2"},
+		{"a footer, and a zero byte", "sku,name,qty\nA,Jug\x00,5\n(1 row)\n", "", "A=5; ((1 row))"},
+		{"only a hint", "sep=", "heading=0", "the file …; columns? []"},
 		{"without line ends", "sku,on_handA,40B,5", "", "the file has only one line…"},
 		{"without rows", "sku,on_hand\n,\n", "", "the file has no rows below its headings"},
 		{"empty", " \n", "", "the file is empty"},
@@ -123,20 +125,24 @@ func TestColumns(t *testing.T) {
 		{"remarks", "SKU (required),Quantity (pcs),Quantity (sold)\nA,5,9\n", "", "A=5"},
 		{"a heading in two lines", "\"Product\nCode\",\"Current\nstock\"\nA,5\n", "", "A=5"},
 		{"the word SKU wins", "Item number,Parent SKU,Custom label (SKU),Qty\n31,P,A,5\n", "", "A=5"},
+		{"unless it may be another's", "Item number,Amazon SKU,Qty\nA,X,5\n", "", "the file …; columns? [{sku=Item number A} {sku=Amazon SKU X}]"},
+		{"two lists side by side", "SKU,Qty,SKU,Qty\nA,5,B,4\n", "columns=sku=#3,on_hand=#4", "B=4"},
+		{"or one below the other", "sku,qty,reserved\nA,12,0\nsku,reserved,qty\nB,1,5\n", "", "the file has a second table from line 3 on…"},
+		{"a delivery is one column", "sku,Available,Qty received,Reserved\nA,100,7,2\n", "delivery=1&columns=on_hand=Qty received", "A=7"},
 		{"unknown headings", "Indeks;Cena;Stan\nA;9;5\n", "", "the file has no column that is known to have SKUs…; columns? []"},
 		{"they are pointed at", "Indeks;Cena;Stan, szt.\nA;9;5\n", "columns=on_hand=Stan, szt.,sku=indeks", "A=5"},
 		{"one that is not there", "sku,qty\nA,5\n", "columns=on_hand=Stock", `the file has no column "Stock", only sku, qty…; columns? []`},
 		{"a column twice", "sku,on_hand,on_hand\nA,40,5\n", "", "the file …; columns? [{on_hand=#2 40} {on_hand=#3 5}]"},
 		{"two columns for one thing", "sku,Stock,Quantity\nA,40,5\n", "", "the file …; columns? [{on_hand=Stock 40} {on_hand=Quantity 5}]"},
 		{"one is named", "sku,Stock,Quantity\nA,40,5\n", "columns=on_hand=quantity", "A=5"},
-		{"available as yes and no", "sku,available,stock\nA,1,12\nB,0,0\n", "", "A=12; B=0"},
+		{"available as yes and no", "sku,available,stock\nA,1,12\nB,0,0\nC,1,4\n", "", "A=12; B=0; C=4"},
 		{"as ticks", "sku,available,on hand\nA,TRUE,12\nB,,3\n", "", "A=12; B=3"},
-		{"or as units", "sku,available,on hand\nA,1,12\nB,0,3\n", "", "the file has only 0 and 1…; columns? …"},
+		{"or as units", "sku,available,stock\nA,1,12\nB,0,3\nC,1,4\n", "", "the file has only 0 and 1…; columns? …"},
 		{"it is said", "sku,available,on hand\nA,1,12\n", "columns=available=", "A=12"},
 		{"an export of what is sold out", "sku,available,on_hand,booked\nA,0,12,12\n", "", "A=0"},
 		{"promised and damaged units", "sku,On hand,Qty reserved,Damaged\nA,40,15,2\nB,1,3,\n", "", "A=23; B=0"},
 		{"what was delivered, or ordered", "sku,Quantity,Delivered\nA,10,8\n", "delivery=1", "the file …; columns? [{on_hand=Quantity 10} {on_hand=Delivered 8}]"},
-		{"the words of the page", "SKU,Units,Units per buyer,Kept back,Opens\nA,9,2,1,5.1.2031 20:00\n", "zone=Europe/Berlin", `A=9,"max_per_buyer":2,"safety_stock":1,"sale_starts_at":"2031-01-05T19:00:00.000Z"`},
+		{"the words of the page", "SKU,Units,Units per buyer,Kept back,Opens\nA,9,2,1,5.1.2031 20:00\n", "time_zone=Europe/Berlin", `A=9,"max_per_buyer":2,"safety_stock":1,"sale_starts_at":"2031-01-05T19:00:00.000Z"`},
 		{"flags", "sku,on_hand,watch\nA,1,WAHR\nB,1,no\nC,1,maybe\n", "", `A=1,"watch":true; B=1,"watch":false; C! is "maybe", but must be true or false`},
 	})
 }
@@ -155,11 +161,14 @@ func TestGoods(t *testing.T) {
 		{"rows for languages", "sku,view,name,qty\nA,de,Krug,\nA,,Jug,12\n", "", "A=12"},
 		{"places that are no stock", "sku,location,qty\nA,WH/Stock,12\nA,Partners/Customers,5\nA,Scrap,2\n", places, "A=12; (A); (A)"},
 		{"conditions", "sku,status,qty\nA,good,12\nA,Damaged,5\nB,UNSELLABLE,2\n", "", "A=12; (A); (B)"},
-		{"they are chosen", "sku,status,qty\nA,\"B, used\",12\nB,Damaged,5\n", `skip="b, used"`, "(A); B=5"},
+		{"they are chosen", "sku,status,qty\nA,\"B, used\",12\nB,Damaged,5\n", `skip=none,"b, used"`, "(A); B=5"},
+		{"or added", "sku,status,qty\nA,used,12\nB,Damaged,5\nC,not damaged,6\nD,undamaged,7\n", "skip=used", "(A); (B); C=6; D=7"},
+		{"marked as a text", "sku,qty\n'1-May,5\nNULL,6\n10012.0,7\n", "", "1-May=5; NULL! …; 10012.0! …"},
+		{"an export has only goods", "sku,on_hand,booked\n\"T-S,T-M\",5,5\nTotal,6,6\n", "", "T-S,T-M=5; Total=6"},
 		{"a total", "sku,on_hand\nA,5\nB,7\nTotal,12\n,12\n", "", "A=5; B=7; (Total); ()"},
 		{"above and below", "sku,on_hand\nTotal,12\nA,5\nB,7\nTotal units,12\n", "", "(Total); A=5; B=7; (Total units)"},
 		{"subtotals", "sku,on_hand\nA,5\nSubtotal jugs,5\nB,7\nC,1\nSubtotal cups,8\nTotal,13\n", "", "A=5; (Subtotal jugs); B=7; C=1; (Subtotal cups); (Total)"},
-		{"in another language", "sku,qty\nA-1,5\nB-2,6\nYhteensä,11\n", "", "A-1=5; B-2=6; Yhteensä! …; sums? [{skip Yhteensä is left out} {goods Yhteensä has 11 units}]"},
+		{"in another language", "sku,qty\nA-1,5\nB-2,6\nYhteensä,11\n", "", "A-1=5; B-2=6; Yhteensä! …; sums? [{skip Yhteensä is left out} {goods Yhteensä has 11}]"},
 		{"groups above their rows", "sku,qty\nJugs,11\nA-1,5\nA-2,6\nCups,3\nB-1,1\nB-2,2\n", "sums=skip", "(Jugs); A-1=5; A-2=6; (Cups); B-1=1; B-2=2"},
 		{"goods that add up by chance", "sku,qty\nA,1\nB,2\nC,3\n", "", "A=1; B=2; C=3"},
 		{"a total that is none", "sku,qty\nA,5\nTotal Gym,4\n", "sums=goods", "A=5; Total Gym=4"},
@@ -204,6 +213,7 @@ func TestJSON(t *testing.T) {
 		{"a shop's fields", `[{"id":1,"sku":"A","price":"20","stock_quantity":12,"tags":[{"id":2}],"stock_status":"instock"}]`, "", "A=12"},
 		{"a list within", `{"products":[{"title":"Tee","variants":[{"sku":"A","inventory_quantity":5},{"sku":"B","inventory_quantity":6}]}],"page":1}`, "", "A=5; B=6"},
 		{"a field within", `{"items":[{"sku":"A","more":{"stock":{"left":5}}}]}`, "columns=on_hand=more.stock.left", "A=5"},
+		{"no SKU, but components", `{"on_hand":0,"components":[{"sku":"A","quantity":2}]}`, "", "! is missing"},
 		{"a broken array", `[{"sku":"A"`, "", "the file is no valid JSON in line 1: it ends too early"},
 		{"a comma too many", "[\n{\"sku\":\"A\",\"on_hand\":5},\n]", "", "the file is no valid JSON in line 3: invalid character ']' at start of value"},
 	})
@@ -228,6 +238,8 @@ func TestCodePages(t *testing.T) {
 		{"German needs no question", in("windows-1252", "Größe ÖL 90°"), "", "Größe ÖL 90°=5; CUP=6"},
 		{"Russian that would be German", in("windows-1251", "Д-1"), "", "Ä-1! …; CUP=6; encoding? [{windows-1252 Ä-1} {windows-1251 Д-1}]"},
 		{"Japanese", in("shift_jis", "Tシャツ"), "language=ja", "Tシャツ! …; CUP=6; encoding? [{shift_jis Tシャツ} …"},
+		{"headings", "\xC0\xF0\xF2;qty\nA;5\n", "language=ru", "the file has headings that are not UTF-8…; columns? []; encoding? [{windows-1251 Арт} …"},
+		{"one that was replaced before", "sku,qty,name\nKÜ,5,Gr\uFFFD\uFFFDe\n", "", "KÜ=5"},
 		{"one wrong byte", "sku,qty,name\nMÜTZE,5,Mütze\nCUP,6,caf\xE9\n", "charset=iso-8859-1", "MÜTZE=5; CUP=6"},
 		{"in a SKU", "\uFEFFsku,qty\nCAF\xC9,6\n", "", "CAF\uFFFD! …no character…"},
 	})
@@ -303,7 +315,7 @@ func TestNumbers(t *testing.T) {
 // TestDecimalComma: where semicolons separate the columns, a comma does not divide thousands.
 func TestDecimalComma(t *testing.T) {
 	check(t, []example{
-		{"three decimals", "sku;qty\nA;12,000\nB;2,500\nC;0\n", "", `A=12; B! is "2,500", but must be a whole number; C=0`},
+		{"three decimals", "sku;qty\nA;12,000\nB;2,500\nC;0\n", "", `A=12; B! is "2,500", but must be a whole number…decimal=point; C=0`},
 		{"beside plain numbers", "sku;qty\nA;12,000\nB;15\n", "", "A! …; B=15; decimal? [{point 12,000 is 12000} {comma 12,000 is 12}]"},
 		{"with tabs", "sku\tqty\nA\t12,000\nB\t2,500\n", "", "A! …; B! …; decimal? …"},
 		{"with commas", "sku,qty\nA,\"12,000\"\nB,\"2,500\"\n", "", "A=12000; B=2500"},
@@ -313,9 +325,9 @@ func TestDecimalComma(t *testing.T) {
 
 // TestTimes: a time is taken if it can be one moment only.
 func TestTimes(t *testing.T) {
-	const ten, berlin = "2027-01-05T09:00:00.000Z", "zone=Europe/Berlin"
+	const ten, berlin = "2027-01-05T09:00:00.000Z", "time_zone=Europe/Berlin"
 	for _, row := range [][3]string{
-		{"2027-01-05T09:00:00Z", "", ten}, {"2027-01-05 10:00:00+01:00", "zone=Asia/Tokyo", ten}, {"2027-01-05T10:00+0100", "", ten}, {"05.01.2027 9:00 UTC", "", ten},
+		{"2027-01-05T09:00:00Z", "", ten}, {"2027-01-05 10:00:00+01:00", "time_zone=Asia/Tokyo", ten}, {"2027-01-05T10:00+0100", "", ten}, {"05.01.2027 9:00 UTC", "", ten},
 		{"2027-01-05 10:00", berlin, ten}, {"5.1.27, 10:00 Uhr", berlin, ten}, {"46392.4166666667", berlin, ten}, {"1/5/2027 10:00 am", berlin + "&dates=mdy", ten},
 		{"12/23/2026 8:00 PM", berlin, "2026-12-23T19:00:00.000Z"},
 		{"2027-01-05 10:00", "", "has no time zone"},
@@ -407,7 +419,7 @@ func FuzzRead(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		file, err := read(string(data), []string{"", "locations=all", "rows=add&zone=UTC", "columns=sku=#1,on_hand=#2", "heading=0&columns=sku=#2"}[len(data)%5])
+		file, err := read(string(data), []string{"", "locations=all", "rows=add&time_zone=UTC", "columns=sku=#1,on_hand=#2", "heading=0&columns=sku=#2"}[len(data)%5])
 		if _, ours := errors.AsType[Error](err); err != nil && !ours {
 			t.Fatalf("%T: %v", err, err)
 		}

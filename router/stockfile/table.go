@@ -1,6 +1,7 @@
 package stockfile
 
 import (
+	"cmp"
 	"hash/maphash"
 	"iter"
 	"slices"
@@ -20,7 +21,7 @@ type table struct {
 	bytes     evidence
 	separator string // "": it is no text, so that each cell has its place
 	typed     bool   // it comes from JSON, where nobody adds totals
-	own       bool   // and there it has the names of the API
+	own       bool   // Stockade has written it, or there it has the names of the API
 	hidden    bool   // the row that is being added
 
 	heading, width int // the last line of the headings, and their cells
@@ -41,18 +42,26 @@ type record struct {
 	width, filled int      // of all its cells; width is negative if it has more than there are headings, and they are not empty
 	others        uint64   // stands for all cells but those with units
 	hidden        bool
+	sum           bool // it has no SKU, or a word for sums in it
+	literal       bool // its SKU is marked as a text
 	wrong         []api.FieldError
 }
 
 // headingWithin is how many rows may be above the one with the headings: titles, dates, notes.
 const headingWithin = 50
 
+// A table has so many columns at most, of which so many mean something.
+const mostColumns, mostMeant = 2000, 64
+
 // head gives the first rows, to find the headings in.
 func (t *table) head(rows iter.Seq[[]string]) (head [][]string) {
 	name, _, _ := t.encoding()
+	t.bytes.first = ""
 	chosen, _ := strconv.Atoi(t.Chosen["heading"])
 	for cells := range rows {
+		cells = cells[:min(len(cells), mostColumns)]
 		for i := range cells {
+			t.bytes.first = cmp.Or(t.bytes.first, either(ascii(cells[i]), "", cells[i]))
 			cells[i] = clean(decode(name, shown(cells[i])))
 		}
 		if head = append(head, cells); len(head) > max(headingWithin, chosen)+1 {
@@ -75,6 +84,8 @@ func (t *table) addAll(rows iter.Seq[[]string], err error) error {
 	}
 	return err
 }
+
+var errTooLong = errorf("has more than %d rows: stockade sku import sends such a file in parts", MaxRows)
 
 var seed = maphash.MakeSeed()
 
@@ -106,8 +117,11 @@ func (t *table) add(r record, cells []string) error {
 	if r.wrong == nil && (ruler && !t.typed || headings == len(t.columns)) {
 		return nil
 	}
+	if sku := t.column(fieldSKU); headings > 0 && !t.typed && strings.TrimSpace(r.cells[sku]) == t.columns[sku].heading && !slices.ContainsFunc(cells, isFigure) {
+		return errorf("has a second table from line %d on, with other headings: save each as a file of its own", r.line)
+	}
 	if len(t.records) == MaxRows && !t.Large {
-		return errorf("has more than %d rows: stockade sku import sends such a file in parts", MaxRows)
+		return errTooLong
 	}
 	t.records = append(t.records, r)
 	return nil
@@ -129,7 +143,7 @@ func (t *table) misfits() {
 		case more > 0 && (!before && !after || alike && before != after):
 		case more < 0 && r.width > max(t.units, 0) && !after:
 		default:
-			r.wrong = []api.FieldError{api.FieldAt("", "has "+strconv.Itoa(max(r.width, -r.width))+" cells, but there are "+strconv.Itoa(t.width)+
+			r.wrong = []api.FieldError{api.FieldAt("", "has "+strconv.Itoa(max(r.width, -r.width))+either(r.width == 1, " cell", " cells")+", but there are "+strconv.Itoa(t.width)+
 				" headings: put a text that has the separator into quotes, and leave no cell out")}
 		}
 	}
@@ -143,7 +157,7 @@ func shown(cell string) string { text, _, _ := strings.Cut(cell, stored); return
 // pick gives the text of a cell that counts in the column. What is stored begins with the zero.
 func (c *column) pick(cell string) string {
 	text, value, both := strings.Cut(cell, stored)
-	if both && (kinds[c.field] != isText || c.field == fieldSKU && !isFigure(value)) {
+	if both && (kinds[c.field] != isText || c.field == fieldSKU && !c.typed && !isFigure(value)) {
 		return stored + value
 	}
 	return text

@@ -25,6 +25,7 @@ type text struct {
 	err       error
 	separator string
 	quote     byte
+	binary    bool // it has a zero byte in its first line, or many
 }
 
 // fill reads on to the end of a line.
@@ -44,7 +45,9 @@ func (x *text) fill(e *evidence) {
 	}
 	more := string(piece)
 	e.learn(more)
-	x.ahead += strings.ReplaceAll(strings.ReplaceAll(more, "\r\n", "\n"), "\r", "\n")
+	first, _, _ := strings.Cut(more, "\n")
+	x.binary = strings.Contains(first, stored) || strings.Count(more, stored) > 8+len(more)/500
+	x.ahead += strings.ReplaceAll(strings.ReplaceAll(strings.ReplaceAll(more, stored, ""), "\r\n", "\n"), "\r", "\n")
 }
 
 // readText reads a table in text, or JSON. The separator is the one with which the headings make most sense.
@@ -55,9 +58,9 @@ func (t *table) readText(in *bufio.Reader) error {
 	switch all := strings.TrimSpace(x.ahead); {
 	case x.err != nil:
 		return x.err
-	case all == "":
+	case all == "" && !x.binary:
 		return errorf("is empty")
-	case strings.Contains(all, "\x00") || all[0] == '<' && strings.Contains(all, "</"):
+	case x.binary || all[0] == '<' && strings.Contains(all, "</"):
 		return errorf("is no table that can be read: unpack it, or open it in a spreadsheet and save it as .xlsx or .csv, without a password")
 	case all[0] == '{' || all[0] == '[' && !bracketed.MatchString(all):
 		for x.in != nil {
@@ -69,7 +72,7 @@ func (t *table) readText(in *bufio.Reader) error {
 	}
 	p := api.ImportPart{Parameter: "separator", Reason: "with it the headings make most sense"}
 	candidates, best := []string{"comma", "semicolon", "tab", "|", "^", "~", "spaces"}, -1
-	if hint, ok := strings.CutPrefix(strings.ToLower(x.ahead[:min(5, len(x.ahead))]), "sep="); ok && ascii(hint) {
+	if hint, ok := strings.CutPrefix(strings.ToLower(x.ahead[:min(5, len(x.ahead))]), "sep="); ok && len(hint) == 1 && ascii(hint) {
 		candidates = append(candidates, hint)
 	}
 	for _, name := range candidates {
@@ -84,7 +87,9 @@ func (t *table) readText(in *bufio.Reader) error {
 	}
 	t.separator = t.settle(p).Value
 	err := t.begin(t.head(x.with(t.separator).rows(t)))
-	x.separator = x.with(t.separator).separator
+	if x.separator = x.with(t.separator).separator; err != nil && t.settleEncoding(-1) {
+		return errorf("has headings that are not UTF-8, and read differently in each encoding: choose with encoding=NAME")
+	}
 	return errors.Join(t.addAll(x.rows(t), err), x.err)
 }
 
@@ -154,7 +159,7 @@ func (x *text) split(text string, loose bool) (cells []string, rest string) {
 			cell, _, _ = strings.Cut(text[:len(text)-end], x.separator)
 			after = text[len(cell):]
 		}
-		cells = append(cells, cell)
+		cells = append(cells[:min(len(cells), mostColumns)], cell)
 		if text, ok = strings.CutPrefix(after, x.separator); !ok {
 			return cells, strings.TrimPrefix(after, "\n")
 		}

@@ -99,7 +99,7 @@ func (t *table) moment(text, field string) (value, wrong string) {
 		text = dateOf(days, false, false)
 	}
 	m := dated.FindStringSubmatch(text)
-	if m == nil {
+	if m == nil || m[2] == "-" && len(m[1]+m[4]) < 5 { // 27-01-13 has no order
 		return "", "but must be a time such as 2026-11-27 18:00"
 	}
 	day, exists := dayOf(m, t.dates.Value)
@@ -125,10 +125,10 @@ func (t *table) moment(text, field string) (value, wrong string) {
 // inZone gives the moment at which the clocks of the zone that was chosen show a time.
 func (t *table) inZone(wall time.Time) (value, wrong string) {
 	if t.zone == nil {
-		name := t.settle(api.ImportPart{Parameter: "zone", Reason: "a time of the file has none", Asked: true}).Value
+		name := t.settle(api.ImportPart{Parameter: "time_zone", Reason: "a time of the file has none", Asked: true}).Value
 		if t.zone, _ = time.LoadLocation(name); name == "" {
 			t.zone = nil
-			return "", "which has no time zone: choose with zone=Europe/Berlin or another"
+			return "", "which has no time zone: choose with time_zone=Europe/Berlin or another"
 		}
 	}
 	at := time.Date(wall.Year(), wall.Month(), wall.Day(), wall.Hour(), wall.Minute(), wall.Second(), wall.Nanosecond(), t.zone)

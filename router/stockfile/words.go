@@ -55,14 +55,14 @@ var words = map[string]string{
 		"codicearticolo codearticle artikelcode",
 	fieldName:   "title productname itemname bezeichnung artikelname produktname artikel designation nom nombre nome naam",
 	fieldOnHand: "afnwarehousequantity quantityonhand onhandquantity qtyonhand onhandqty qtyavailable stockonhand",
-	fieldAvailable: "forsale availablenoteditable availablequantity quantityavailable availableqty availablestock availableforsale freetousequantity freeqty afnfulfillablequantity " +
+	fieldAvailable: "forsale unrestricted availablenoteditable availablequantity quantityavailable availableqty availablestock availableforsale freetousequantity freeqty afnfulfillablequantity " +
 		"salablequantity verfugbar verfugbarerbestand disponible stockdisponible quantitedisponible disponibile beschikbaar",
 	fieldStock: "quantity qty stockquantity stocklevel stockqty instockquantity inventory inventoryquantity inventorylevel inventoryqty variantinventoryqty units quantityonstock " +
 		"bestand lagerbestand menge anzahl lager quantite quantiteenstock cantidad existencias quantita giacenza voorraad aantal",
 	fieldCounted: "onhandnew countedquantity quantitycounted newquantity gezahlt", fieldWas: "onhandcurrent",
 	fieldPlace: "location locationname locationid source sourcecode warehouse warehousecode warehousename store storename branch " +
 		"lagerort lagername standort filiale entrepot emplacement almacen magazzino magazijn",
-	"sale_starts_at": "opens opensat start", "sale_ends_at": "ends endsat", "max_per_buyer": "unitsperbuyer perbuyer limitperbuyer maxprokunde", fieldSafety: "keptback unitskeptback",
+	"sale_starts_at": "opens opensat", "sale_ends_at": "ends endsat", "max_per_buyer": "unitsperbuyer perbuyer limitperbuyer maxprokunde", fieldSafety: "keptback unitskeptback",
 	"max_per_reservation": "unitsperreservation perreservation", "default_ttl_seconds": "secondsheld", "max_hold_seconds": "secondsheldatmost", "low_at": "runslowat",
 	"backorder_limit": "soldbeforeitisthere", "expected_at": "moreexpected", "limit_group": "groupthatsharestheunitsperbuyer",
 }
@@ -78,30 +78,34 @@ var meanings = func() map[string]string {
 	return all
 }()
 
-const amount = `(qty|quantity|stock|units|menge|bestand|er)*`
+const amount = `(qty|quantit[yea]|cantidad|aantal|stock|units|menge|bestand|er)*`
 
 var (
 	// fillers say nothing of what a column has.
-	fillers = strings.Fields("product item variant current total in of level pcs pieces stk st required optional")
+	fillers = strings.Fields("product item variant current total in of level pcs pieces stk st required optional custom label")
 	// notOurs make a SKU that of somebody or something else.
-	notOurs = regexp.MustCompile(`\d|parent|supplier|vendor|manufacturer|channel|related|old|count|description|name`)
+	notOurs = regexp.MustCompile(`\d|parent|supplier|vendor|manufacturer|channel|related|old|count|description|name|price|status|lieferant|hersteller`)
 
 	patterns = map[string]*regexp.Regexp{
-		fieldSKU:        regexp.MustCompile(`^(reference|ref|codigo|codice)$`), // beside another one they are for something else
-		fieldReserved:   regexp.MustCompile(`^` + amount + `(reserved?|allocated|committed|promised|reserviert|reservado)` + amount + `(noteditable)?$`),
-		fieldUnsellable: regexp.MustCompile(`^` + amount + `(unsellable|damaged|defective|defekt|beschadigt|gesperrt|blocked|quarantined?|expired)` + amount + `$`),
-		fieldCondition:  regexp.MustCompile(`condition|disposition|status$|zustand|quality|^state$|(stock|inventory|location)type|bestandsart`),
+		fieldSKU:         regexp.MustCompile(`^(reference|ref|codigo|codice)$`), // beside another one they are for something else
+		fieldReserved:    regexp.MustCompile(`^` + amount + `((ge)?reserv(ed|ee|eerd|iert|ad[oa])|allocated|committed|promised|impegnat[oa]|onsalesorder)` + amount + `(noteditable)?$`),
+		fieldUnsellable:  regexp.MustCompile(`^` + amount + `(unsellable|damaged|defective|defekt|beschadigt|gesperrt|blocked|quarantined?|expired)` + amount + `$`),
+		"sale_starts_at": regexp.MustCompile(`^start$`),
+		fieldCondition:   regexp.MustCompile(`condition|disposition|status$|zustand|quality|^state$|^etat$|(stock|inventory|location)type|bestandsart`),
 	}
 
 	delivered = regexp.MustCompile(`^` + amount + `(delivered|received|shipped|geliefert|liefer)` + amount + `$`)
 
 	// noStock are places and conditions whose units can't be sold.
-	noStock = regexp.MustCompile(`unsell|unfulfil|notsellable|damag|defe[ck]t|broken|expired|quarant|blocked|scrap|(customers|vendors|suppliers|returns)$|partner|virtuallocation|transit|` +
-		`gesperrt|sperrlager|ausschuss|schrott|beschadigt|retoure`)
+	noStock = regexp.MustCompile(`(?i)(^|[^\pL])(unsellable|unfulfillable|not sellable|damaged?|defective|defe[ck]t|broken|expired|quarant\pL+|blocked|on hold|recalled|scrap(ped)?|` +
+		`(customers|vendors|suppliers|returns)$|partners|virtual locations|transit|gesperrt|sperrlager|ausschuss|schrott|beschädigt|retouren?|endommagée?)($|[^\pL])`)
+	negated = regexp.MustCompile(`(?i)^(not?|nicht|non)[ _-][^s]`)
 
 	// totals name a row that adds others up.
 	totals = strings.Fields("total totals subtotal grandtotal sum summe zwischensumme gesamt gesamtsumme insgesamt somme soustotal totale totaal totalgeneral totalt razem suma celkem toplam итого 合計 合计")
 )
+
+func unsellable(label string) bool { return noStock.MatchString(label) && !negated.MatchString(label) }
 
 // meaning gives the field of a heading, "" if it has none, and a rank: of two columns for one field the higher one counts.
 func meaning(heading string) (field string, rank int) {
@@ -114,10 +118,11 @@ func meaning(heading string) (field string, rank int) {
 		return field, 5
 	case field != "":
 		return field, 3
-	case says && !notOurs.MatchString(name):
-		return fieldSKU, 4
 	}
 	name = plain(strings.Join(slices.DeleteFunc(all, func(word string) bool { return slices.Contains(fillers, plain(word)) }), ""))
+	if says && !notOurs.MatchString(name) { // with other words it may be anything
+		return fieldSKU, either(name == fieldSKU || name == "codesku", 4, 3)
+	}
 	if field = meanings[name]; field != "" {
 		return field, 2
 	}

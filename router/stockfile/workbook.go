@@ -25,19 +25,19 @@ const uncalculated = "#UNCALCULATED"
 var (
 	formula      = regexp.MustCompile(`(<c(?: r="\w+")?)([^>]*[^>/])?>\s*<f(?:\s[^>]*)?(?:/>|>[^<]*</f>)\s*(<v\s*/>|<v>0?</v>)?\s*</c>`)
 	hiddenColumn = regexp.MustCompile(`<col [^>]*hidden="(1|true)"`)
-	explains     = regexp.MustCompile(`(?i)instruction|example|sample|read ?me|help|anleitung|beispiel`)
+	explains     = regexp.MustCompile(`(?i)instruction|how ?to|guide|example|sample|read ?me|help|anleitung|beispiel`)
 	noDigits     = regexp.MustCompile(`\D`)
 )
 
 // workbook is a file of a spreadsheet.
 type workbook struct {
 	*excelize.File
-	from1904, hides bool // it counts days from then; it has hidden columns
-	err             error
+	from1904, hides, merges bool // it counts days from then; it has hidden columns, merged cells
+	err                     error
 }
 
-// readWorkbook reads the visible sheet that has most SKUs with units. It asks if another one has some of the same, or comes
-// before it with nearly as many.
+// readWorkbook reads the first visible sheet that has SKUs with units; those that explain come last. It asks if another one has as
+// many, or some of the same.
 func (t *table) readWorkbook(in io.Reader) error {
 	limit := either[int64](t.Large, 64*maxUnpacked, maxUnpacked)
 	file, err := excelize.OpenReader(in, excelize.Options{UnzipSizeLimit: limit, UnzipXMLSizeLimit: limit})
@@ -46,12 +46,12 @@ func (t *table) readWorkbook(in io.Reader) error {
 	}
 	defer func() { _ = file.Close() }() // it has no files
 	book, names := prepared(file), file.GetSheetList()
-	p, best := api.ImportPart{Parameter: "sheet", Reason: "no visible sheet has more SKUs"}, &table{Options: t.Options}
+	p, best := api.ImportPart{Parameter: "sheet", Reason: "it is the first visible one with SKUs, and has most"}, &table{Options: t.Options}
 	var most map[string]bool
-	for _, name := range names {
+	for _, name := range slices.SortedStableFunc(slices.Values(names), func(a, b string) int { return len(explains.FindString(a)) - len(explains.FindString(b)) }) {
 		visible, _ := book.GetSheetVisible(name) // it exists
 		p.Options = append(p.Options, option(name, either(visible, "", "hidden")))
-		if name != t.Chosen["sheet"] && (!visible || t.Chosen["sheet"] != "" || len(names) > 1 && explains.MatchString(name)) {
+		if name != t.Chosen["sheet"] && (!visible || t.Chosen["sheet"] != "" || len(most) > 0 && explains.MatchString(name)) {
 			continue
 		}
 		s := &table{Options: t.Options, bytes: evidence{known: true}}
@@ -59,7 +59,7 @@ func (t *table) readWorkbook(in io.Reader) error {
 		goods := s.goods()
 		p.Options[len(p.Options)-1].Result = strconv.Itoa(len(goods)) + " SKUs with units"
 		for sku := range goods {
-			p.Asked = p.Asked || most[sku] || len(goods) >= len(most) && len(goods) < 2*len(most)
+			p.Asked = p.Asked || most[sku] || len(most) > 0 && len(goods) >= len(most) || explains.MatchString(name) && best.columns != nil
 		}
 		if p.Value == "" || len(goods) > len(most) || len(most) == 0 && len(s.records) > len(best.records) {
 			p.Value, best, most, err = name, s, goods, wrong
@@ -100,6 +100,7 @@ func prepared(file *excelize.File) *workbook {
 		if name, _ := path.(string); !strings.Contains(name, "worksheets/") {
 			continue
 		}
+		book.merges = book.merges || bytes.Contains(xml, []byte("<mergeCell "))
 		if book.hides = book.hides || hiddenColumn.Match(xml[:min(len(xml), 1<<16)]); !bytes.Contains(xml, []byte("</f>")) {
 			continue
 		}
@@ -123,8 +124,8 @@ func (b *workbook) rows(sheet string, t *table) iter.Seq[[]string] {
 			return
 		}
 		defer func() { b.err = errors.Join(b.err, values.Error(), values.Close(), looks.Close()) }()
-		hidden := make(map[int]bool)
-		for values.Next() && looks.Next() {
+		hidden, merged := make(map[int]bool), b.merged(sheet, t)
+		for line := 1; values.Next() && looks.Next(); line++ {
 			t.hidden = values.GetRowOpts().Hidden
 			cells, err := values.Columns(excelize.Options{RawCellValue: true})
 			texts, failed := looks.Columns()
@@ -138,11 +139,31 @@ func (b *workbook) rows(sheet string, t *table) iter.Seq[[]string] {
 					cells[i] = text + " (hidden)"
 				}
 			}
+			if sku, ok := merged[line]; ok && t.columns[t.column(fieldSKU)].at < len(cells) {
+				cells[t.columns[t.column(fieldSKU)].at] = sku
+			}
 			if b.err = errors.Join(b.err, err, failed); b.err != nil || !yield(cells) {
 				return
 			}
 		}
 	}
+}
+
+// merged gives, by line, the SKUs whose cells span several rows.
+func (b *workbook) merged(sheet string, t *table) map[int]string {
+	all, sku := make(map[int]string), t.column(fieldSKU)
+	if !b.merges || sku < 0 {
+		return nil
+	}
+	spans, _ := b.GetMergeCells(sheet) // an error comes again
+	for _, span := range spans {
+		column, from, _ := excelize.CellNameToCoordinates(span.GetStartAxis())
+		_, to, _ := excelize.CellNameToCoordinates(span.GetEndAxis())
+		for line := from + 1; line <= min(to, from+mostColumns) && column-1 == t.columns[sku].at; line++ {
+			all[line] = span.GetCellValue()
+		}
+	}
+	return all
 }
 
 // cell gives the text of a cell, and with a number or a date also what is stored.
@@ -151,12 +172,12 @@ func (b *workbook) cell(text, value string) string {
 	number := exact(value)
 	whole, _, _ := strings.Cut(number, ".")
 	switch {
-	case err != nil || text == value && !strings.Contains(value, "."):
+	case err != nil || text == value: // such as a text, which may have any mark
 		return value
 	case text == "TRUE" || text == "FALSE":
 		return text
-	case text == "" || exponent.MatchString(text) || isFigure(text) && text[0] != '0' && strings.Contains(noDigits.ReplaceAllString(text, ""), whole):
-		return either(text == value, text, number) + stored + number
+	case text == "" || exponent.MatchString(text) || isFigure(text) && text[0] != '0' && whole == number && strings.Contains(noDigits.ReplaceAllString(text, ""), whole):
+		return number + stored + number
 	case days > 366 && !strings.Contains(noDigits.ReplaceAllString(text, ""), whole):
 		return text + stored + dateOf(days, b.from1904, strings.Contains(text, ":"))
 	}

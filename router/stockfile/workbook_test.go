@@ -63,12 +63,15 @@ func TestWorkbooks(t *testing.T) {
 		{"dates", sheets(t, head, []any{formatted{46082, "mmm-d"}, 5}, []any{"B", formatted{46082, "d.m"}}), "", `2026-03-01! …made a date…; B! is "2026-03-01", which is no number`},
 		{"days from 1904", sheets(t, []any{"SKU", "On hand", "Opens"}, []any{"A", 1, formatted{44930.5, "d.m.yy h:mm"}}, func(f *excelize.File) error {
 			return f.SetWorkbookProps(&excelize.WorkbookPropsOptions{Date1904: new(true)})
-		}), "zone=UTC", `A=1,"sale_starts_at":"2027-01-05T12:00:00.000Z"`},
+		}), "time_zone=UTC", `A=1,"sale_starts_at":"2027-01-05T12:00:00.000Z"`},
 		{"formulas", sheets(t, head, []any{"A", calculated("2+3")}, b), "", "A! …a formula without a stored value…; B=6"},
 		{"a hidden sheet", sheets(t, "old", head, a, b, c, "new", head, a), "", "A=5"},
 		{"one that explains", sheets(t, "How to", head, c, "Stock", head, a, b), "", "A=5; B=6"},
 		{"the same SKUs twice", twice, "", "the file has several sheets that may be meant…; sheet? …"},
 		{"one is chosen", twice, "sheet=2027", "A=1"},
+		{"a later one with more", sheets(t, "Stock", head, a, "Ordered", head, b, c), "", "the file has several sheets…; sheet? …"},
+		{"a text with a point", sheets(t, head, []any{"A", "12.000"}, []any{formatted{10.1, "0.00"}, 5}), "decimal=comma", "A=12000; 10.10=5"},
+		{"a SKU over two rows", sheets(t, head, a, []any{nil, 7}, func(f *excelize.File) error { return f.MergeCell("Sheet1", "A2", "A3") }), "rows=add", "A=12"},
 		{"hidden rows", sheets(t, head, a, b, func(f *excelize.File) error { return f.SetRowVisible("Sheet1", 2, false) }), "", "(A); B=6"},
 		{"a hidden column", sheets(t, []any{"SKU", "Stock", "Qty"}, []any{"A", 9, 5}, func(f *excelize.File) error { return f.SetColVisible("Sheet1", "B", false) }), "", "A=5"},
 		{"half of it", whole[:len(whole)/2], "", "the file can't be read as a workbook…"},

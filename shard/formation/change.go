@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"stockade/allocator"
 	"stockade/raftfsm/format"
 	"stockade/shard/placement"
 	"stockade/shard/shardrpc"
@@ -27,6 +29,7 @@ const (
 	NewSecret Op = "secret"  // the hash secret is that of a backup, and the same shards are in use
 	Upgrade   Op = "upgrade" // a newer format is used, which all nodes know
 	Split     Op = "split"   // all shards sell
+	SetSales  Op = "sales"   // all sales are stopped, or resumed
 
 	NewToken    Op = "new-token"    // there is a further token; another one of its name is in the way
 	SetToken    Op = "set-token"    // a token is as the change has it; without a hash it keeps its secret
@@ -41,6 +44,8 @@ type Change struct {
 	Member Member          // with Join
 	Token  Token           // with the changes of tokens; of RevokeToken its name is enough
 	Format format.Version  // with Upgrade
+	Stop   bool            `json:",omitzero"` // with SetSales
+	Sales  Sales           `json:",omitzero"` // with SetSales: since when, and by whom
 	secret string          // with NewSecret; Ask does not send it
 	inUse  int             // nor these
 	split  bool
@@ -82,6 +87,8 @@ func (c *Cluster) Changed(by Change) (*Cluster, error) {
 		return c.upgraded(by.Format), nil
 	case Split:
 		return c.split()
+	case SetSales:
+		return c.selling(by), nil
 	case NewToken, SetToken, RevokeToken:
 		return c.tokenChanged(by.Op, by.Token)
 	}
@@ -141,6 +148,22 @@ func (c *Cluster) split() (*Cluster, error) {
 	next := c.next(c.Members)
 	next.Split = true
 	return next, nil
+}
+
+// Sales is the last time that all sales were stopped or resumed.
+type Sales struct {
+	Turn  allocator.SalesTurn `json:"turn"`
+	Since time.Time           `json:"since"`
+	By    string              `json:"by"`
+}
+
+func (c *Cluster) selling(by Change) *Cluster {
+	if c.Sales.Turn.Stopped() == by.Stop {
+		return c
+	}
+	next := c.next(c.Members)
+	next.Sales, next.Sales.Turn = by.Sales, c.Sales.Turn+1
+	return next
 }
 
 // upgraded never goes back: there is data in the format that is used.

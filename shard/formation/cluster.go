@@ -93,6 +93,7 @@ type Cluster struct {
 	Members     []Member        `json:"members"`          // sorted by id
 	Hosts       placement.Table `json:"hosts"`            // where replicas shall be, by shard
 	Tokens      []Token         `json:"tokens,omitempty"` // sorted by name
+	Sales       Sales           `json:"sales,omitzero"`   // from format 5 on
 	Formed      time.Time       `json:"formed"`
 }
 

@@ -3,7 +3,6 @@ package shardrpc
 import (
 	"context"
 	"errors"
-	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -223,33 +222,6 @@ type ReservationAnswer struct {
 	Reservation allocator.Reservation
 	Reason      Reason // if not ReasonNone, there is no answer
 	Leader      NodeID
-}
-
-// SKUsRequest asks an anchor shard for its SKUs in order.
-type SKUsRequest struct {
-	Shard    allocator.ShardID
-	Prefix   string
-	After    allocator.SKU // exclusive
-	Limit    int
-	Composed bool // only those with components
-}
-
-func (r SKUsRequest) valid() bool { return r.Limit <= MaxSKUsPerRequest }
-
-// Of answers from a state.
-func (r SKUsRequest) Of(view *allocator.View) []allocator.SKUSummary {
-	if !r.Composed {
-		return view.SKUs(r.Prefix, r.After, r.Limit)
-	}
-	all := slices.DeleteFunc(view.SKUs(r.Prefix, r.After, math.MaxInt32), func(s allocator.SKUSummary) bool { return !s.Policy.Composed })
-	return slices.Clone(all[:min(r.Limit, len(all))])
-}
-
-// SKUsAnswer answers a SKUsRequest.
-type SKUsAnswer struct {
-	SKUs   []allocator.SKUSummary
-	Reason Reason
-	Leader NodeID
 }
 
 // OpenRequest asks a shard for open reservations, the oldest first.

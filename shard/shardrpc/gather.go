@@ -232,14 +232,14 @@ func (d *Dispatcher) Bucket(ctx context.Context, shard allocator.ShardID, sku al
 
 // SKUs lists SKUs of one anchor shard, and retries until ctx ends. The error is
 // an *UnavailableError.
-func (d *Dispatcher) SKUs(ctx context.Context, r SKUsRequest) ([]allocator.SKUSummary, error) {
+func (d *Dispatcher) SKUs(ctx context.Context, r SKUsRequest) (SKUsAnswer, error) {
 	var a SKUsAnswer
 	err := d.read(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
 		var err error
 		a, err = n.SKUs(ctx, r)
 		return a.Reason, a.Leader, err
 	})
-	return a.SKUs, err
+	return a, err
 }
 
 // Exist tells which SKUs of an anchor shard exist, and retries until ctx ends.

@@ -89,6 +89,32 @@ export interface Bucket {
   committed: number
 }
 
+/** Why some SKUs were refused. */
+export interface BulkReason {
+  code: ProblemCode
+  /** The first of them. */
+  sku: string
+  detail: string
+  count: number
+}
+
+export interface BulkResult {
+  /** To undo it with; absent if it can't be. */
+  id?: string
+  done: boolean
+  /** SKUs that are selected. */
+  total: number
+  changed: number
+  /** They were like that already. */
+  same: number
+  refused: number
+  /** The first ten that are selected. */
+  skus: string[]
+  reasons: BulkReason[]
+  /** Only in answers to a change of policy or state: shards that were not seen to go by it in time. */
+  pending_shards?: number[]
+}
+
 /** How many units of a SKU count against a buyer's limit: those that are held, and those that were bought and not returned. */
 export interface Buyer {
   sku: string
@@ -492,10 +518,14 @@ export interface SKUPage {
   data: SKUSummary[]
   /** The parameter cursor for the next page; null on the last one. */
   next_cursor: string | null
+  /** Only with with=total. */
+  total?: number
 }
 
 export interface SKUSummary {
   sku: string
+  /** Of the product: the text that its metadata has as name. */
+  name?: string
   version: number
   paused: boolean
   /** Units in the house. */
@@ -748,9 +778,48 @@ export interface ListSkusRequest {
   /** next_cursor of the page before. */
   cursor?: string | undefined
   /** available: each SKU also has its units for sale, for which all shards are asked. */
-  with?: 'available' | undefined
+  with?: 'available' | 'total' | 'available,total' | undefined
   /** rate: instead of a page by name the SKUs that are asked for most, the busiest first, each with its rate. */
   top?: 'rate' | undefined
+  /** Words that must all be a part of the SKU or of the name of its product, in any case. */
+  search?: string | undefined
+  /** What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it. */
+  filter?: string | undefined
+}
+
+export interface ChangeSkusRequest {
+  /** 1: change nothing, and answer which SKUs are selected. */
+  dry_run?: '' | '0' | '1' | 'false' | 'true' | undefined
+  skus?: string[] | undefined
+  /** Only SKUs that begin with this. */
+  prefix?: string | undefined
+  /** Words that must all be a part of the SKU or of the name of its product, in any case. */
+  search?: string | undefined
+  /** What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it. */
+  filter?: string | undefined
+  /** All SKUs. */
+  all?: boolean | undefined
+  /** Nothing is done unless so many are selected (412). */
+  expect?: number | undefined
+  /** true pauses, false resumes. */
+  paused?: boolean | undefined
+  /** A merge patch as for PATCH /v1/skus/{sku}, without components and metadata. */
+  rules?: Record<string, unknown> | undefined
+  /** Units that came in for each, or with a minus that are gone. */
+  delta?: number | undefined
+  /** All that was sold before has left the house. */
+  sold_before?: string | undefined
+  /** Why, or of the delivery. */
+  reference?: string | undefined
+  /** Names the request, so that it can be repeated; without one the client makes it. */
+  key?: string | undefined
+}
+
+export interface UndoChangeRequest {
+  /** Of the change, as its answer and the diary have it. */
+  id: string
+  /** Names the request, so that it can be repeated; without one the client makes it. */
+  key?: string | undefined
 }
 
 export interface ListReservationsRequest {
@@ -1093,6 +1162,16 @@ export class Stockade extends Client {
   /** List SKUs. */
   listSkus(request: ListSkusRequest = {}): Promise<SKUPage> {
     return this.send('GET', '/v1/skus', request)
+  }
+
+  /** Do one thing with many SKUs. */
+  changeSkus(request: ChangeSkusRequest): AsyncGenerator<BulkResult> {
+    return this.follow('POST', '/v1/bulk', { ...request, key: request.key ?? newKey() })
+  }
+
+  /** Take back a change of many SKUs. */
+  undoChange(request: UndoChangeRequest): Promise<BulkResult> {
+    return this.send('POST', '/v1/bulk/undo', { ...request, key: request.key ?? newKey() })
   }
 
   /** List the open reservations of a SKU. */

@@ -1,72 +1,93 @@
-// What can be done with SKUs, one or many at once, and taken back.
-import {ask, attempt, count, el, field, json, newKey, say, skuPath, units} from './ui.js';
+// What can be done with SKUs, and taken back. Each act is one request, which the node finishes whatever becomes of this page.
+//
+// A target is what an act is about: {name, select, one}. name is how buttons and dialogs call it, select has the fields of the request that
+// say the same, and one is the SKU if there is only that.
+import {Refusal, ask, attempt, count, el, field, lines, local, newKey, request, say, text, units, when} from './ui.js';
+import {inRuleWords} from './rules.js';
 
-const PARALLEL = 8; // changes that are sent at the same time
+export const single = (/** @type {{sku: string}} */ sku) => ({name: sku.sku, select: {skus: [sku.sku]}, one: sku});
 
-// each does something with all SKUs. What is refused is told, and the rest can be taken back with undo.
-export async function each(skus, done, work, undo) {
-  const changed = [];
-  const wrong = [];
-  const waiting = [...skus];
-  await Promise.all(Array.from({length: PARALLEL}, async () => {
-    for (let sku = waiting.shift(); sku; sku = waiting.shift()) {
-      try { await work(sku); changed.push(sku); } catch (e) { wrong.push(`${sku.sku}: ${e.message}`); }
-    }
-  }));
-  const what = changed.length === 1 ? changed[0].sku : units(changed.length, 'SKU');
-  const back = changed.length && undo ? () => each(changed, 'as before', undo) : undefined;
-  say([changed.length ? `${what} ${done}.` : '', wrong.length ? `${units(wrong.length, 'SKU')} refused. ${wrong.slice(0, 3).join(' ')}` : ''].join(' ').trim(), wrong.length > 0, back);
-  return changed;
+// follow sends a change, and tells how far it is. It throws only if nothing was begun.
+async function follow(path, body, done, key = newKey()) {
+  const answer = await request('POST', path, {body, headers: {Accept: 'application/x-ndjson', 'Idempotency-Key': key}}).catch((error) => {
+    throw error instanceof Refusal ? error : new Error('There is no connection, so it may have been done or not. The diary will tell.');
+  });
+  let r;
+  try {
+    for await (r of lines(answer)) if (!r.done && r.total > 1) say(`${count(r.changed + r.same + r.refused)} of ${units(r.total, 'SKU')} … It goes on if you close this page.`);
+  } catch { /* see below */ }
+  if (r?.done) tell(r, done); else say('The connection was lost. The node goes on if it lives: the diary will tell.', true);
 }
 
-const post = (path) => ({sku}) => json('POST', skuPath(sku, path), {body: {}});
-export const pause = (skus) => each(skus.filter((s) => !s.paused), 'paused: nobody can reserve', post('/pause'), post('/resume'));
-export const resume = (skus) => each(skus.filter((s) => s.paused), 'on sale again', post('/resume'), post('/pause'));
+// tell says what became of a change.
+export function tell(/** @type {object} */ r, /** @type {string} */ done) {
+  const what = (n) => (r.total === 1 ? r.skus[0] : units(n, 'SKU'));
+  const said = [
+    r.changed && `${what(r.changed)} ${done}.`, r.same && `${what(r.same)} ${r.same === 1 ? 'was' : 'were'} like that already.`, r.refused && `${what(r.refused)} refused.`, ...r.reasons.map((why) => inRuleWords(why.detail)),
+    r.pending_shards && `No answer from shard ${r.pending_shards.join(', ')} yet.`, !r.total && 'No SKU is selected.',
+  ];
+  say(said.filter(Boolean).join(' '), r.refused > 0, r.id && r.changed ? () => undo(r.id) : null);
+  dispatchEvent(new Event('changed'));
+}
 
-const title = (what, skus) => `${what} ${skus.length === 1 ? skus[0].sku : units(skus.length, 'SKU')}`;
+export const undo = (/** @type {string} */ id) => follow('v1/bulk/undo', {id}, 'as before').catch((error) => say(error.message, true));
 
-const adjust = (delta, reason) => ({sku}) => json('POST', skuPath(sku, '/adjust'), {headers: {'Idempotency-Key': newKey()}, body: {delta, reason}});
+const change = (target, act, done, key) => follow('v1/bulk', {...target.select, ...act}, done, key);
 
-export const restock = (skus, after = () => {}) => ask({
-  title: title('Restock', skus), send: 'Change the stock', fields: [
-    field(skus.length === 1 ? 'Units' : 'Units for each', {name: 'quantity', type: 'number', min: -1e9, max: 1e9, required: true}, 'That came in. With a minus: that are gone, such as -3 when three broke.'),
+const restock = (target, key = newKey()) => ask({
+  title: `Restock ${target.name}`, send: 'Change the stock', fields: [
+    field(target.one ? 'Units' : 'Units for each', {name: 'quantity', type: 'number', min: -1e9, max: 1e9, required: true}, 'That came in. With a minus: that are gone, such as -3 when three broke.'),
     field('Reference', {name: 'reference', maxLength: 255}, 'Such as the number of a delivery, or a reason. It can be left out.'),
   ],
-  done: async ({quantity, reference}) => {
+  done({quantity, reference}) { // sent again, it is done once
     const n = Number(quantity);
-    if (n < 0) await each(skus, `corrected: ${units(-n)} taken away`, adjust(n, reference || 'corrected in the console'), adjust(-n, 'taken away by mistake'));
-    else await each(skus, `restocked: ${units(n)} came in`, ({sku}) => json('POST', skuPath(sku, '/restock'), {headers: {'Idempotency-Key': newKey()}, body: {quantity: n, reference}}), adjust(-n, 'restocked by mistake'));
-    after();
+    return change(target, {delta: n, reference}, n < 0 ? `corrected: ${units(-n)} taken away` : `restocked: ${units(n)} came in`, key);
   },
 });
 
-export const limit = (skus, after = () => {}) => ask({
-  title: title('Limit', skus), send: 'Set the limit', text: 'How many units one buyer can have in all. An empty field is no limit.',
-  fields: [field('Units per buyer', {name: 'most', type: 'number', min: 1, value: skus.length === 1 ? skus[0].max_per_buyer || '' : ''})],
-  done: async ({most}) => {
-    const set = (of) => (s) => json('PATCH', skuPath(s.sku), {body: {max_per_buyer: of(s) || null}});
-    await each(skus, most ? `limited to ${count(Number(most))} for each buyer` : 'without a limit', set(() => Number(most)), set((s) => s.max_per_buyer));
-    after();
+const limit = (target) => ask({
+  title: `Limit ${target.name}`, send: 'Set the limit', text: 'How many units one buyer can have in all. An empty field is no limit.',
+  fields: [field('Units per buyer', {name: 'most', type: 'number', min: 1, value: target.one?.max_per_buyer || ''})],
+  done: ({most}) => change(target, {rules: {max_per_buyer: Number(most) || null}}, most ? `limited to ${count(Number(most))} for each buyer` : 'without a limit'),
+});
+
+// timed sets when a sale opens or ends. To take that away is a choice of its own: half a time must not open a sale.
+const timed = (key, verb, without) => (target) => ask({
+  title: `When ${target.one ? 'does' : 'do'} ${target.name} ${verb}?`, send: 'Set the time', fields: [
+    field(`Time, in ${Intl.DateTimeFormat().resolvedOptions().timeZone}`, {name: 'at', type: 'datetime-local', value: target.one?.[key] ? local(target.one[key]).slice(0, 16) : ''}),
+    el('label', {}, el('input', {name: 'none', type: 'checkbox'}), ` ${without}`),
+  ],
+  done({at, none}) {
+    if (!at && !none) throw new Error('Give a day and a time.');
+    if (!none && new Date(at) < new Date()) throw new Error(`${when(at)} is over.`);
+    return change(target, {rules: {[key]: none ? null : new Date(at).toISOString()}}, none ? `changed: ${without.toLowerCase()}` : `will ${verb} ${when(at)}`);
   },
 });
 
 // shipped tells that what was sold has left the house: before that nobody can say what a count has counted.
-export const shipped = (skus, after = () => {}) => ask({
-  title: title('Everything shipped?', skus), send: 'It has left', text: 'All units that were sold until now have left the house. This can’t be taken back.',
-  done: async () => {
-    const body = {sold_before: new Date().toISOString()};
-    await each(skus, 'shipped: what was sold has left the house', ({sku}) => json('POST', skuPath(sku, '/ship'), {body}));
-    after();
-  },
+const shipped = (target) => ask({
+  title: `Everything of ${target.name} shipped?`, send: 'It has left', text: 'All units that were sold until now have left the house. This can’t be taken back.',
+  done: () => change(target, {sold_before: new Date().toISOString()}, 'shipped: what was sold has left the house'),
 });
 
-// buttons are what can be done with the SKUs that get gives.
-export function buttons(get, after) {
-  const stop = el('button', {onclick: () => attempt(stop, async () => { const all = get(); await (all.some((s) => !s.paused) ? pause : resume)(all); after?.(); })}, 'Pause');
-  const element = el('p.actions.no-print', {}, stop, el('button', {onclick: () => restock(get(), after)}, 'Restock'), el('button', {onclick: () => limit(get(), after)}, 'Limit'));
-  return {element, update() {
-    const all = get();
-    const name = all.length && all.every((s) => s.paused) ? 'Resume' : 'Pause';
-    if (stop.textContent !== name) stop.textContent = name;
+const DIALOGS = {Restock: restock, Limit: limit, Opens: timed('sale_starts_at', 'open', 'No opening, on sale at once'), Ends: timed('sale_ends_at', 'end', 'No end'), Shipped: shipped};
+
+const SETTLE = 2000; // milliseconds for which buttons do nothing after the page has turned to another SKU by itself
+
+// buttons are Pause and Resume, and those of some dialogs. They act on the target that was shown last, which they name.
+export function buttons(/** @type {string[]} */ dialogs = ['Restock', 'Limit']) {
+  let [target, paused, waits] = [null, false, 0];
+  const guarded = (act) => () => (Date.now() < waits ? say(`The page has just turned to ${target.name}, so nothing was done.`, true) : act());
+  const pausing = (wanted) => {
+    const b = el('button', {onclick: guarded(() => attempt(b, () => change(target, {paused: wanted()}, wanted() ? 'paused: nobody can reserve' : 'resumed')))});
+    return b;
+  };
+  const [toggle, resume] = [pausing(() => !paused), pausing(() => false)];
+  const element = el('p.actions.no-print', {}, toggle, resume, ...dialogs.map((name) => el('button', {onclick: guarded(() => DIALOGS[name](target))}, name)));
+  return {element, update(now, turned = false) {
+    if (turned) waits = Date.now() + SETTLE;
+    [target, paused, resume.hidden] = [now, Boolean(now.one?.paused), Boolean(now.one)];
+    text(toggle, `${paused ? 'Resume' : 'Pause'} ${now.name}`);
+    text(resume, `Resume ${now.name}`);
   }};
 }

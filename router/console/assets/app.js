@@ -8,6 +8,7 @@ import {cluster} from './cluster.js';
 import {after} from './after.js';
 import {diary} from './diary.js';
 import {find} from './find.js';
+import {showStop} from './sales.js';
 import {wall} from './wall.js';
 
 const pages = [
@@ -67,6 +68,7 @@ function news() {
     if (live.refused) sentence('severe', {what: live.refused, do: ''});
     return;
   }
+  showStop(m.cluster.sales_stopped);
   if (old) {
     text(state, `No news since ${clock(live.heard)}`);
     const other = m.cluster.nodes.find((n) => n.id !== m.node && n.alive);

@@ -1,6 +1,8 @@
 // Who has changed what: as sentences, as a list, and as marks in charts.
-import {attempt, count, csv, el, json, keyed, skuLink, stamp, text, units} from './ui.js';
+import {ask, attempt, count, csv, el, json, keyed, skuLink, stamp, text, units} from './ui.js';
+import {undo} from './actions.js';
 import {live} from './live.js';
+import {rulesInWords} from './rules.js';
 
 const done = {
   node_down: (n) => [`${n.target.node} is down`, true], node_up: (n) => [`${n.target.node} is back`],
@@ -10,13 +12,24 @@ const done = {
   move: (n) => [`${units(n.detail?.quantity ?? 0)} moved to ${n.detail?.to_sku}`],
   put_sku: (n) => [n.before ? 'new rules' : 'created'], patch_sku: (n) => [`new rules: ${changes(n)}`], release: () => ['units of a buyer freed'],
   reset_buyer: () => ['limit of a buyer reset'], ship_sku: () => ['sold units shipped'], import_skus: (n) => [`${units((n.detail?.created ?? 0) + (n.detail?.changed ?? 0), 'SKU')} imported`], counts_batch: (n) => [`${units(n.detail?.counts ?? 0, 'SKU')} counted`],
+  change_skus: (n) => [many(n)], undo_change: (n) => [`undone for ${units(n.detail.changed, 'SKU')}`],
+  stop_sales: (n) => [n.detail ? many(n) : 'all sales stopped', true], resume_sales: () => ['all sales resumed'],
   drain_node: (n) => [`${n.target.node} drained`], undrain_node: (n) => [`${n.target.node} taken back`], replace_node: (n) => [`${n.target.node} is replaced`], remove_node: (n) => [`${n.target.node} removed`],
   handoff_shard: (n) => [`shard ${n.target.shard} handed over`], put_token: (n) => [`token ${n.target.token} made or changed`], revoke_token: (n) => [`token ${n.target.token} revoked`],
   demo: (n) => [`${n.target.node}: ${n.target.what}, for the demo`],
   backup: () => ['backup taken'], restore: () => ['backup restored'],
 };
 
-const changes = (n) => Object.keys(n.after ?? {}).filter((k) => k !== 'version').map((k) => `${k.replaceAll('_', ' ')} ${JSON.stringify(n.before?.[k] ?? 0)} → ${JSON.stringify(n.after[k])}`).join(', ');
+const changes = (n) => rulesInWords(Object.fromEntries(Object.keys({...n.before, ...n.after}).filter((k) => k !== 'version').map((k) => [k, n.after?.[k] ?? null])));
+
+// many says what was done with one SKU or many by one request.
+function many({detail: d}) {
+  const what = d.rules ? `new rules: ${rulesInWords(d.rules)}` : d.delta > 0 ? `${units(d.delta)} came in` : d.delta ? `corrected by ${count(d.delta)}` : d.sold_before ? 'sold units shipped' : d.paused ? 'paused' : 'resumed';
+  return d.changed === 1 ? what : `${units(d.changed, 'SKU')}: ${what}`;
+}
+
+// skuOf is the SKU that a note is about, if that is one.
+const skuOf = (n) => n.target.sku ?? (n.detail?.skus?.length === 1 ? n.detail.skus[0] : undefined);
 
 // told says in words what a note is about, why it was done if somebody said so, and whether it surely was.
 export const told = (n) => [(done[n.operation]?.(n) ?? [n.operation.replaceAll('_', ' ')])[0], n.detail?.reason || n.detail?.reference].filter(Boolean).join(': ') + (n.unknown ? ' (timed out, may not have been done)' : '');
@@ -26,8 +39,8 @@ export const concernsSales = (n) => !/token$|^demo$/.test(n.operation);
 
 // marks are those of notes that a chart of a SKU shows; without one, those of the cluster and of all. What has most to do
 // with it is first.
-export const marks = (notes, sku) => notes.filter((n) => concernsSales(n) && (!n.target.sku || !sku || n.target.sku === sku))
-  .map((n) => ({at: Date.parse(n.at) / 1000, text: n.target.sku && !sku ? `${n.target.sku} ${told(n)}` : told(n), own: Boolean(n.target.sku), bad: n.operation === 'node_down' || n.operation === 'pause'}))
+export const marks = (notes, sku) => notes.filter((n) => concernsSales(n) && (!sku || (n.target.sku ? n.target.sku === sku : n.detail?.skus?.includes(sku) ?? true)))
+  .map((n) => ({at: Date.parse(n.at) / 1000, text: skuOf(n) && !sku ? `${skuOf(n)} ${told(n)}` : told(n), own: Boolean(skuOf(n)), bad: ['node_down', 'pause', 'stop_sales'].includes(n.operation) || n.detail?.paused === true}))
   .sort((a, b) => b.bad - a.bad || b.own - a.own || b.at - a.at);
 
 // about names what was changed. Of many SKUs at once not all are named.
@@ -42,10 +55,15 @@ export function notes() {
   const element = el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'What was changed'}, el('table.diary', {}, el('thead', {}, el('tr', {}, ...['When', 'What', 'SKU', 'Who'].map((t) => el('th', {scope: 'col'}, t)))), rows));
   return {element, update(all) {
     element.hidden = !all.length;
-    keyed(rows, all, id, (n) => ({element: el('tr', {}, el('td', {}, stamp(n.at)), el('td', {}, told(n)),
+    keyed(rows, all, id, (n) => ({element: el('tr', {}, el('td', {}, stamp(n.at)), el('td', {}, told(n), back(n)),
       el('td', {}, ...named(n)), el('td', {}, !n.who || n.who === 'unknown' ? '–' : n.who))}));
   }};
 }
+
+// back offers to undo a change of many.
+const back = (n) => (/^(change_skus|stop_sales)$/.test(n.operation) && n.detail?.id ? el('button.no-print', {onclick: () => ask({
+  title: 'Undo this?', text: `${stamp(n.at)}, ${told(n)}. Rules that were changed again since stay as they are.`, send: 'Undo it', done: () => undo(n.detail.id),
+})}, 'Undo') : null);
 
 // named is the first SKU of a note, and how many others there are.
 function named(n) {

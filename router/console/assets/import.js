@@ -82,7 +82,7 @@ export function importer(/** @type {() => void} */ done) {
 function goods(s) {
   const rest = s.changed - s.changes.length;
   const rows = [
-    ...s.new.map((n) => [n.sku, n.name ?? '', count(n.units), rulesInWords(n.rules), s.created > s.new.length ? `new, of the ${n.why}` : 'new']),
+    ...s.new.map((n) => [n.sku, n.name ?? '', count(n.units), rulesInWords(n.rules), s.created > s.new.length ? `new, among the ${n.why}` : 'new']),
     ...s.changes.map((c) => [c.sku, '', c.before === c.after ? count(c.after) : `${count(c.before)} → ${count(c.after)}`, rulesInWords(c.rules), 'changed']),
   ];
   const notes = [

@@ -1,5 +1,5 @@
 // The live data: one stream, and five minutes of seconds.
-import {Refusal, json, request} from './ui.js';
+import {Refusal, json, lines, request} from './ui.js';
 
 const KEEP = 300; // seconds
 const STALE = 3500; // milliseconds without news after which the figures are called old
@@ -32,7 +32,7 @@ export function age() {
 
 // watch opens the stream for a SKU. A hidden page has none: when it is seen again it gets all it has missed.
 export function watch(sku = live.sku) {
-  if (sku !== live.sku) live.seconds = live.seconds.map(({stock, ...rest}) => rest);
+  if (sku && sku !== live.name) live.seconds = live.seconds.map(({stock, ...rest}) => rest);
   live.sku = sku;
   stream?.abort();
   if (document.hidden) return;
@@ -44,14 +44,8 @@ async function read(sku, signal) {
   for (let pause = 250; !signal.aborted; pause = Math.min(2 * pause, 4000)) {
     try {
       const answer = await request('GET', `console/stream${sku ? `?sku=${encodeURIComponent(sku)}` : ''}`, {signal, headers: {Accept: 'text/event-stream'}});
-      const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
-      let rest = '';
-      for (;;) {
-        const {value, done} = await reader.read();
-        if (done) break;
-        const events = (rest + value).split('\n\n');
-        rest = events.pop();
-        for (const event of events) take(JSON.parse(event.slice('data: '.length)));
+      for await (const moment of lines(answer)) {
+        take(moment);
         pause = 250;
       }
     } catch (error) { // it is tried again; that the data are old is said

@@ -8,15 +8,15 @@ const FIELDS = {
 };
 const ADDED = ['on_hand', 'available', 'stock', 'reserved', 'unsellable', 'place', 'condition']; // several columns can have these
 const PARTS = {
-  encoding: 'Encoding', separator: 'Separator', sheet: 'Sheet', heading: 'Line of the headings', columns: 'Columns', decimal: 'Decimal mark', dates: 'Dates', zone: 'Time zone',
+  encoding: 'Encoding', separator: 'Separator', sheet: 'Sheet', heading: 'Line of the headings', columns: 'Columns', decimal: 'Decimal mark', dates: 'Dates', time_zone: 'Time zone',
   rows: 'Several rows of one SKU', skip: 'Left out', sums: 'Rows that may be sums',
 };
 const VALUES = {add: 'add them up', first: 'take the first', dmy: 'day first', mdy: 'month first', skip: 'leave them out', goods: 'they are goods'};
-const KEPT = ['encoding', 'separator', 'sheet', 'heading', 'columns', 'decimal', 'dates', 'zone', 'rows', 'skip'];
+const KEPT = ['encoding', 'separator', 'sheet', 'heading', 'columns', 'decimal', 'dates', 'time_zone', 'rows', 'skip'];
 
 const formOf = (r) => `reading ${JSON.stringify(r.columns.map((c) => c.heading))}`;
 const listed = (text) => [...text.matchAll(/"((?:[^"]|"")*)"|[^,]+/g)].map((m) => m[1]?.replaceAll('""', '"') ?? m[0]).filter((v) => v !== 'none');
-const joined = (values) => [...new Set(values)].map((v) => (/[,"]/.test(v) ? `"${v.replaceAll('"', '""')}"` : v)).join(',') || 'none';
+const joined = (values) => ['none', ...new Set(values)].map((v) => (/[,"]/.test(v) ? `"${v.replaceAll('"', '""')}"` : v)).join(','); // these, and no others
 
 // reading shows one. changed is called when something else was chosen.
 export function reading(/** @type {() => void} */ changed) {
@@ -38,7 +38,7 @@ export function reading(/** @type {() => void} */ changed) {
   };
   const control = (p) => {
     const {parameter: name, value} = p;
-    const options = name === 'zone' ? [...new Set([value, 'UTC', ...Intl.supportedValuesOf('timeZone')])].map((z) => ({value: z})) : p.options ?? [];
+    const options = name === 'time_zone' ? [...new Set([value, 'UTC', ...Intl.supportedValuesOf('timeZone')])].map((z) => ({value: z})) : p.options ?? [];
     if (name === 'heading') return el('input', {name, type: 'number', min: 0, max: 1000, value, onchange: (e) => choose(name, e.target.value)});
     if (name === 'skip') {
       const out = listed(value);
@@ -51,7 +51,7 @@ export function reading(/** @type {() => void} */ changed) {
       p.asked ? el('option', {value: '', disabled: true, selected: true}, 'Choose …') : null, ...all.map((o) => el('option', {value: o.value, selected: !p.asked && o.value === value}, said(o))));
   };
   const part = (p) => el(p.parameter === 'skip' ? 'div.field' : 'label.field', {}, el('span', {}, PARTS[p.parameter]), control(p),
-    el(p.asked ? 'small.bad' : 'small.note', {}, p.parameter === 'zone' && !chosen.zone ? 'that of this browser' : p.reason));
+    el(p.asked ? 'small.bad' : 'small.note', {}, p.parameter === 'time_zone' && !chosen.time_zone ? 'that of this browser' : p.reason));
   const columns = (r) => el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Columns of the file'}, el('table.columns', {}, el('tbody', {},
     el('tr', {}, ...r.columns.map((c, i) => el('th', {scope: 'col'}, c.heading || `Column ${i + 1}`))),
     el('tr', {}, ...r.columns.map((c) => el('td.note', {}, c.example ?? ''))),
@@ -60,7 +60,7 @@ export function reading(/** @type {() => void} */ changed) {
 
   return {
     element,
-    parameters: () => ({zone: Intl.DateTimeFormat().resolvedOptions().timeZone, ...Object.fromEntries(Object.entries(chosen).filter(([, v]) => v))}),
+    parameters: () => ({time_zone: Intl.DateTimeFormat().resolvedOptions().timeZone, ...Object.fromEntries(Object.entries(chosen).filter(([, v]) => v))}),
     reset() { [chosen, form, kept, element.open] = [{}, '', false, false]; },
 
     // recall takes what was chosen for such a file before, once, and tells whether there is something.

@@ -15,3 +15,6 @@ export function rulesInWords(/** @type {Record<string, unknown>} */ patch = {}) 
     return `${RULES[key] ?? key.replaceAll('_', ' ')}: ${said}`;
   }).join(' · ');
 }
+
+// inRuleWords has a sentence of the API name fields as the page does.
+export const inRuleWords = (/** @type {string} */ sentence) => sentence.replace(/(?:\/?rules)?\/?\b([a-z]+(?:_[a-z]+)+)\b/g, (all, key) => (RULES[key] ? `“${RULES[key]}”` : all));

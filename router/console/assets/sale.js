@@ -1,9 +1,9 @@
 // The first page: the SKU that sells most, what is asked for, how fast it is answered, and whether
 // every unit is accounted for.
 import {REFRESH, attempt, clock, count, duration, el, json, keyed, rate, request, skuLink, text, units} from './ui.js';
-import {live} from './live.js';
+import {live, watch} from './live.js';
 import {chart, legend} from './charts.js';
-import {buttons} from './actions.js';
+import {buttons, single} from './actions.js';
 import {link} from './after.js';
 import {curve, hero, list} from './stock.js';
 
@@ -35,9 +35,11 @@ function figure(name, layers, {show, value, unit, format, summary, incrs}) {
   };
 }
 
+const STAY = 30_000; // milliseconds for which the page keeps a SKU, and keeps it after somebody was at its buttons
+
 export function sale() {
   const name = el('h1');
-  const act = buttons(() => [live.moment.sku]);
+  const act = buttons();
   const top = hero(name, act.element);
   const whole = el('a', {}, 'The whole sale');
   const through = curve();
@@ -51,14 +53,28 @@ export function sale() {
   const selling = el('div', {hidden: true}, top.element,
     el('div.wide-and-side', {}, el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, whole)), el('div.side', {}, promise.element, who.element)),
     el('div.halves', {}, requests.element, times.element), also);
+  let [shown, until, touched] = ['', 0, 0]; // the SKU, till when it stays, and when somebody last moved to it
+  for (const event of ['pointermove', 'pointerdown', 'focusin', 'keydown']) top.element.addEventListener(event, () => { touched = Date.now(); });
+
+  // keeps asks for the SKU that is shown by its name, until it may give way to what sells most. False: the moment is of another one, and comes too early.
+  const keeps = (m) => {
+    const stays = shown && (Date.now() < Math.max(until, touched + STAY) || act.element.matches(':hover') || act.element.querySelector(':focus-visible') || document.querySelector('dialog[open]'));
+    const wanted = stays ? shown : m.busy[0]?.sku === shown ? live.sku : '';
+    if (live.sku !== wanted) watch(wanted);
+    return !stays || m.name === shown;
+  };
   return {
     title: 'Sale', sku: '', element: el('div', {}, selling, calm.element),
     update(m) {
+      if (!keeps(m)) return;
+      const turned = Boolean(shown) && m.name !== shown;
+      if (m.name !== shown) [shown, until] = [m.name, Date.now() + STAY];
       selling.hidden = !m.sku;
       calm.element.hidden = !!m.sku;
       if (!m.sku) return calm.update(m);
       if (name.textContent !== m.sku.sku) name.replaceChildren(el('a', {href: skuLink(m.sku.sku)}, m.sku.sku));
-      [top, through, act].forEach((part) => part.update(m.sku));
+      [top, through].forEach((part) => { part.update(m.sku); });
+      act.update(single(m.sku), turned);
       whole.href = link(m.sku.sku);
       [requests, times, promise, who].forEach((part) => part.update(m));
       const rest = m.busy.filter((s) => s.sku !== m.sku.sku);

@@ -1,15 +1,16 @@
 // One SKU: what is left, where its units are, its rules, and what buyers hold.
 import {ask, attempt, clock, count, duration, el, field, json, keyed, local, say, skuLink, skuPath, stamp, text, units, when} from './ui.js';
-import {buttons} from './actions.js';
+import {buttons, single} from './actions.js';
 import {link} from './after.js';
 import {release} from './find.js';
 import {live} from './live.js';
 import {preorders} from './preorders.js';
+import {inRuleWords} from './rules.js';
 import {curve, hero, parts} from './stock.js';
 import {onWall} from './wall.js';
 
 export function sku(name) {
-  const act = buttons(() => [live.moment.sku]);
+  const act = buttons();
   const top = hero(el('h1', {}, name), act.element);
   const through = curve();
   const shards = buckets();
@@ -28,7 +29,8 @@ export function sku(name) {
       }
       missing.hidden = !(there.hidden = false);
       for (const part of [figure, shards.element, open]) part.hidden = Boolean(m.sku.components);
-      [top, made, through, rules, act].forEach((part) => part.update(m.sku));
+      [top, made, through, rules].forEach((part) => { part.update(m.sku); });
+      act.update(single(m.sku));
       shards.update(m);
     },
     close: through.close,
@@ -133,19 +135,21 @@ function policy(name) {
 // rules is the dialog that changes them. Nobody's change is lost: the version must be the one that was shown.
 function rules(name, sku) {
   const number = (label, key, hint) => field(label, {name: key, type: 'number', min: 0, value: sku[key] || ''}, hint);
+  const named = typeof sku.metadata?.name === 'string' ? sku.metadata.name : '';
   const moment = (label, key) => field(label, {name: key, type: 'datetime-local', step: 1, value: sku[key] ? local(sku[key]) : ''});
   return {
-    title: `Rules of ${name}`, send: 'Save', text: 'An empty field is no limit. Units are then held for 600 seconds, or the longest time allowed if that is less.',
+    title: `Rules of ${name}`, send: 'Save', text: 'An empty field is no limit and no time. Without “Seconds held” units are held for 600.',
     fields: [el('div.pairs', {}, number('Units per reservation', 'max_per_reservation'), number('Units per buyer', 'max_per_buyer'),
       number('Seconds held', 'default_ttl_seconds'), number('Units kept back', 'safety_stock'),
       number('Sold before it is there', 'backorder_limit'), moment('More expected', 'expected_at'), moment('Opens', 'sale_starts_at'), moment('Ends', 'sale_ends_at'),
       number('Runs low at', 'low_at'), number('Seconds held at most', 'max_hold_seconds'),
+      field('Name of the product', {name: 'name', maxLength: 200, value: named}),
       field('Group that shares the units per buyer', {name: 'limit_group', maxLength: 48, value: sku.limit_group ?? ''}))],
-    done: async (values) => {
-      const body = {};
+    done: async ({name: product, ...values}) => {
+      const body = product === named ? {} : {metadata: {name: product.trim() || null}};
       const read = (key, value) => (key === 'limit_group' ? value : key.endsWith('_at') && key !== 'low_at' ? new Date(value).toISOString() : Number(value));
       for (const [key, value] of Object.entries(values)) body[key] = value.trim() === '' ? null : read(key, value.trim());
-      await json('PATCH', skuPath(name), {headers: {'If-Match': `"${sku.version}"`}, body});
+      await json('PATCH', skuPath(name), {headers: {'If-Match': `"${sku.version}"`}, body}).catch((e) => { throw new Error(inRuleWords(e.message)); });
       say('The rules are changed, in all shards.');
     },
   };

@@ -1,120 +1,134 @@
-// All SKUs: what runs out next, search, several at once, new ones, and many from a file.
-import {REFRESH, ask, attempt, clock, count, download, el, field, json, keyed, newKey, rate, request, skuLink, skuPath, text, units} from './ui.js';
-import {buttons, pause, shipped} from './actions.js';
+// All SKUs, a page at a time: search and filters, several at once, new ones, and many from a file.
+import {REFRESH, ask, attempt, clock, count, download, el, field, json, keyed, newKey, rate, request, skuLink, skuPath, stamp, text, units, when} from './ui.js';
+import {buttons, single} from './actions.js';
 import {importer} from './import.js';
 import {live} from './live.js';
+import {stopButton} from './sales.js';
 import {onWall} from './wall.js';
 
-const PAGE = 1000; // SKUs that are read at once
-const MOST = 5000; // and in all: of a larger catalogue the search asks for those that begin like that
-const SHOWN = 300; // rows, until more are asked for
-const SETTLE = 9000; // milliseconds for which rows keep their places
+const PAGE = 100; // rows, until more are asked for
+const RECOUNT = 30_000; // milliseconds after which all pages are counted again
 const PACE = 300_000; // milliseconds over which the pace is measured
+const BUSY = 'busy'; // no filter of the API, but its list of what sells now
+const FILTERS = {
+  '': 'All SKUs', [BUSY]: 'Selling now', 'not_paused,not_opens,not_sold_out': 'Not paused, open, in stock', paused: 'Paused', sold_out: 'Sold out', opens: 'Opens later', not_opens: 'Does not open later',
+  ends: 'With an end', not_ends: 'Without an end', limited: 'With a limit', not_limited: 'Without a limit',
+};
+const COLUMNS = ['SKU', 'For sale', 'State', 'Opens', 'Ends', 'Limit', 'A minute', 'Gone at'];
 
 export function skus() {
-  const known = new Map(); // by name: {sku, seen: [[when, units for sale]], pace, gone}
-  const chosen = new Set(); // names
-  let [all, order, shown, sorted, read, most] = [[], [], [], 0, 0, SHOWN]; // order has names, shown SKUs
+  const known = new Map(); // by name: {seen: [[when, units for sale]], pace, gone}
+  const chosen = new Map(); // by name, whatever is searched for meanwhile
+  let list = {rows: [], asked: null, total: null, counted: 0, more: false}; // what is shown, and for which search and filter
+  let whole = null; // the list of which all pages are chosen
+  let [most, latest, read, typing] = [PAGE, 0, 0, 0];
 
-  let latest = 0;
-  let large = false; // there are more than are read
-  let searched = ''; // what the names that were read begin with
-  let hadPace = false; // the second look gives the first order that means something
-
-  const search = el('input', {type: 'search', name: 'search', placeholder: 'Name, paused, sold out …', ariaLabel: 'Search SKUs', maxLength: 128, oninput() { sorted = 0; most = SHOWN; show(); if (large) refresh(); }});
+  const anew = () => { most = PAGE; whole = null; latest++; text(found, 'Searching …'); choice(); clearTimeout(typing); typing = setTimeout(refresh, 150); };
+  const search = el('input', {type: 'search', name: 'search', placeholder: 'Any part of a SKU or name', ariaLabel: 'Search SKUs', maxLength: 128, oninput() { if (filter.value === BUSY) filter.value = ''; anew(); }});
+  const filter = el('select', {name: 'filter', ariaLabel: 'Which SKUs', onchange() { if (filter.value === BUSY) search.value = ''; anew(); }}, ...Object.entries(FILTERS).map(([value, name]) => el('option', {value}, name)));
+  const selection = () => Object.fromEntries(Object.entries(filter.value === BUSY ? {top: 'rate'} : {search: search.value.trim(), filter: filter.value}).filter(([, v]) => v));
   const found = el('p.note', {role: 'status'}, 'Loading …');
   const rows = el('tbody');
-  const every = el('input', {type: 'checkbox', ariaLabel: 'Choose all that are shown', onchange() { for (const s of shown) if (every.checked) chosen.add(s.sku); else chosen.delete(s.sku); show(); }});
-  const table = el('table.names', {hidden: true}, el('thead', {}, el('tr', {}, el('td', {}, every), ...['SKU', 'Left', 'For sale', 'A minute', 'Gone at'].map((t) => el('th', {scope: 'col'}, t)))), rows);
-  const more = el('button', {hidden: true, onclick() { most += SHOWN; show(); }}, 'Show more');
-  const picked = () => all.filter((s) => chosen.has(s.sku));
-  const act = buttons(picked, () => refresh());
+  const pick = (some, on) => {
+    if (whole) for (const s of list.rows) chosen.set(s.sku, s);
+    whole = null;
+    for (const s of some) if (on) chosen.set(s.sku, s); else chosen.delete(s.sku);
+    choice();
+  };
+  const every = el('input', {type: 'checkbox', ariaLabel: 'Choose all that are shown', onchange: () => pick(list.rows, every.checked)});
+  const table = el('table.names', {hidden: true}, el('thead', {}, el('tr', {}, el('td', {}, every), ...COLUMNS.map((t) => el('th', {scope: 'col'}, t)))), rows);
+  const more = el('button', {hidden: true, onclick() { most += PAGE; refresh(); }}, 'Show more');
+  const act = buttons(['Restock', 'Limit', 'Opens', 'Ends', 'Shipped']);
   const many = el('b');
-  const bar = el('div.chosen', {hidden: true}, many, act.element, el('button', {onclick: () => shipped(picked(), refresh)}, 'Shipped'), el('button', {onclick() { location.hash = onWall([...chosen]); }}, 'To the wall'), el('button', {onclick() { chosen.clear(); show(); }}, 'Choose none'));
+  const all = el('button', {onclick() { chosen.clear(); whole = {asked: list.asked, total: list.total}; choice(); }});
+  const wall = el('button', {onclick() { location.hash = onWall([...chosen.keys()]); }}, 'To the wall');
+  const bar = el('div.chosen', {hidden: true}, many, all, act.element, wall, el('button', {onclick() { whole = null; chosen.clear(); choice(); }}, 'Choose none'));
 
-  const refresh = async () => {
-    read = Date.now();
-    try {
-      const prefix = large ? search.value.trim() : '';
-      const turn = ++latest;
-      const next = await list(MOST, prefix);
-      if (turn !== latest) return; // an earlier answer must not replace a later one
-      all = next;
-      if (prefix !== searched) [searched, sorted] = [prefix, 0];
-      if (!prefix) large = all.length >= MOST;
-      for (const s of all) measure(known, s);
-      show();
-    } catch (e) { text(found, e.message); }
-    read = Date.now();
+  // choice shows what is chosen. The buttons act on just so many: if the selection has others by then, nothing is done.
+  const choice = () => {
+    keyed(rows, list.rows, (s) => s.sku, (s) => row(s.sku, known, () => Boolean(whole) || chosen.has(s.sku), pick));
+    const n = whole?.total ?? chosen.size;
+    bar.hidden = !n;
+    every.checked = list.rows.length > 0 && (Boolean(whole) || list.rows.every((s) => chosen.has(s.sku)));
+    all.hidden = Boolean(whole) || !every.checked || !list.more || !list.total || JSON.stringify(selection()) !== JSON.stringify(list.asked);
+    wall.hidden = Boolean(whole);
+    text(all, `Choose all ${count(list.total ?? 0)}`);
+    text(many, `${units(n, 'SKU')} chosen`);
+    const select = whole ? {...whole.asked, all: !Object.keys(whole.asked).length, expect: n} : {skus: [...chosen.keys()]};
+    act.update(n === 1 && !whole ? single([...chosen.values()][0]) : {name: units(n, 'SKU'), select});
   };
   const show = () => {
-    const words = search.value.toLowerCase().split(/\s+/);
-    const some = all.filter((s) => { const said = `${s.sku} ${state(s)}`.toLowerCase(); return words.every((w) => said.includes(w)); });
-    const paced = all.some((s) => known.get(s.sku).pace !== null);
-    if ((Date.now() - sorted > SETTLE || paced !== hadPace) && !rows.matches(':hover')) {
-      hadPace = paced;
-      order = some.sort((a, b) => soon(known.get(a.sku).gone, known.get(b.sku).gone) || soon(a.available, b.available) || a.sku.localeCompare(b.sku)).map((s) => s.sku);
-      sorted = Date.now();
-    }
-    const now = new Map(some.map((s) => [s.sku, s]));
-    const places = order.map((name) => now.get(name)).filter(Boolean);
-    keyed(rows, places.slice(0, most), (s) => s.sku, (s) => row(s, known, chosen, () => show()));
-    shown = places;
-    more.hidden = places.length <= most;
-    table.hidden = !places.length;
-    const cut = all.length >= MOST;
-    text(found, large && search.value.trim() !== searched ? 'Searching …' : places.length ? summary(places, cut) : all.length || searched ? 'No SKU is called like that.' : 'There are no SKUs yet. Make one, or drop a file here.');
-    bar.hidden = !chosen.size;
-    text(many, `${units(chosen.size, 'SKU')} chosen`);
-    every.checked = places.length > 0 && places.every((s) => chosen.has(s.sku));
-    act.update();
+    choice();
+    [table.hidden, more.hidden] = [!list.rows.length, !list.more];
+    const none = list.asked.top ? 'Nothing sells at the moment.' : Object.keys(list.asked).length ? 'No SKU is like that.' : 'There are no SKUs yet. Make one, or drop a file here.';
+    const of = list.more ? `The first ${count(list.rows.length)} of ${list.total === null ? 'more SKUs' : units(list.total, 'SKU')}.` : `${units(list.rows.length, 'SKU')}.`;
+    text(found, list.rows.length ? of + (list.asked.top ? ' What runs out next is on top.' : '') : none);
   };
+  const refresh = async () => {
+    const [turn, asked] = [++latest, selection()];
+    read = Infinity; // the next look waits for this one
+    try {
+      const page = await pages(asked, most);
+      if (turn !== latest) return; // an earlier answer must not replace a later one
+      for (const s of page.rows) { measure(known, s); if (chosen.has(s.sku)) chosen.set(s.sku, s); }
+      const same = JSON.stringify(asked) === JSON.stringify(list.asked);
+      if (asked.top) page.rows = byEnd(page.rows, known, same && rows.matches(':hover, :focus-within') && list.rows);
+      list = {...(same ? list : {total: null, counted: 0}), ...page, asked};
+      show();
+      if (!list.more || Date.now() - list.counted < RECOUNT) return;
+      const {total} = await json('GET', `v1/skus?${new URLSearchParams({...asked, limit: 1, with: 'total'})}`);
+      if (turn === latest) { list = {...list, total, counted: Date.now()}; show(); }
+    } catch (e) {
+      if (turn === latest) text(found, e.message);
+    } finally { if (turn === latest) read = Date.now(); }
+  };
+  const changed = () => { list.counted = 0; refresh(); };
+  addEventListener('changed', changed);
 
-  const stop = el('button', {onclick: () => ask({
-    title: 'Stop all sales?', text: `Nobody can reserve any ${large ? 'SKU' : `of ${units(all.length, 'SKU')}`} until you resume them. What buyers hold they can still pay.`, send: 'Stop all sales',
-    done: async () => { await pause(await list(Infinity)); refresh(); }, // also what the table does not have
-  })}, 'Stop all sales');
-  const make = el('button', {onclick: () => ask({
-    title: 'New SKU', send: 'Create it', fields: [field('Name', {name: 'sku', required: true, maxLength: 128}), field('Units', {name: 'on_hand', type: 'number', min: 0, max: 1e9, required: true})],
-    done: async ({sku, on_hand}) => {
-      await json('PUT', skuPath(sku), {headers: {'If-None-Match': '*', 'Idempotency-Key': newKey()}, body: {on_hand: Number(on_hand)}});
-      location.hash = skuLink(sku);
-    },
-  })}, 'New SKU');
-  const file = el('input', {type: 'file', accept: '.csv,.tsv,.txt,.xlsx,.json,.ndjson,.jsonl', hidden: true, onchange: () => { take(file.files[0]); file.value = ''; }});
+  const file = el('input', {type: 'file', accept: '.csv,.tsv,.txt,.xlsx,.json,.ndjson,.jsonl', hidden: true, onchange: () => { if (file.files[0]) take(file.files[0]); file.value = ''; }});
   const choose = el('button', {onclick: () => file.click()}, 'Import a file');
-  const imported = importer(() => { sorted = 0; refresh(); });
+  const imported = importer(changed);
   const take = (given) => attempt(choose, () => imported.plan(given));
-  const save = el('button', {onclick: () => attempt(save, async () => download('skus.csv', await (await request('GET', 'v1/skus', {headers: {Accept: 'text/csv'}})).blob()))}, 'Export');
+  const save = el('button', {onclick: () => attempt(save, async () => {
+    download('skus.csv', await (await request('GET', `v1/skus?${new URLSearchParams(filter.value === BUSY ? {} : selection())}`, {headers: {Accept: 'text/csv'}})).blob());
+  })}, 'Export');
   const element = el('div.droppable', {
     ondragover(event) { event.preventDefault(); element.classList.add('over'); },
     ondragleave(event) { if (event.target === element) element.classList.remove('over'); },
     ondrop(event) { event.preventDefault(); element.classList.remove('over'); if (event.dataTransfer.files[0]) take(event.dataTransfer.files[0]); },
-  }, el('div.headline', {}, el('h1', {}, 'SKUs'), search, make, choose, save, stop, file), imported.element, bar, found,
-  el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'All SKUs'}, table), more,
-  el('p.note.aside', {}, 'Drop the stock export of a shop, a spreadsheet or JSON anywhere on this page: first you see what it would do. ', el('a', {href: 'console/template.xlsx', download: 'skus.xlsx'}, 'A template for Excel')));
+  }, el('div.headline', {}, el('h1', {}, 'SKUs'), el('button', {onclick: create}, 'New SKU'), choose, el('a', {href: 'console/template.xlsx', download: 'skus.xlsx'}, 'Template'), save, stopButton(), file),
+  imported.element, el('div.finder', {}, search, filter, found), el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'All SKUs'}, table), more, bar,
+  el('p.note.aside', {}, 'Drop the stock export of a shop, a spreadsheet or JSON anywhere on this page: first you see what it would do.'));
   refresh();
-  return {title: 'SKUs', sku: live.sku, element, update(m) {
-    if (!m.uncounted && Date.now() - read > REFRESH * Math.ceil(all.length / PAGE || 1)) refresh();
-  }};
+  return {
+    title: 'SKUs', sku: live.sku, element, close() { latest++; clearTimeout(typing); removeEventListener('changed', changed); },
+    update(m) { if (!m.uncounted && Date.now() - read > REFRESH * Math.ceil(most / 1000)) refresh(); },
+  };
 }
 
-// summary says what the table has. If it is cut, there are more SKUs than were read.
-function summary(places, cut) {
-  const selling = places.filter((s) => s.available && !s.paused).length;
-  const those = `${cut ? 'The first ' : ''}${units(places.length, 'SKU')}, ${count(selling)} on sale. What runs out next is on top.`;
-  return cut ? `${those} Search finds the others by how they begin.` : those;
-}
+// create asks for a new SKU.
+const create = () => ask({
+  title: 'New SKU', send: 'Create it', fields: [
+    field('SKU', {name: 'sku', required: true, maxLength: 128}), field('Name of the product', {name: 'name', maxLength: 200}), field('Units', {name: 'on_hand', type: 'number', min: 0, max: 1e9, required: true}),
+    field('Units per buyer', {name: 'most', type: 'number', min: 1}), field('Opens', {name: 'opens', type: 'datetime-local'}, 'Without a time it is on sale at once.'),
+  ],
+  async done({sku, name, on_hand, most, opens}) {
+    const body = {on_hand: Number(on_hand), ...(name && {metadata: {name}}), ...(most && {max_per_buyer: Number(most)}), ...(opens && {sale_starts_at: new Date(opens).toISOString()})};
+    await json('PUT', skuPath(sku), {headers: {'If-None-Match': '*', 'Idempotency-Key': newKey()}, body});
+    location.hash = skuLink(sku);
+  },
+});
 
-// list reads at most so many SKUs, those that begin with prefix.
-async function list(most, prefix = '') {
-  const all = [];
-  for (let cursor = ''; cursor != null && all.length < most;) {
-    const page = await json('GET', `v1/skus?${new URLSearchParams({limit: PAGE, with: 'available', ...(cursor && {cursor}), ...(prefix && {prefix})})}`);
-    all.push(...page.data);
+// pages reads so many SKUs of a selection, and whether there are more.
+async function pages(asked, most) {
+  const rows = [];
+  let cursor = '';
+  while (cursor !== null && rows.length < most) {
+    const page = await json('GET', `v1/skus?${new URLSearchParams({...asked, limit: Math.min(most - rows.length, 1000), with: 'available', ...(cursor && {cursor})})}`);
+    rows.push(...page.data);
     cursor = page.next_cursor;
   }
-  return all;
+  return {rows, more: cursor !== null};
 }
 
 // measure notes how many units there are, and from that when the last one goes.
@@ -124,29 +138,45 @@ function measure(known, s) {
   k.seen.push([now, s.available ?? 0]);
   while (k.seen[0][0] < now - PACE) k.seen.shift();
   const went = k.seen.reduce((n, [, left], i) => n + Math.max(0, i && k.seen[i - 1][1] - left), 0); // what came in is no pace
-  k.pace = k.seen.length > 1 ? 60_000 * went / (now - k.seen[0][0]) : null;
+  k.pace = now - k.seen[0][0] > 1000 ? 60_000 * went / (now - k.seen[0][0]) : null;
   k.gone = k.pace && s.available && !s.paused ? now + 60_000 * s.available / k.pace : null;
   known.set(s.sku, k);
 }
 
-// state is what keeps a SKU from being sold.
-const state = (s) => (s.paused ? 'paused' : s.available ? '' : 'sold out');
+// byEnd sorts what runs out next to the top. While somebody is at the rows that are shown, these keep their places.
+function byEnd(rows, known, shown) {
+  const end = (s) => known.get(s.sku).gone ?? Number.MAX_VALUE;
+  return shown ? shown.map((s) => rows.find((r) => r.sku === s.sku) ?? s) : rows.sort((a, b) => end(a) - end(b));
+}
 
-// soon compares numbers, the lowest first. What there is none of comes last.
-const soon = (a, b) => (a || Number.MAX_VALUE) - (b || Number.MAX_VALUE);
+// state is how the sale of a SKU stands, in the order in which buyers are refused.
+function state(s) {
+  const over = (at) => Date.parse(at) <= Date.now();
+  if (s.paused || live.moment?.cluster.sales_stopped) return s.paused ? 'paused' : 'stopped';
+  return s.sale_starts_at && !over(s.sale_starts_at) ? 'not open' : over(s.sale_ends_at) ? 'ended' : s.available ? 'on sale' : 'sold out';
+}
 
 // row is a line of the table.
-function row({sku}, known, chosen, changed) {
-  const box = el('input', {type: 'checkbox', ariaLabel: `Choose ${sku}`, onchange() { if (box.checked) chosen.add(sku); else chosen.delete(sku); changed(); }});
-  const left = el('i.left');
-  const [sale, of, pace, gone] = [el('b'), el('span'), el('td'), el('td')];
-  return {element: el('tr', {}, el('td', {}, box), el('td', {}, el('a', {href: skuLink(sku)}, sku)), el('td', {}, el('div.stock.thin', {'aria-hidden': 'true'}, left)), el('td', {}, sale, of), pace, gone), update(s) {
+function row(sku, known, isChosen, pick) {
+  let now;
+  const box = el('input', {type: 'checkbox', ariaLabel: `Choose ${sku}`, onchange: () => pick([now], box.checked)});
+  const [name, sale, of] = [el('small.note'), el('b'), el('span')];
+  const [how, opens, ends, limit, pace, gone] = COLUMNS.slice(2).map(() => el('td'));
+  return {element: el('tr', {}, el('td', {}, box), el('td', {}, el('a', {href: skuLink(sku)}, sku), name), el('td', {}, sale, of), how, opens, ends, limit, pace, gone), update(s) {
+    box.checked = isChosen();
+    if (s === now) return;
     const k = known.get(sku);
-    box.checked = chosen.has(sku);
-    left.style.flexGrow = s.on_hand ? (s.available ?? 0) / s.on_hand : 0;
+    now = s;
+    text(name, s.name ?? '');
     text(sale, count(s.available ?? 0));
     text(of, ` of ${count(s.on_hand)}`);
+    text(how, state(s));
+    for (const [cell, at] of [[opens, s.sale_starts_at], [ends, s.sale_ends_at]]) {
+      text(cell, at ? stamp(at).replace(/:00$/, '') : '–');
+      cell.title = at ? when(at) : '';
+    }
+    text(limit, [s.max_per_buyer && `${count(s.max_per_buyer)} a buyer`, s.max_per_reservation && `${count(s.max_per_reservation)} an order`].filter(Boolean).join(', ') || '–');
     text(pace, k.pace ? rate(k.pace) : '–');
-    text(gone, state(s) || (k.gone && k.gone < Date.now() + 86_400_000 ? clock(k.gone).slice(0, 5) : '–'));
+    text(gone, k.gone && k.gone < Date.now() + 86_400_000 ? clock(k.gone).slice(0, 5) : '–');
   }};
 }

@@ -28,9 +28,11 @@ export function hero(title, actions = null) {
   const values = parts.map(() => el('b'));
   const items = parts.map((p, i) => el('li', {}, el(`i.${p.color}`), values[i], ` ${p.name}`));
   const legend = el('ul.legend.big', {}, ...items);
-  const element = el('section.hero', {}, title,
+  const product = el('p.product');
+  const element = el('section.hero', {}, el('div.title', {}, title, product),
     el('p.left-now', {}, number, el('span.beside', {}, unit, how)), actions, all.element, legend);
   return {element, update(sku) {
+    text(product, typeof sku.metadata?.name === 'string' ? sku.metadata.name : '');
     text(number, count(sku.available));
     number.style.setProperty('--length', number.textContent.length); // it must fit
     text(unit, sku.components ? 'for sale' : sku.backorder_limit ? `for sale, also ahead; ${count(sku.on_hand)} in the house` : `for sale, of ${count(sku.on_hand)}`);

@@ -56,7 +56,8 @@ export function duration(ms) {
   return `${Math.round(s / 86400)} days`;
 }
 
-export const clock = (at) => new Date(at).toLocaleTimeString('en-GB');
+const [clocks, days] = [new Intl.DateTimeFormat('en-GB', {timeStyle: 'medium'}), new Intl.DateTimeFormat('en-GB', {day: 'numeric', month: 'short'})];
+export const clock = (at) => clocks.format(new Date(at));
 
 // local is a time as a field for times wants it.
 export function local(at) {
@@ -64,10 +65,11 @@ export function local(at) {
   return new Date(t - 60_000 * t.getTimezoneOffset()).toISOString().slice(0, 19);
 }
 
-export const day = (at) => new Date(at).toLocaleDateString('en-GB', {day: 'numeric', month: 'short'});
+export const day = (at) => days.format(new Date(at)) + (new Date(at).getFullYear() === new Date().getFullYear() ? '' : ` ${new Date(at).getFullYear()}`);
 
 // when is a time that nobody can misread: with the month in letters, and the zone.
-export const when = (at) => new Date(at).toLocaleString('en-GB', {weekday: 'short', day: 'numeric', month: 'short', year: 'numeric', hour: '2-digit', minute: '2-digit', second: new Date(at).getSeconds() ? '2-digit' : undefined, timeZoneName: 'short'});
+export const when = (at) => moments[Math.sign(new Date(at).getSeconds())].format(new Date(at));
+const moments = [undefined, '2-digit'].map((second) => new Intl.DateTimeFormat('en-GB', {weekday: 'short', day: 'numeric', month: 'short', year: 'numeric', hour: '2-digit', minute: '2-digit', second, timeZoneName: 'short'}));
 
 // stamp is a time with its day, unless that is today.
 export const stamp = (at) => (new Date(at).toDateString() === new Date().toDateString() ? '' : `${day(at)}, `) + clock(at);
@@ -139,6 +141,16 @@ async function refusal(answer) {
 export function sentence(problem) {
   const fields = (problem.errors ?? []).map((e) => `${(e.pointer ?? e.parameter ?? e.header).replace(/^\//, '')} ${e.detail}.`.trim());
   return fields.length ? fields.join(' ') : problem.detail?.replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g, stamp) ?? problem.title;
+}
+
+// lines gives the documents of an answer that has one on each line, as they come.
+export async function* lines(/** @type {Response} */ answer) {
+  const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+  for (let rest = '', part = await reader.read(); !part.done; part = await reader.read()) {
+    const all = (rest + part.value).split('\n');
+    rest = all.pop();
+    yield* all.filter(Boolean).map((line) => JSON.parse(line.replace(/^data: /, '')));
+  }
 }
 
 export const json = async (method, path, options) => (await request(method, path, options)).json();

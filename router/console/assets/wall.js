@@ -19,11 +19,12 @@ export function wall(names) {
         if (s.missing) { text(state, 'can’t be counted now'); return; }
         text(left, count(s.available));
         b.update(s);
-        text(state, s.paused ? 'Paused' : s.available ? `${count(s.committed)} sold, ${count(s.reserved)} held` : 'Sold out');
+        text(state, s.paused || live.moment?.cluster.sales_stopped ? 'Paused' : s.available ? `${count(s.committed)} sold, ${count(s.reserved)} held` : 'Sold out');
       }};
     });
   };
-  const pass = el('button', {onclick: () => attempt(pass, async () => {
+  // Without tokens every link can do everything.
+  const pass = el('button', {hidden: !sessionStorage.getItem('token'), onclick: () => attempt(pass, async () => {
     pass.replaceWith(el('input', {value: await reading(), readOnly: true, ariaLabel: 'The link', onfocus(event) { event.target.select(); }}));
     say('Whoever has the link sees this page and changes nothing.');
   })}, 'A link that only reads');
@@ -36,9 +37,8 @@ export function wall(names) {
 // onWall leads to this page with some SKUs.
 export const onWall = (skus) => `#/wall/${skus.map(encodeURIComponent).join('/')}`;
 
-// reading is the address of this page with a token of its own, if the cluster asks for one: it has the role read.
+// reading is the address of this page with a token of its own, which has the role read.
 async function reading() {
-  if (!sessionStorage.getItem('token')) return location.href;
   if (!crypto.subtle) throw new Error('The browser makes tokens only over TLS: make one with stockade token make wall --role read.');
   const name = `wall-${newKey().slice(0, 6)}`;
   const secret = `stk_${name}_${newKey()}${newKey()}`;

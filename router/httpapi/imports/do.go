@@ -4,53 +4,27 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/input"
 	"stockade/router/httpapi/problems"
-	"stockade/shard/shardrpc"
-	"stockade/shard/sleep"
 )
 
 // parallel is how many SKUs are changed at the same time: enough to share log entries, few enough to leave room for sales.
 const parallel = 1000
 
-// What a shard could not take, or did not answer, is tried so often, with such a pause: longer than the election of a leader takes.
-const (
-	tries = 4
-	pause = 500 * time.Millisecond
-)
-
-// passing reports whether an error may be over soon.
-func passing(err error) bool {
-	gone, unavailable := errors.AsType[*router.Unavailable](err)
-	_, unknown := errors.AsType[*router.UnknownOutcome](err)
-	return unknown || unavailable && (!gone.Local || gone.Reason != shardrpc.ReasonNotReady) // that one waits for an upgrade
-}
-
-// insist tries again while errors are passing.
-func insist(ctx context.Context, try func() error) error {
-	for n := 1; ; n++ {
-		if err := try(); n == tries || !passing(err) || !sleep.For(ctx, pause) {
-			return err
-		}
-	}
-}
-
 // Do does what the steps say. Counts come first: one that is refused must leave its row's policy as it is. Components come before what
 // consists of them.
 func (im *Import) Do(ctx context.Context) {
 	key := rand.Text() // so a step that is tried again is done once
-	_ = insist(ctx, func() error {
+	_ = router.Insist(ctx, func() error {
 		for i := range im.steps {
-			if s := &im.steps[i]; passing(s.err) {
+			if s := &im.steps[i]; router.Passing(s.err) {
 				s.err = nil
 			}
 		}
@@ -62,7 +36,7 @@ func (im *Import) Do(ctx context.Context) {
 				}
 				return nil
 			})
-			if i := slices.IndexFunc(im.steps, func(s step) bool { return passing(s.err) }); i >= 0 {
+			if i := slices.IndexFunc(im.steps, func(s step) bool { return router.Passing(s.err) }); i >= 0 {
 				im.postpone(im.steps[i].err)
 				return im.steps[i].err
 			}

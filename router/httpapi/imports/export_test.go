@@ -72,7 +72,7 @@ func TestTemplate(t *testing.T) {
 	if err := errors.Join(book.SetSheetRow("Sheet1", "A2", &[]any{"00417", "Lamp", 12, 2, 1, 3, eight, eight.Add(4 * time.Hour)}), book.Write(&file)); err != nil {
 		t.Fatal(err)
 	}
-	f, err := stockfile.Read(&file, stockfile.Options{Chosen: map[string]string{"zone": "Europe/Berlin"}})
+	f, err := stockfile.Read(&file, stockfile.Options{Chosen: map[string]string{"time_zone": "Europe/Berlin"}})
 	if err != nil || slices.ContainsFunc(f.Reading.Columns, unknown) {
 		t.Fatal(f, err)
 	}

@@ -3,14 +3,11 @@
 package imports
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -82,6 +79,7 @@ type step struct {
 type present struct {
 	policy   api.PatchSKURequest
 	version  uint64
+	paused   bool
 	sums     api.Sums
 	shipping bool     // somebody has told of shipments
 	asOf     api.Time // log time
@@ -90,7 +88,7 @@ type present struct {
 // Prepare finds out what each row would do, and changes nothing.
 func (im *Import) Prepare(ctx context.Context, dry bool) error {
 	var there map[string]*present
-	err := insist(ctx, func() (err error) { there, err = im.look(ctx); return err })
+	err := router.Insist(ctx, func() (err error) { there, err = im.look(ctx); return err })
 	if err != nil && (dry || im.changes()) {
 		return err // else the anchors tell which SKUs exist when they are to create them
 	}
@@ -109,7 +107,7 @@ func (im *Import) Prepare(ctx context.Context, dry bool) error {
 			s.err = im.deliver(s, row, there[row.SKU])
 		}
 	}
-	return insist(ctx, func() error { return cmp.Or(im.foresee(ctx), im.recall(ctx)) })
+	return router.Insist(ctx, func() error { return cmp.Or(im.foresee(ctx), im.recall(ctx)) })
 }
 
 // changes reports whether SKUs that exist are changed.
@@ -124,6 +122,8 @@ func (im *Import) deliver(s *step, row *stockfile.Row, now *present) error {
 		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", fmt.Sprintf("is %d, but what came in must be 0 to %d", *row.Units, allocator.MaxQuantity))})}
 	case *row.Units == 0:
 		return nil
+	case now == nil && s.put.SafetyStock > 0:
+		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/safety_stock", "can't be set by the delivery that creates a SKU: leave it empty, and set it afterwards")})}
 	case now == nil:
 		*s.put.OnHand = 0
 	case len(now.policy.Components) > 0:
@@ -151,8 +151,8 @@ func (im *Import) recall(ctx context.Context) error {
 		case same[i]:
 			s.delivered = nil
 		case told[i]:
-			s.err = &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: fmt.Sprintf("SKU %s has had the delivery %q with another number of units: "+
-				"give the difference a reference of its own, or correct the stock", lines[i].SKU, im.Delivery)}
+			s.err = &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: fmt.Sprintf("SKU %s has had the delivery %q with another number of units than %d: "+
+				"give the difference a reference of its own, or correct the stock", lines[i].SKU, im.Delivery, lines[i].Quantity)}
 		case s.Outcome != api.ImportCreated:
 			s.Outcome, s.After = api.ImportChanged, s.Before+s.delivered.Quantity
 		}
@@ -197,7 +197,7 @@ func (im *Import) look(ctx context.Context) (map[string]*present, error) {
 		p := &s.Anchor.Policy
 		there[string(s.Anchor.SKU)] = &present{
 			policy:  router.Wanted(s.Anchor),
-			version: p.Version, sums: s.Sums(),
+			version: p.Version, paused: p.Paused, sums: s.Sums(),
 			shipping: s.Shipping(), asOf: api.TimeOf(s.AsOf),
 		}
 	})
@@ -238,7 +238,7 @@ func (im *Import) create(s *step, row *stockfile.Row) error {
 	}
 	s.put = &router.PutSKURequest{SKU: want.SKU, Paused: im.Paused, PutSKURequest: put}
 	want.Metadata = nil // it may be large, and the name is told by itself
-	s.ImportResult = api.ImportResult{Outcome: api.ImportCreated, After: want.OnHand, Paused: im.Paused, Rules: Difference(new(api.PatchSKURequest), &want.PatchSKURequest)}
+	s.ImportResult = api.ImportResult{Outcome: api.ImportCreated, After: want.OnHand, Paused: im.Paused, Rules: router.Difference(new(api.PatchSKURequest), &want.PatchSKURequest)}
 	if want.SaleStartsAt > api.TimeOf(time.Now()) {
 		s.OpensAt = want.SaleStartsAt
 	}
@@ -259,9 +259,12 @@ func (im *Import) read(row *stockfile.Row, text []byte, patch bool, into any) er
 func (im *Import) change(s *step, row *stockfile.Row, now *present) (err error) {
 	s.Outcome, s.Before, s.After = api.ImportSame, now.sums.OnHand, now.sums.OnHand
 	policy := now.policy
-	if row.Fields != "" && (im.Policy || !im.changes()) {
+	if !im.changes() { // the refusal tells whether it is as it would be created
+		policy.SaleStartsAt, s.Paused = cmp.Or(im.OpensAt, policy.SaleStartsAt), now.paused
+	}
+	if im.Policy || !im.changes() {
 		err = im.read(row, row.Patch(), true, &policy)
-		s.Rules = Difference(&now.policy, &policy)
+		s.Rules = router.Difference(&now.policy, &policy)
 	}
 	switch {
 	case !im.changes():
@@ -335,28 +338,4 @@ func (im *Import) countable(row *stockfile.Row, now *present, count *api.CountIt
 		return router.ShippingUnknown(row.SKU)
 	}
 	return nil
-}
-
-// Difference is the merge patch that makes one policy of another; "": they are the same.
-func Difference(from, to *api.PatchSKURequest) api.MergePatch {
-	if reflect.DeepEqual(from, to) {
-		return ""
-	}
-	var before, after map[string]json.RawMessage
-	for policy, into := range map[*api.PatchSKURequest]*map[string]json.RawMessage{from: &before, to: &after} {
-		text, _ := json.Marshal(policy) // it can be written, and read
-		_ = json.Unmarshal(text, into)
-	}
-	for name, was := range before {
-		if is, has := after[name]; !has {
-			after[name] = json.RawMessage("null")
-		} else if bytes.Equal(was, is) {
-			delete(after, name)
-		}
-	}
-	if len(after) == 0 {
-		return ""
-	}
-	patch, _ := json.Marshal(after)
-	return api.MergePatch(patch)
 }

@@ -144,6 +144,9 @@ func (im *Import) goods(s *api.ImportSummary, results []api.ImportResult) {
 	}{{"first", func(i int) int64 { return int64(i) }}, {"largest", func(i int) int64 { return -results[i].After }}, {"strangest", func(i int) int64 { return int64(common[forms[i]]) }}} {
 		for n := 0; len(all) > 0 && (n < someOfEach || len(all)+len(s.New) <= 3*someOfEach); n++ {
 			i := slices.MinFunc(all, func(a, b int) int { return cmp.Compare(kind.by(a), kind.by(b)) })
+			if kind.why == "strangest" && 2*common[forms[i]] > len(all)+len(s.New) {
+				break
+			}
 			all = slices.DeleteFunc(all, func(other int) bool { return other == i })
 			row := &im.File.Rows[i]
 			s.New = append(s.New, api.ImportNew{SKU: row.SKU, Name: row.Name, Units: results[i].After, Rules: results[i].Rules, Why: kind.why})

@@ -48,7 +48,7 @@ func checkLimits(t *testing.T, o *object, pointer string) {
 			continue
 		}
 		schema, _ := v.(map[string]any)
-		limited := schema["pattern"] != nil || schema["enum"] != nil || f.limit.max == 0 || f.name == "metadata"
+		limited := schema["pattern"] != nil || schema["enum"] != nil || f.limit.max == 0 || f.name == "metadata" || f.name == "rules"
 		for _, of := range [][2]string{{"minimum", "maximum"}, {"minLength", "maxLength"}, {"minItems", "maxItems"}} {
 			if schema[of[1]] == nil {
 				continue
@@ -70,7 +70,7 @@ func checkLimits(t *testing.T, o *object, pointer string) {
 // bodies are the types of the bodies that requests have.
 var bodies = []any{
 	api.ReserveRequest{}, api.ReserveBatchRequest{}, api.ConfirmRequest{}, api.ExtendRequest{}, api.ExchangeRequest{}, api.ReturnRequest{}, api.ActionsRequest{}, api.PurchaseTokenRequest{},
-	api.PutSKURequest{}, api.PatchSKURequest{}, api.RestockRequest{}, api.AdjustRequest{}, api.PutTokenRequest{},
+	api.PutSKURequest{}, api.PatchSKURequest{}, api.RestockRequest{}, api.AdjustRequest{}, api.PutTokenRequest{}, api.BulkRequest{}, api.UndoRequest{},
 }
 
 // TestWholeFloats: programs that have only floats write 5 as 5.0.
@@ -149,8 +149,10 @@ func checkRead(t *testing.T, kind reflect.Type, body []byte) {
 		t.Fatalf("encoding/json does not take %q: %v", body, err)
 	}
 	for _, v := range []reflect.Value{got, other} {
-		if m := v.Elem().FieldByName("Metadata"); m.IsValid() {
-			m.SetZero() // it is brought into canonical form, or merged
+		for _, object := range []string{"Metadata", "Rules"} {
+			if m := v.Elem().FieldByName(object); m.IsValid() {
+				m.SetZero() // it is brought into canonical form, or merged
+			}
 		}
 	}
 	if !reflect.DeepEqual(got.Interface(), other.Interface()) {

@@ -26,6 +26,7 @@ const (
 	maxPage       = 1000    // SKUs on a page, so that an answer stays below 1 MiB
 	maxKeyLen     = 128     // characters of an idempotency key: any UUID or ULID with a prefix fits
 	maxBooked     = 1 << 50 // more than ever came in
+	maxNamed      = 100_000 // SKUs that one change names: what a body holds
 	maxCursor     = 8192    // bytes of a position in the events of a thousand shards
 )
 
@@ -44,6 +45,7 @@ type limit struct {
 var limits = map[string]limit{
 	"actions":             {min: 1, max: MaxItems, batch: true},
 	"after":               {max: maxCursor},
+	"all":                 {},
 	"any_of":              {min: 1, max: allocator.MaxLines},
 	"at_least":            {min: 1, max: maxQuantity},
 	"back_at":             {},
@@ -69,7 +71,9 @@ var limits = map[string]limit{
 	"dry_run":             yesOrNo,
 	"encoding":            {is: func(s string) bool { return stockfile.Encoding(s) != nil }, rule: "must be the name of an encoding, such as utf-8, windows-1250 or shift_jis"},
 	"existing":            oneOf("policy", "count", "policy,count", "count,policy"),
+	"expect":              {max: 1 << 32},
 	"expected_at":         {},
+	"filter":              {max: maxKeyLen, is: isFilter, rule: "must be some of paused, sold_out, opens, ends and limited, each also with not_ before it, and commas between them"},
 	"from":                oneOf(api.FromUnshipped, api.FromShipped),
 	"happened_at":         {},
 	"heading":             {is: isLine, rule: "must be the number of a line up to 1000, or 0 if there are no headings"},
@@ -107,9 +111,11 @@ var limits = map[string]limit{
 	"revision":            {min: 1, max: 1<<53 - 1},
 	"role":                oneOf(formation.RoleRead, formation.RoleSell, formation.RoleStock, formation.RoleAdmin),
 	"rows":                oneOf("add", "first"),
+	"rules":               {max: allocator.MaxMetadataLen},
 	"safety_stock":        {min: 0, max: maxQuantity},
 	"sale_ends_at":        {},
 	"sale_starts_at":      {},
+	"search":              {max: allocator.MaxReferenceLen},
 	"separator":           {is: isSeparator, rule: "must be comma, semicolon, tab, spaces, or one other character"},
 	"sha256":              {is: isSHA256, rule: "must be the SHA-256 of the token in 64 hexadecimal digits"},
 	"shard":               {is: isShard, rule: "must be a shard's number"},
@@ -119,6 +125,7 @@ var limits = map[string]limit{
 	"sku":                 {is: isSKU, rule: skuRule, name: true},
 	"sku_prefix":          {is: isPrefix, rule: skuRule, name: true},
 	"skus":                {min: 1, max: MaxItems},
+	"BulkRequest.skus":    {min: 1, max: maxNamed},
 	"sold_before":         {},
 	"split":               {},
 	"step":                {is: isStep, rule: "must be from 1 to 3600 seconds"},
@@ -133,8 +140,8 @@ var limits = map[string]limit{
 	"verbose":             yesOrNo,
 	"wait_ms":             {min: 0, max: int64(router.MaxWait / time.Millisecond)},
 	"watch":               {},
-	"with":                oneOf("available"),
-	"zone":                {is: isZone, rule: "must be the name of a time zone, such as Europe/Berlin or UTC"},
+	"with":                oneOf("available", "total", "available,total"),
+	"time_zone":           {is: isZone, rule: "must be the name of a time zone, such as Europe/Berlin or UTC"},
 }
 
 // Check says what is wrong with a parameter, after its name; "" when nothing is. plain: SKUs must be as format 3 has them.

@@ -18,6 +18,8 @@ namespace Stockade;
  * @phpstan-type AvailabilityTotal array{available: int, in_stock: int}
  * @phpstan-type Borrowed array{from: string, quantity: int, back_at: string}
  * @phpstan-type Bucket array{shard: int, available: int, reserved: int, committed: int}
+ * @phpstan-type BulkReason array{code: ProblemCode, sku: string, detail: string, count: int}
+ * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, skus: list<string>, reasons: list<BulkReason>, pending_shards?: list<int>}
  * @phpstan-type Buyer array{sku: string, buyer_id: string, counted: int, max_per_buyer: int}
  * @phpstan-type CartLine array{sku?: string, any_of?: list<string>, quantity: int, split?: bool, at_least?: int}
  * @phpstan-type Component array{sku: string, quantity: int}
@@ -42,8 +44,8 @@ namespace Stockade;
  * @phpstan-type Reservation array{id: string, status: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', lines: list<HeldLine>, buyer_id?: string, reference?: string, created_at: string, expires_at: string, ended_at?: string, place?: int, revision?: int, shipped?: list<HeldLine>, returned?: list<HeldLine>, backordered?: list<HeldLine>, ready_at?: string, status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting'}
  * @phpstan-type ReservationPage array{data: list<Reservation>, next_cursor: string | null}
  * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, as_of: string, effective_at?: string, pending_shards?: list<int>}
- * @phpstan-type SKUPage array{data: list<SKUSummary>, next_cursor: string | null}
- * @phpstan-type SKUSummary array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available?: int, rate?: float, safety_stock: int, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, created_at: string, updated_at: string}
+ * @phpstan-type SKUPage array{data: list<SKUSummary>, next_cursor: string | null, total?: int}
+ * @phpstan-type SKUSummary array{sku: string, name?: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available?: int, rate?: float, safety_stock: int, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, created_at: string, updated_at: string}
  * @phpstan-type SKUVersion array{sku: string, version: int, effective_at?: string, pending_shards?: list<int>}
  * @phpstan-type ShardReadiness array{shard: int, ready: bool, missing?: string, since?: string}
  * @phpstan-type Shortage array{sku: string, requested: int, available: int}
@@ -377,8 +379,10 @@ final class Stockade extends Client
      * @param string|null $prefix Only SKUs that begin with this.
      * @param int|null $limit SKUs on the page.
      * @param string|null $cursor next_cursor of the page before.
-     * @param 'available'|null $with available: each SKU also has its units for sale, for which all shards are asked.
+     * @param 'available' | 'total' | 'available,total'|null $with available: each SKU also has its units for sale, for which all shards are asked.
      * @param 'rate'|null $top rate: instead of a page by name the SKUs that are asked for most, the busiest first, each with its rate.
+     * @param string|null $search Words that must all be a part of the SKU or of the name of its product, in any case.
+     * @param string|null $filter What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it.
      * @return SKUPage
      */
     public function listSkus(
@@ -387,8 +391,62 @@ final class Stockade extends Client
         ?string $cursor = null,
         ?string $with = null,
         ?string $top = null,
+        ?string $search = null,
+        ?string $filter = null,
     ): array {
         return $this->send('GET', '/v1/skus', get_defined_vars());
+    }
+
+    /**
+     * Do one thing with many SKUs.
+     *
+     * @param '' | '0' | '1' | 'false' | 'true'|null $dry_run 1: change nothing, and answer which SKUs are selected.
+     * @param list<string>|null $skus
+     * @param string|null $prefix Only SKUs that begin with this.
+     * @param string|null $search Words that must all be a part of the SKU or of the name of its product, in any case.
+     * @param string|null $filter What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it.
+     * @param bool|null $all All SKUs.
+     * @param int|null $expect Nothing is done unless so many are selected (412).
+     * @param bool|null $paused true pauses, false resumes.
+     * @param array<string, mixed>|null $rules A merge patch as for PATCH /v1/skus/{sku}, without components and metadata.
+     * @param int|null $delta Units that came in for each, or with a minus that are gone.
+     * @param string|null $sold_before All that was sold before has left the house.
+     * @param string|null $reference Why, or of the delivery.
+     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
+     * @return \Generator<int, BulkResult>
+     */
+    public function changeSkus(
+        ?string $dry_run = null,
+        ?array $skus = null,
+        ?string $prefix = null,
+        ?string $search = null,
+        ?string $filter = null,
+        ?bool $all = null,
+        ?int $expect = null,
+        ?bool $paused = null,
+        ?array $rules = null,
+        ?int $delta = null,
+        ?string $sold_before = null,
+        ?string $reference = null,
+        ?string $key = null,
+    ): \Generator {
+        $key ??= self::newKey();
+        return $this->follow('POST', '/v1/bulk', get_defined_vars());
+    }
+
+    /**
+     * Take back a change of many SKUs.
+     *
+     * @param string $id Of the change, as its answer and the diary have it.
+     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
+     * @return \Generator<int, BulkResult>
+     */
+    public function undoChange(
+        string $id,
+        ?string $key = null,
+    ): \Generator {
+        $key ??= self::newKey();
+        return $this->follow('POST', '/v1/bulk/undo', get_defined_vars());
     }
 
     /**

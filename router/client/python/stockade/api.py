@@ -136,6 +136,27 @@ class Bucket(TypedDict):
     committed: int
 
 
+class BulkReason(TypedDict):
+    """Why some SKUs were refused."""
+
+    code: ProblemCode
+    sku: str  # The first of them.
+    detail: str
+    count: int
+
+
+class BulkResult(TypedDict):
+    id: NotRequired[str]  # To undo it with; absent if it can't be.
+    done: bool
+    total: int  # SKUs that are selected.
+    changed: int
+    same: int  # They were like that already.
+    refused: int
+    skus: list[str]  # The first ten that are selected.
+    reasons: list[BulkReason]
+    pending_shards: NotRequired[list[int]]  # Only in answers to a change of policy or state: shards that were not seen to go by it in time.
+
+
 class Buyer(TypedDict):
     """How many units of a SKU count against a buyer's limit: those that are held, and those that were bought and not returned."""
 
@@ -387,10 +408,12 @@ class SKU(TypedDict):
 class SKUPage(TypedDict):
     data: list[SKUSummary]  # In the order of the names.
     next_cursor: str | None  # The parameter cursor for the next page; null on the last one.
+    total: NotRequired[int]  # Only with with=total.
 
 
 class SKUSummary(TypedDict):
     sku: str
+    name: NotRequired[str]  # Of the product: the text that its metadata has as name.
     version: int
     paused: bool
     on_hand: int  # Units in the house.
@@ -566,8 +589,31 @@ class ListSkusRequest(TypedDict):
     prefix: NotRequired[str]  # Only SKUs that begin with this.
     limit: NotRequired[int]  # SKUs on the page.
     cursor: NotRequired[str]  # next_cursor of the page before.
-    with_: NotRequired[Literal["available"]]  # available: each SKU also has its units for sale, for which all shards are asked.
+    with_: NotRequired[Literal["available", "total", "available,total"]]  # available: each SKU also has its units for sale, for which all shards are asked.
     top: NotRequired[Literal["rate"]]  # rate: instead of a page by name the SKUs that are asked for most, the busiest first, each with its rate.
+    search: NotRequired[str]  # Words that must all be a part of the SKU or of the name of its product, in any case.
+    filter: NotRequired[str]  # What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it.
+
+
+class ChangeSkusRequest(TypedDict):
+    dry_run: NotRequired[Literal["", "0", "1", "false", "true"]]  # 1: change nothing, and answer which SKUs are selected.
+    skus: NotRequired[list[str]]
+    prefix: NotRequired[str]  # Only SKUs that begin with this.
+    search: NotRequired[str]  # Words that must all be a part of the SKU or of the name of its product, in any case.
+    filter: NotRequired[str]  # What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it.
+    all: NotRequired[bool]  # All SKUs.
+    expect: NotRequired[int]  # Nothing is done unless so many are selected (412).
+    paused: NotRequired[bool]  # true pauses, false resumes.
+    rules: NotRequired[dict[str, Any]]  # A merge patch as for PATCH /v1/skus/{sku}, without components and metadata.
+    delta: NotRequired[int]  # Units that came in for each, or with a minus that are gone.
+    sold_before: NotRequired[str]  # All that was sold before has left the house.
+    reference: NotRequired[str]  # Why, or of the delivery.
+    key: NotRequired[str]  # Names the request, so that it can be repeated; without one the client makes it.
+
+
+class UndoChangeRequest(TypedDict):
+    id: str  # Of the change, as its answer and the diary have it.
+    key: NotRequired[str]  # Names the request, so that it can be repeated; without one the client makes it.
 
 
 class ListReservationsRequest(TypedDict):
@@ -803,6 +849,14 @@ class Stockade(Client):
         """List SKUs."""
         return self._send("GET", "/v1/skus", {**request})
 
+    def change_skus(self, **request: Unpack[ChangeSkusRequest]) -> Iterator[BulkResult]:
+        """Do one thing with many SKUs."""
+        return self._follow("POST", "/v1/bulk", {**request, "key": request.get("key") or new_key()})
+
+    def undo_change(self, **request: Unpack[UndoChangeRequest]) -> Iterator[BulkResult]:
+        """Take back a change of many SKUs."""
+        return self._follow("POST", "/v1/bulk/undo", {**request, "key": request.get("key") or new_key()})
+
     def list_reservations(self, **request: Unpack[ListReservationsRequest]) -> ReservationPage:
         """List the open reservations of a SKU."""
         return self._send("GET", "/v1/skus/{sku}/reservations", {**request})
@@ -954,6 +1008,14 @@ class AsyncStockade(AsyncClient):
     async def list_skus(self, **request: Unpack[ListSkusRequest]) -> SKUPage:
         """List SKUs."""
         return await self._send("GET", "/v1/skus", {**request})
+
+    def change_skus(self, **request: Unpack[ChangeSkusRequest]) -> AsyncIterator[BulkResult]:
+        """Do one thing with many SKUs."""
+        return self._follow("POST", "/v1/bulk", {**request, "key": request.get("key") or new_key()})
+
+    def undo_change(self, **request: Unpack[UndoChangeRequest]) -> AsyncIterator[BulkResult]:
+        """Take back a change of many SKUs."""
+        return self._follow("POST", "/v1/bulk/undo", {**request, "key": request.get("key") or new_key()})
 
     async def list_reservations(self, **request: Unpack[ListReservationsRequest]) -> ReservationPage:
         """List the open reservations of a SKU."""

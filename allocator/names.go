@@ -1,0 +1,88 @@
+package allocator
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"strings"
+)
+
+// Names has the buckets that a shard anchors in the order of their names, so that a list costs what it shows. It is kept beside a
+// state and is no part of it: names never change and buckets stay, so it only has to be extended. The zero value has none. A value
+// never changes, and may be read by many goroutines.
+type Names struct {
+	sorted  []uint32
+	buckets int // so many of the state were looked at
+}
+
+// Of gives the names of a view, which must be of the same state as all views before, and not older.
+func (n Names) Of(v *View) Names {
+	var added []uint32
+	for no := n.buckets; no < v.stock.buckets.n; no++ {
+		if v.stock.buckets.at(uint32(no)).anchor {
+			added = append(added, uint32(no))
+		}
+	}
+	if n.buckets = v.stock.buckets.n; added == nil {
+		return n
+	}
+	slices.SortFunc(added, func(a, b uint32) int { return cmp.Compare(v.name(a), v.name(b)) })
+	all, rest := make([]uint32, 0, len(n.sorted)+len(added)), n.sorted
+	for _, no := range added {
+		at := v.search(rest, v.name(no))
+		all, rest = append(append(all, rest[:at]...), no), rest[at:]
+	}
+	n.sorted = append(all, rest...)
+	return n
+}
+
+// Peek is the state as a view that is only valid until it changes, and whether names that are of this state have all of it.
+func (s *State) Peek(n Names) (*View, bool) { return (*View)(&s.data), n.buckets == s.stock.buckets.n }
+
+func (v *View) name(no uint32) SKU { return v.stock.buckets.at(no).sku() }
+
+// search gives the place of the first bucket whose name is not before one.
+func (v *View) search(sorted []uint32, name SKU) int {
+	at, _ := slices.BinarySearchFunc(sorted, name, func(no uint32, name SKU) int { return cmp.Compare(v.name(no), name) })
+	return at
+}
+
+// Listed is a SKU of a view. It is only valid until the next one.
+type Listed struct {
+	view *View
+	*bucket
+}
+
+// SKUs iterates in order over those anchored at this shard whose names begin with prefix and follow after. names must be Of the view.
+func (v *View) SKUs(names Names, prefix string, after SKU) iter.Seq[Listed] {
+	return func(yield func(Listed) bool) {
+		for _, no := range names.sorted[v.search(names.sorted, max(after, SKU(prefix))):] {
+			b := v.stock.buckets.at(no)
+			if !strings.HasPrefix(string(b.sku()), prefix) || b.sku() > after && !b.policy.Deleted && !yield(Listed{v, b}) {
+				return
+			}
+		}
+	}
+}
+
+// SKU is the name, in the memory of the view.
+func (l Listed) SKU() SKU { return l.sku() }
+
+// Policy must not be changed.
+func (l Listed) Policy() *Policy { return &l.policy }
+
+// Available is what this shard has for sale.
+func (l Listed) Available() Quantity { return l.accounts[accountAvailable] }
+
+// Metadata must not be changed.
+func (l Listed) Metadata() []byte {
+	if l.metadata == 0 {
+		return nil
+	}
+	return *l.view.stock.metadata.at(l.metadata - 1)
+}
+
+// Summary is the row of a list.
+func (l Listed) Summary() SKUSummary {
+	return SKUSummary{SKU: l.sku().clone(), Policy: l.policy, Created: l.created, Updated: l.updated, SKUStock: (*data)(l.view).stockOf(l.bucket)}
+}

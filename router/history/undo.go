@@ -1,0 +1,47 @@
+package history
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"strings"
+	"time"
+)
+
+// What an undo needs is kept as notes, in pieces that fit into a message. They are no lines of the diary: their ids begin with a word
+// and a space, which that of no request has.
+const undoID = "undo "
+
+func undoPrefix(change string) string { return undoID + change + " " }
+
+// lists reports whether the note with an id is of the kind that is asked for.
+func (a *Notes) lists(id string) bool {
+	if a.Undo != "" {
+		return strings.HasPrefix(id, undoPrefix(a.Undo))
+	}
+	return !strings.HasPrefix(id, undoID)
+}
+
+// KeepUndo keeps a piece of what takes a change back, for as long as the diary. It has 32 KiB at most.
+func (r *Recorder) KeepUndo(change string, piece json.RawMessage) {
+	r.Note(Note{ID: undoPrefix(change) + rand.Text(), At: time.Now().UnixMilli(), Op: "undo_piece", Detail: piece})
+}
+
+// Undo gives all pieces of a change, the newest first. silent are the nodes that did not answer.
+func (r *Recorder) Undo(ctx context.Context, change string) (pieces []json.RawMessage, silent []string) {
+	if r == nil {
+		return nil, nil
+	}
+	r.tell(r.take()) // what was done just now
+	const page = 32  // a megabyte
+	for asked := (Notes{Before: MarkAt(time.Now().Add(time.Hour).UnixMilli()), Undo: change, Most: page}); ; {
+		var notes []Note
+		notes, silent = r.Notes(ctx, asked)
+		for i := range notes {
+			pieces, asked.Before = append(pieces, notes[i].Detail), notes[i].Mark()
+		}
+		if len(notes) < page {
+			return pieces, silent
+		}
+	}
+}

@@ -1,0 +1,239 @@
+// Package bulk does one thing with many SKUs, and takes it back. Nothing of it is replicated: the node that has the request makes an
+// ordinary change of each SKU, so that the same request does the rest if that node dies.
+//
+// What the SKUs were like before is written down in pieces as it goes. An undo reads them, and leaves alone what somebody has changed since.
+package bulk
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"stockade/allocator"
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/httpapi/input"
+	"stockade/router/httpapi/problems"
+)
+
+// A round changes so many SKUs at the same time: enough to share log entries, few enough to leave room for sales. The names of a piece
+// have so many bytes, which the history takes.
+const (
+	round      = 1000
+	pieceBytes = 24 << 10
+)
+
+// Piece is an act, and some of the SKUs that it has changed.
+type Piece struct {
+	Paused *bool          `json:"paused,omitzero"`
+	Rules  api.MergePatch `json:"rules,omitzero"`
+	Delta  int64          `json:"delta,omitzero"`
+	Was    api.MergePatch `json:"was,omitzero"` // takes the rules back
+	SKUs   []string       `json:"skus"`
+}
+
+// Run is a change under way.
+type Run struct {
+	Router *router.Router
+	ID     string
+	Keep   func(Piece)      // is told what an undo needs
+	Each   func(sku string) // is told of each SKU that was changed
+	Round  func()           // is called when Result has changed
+	Result api.BulkResult
+}
+
+// outcome is what became of one SKU.
+type outcome struct {
+	changed bool
+	undo    bool // it is so by this change, maybe by an earlier attempt
+	was     api.MergePatch
+	effect  api.Effect
+	err     error
+}
+
+// Do does what a request says with SKUs.
+func (r *Run) Do(ctx context.Context, req *api.BulkRequest, skus []string) {
+	r.Begin(skus)
+	for some := range slices.Chunk(skus, round) {
+		all := r.each(ctx, some, func(sku string, o *outcome) error {
+			switch {
+			case req.Paused != nil:
+				return r.pause(ctx, sku, *req.Paused, o)
+			case req.Delta != 0:
+				return r.add(ctx, sku, "change "+r.ID, &api.AdjustRequest{Delta: req.Delta, Reason: req.Reference}, o)
+			case req.SoldBefore != 0:
+				_, err := r.Router.ShipSold(ctx, sku, &api.ShipSKURequest{SoldBefore: req.SoldBefore})
+				o.changed = true
+				return err
+			}
+			return r.patch(ctx, sku, api.MergePatch(req.Rules), "", o)
+		})
+		r.keep(Piece{Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta}, some, all)
+	}
+}
+
+// Undo takes back what pieces say. It can be repeated.
+func (r *Run) Undo(ctx context.Context, pieces []Piece) {
+	of := make(map[string]*Piece)
+	var skus []string
+	for i := range pieces {
+		for _, sku := range pieces[i].SKUs {
+			if of[sku] == nil { // else the request was repeated
+				of[sku], skus = &pieces[i], append(skus, sku)
+			}
+		}
+	}
+	slices.Sort(skus)
+	r.Begin(skus)
+	for some := range slices.Chunk(skus, round) {
+		r.each(ctx, some, func(sku string, o *outcome) error {
+			switch p := of[sku]; {
+			case p.Paused != nil:
+				return r.pause(ctx, sku, !*p.Paused, o)
+			case p.Delta != 0:
+				done, err := r.Router.Adjust(ctx, sku, "undo "+r.ID, &api.AdjustRequest{Delta: -p.Delta, Reason: "undone"})
+				o.changed = o.changed || !done.Replayed
+				return err
+			default:
+				return r.patch(ctx, sku, p.Was, p.Rules, o)
+			}
+		})
+	}
+}
+
+// Begin tells which SKUs are selected.
+func (r *Run) Begin(skus []string) {
+	const some = 10
+	r.Result.Total, r.Result.SKUs, r.Result.Reasons = len(skus), append([]string{}, skus[:min(len(skus), some)]...), []api.BulkReason{}
+	r.Round()
+}
+
+// each changes some SKUs at the same time, and counts. An attempt whose outcome is unknown leaves what it knew for the next one.
+func (r *Run) each(ctx context.Context, skus []string, do func(sku string, o *outcome) error) []outcome {
+	all := make([]outcome, len(skus))
+	_ = router.InParallel(round, len(skus), func(i int) error {
+		all[i].err = router.Insist(ctx, func() error { return do(skus[i], &all[i]) })
+		return nil
+	})
+	s := &r.Result
+	for i, o := range all {
+		switch s.PendingShards = append(s.PendingShards, o.effect.PendingShards...); {
+		case o.err != nil:
+			s.Refused++
+			r.refuse(skus[i], o.err)
+		case o.changed:
+			s.Changed++
+			r.Each(skus[i])
+		default:
+			s.Same++
+		}
+	}
+	slices.Sort(s.PendingShards)
+	s.PendingShards = slices.Compact(s.PendingShards)
+	r.Round()
+	return all
+}
+
+func (r *Run) refuse(sku string, err error) {
+	p := problems.Describe(err, problems.Origin{Keyed: true})
+	i := slices.IndexFunc(r.Result.Reasons, func(had api.BulkReason) bool { return had.Code == p.Code })
+	if i < 0 {
+		i, r.Result.Reasons = len(r.Result.Reasons), append(r.Result.Reasons, api.BulkReason{Code: p.Code, SKU: sku, Detail: p.Detail})
+	}
+	r.Result.Reasons[i].Count++
+}
+
+// keep writes down the SKUs that were changed, together with those that were alike.
+func (r *Run) keep(act Piece, skus []string, all []outcome) {
+	alike, size := make(map[api.MergePatch][]string), make(map[api.MergePatch]int)
+	flush := func(was api.MergePatch) {
+		act.Was, act.SKUs = was, alike[was]
+		r.Keep(act)
+		delete(alike, was)
+		delete(size, was)
+	}
+	for i, o := range all {
+		if !o.undo || o.err != nil {
+			continue
+		}
+		if alike[o.was], size[o.was] = append(alike[o.was], skus[i]), size[o.was]+len(skus[i]); size[o.was] > pieceBytes {
+			flush(o.was)
+		}
+	}
+	for was := range alike {
+		flush(was)
+	}
+}
+
+func (r *Run) pause(ctx context.Context, sku string, paused bool, o *outcome) error {
+	now, err := r.Router.AtAnchor(ctx, sku)
+	if err != nil || now.Policy.Paused == paused && !o.changed {
+		return err
+	}
+	o.changed, o.undo = true, true
+	done, err := r.Router.SetPaused(ctx, sku, paused)
+	o.effect = done.Effect
+	return err
+}
+
+// add restocks, or corrects downwards.
+func (r *Run) add(ctx context.Context, sku, key string, by *api.AdjustRequest, o *outcome) (err error) {
+	var done router.Changed
+	if by.Delta > 0 {
+		done, err = r.Router.Restock(ctx, sku, key, &api.RestockRequest{Quantity: by.Delta, Reference: by.Reason})
+	} else {
+		done, err = r.Router.Adjust(ctx, sku, key, &api.AdjustRequest{Delta: by.Delta, Reason: cmp.Or(by.Reason, "corrected")})
+	}
+	o.changed, o.undo = o.changed || !done.Replayed, true
+	return err
+}
+
+var errSame = errors.New("nothing would change")
+
+// patch changes rules. With only, that is done only if the SKU is still as that patch has made it.
+func (r *Run) patch(ctx context.Context, sku string, rules, only api.MergePatch, o *outcome) error {
+	done, err := r.Router.PatchSKU(ctx, sku, 0, func(policy *api.PatchSKURequest) error {
+		before := *policy
+		if err := Apply(rules, policy); err != nil {
+			return err
+		}
+		was := router.Difference(policy, &before)
+		if was == "" {
+			return errSame
+		}
+		if since := before; only != "" && (Apply(only, &since) != nil || router.Difference(&before, &since) != "") {
+			return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: "these rules of SKU " + sku + " were changed again since, and stay as they are"}
+		}
+		o.changed, o.undo, o.was = true, true, was
+		return nil
+	})
+	if o.effect = done.Effect; errors.Is(err, errSame) {
+		return nil
+	}
+	return err
+}
+
+// Apply reads rules onto a policy. The error is a *router.Invalid.
+func Apply(rules api.MergePatch, policy *api.PatchSKURequest) error {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal([]byte(rules), &fields) // else the document tells
+	d := input.Document{Patch: true}
+	for _, own := range []string{"components", "metadata"} {
+		if fields[own] != nil {
+			d.Errors = append(d.Errors, api.FieldAt("/"+own, "belongs to one SKU, and can't be set for many"))
+		}
+	}
+	if d.Errors == nil {
+		d.Read([]byte(rules), policy)
+	}
+	for i := range d.Errors {
+		*d.Errors[i].Pointer = "/rules" + *d.Errors[i].Pointer
+	}
+	if d.Errors != nil {
+		return &router.Invalid{Errors: d.Errors}
+	}
+	router.FillDefaults(policy)
+	return nil
+}

@@ -1,0 +1,35 @@
+package input
+
+import (
+	"strings"
+
+	"stockade/router"
+	"stockade/shard/shardrpc"
+)
+
+var traits = map[string]shardrpc.Trait{"paused": shardrpc.Paused, "sold_out": shardrpc.SoldOut, "opens": shardrpc.Opens, "ends": shardrpc.Ends, "limited": shardrpc.Limited}
+
+func isFilter(text string) bool {
+	for word := range strings.SplitSeq(text, ",") {
+		if text != "" && traits[strings.TrimPrefix(word, "not_")] == 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// Selection makes one of parameters that are valid.
+func Selection(prefix, search, filter string) router.Selection {
+	s := router.Selection{Prefix: prefix}
+	if words := strings.Fields(strings.ToLower(Name(search))); len(words) > 0 {
+		s.Words = words
+	}
+	for word := range strings.SplitSeq(filter, ",") {
+		if trait, not := strings.CutPrefix(word, "not_"); not {
+			s.Without |= traits[trait]
+		} else {
+			s.With |= traits[trait]
+		}
+	}
+	return s
+}

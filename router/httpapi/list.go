@@ -1,0 +1,70 @@
+package httpapi
+
+import (
+	"strings"
+
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/httpapi/input"
+)
+
+// listSKUs is GET /v1/skus.
+func listSKUs(c *call) error {
+	s := input.Selection(c.query.Get("prefix"), c.query.Get("search"), c.query.Get("filter"))
+	if err := c.permit(s.Prefix); err != nil {
+		return err
+	}
+	if strings.HasPrefix(c.r.Header.Get("Accept"), csvType) {
+		return exportSKUs(c, s)
+	}
+	if c.query.Has("top") && c.query.Get("search")+c.query.Get("filter") != "" {
+		c.badParam("top", "can't be combined with search and filter")
+		return c.faults()
+	} else if c.query.Has("top") {
+		return busiest(c, s.Prefix)
+	}
+	rows, cursor, err := c.Router.SKUs(c.ctx, s, c.query.Get("cursor"), c.page())
+	if err != nil {
+		return err
+	}
+	page := api.SKUPage{Data: make([]api.SKUSummary, len(rows)), NextCursor: next(cursor)}
+	for i := range rows {
+		page.Data[i] = router.Summary(&rows[i])
+	}
+	if strings.Contains(c.query.Get("with"), "available") { // what only all shards together know
+		available, err := c.Router.AvailableOf(c.ctx, router.NamesOf(rows))
+		if err != nil {
+			return err
+		}
+		for i := range rows {
+			if n, ok := available[rows[i].SKU]; ok {
+				page.Data[i].Available = &n
+			}
+		}
+	}
+	if strings.Contains(c.query.Get("with"), "total") {
+		page.Total = new(int)
+		*page.Total, err = c.Router.Total(c.ctx, s)
+	}
+	return c.answer(page, err)
+}
+
+// busiest answers with the SKUs that are asked for most. It has one page.
+func busiest(c *call, prefix string) error {
+	page := api.SKUPage{Data: []api.SKUSummary{}}
+	for _, busy := range c.Watch.Busy(c.ctx, c.Router) {
+		if len(page.Data) == c.page() || !strings.HasPrefix(busy.SKU, prefix) {
+			continue
+		}
+		stock, err := c.Router.Stock(c.ctx, busy.SKU, false)
+		if err != nil {
+			return err
+		}
+		v := stock.SKU()
+		page.Data = append(page.Data, api.SKUSummary{
+			SKU: v.SKU, Name: api.NameIn(v.Metadata), Version: v.Version, Paused: v.Paused, OnHand: v.OnHand, Booked: v.Booked, Short: v.Short, Available: &v.Available, Rate: &busy.Rate,
+			SafetyStock: int64(stock.Anchor.Policy.SafetyStock), Policy: v.Policy, CreatedAt: v.CreatedAt, UpdatedAt: v.UpdatedAt,
+		})
+	}
+	return c.answer(page, nil)
+}

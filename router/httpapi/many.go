@@ -1,0 +1,188 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"stockade/allocator"
+	"stockade/raftfsm/format"
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/httpapi/bulk"
+	"stockade/router/httpapi/input"
+	"stockade/router/httpapi/problems"
+)
+
+// What is done to many SKUs, or to all.
+
+// bulkLog is what the log and the diary say of it.
+type bulkLog struct {
+	ID         string          `json:"id,omitempty"`   // to undo it with
+	Undone     string          `json:"undo,omitempty"` // the id of what was taken back
+	Paused     *bool           `json:"paused,omitzero"`
+	Rules      json.RawMessage `json:"rules,omitempty"`
+	Delta      int64           `json:"delta,omitzero"`
+	SoldBefore api.Time        `json:"sold_before,omitzero"`
+	Reference  string          `json:"reference,omitempty"`
+	Changed    int             `json:"changed"`
+	Refused    int             `json:"refused,omitzero"`
+	changedSKUs
+}
+
+// changeMany is POST /v1/bulk.
+func changeMany(c *call, body *api.BulkRequest) error {
+	result, err := c.many(body)
+	if err != nil {
+		return err
+	}
+	return c.finished(result)
+}
+
+// many selects SKUs, and changes them whether or not the sender waits for that.
+func (c *call) many(body *api.BulkRequest) (*api.BulkResult, error) {
+	if body.Delta != 0 && c.key == "" {
+		c.badHeader(headerKey, "is required with delta: without it a repeated request would count twice")
+		return nil, c.faults()
+	}
+	if body.Rules != nil {
+		if err := bulk.Apply(api.MergePatch(body.Rules), new(api.PatchSKURequest)); err != nil {
+			return nil, err
+		}
+	}
+	ctx := context.WithoutCancel(c.ctx)
+	skus, err := c.selected(ctx, body)
+	if err != nil {
+		return nil, err
+	}
+	if body.Expect != nil && *body.Expect != int64(len(skus)) {
+		return nil, &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: fmt.Sprintf("%d SKUs are selected now, and not %d, so nothing was done: look at them again", len(skus), *body.Expect)}
+	}
+	log := &bulkLog{Paused: body.Paused, Rules: body.Rules, Delta: body.Delta, SoldBefore: body.SoldBefore, Reference: body.Reference}
+	run := c.newRun(cmp.Or(c.key, strings.ToLower(rand.Text()[:16])), log)
+	if c.yes("dry_run") {
+		run.Begin(skus)
+		return &run.Result, nil
+	}
+	if c.token != nil {
+		c.token.Charge(len(skus))
+	}
+	if body.SoldBefore == 0 {
+		run.Result.ID, log.ID = run.ID, run.ID
+	}
+	run.Do(ctx, body, skus)
+	return &run.Result, nil
+}
+
+// selected gives the SKUs of a request, each once.
+func (c *call) selected(ctx context.Context, body *api.BulkRequest) (skus []string, err error) {
+	if body.SKUs != nil {
+		for _, sku := range body.SKUs {
+			err = cmp.Or(err, c.permit(sku))
+		}
+		return slices.Compact(slices.Sorted(slices.Values(body.SKUs))), err
+	}
+	s := input.Selection(body.Prefix, body.Search, body.Filter)
+	if err := c.permit(s.Prefix); err != nil {
+		return nil, err
+	}
+	err = router.Insist(ctx, func() error {
+		skus = nil
+		return c.Router.EachPage(ctx, s, func(rows []allocator.SKUSummary) error {
+			for i := range rows {
+				skus = append(skus, string(rows[i].SKU))
+			}
+			return nil
+		})
+	})
+	return skus, err
+}
+
+// undoMany is POST /v1/bulk/undo.
+func undoMany(c *call, body *api.UndoRequest) error {
+	ctx := context.WithoutCancel(c.ctx)
+	kept, silent := c.History.Undo(ctx, body.ID)
+	pieces := make([]bulk.Piece, len(kept))
+	for i := range kept {
+		if err := json.Unmarshal(kept[i], &pieces[i]); err != nil {
+			return err
+		}
+	}
+	if len(pieces) == 0 {
+		wrong := "is that of no change that has changed something within 60 days"
+		if len(silent) > 0 {
+			wrong += ", as far as the nodes know that answer"
+		}
+		return &router.Invalid{Errors: []api.FieldError{api.FieldAt("/id", wrong)}}
+	}
+	run := c.newRun(body.ID, &bulkLog{Undone: body.ID})
+	run.Undo(ctx, pieces)
+	return c.finished(&run.Result)
+}
+
+// newRun makes a change that tells the diary what it does, and who asks for lines how far it is.
+func (c *call) newRun(id string, log *bulkLog) *bulk.Run {
+	c.seen.detail = log
+	run := &bulk.Run{Router: c.Router, ID: id, Each: log.add, Keep: func(p bulk.Piece) { c.History.KeepUndo(id, appendDocument(nil, &p)) }}
+	run.Round = func() {
+		if log.Changed, log.Refused = run.Result.Changed, run.Result.Refused; c.wantsLines() {
+			c.line(&run.Result)
+		}
+	}
+	return run
+}
+
+func (c *call) wantsLines() bool {
+	return c.route.op != opStopSales && strings.Contains(c.r.Header.Get("Accept"), linesType)
+}
+
+// line sends a line at once. Who has left, or reads no more, does not hold the work up for long.
+func (c *call) line(document any) {
+	control := http.NewResponseController(c.w)
+	if c.status == 0 {
+		c.status = http.StatusOK
+		h := c.commonHeader()
+		h[headerContentType], h["X-Accel-Buffering"] = linesHeader, []string{"no"}
+	}
+	_ = control.SetWriteDeadline(time.Now().Add(streamWrite))
+	c.w.Write(append(appendDocument(c.out[:0], document), '\n'))
+	_ = control.Flush()
+}
+
+func (c *call) finished(result *api.BulkResult) error {
+	if result.Done = true; c.wantsLines() {
+		c.line(result)
+		return nil
+	}
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(streamWrite)) // the time for an answer may be over
+	return c.answer(result, nil)
+}
+
+// setSales is POST /v1/cluster/stop-sales and /resume-sales.
+func setSales(stop bool) func(*call, *struct{}) error {
+	return func(c *call, _ *struct{}) error {
+		if c.Router.Agreed().Format >= format.Facts {
+			return c.answer(c.Router.SetSales(context.WithoutCancel(c.ctx), stop, c.who()))
+		}
+		if !stop {
+			return &problems.Error{Code: problems.ChangeRefused, Detail: "until stockade cluster upgrade sales are stopped SKU by SKU: undo that in the diary, or with stockade sku undo"}
+		}
+		result, err := c.many(&api.BulkRequest{All: true, Paused: &stop})
+		if err != nil {
+			return err
+		}
+		result.Done = true
+		_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(streamWrite))
+		return c.answer(api.Sales{BySKU: result}, nil)
+	}
+}
+
+func stateOfSales(_ context.Context, c *call) (any, error) {
+	return map[string]bool{"stopped": c.Router.Agreed().Sales.Turn.Stopped()}, nil
+}

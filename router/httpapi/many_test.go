@@ -1,0 +1,191 @@
+package httpapi
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"stockade/router/api"
+	"stockade/router/httpapi/problems"
+)
+
+// listed gives the SKUs of all pages of a list, read two at a time.
+func (h *harness) listed(query string) string {
+	h.t.Helper()
+	var all []string
+	for cursor := ""; ; {
+		var page api.SKUPage
+		h.do("GET", "/v1/skus?limit=2&with=total&"+query+cursor, "").want(http.StatusOK).decode(&page)
+		for _, s := range page.Data {
+			all = append(all, s.SKU)
+		}
+		if page.NextCursor == nil {
+			if *page.Total != len(all) {
+				h.t.Errorf("%s: a total of %d for %v", query, *page.Total, all)
+			}
+			return strings.Join(all, " ")
+		}
+		cursor = "&cursor=" + *page.NextCursor
+	}
+}
+
+func (h *harness) bulk(path, body string, headers ...string) (r api.BulkResult) {
+	h.t.Helper()
+	h.do("POST", "/v1/bulk"+path, body, headers...).want(http.StatusOK).decode(&r)
+	return r
+}
+
+func (h *harness) undo(of api.BulkResult) [3]int {
+	h.t.Helper()
+	return fates(h.bulk("/undo", `{"id":"`+of.ID+`"}`))
+}
+
+// fates is how many SKUs were changed, the same and refused.
+func fates(r api.BulkResult) [3]int { return [3]int{r.Changed, r.Same, r.Refused} }
+
+// newShirts has a diary, and five SKUs that begin with T.
+func newShirts(t *testing.T) (h *harness, written func()) {
+	h = newGoods(t)
+	written = h.keepDiary()
+	h.imported("", `sku,name,qty,Units per buyer,Opens,Ends
+T-1-XL,Grüne Mütze,5,2,,
+T-2-xl,"A ""big"" one",0,,,
+T-3,,1,,2131-01-01T00:00Z,
+T-4,,1,,,2131-01-01T00:00Z
+T-5,,1,3,,
+`)
+	return h, written
+}
+
+// TestSelections: search and filters, over pages and shards.
+func TestSelections(t *testing.T) {
+	h, _ := newShirts(t)
+	h.do("POST", "/v1/skus/T-4/pause", "").want(http.StatusOK)
+	h.sold("T-5", 1, "ann")
+	for query, want := range map[string]string{
+		"": "T-1-XL T-2-xl T-3 T-4 T-5", "search=-Xl": "T-1-XL T-2-xl", "search=M%C3%9CTZE+t-1": "T-1-XL", "search=%22big": "T-2-xl", "search=name": "",
+		"filter=paused": "T-4", "filter=sold_out": "T-2-xl T-5", "filter=opens": "T-3", "filter=ends": "T-4", "filter=limited,not_sold_out": "T-1-XL", "filter=not_limited,not_opens&search=t": "T-2-xl T-4",
+	} {
+		if got := h.listed("prefix=T&" + query); got != want {
+			t.Errorf("%s: %s, want %s", query, got, want)
+		}
+	}
+	h.do("GET", "/v1/skus?filter=stopped", "").problem(http.StatusBadRequest, problems.Invalid)
+}
+
+// TestBulkRules: one request is one line of the diary, and its undo gives each SKU what it had, unless that was changed since.
+func TestBulkRules(t *testing.T) {
+	h, written := newShirts(t)
+	const limit = `{"prefix":"T","rules":{"max_per_buyer":3}`
+	h.do("POST", "/v1/bulk", limit+`,"expect":4}`).problem(http.StatusPreconditionFailed, "precondition-failed")
+	h.do("POST", "/v1/bulk", `{"all":true,"rules":{"max_per_byer":3}}`).problem(http.StatusBadRequest, problems.Invalid)
+	h.do("POST", "/v1/bulk", `{"search":" ","paused":true}`).problem(http.StatusBadRequest, problems.Invalid)
+	if r := h.bulk("?dry_run=1", limit+"}"); r.Total != 5 || h.listed("prefix=T&filter=limited") != "T-1-XL T-5" {
+		t.Errorf("a look: %+v", r)
+	}
+	done := h.bulk("", limit+`,"expect":5}`)
+	if fates(done) != [3]int{4, 1, 0} || h.listed("prefix=T&filter=not_limited") != "" {
+		t.Errorf("%+v", done)
+	}
+	h.do("PATCH", "/v1/skus/T-3", `{"max_per_buyer":7}`).want(http.StatusOK)
+	h.do("PATCH", "/v1/skus/T-4", `{"low_at":1}`).want(http.StatusOK)
+	for _, want := range [][3]int{{3, 0, 1}, {0, 3, 1}} {
+		if got := h.undo(done); got != want {
+			t.Errorf("undo: %v, want %v", got, want)
+		}
+	}
+	var page api.SKUPage
+	h.do("GET", "/v1/skus?prefix=T", "").decode(&page)
+	if d := page.Data; d[0].MaxPerBuyer != 2 || d[0].Name != "Grüne Mütze" || d[1].MaxPerBuyer != 0 || d[2].MaxPerBuyer != 7 || d[3].MaxPerBuyer != 0 || d[3].LowAt != 1 || d[4].MaxPerBuyer != 3 {
+		t.Errorf("%+v", d)
+	}
+	written()
+	var diary api.Notes
+	h.do("GET", "/v1/diary", "").decode(&diary)
+	lines := make(map[string]int)
+	for _, n := range diary.Data {
+		lines[n.Operation]++
+	}
+	if got := fmt.Sprint(lines); got != "map[change_skus:1 import_skus:1 patch_sku:2 undo_change:1]" {
+		t.Error(got)
+	}
+}
+
+// TestBulkUnits: sent twice they come in once, and an undo takes no unit that a buyer has.
+func TestBulkUnits(t *testing.T) {
+	h, _ := newShirts(t)
+	const body, key = `{"skus":["T-2-xl","T-4","T-4","none"],"delta":2}`, "Idempotency-Key: truck"
+	h.do("POST", "/v1/bulk", body).problem(http.StatusBadRequest, problems.Invalid)
+	done := h.bulk("", body, key)
+	if again := h.bulk("", body, key); fates(done) != [3]int{2, 0, 1} || fates(again) != [3]int{0, 2, 1} || h.sums("T-4").OnHand != 3 {
+		t.Errorf("%+v, then %+v", done, again)
+	}
+	h.sold("T-2-xl", 1, "ann")
+	for _, want := range [][3]int{{1, 0, 1}, {0, 1, 1}} {
+		if got := h.undo(done); got != want || h.sums("T-4").OnHand != 1 || h.sums("T-2-xl").OnHand != 2 {
+			t.Errorf("undo: %v, want %v", got, want)
+		}
+	}
+}
+
+// TestBulkWithoutSender pauses several rounds of SKUs for somebody who has left. Its undo leaves paused what was so before.
+func TestBulkWithoutSender(t *testing.T) {
+	h, _ := newShirts(t)
+	file := "sku,qty\n"
+	for i := range 1200 {
+		file += fmt.Sprintf("T-%s%d,1\n", strings.Repeat("long", 20), i)
+	}
+	h.imported("", file)
+	h.do("POST", "/v1/skus/T-4/pause", "").want(http.StatusOK)
+	gone, leave := context.WithCancel(t.Context())
+	leave()
+	lines := bytes.Fields(h.send(newRequest("POST", "/v1/bulk", `{"prefix":"T","paused":true}`, "Accept: "+linesType).WithContext(gone)).body)
+	var done api.BulkResult
+	if err := json.Unmarshal(lines[len(lines)-1], &done); err != nil || len(lines) < 3 || !done.Done || h.listed("prefix=T&filter=not_paused") != "" {
+		t.Fatalf("%s: %v", lines, err)
+	}
+	if got := h.undo(done); got != [3]int{1204, 0, 0} || h.listed("filter=paused") != "T-4" {
+		t.Error(got)
+	}
+}
+
+// TestStopSales: it holds for every SKU when it is answered, also for a new one, and resuming leaves pauses as they are.
+func TestStopSales(t *testing.T) {
+	h, _ := newShirts(t)
+	h.do("POST", "/v1/skus/T-4/pause", "").want(http.StatusOK)
+	var s api.Sales
+	if h.do("POST", "/v1/cluster/stop-sales", "").want(http.StatusOK).decode(&s); !s.Stopped || s.EffectiveAt == 0 {
+		t.Errorf("%+v", s)
+	}
+	h.put("new", 5)
+	for i := range 8 { // at each shard
+		h.do("POST", "/v1/reservations", `{"sku":"new","quantity":1}`, fmt.Sprint("Idempotency-Key: k", i)).problem(http.StatusConflict, "sku-paused")
+	}
+	var a api.Availability
+	var c api.Cluster
+	h.do("GET", "/v1/skus/T-5/availability", "").decode(&a)
+	if h.do("GET", "/v1/cluster", "").decode(&c); a.Status != api.SalePaused || a.Available != 0 || c.SalesStopped == nil {
+		t.Errorf("%+v, %+v", a, c.SalesStopped)
+	}
+	h.do("POST", "/v1/cluster/resume-sales", "").want(http.StatusOK)
+	h.sold("new", 5, "ann")
+	h.do("POST", "/v1/reservations", `{"sku":"T-4","quantity":1}`).problem(http.StatusConflict, "sku-paused")
+}
+
+// TestStopBeforeUpgrade: a cluster that may have older nodes pauses each SKU, and says so.
+func TestStopBeforeUpgrade(t *testing.T) {
+	h := newHarness(t)
+	h.keepDiary()
+	var s api.Sales
+	if h.do("POST", "/v1/cluster/stop-sales", "").want(http.StatusOK).decode(&s); s.BySKU == nil || h.listed("filter=not_paused") != "" {
+		t.Fatalf("%+v", s)
+	}
+	h.do("POST", "/v1/cluster/resume-sales", "").problem(http.StatusConflict, problems.ChangeRefused)
+	if h.undo(*s.BySKU); h.listed("filter=paused") != "" {
+		t.Error("some are still paused")
+	}
+}

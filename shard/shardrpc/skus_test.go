@@ -1,0 +1,37 @@
+package shardrpc
+
+import (
+	"fmt"
+	"testing"
+
+	"stockade/allocator"
+)
+
+// BenchmarkSKUs reads pages of 100 all over a catalogue, and searches it for what it does not have.
+func BenchmarkSKUs(b *testing.B) {
+	for _, size := range []int{10_000, 1_000_000} {
+		s, err := allocator.New(allocator.Config{Shards: 1})
+		name := func(i int) allocator.SKU { return allocator.SKU(fmt.Sprintf("ART-%07d", i*7919%size)) }
+		for i := 0; i < size && err == nil; i++ {
+			put := allocator.PutSKU{SKU: name(i), HasOnHand: true, OnHand: 1, Policy: allocator.Policy{DefaultTTL: 1, MaxTTL: 1}, Metadata: []byte(`{"name":"Desk lamp"}`)}
+			if err = s.Begin(1); err == nil {
+				_, err = s.Apply(put.AppendTo(nil), nil)
+			}
+		}
+		if err != nil {
+			b.Fatal(err)
+		}
+		names := allocator.Names{}.Of(s.Freeze())
+		b.Run(fmt.Sprint("page of ", size), func(b *testing.B) {
+			view, _ := s.Peek(names)
+			for i := 0; b.Loop(); i++ {
+				SKUsRequest{After: name(i), Limit: 100}.Of(view, names)
+			}
+		})
+		b.Run(fmt.Sprint("search of ", size), func(b *testing.B) {
+			for b.Loop() {
+				SKUsRequest{Limit: 100, Filter: Filter{Words: []string{"chair"}}}.Of(s.Freeze(), names)
+			}
+		})
+	}
+}
