@@ -56,13 +56,35 @@ type Listed struct {
 // SKUs iterates in order over those anchored at this shard whose names begin with prefix and follow after. names must be Of the view.
 func (v *View) SKUs(names Names, prefix string, after SKU) iter.Seq[Listed] {
 	return func(yield func(Listed) bool) {
-		for _, no := range names.sorted[v.search(names.sorted, max(after, SKU(prefix))):] {
-			b := v.stock.buckets.at(no)
-			if !strings.HasPrefix(string(b.sku()), prefix) || b.sku() > after && !b.policy.Deleted && !yield(Listed{v, b}) {
-				return
+		for some := range slices.Chunk(names.sorted[v.search(names.sorted, max(after, SKU(prefix))):], warmBuckets) {
+			v.warm(some)
+			for _, no := range some {
+				b := v.stock.buckets.at(no)
+				if !strings.HasPrefix(string(b.sku()), prefix) || b.sku() > after && !b.policy.Deleted && !yield(Listed{v, b}) {
+					return
+				}
 			}
 		}
 	}
+}
+
+const warmBuckets = 34 // three times that is a usual page and the row behind it
+
+// warm reads buckets and their metadata into the cache. In the order of their names they lie all over the memory, and the processor waits for many
+// at once only if nothing else comes between.
+//
+//go:noinline
+func (v *View) warm(buckets []uint32) (sum int64) {
+	for _, no := range buckets {
+		b := v.stock.buckets.at(no)
+		sum += int64(b.policy.Version) + int64(b.policy.SaleEnds+b.policy.Born+b.created) + int64(b.accounts[0]+b.deposited+b.gone+b.short) + int64(b.nameLen+b.name[31])
+	}
+	for _, no := range buckets {
+		if text := (Listed{v, v.stock.buckets.at(no)}).Metadata(); len(text) > 0 {
+			sum += int64(text[0])
+		}
+	}
+	return sum
 }
 
 // SKU is the name, in the memory of the view.
