@@ -5,7 +5,7 @@ import (
 	"iter"
 )
 
-// UnitChange is what an event of a reservation says of the units of a SKU.
+// UnitChange is what an event of a reservation, or one that Stocks, says of the units of a SKU.
 type UnitChange struct {
 	Kind     EventKind
 	At       Millis // log time
@@ -28,9 +28,25 @@ func UnitChanges(b []byte) iter.Seq[UnitChange] {
 			if m.Kind >= EventReserved && m.Kind <= EventExpired && !m.lines(b[:n], yield) {
 				return
 			}
+			if m.Kind.Stocks() && !m.stocked(b[:n], yield) {
+				return
+			}
 			b = b[n:]
 		}
 	}
+}
+
+// Stocks reports whether an event changes what is in the house, other than by a sale. Its Quantity may be negative.
+func (k EventKind) Stocks() bool {
+	return k == EventRestocked || k == EventAdjusted || k == EventCounted || k == EventMoved
+}
+
+// stocked gives the change in the event of a SKU.
+func (m UnitChange) stocked(b []byte, yield func(UnitChange) bool) bool {
+	c, e := cursor{b: b}, Event{}
+	c.skuEvent(&e)
+	m.At, m.SKU, m.Quantity = e.At, []byte(e.SKU.SKU), e.Change
+	return c.why != "" || yield(m)
 }
 
 // lines gives the lines of the reservation in an encoded Result.

@@ -32,7 +32,8 @@ func (n Names) Of(v *View) Names {
 		at := v.search(rest, v.name(no))
 		all, rest = append(append(all, rest[:at]...), no), rest[at:]
 	}
-	n.sorted = append(all, rest...)
+	all = append(all, rest...)
+	n.sorted = all
 	return n
 }
 

@@ -16,6 +16,27 @@ type OpenFilter struct {
 	Ended     bool // also those that ended in any way, as long as there is a record or a receipt
 
 	Preorders Preorders // with Sold. Since format 5
+	Spelling  Spelling  `json:",omitzero"` // nodes of earlier releases find only the exact one
+}
+
+// Spelling says how texts are compared. Receipts have none, and are found by the exact buyer.
+type Spelling uint8
+
+const (
+	// AnySpelling takes any case, with a # in front or without.
+	AnySpelling Spelling = iota + 1
+	// AnyPart takes the texts that have it in them too.
+	AnyPart
+)
+
+func (s Spelling) takes(text, wanted string) bool {
+	switch {
+	case wanted == "" || text == wanted:
+		return true
+	case s == AnyPart:
+		return strings.Contains(strings.ToLower(text), strings.ToLower(wanted))
+	}
+	return s == AnySpelling && text != "" && strings.EqualFold(strings.TrimPrefix(text, "#"), strings.TrimPrefix(wanted, "#"))
 }
 
 // Preorders chooses sales that lacked units.
@@ -88,7 +109,7 @@ func (f *OpenFilter) take(found []Reservation, s *stock, shard ShardID, p *page,
 		return found
 	}
 	buyer, reference := p.textsOf(r)
-	if f.BuyerID != "" && buyer != f.BuyerID || f.Reference != "" && reference != f.Reference {
+	if !f.Spelling.takes(buyer, f.BuyerID) || !f.Spelling.takes(reference, f.Reference) {
 		return found
 	}
 	var lines chosenLines

@@ -102,7 +102,7 @@ func (r *stock) AvailableOf(ctx context.Context, skus []allocator.SKU) (map[allo
 		err = r.assemble(ctx, composed, false)
 	}
 	for _, b := range composed {
-		available[allocator.SKU(b.of.SKU)] = b.of.Available
+		available[allocator.SKU(b.of.SKU)] = b.units
 	}
 	return available, err
 }

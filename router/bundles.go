@@ -116,6 +116,7 @@ func (r *core) composed(ctx context.Context) (all []allocator.SKU, err error) {
 type bundle struct {
 	components []api.Component
 	of         *api.Availability
+	units      int64 // how many its components have units for, whether these are on sale or not
 }
 
 type bundles []bundle
@@ -125,7 +126,7 @@ func (b bundles) with(cut allocator.Cut, of *api.Availability) bundles {
 	for i := range cut {
 		if at := &cut[i]; at.Known && at.Anchor && at.Policy.Composed {
 			components, _ := Described(at)
-			b = append(b, bundle{components, of})
+			b = append(b, bundle{components: components, of: of})
 		}
 	}
 	return b
@@ -159,9 +160,11 @@ func (r *stock) assemble(ctx context.Context, all bundles, strong bool) (err err
 	}); err != nil {
 		return err
 	}
-	for _, b := range all {
-		b.of.Available, b.of.InStock, b.of.SoldOut, b.of.MayReturn = math.MaxInt64, math.MaxInt64, false, true
+	for i := range all {
+		b := &all[i]
+		b.units, b.of.Available, b.of.InStock, b.of.SoldOut, b.of.MayReturn = math.MaxInt64, math.MaxInt64, math.MaxInt64, false, true
 		for _, c := range b.components {
+			b.units = min(b.units, int64(parts[allocator.SKU(c.SKU)].Available())/c.Quantity)
 			part, err := r.availability(allocator.SKU(c.SKU), allocator.Quantity(c.Quantity), parts[allocator.SKU(c.SKU)], asOf)
 			if err != nil { // it was deleted since
 				part = api.Availability{Status: api.SaleSoldOut, SoldOut: true}

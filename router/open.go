@@ -22,6 +22,7 @@ type OpenQuery struct {
 	Sold      bool                // also those that were sold
 	Ended     bool                // also those that ended in any way
 	Preorders allocator.Preorders // of those that were sold, only these
+	Spelling  allocator.Spelling  // of BuyerID and Reference
 	Age       time.Duration       // made at least so long ago
 	Cursor    string              // of the page before
 	Limit     int
@@ -47,7 +48,7 @@ func (r *stock) OpenReservations(ctx context.Context, ask OpenQuery) (found []al
 	defer end()
 	filter := allocator.OpenFilter{
 		SKU: allocator.SKU(ask.SKU), BuyerID: ask.BuyerID, Buyer: r.hash.buyer(ask.BuyerID), Reference: ask.Reference, Sold: ask.Sold, Ended: ask.Ended,
-		Preorders: ask.Preorders,
+		Preorders: ask.Preorders, Spelling: ask.Spelling,
 	}
 	if ask.Age > 0 {
 		filter.Before = allocator.Millis(r.now().Add(-ask.Age).UnixMilli())

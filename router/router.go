@@ -91,3 +91,6 @@ func (r *core) Drained(ctx context.Context) error {
 
 // IDs is the mark of the cluster's reservation IDs, for formatting them.
 func (r *core) IDs() allocator.IDMark { return r.ids }
+
+// Now is the time of the cluster.
+func (r *core) Now() time.Time { return r.now() }

@@ -68,6 +68,24 @@ func (r *stock) Look(ctx context.Context, skus []allocator.SKU, found func(*Stoc
 	return nil
 }
 
+// Documents is Look for who shows SKUs: bundles have what their components allow.
+func (r *stock) Documents(ctx context.Context, skus []allocator.SKU) ([]api.SKU, error) {
+	all, composed := []api.SKU{}, []allocator.SKU(nil)
+	err := r.Look(ctx, skus, func(s *Stock) {
+		if all = append(all, s.SKU()); s.Anchor.Policy.Composed {
+			composed = append(composed, s.Anchor.SKU)
+		}
+	})
+	if err != nil || composed == nil {
+		return all, err
+	}
+	available, err := r.AvailableOf(ctx, composed)
+	for i := range all {
+		all[i].Available += available[allocator.SKU(all[i].SKU)]
+	}
+	return all, err
+}
+
 // stockOf finds the anchor. The error is a *Refusal.
 func stockOf(sku allocator.SKU, all shardrpc.Gathered, asOf time.Time) (Stock, error) {
 	for i := range all.Cut {

@@ -12,7 +12,7 @@ import (
 type stateCollector struct {
 	replicas func() []*replica
 
-	leader, ready, term, commit, applied, lag *prometheus.Desc
+	leader, ready, term, commit, applied, lag, stopped *prometheus.Desc
 }
 
 func newStateCollector(replicas func() []*replica) *stateCollector {
@@ -26,13 +26,14 @@ func newStateCollector(replicas func() []*replica) *stateCollector {
 		term:     desc("term", "Raft's term."),
 		commit:   desc("commit_index", "Last entry known to be committed."),
 		applied:  desc("applied_index", "Last entry handed to the state machine."),
+		stopped:  desc("sales_stopped", "1 while the shard knows that all sales are stopped, else 0."),
 		lag:      desc("follower_lag_entries", "Entries of the leader's log that the follower has not acknowledged.", "peer"),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (c *stateCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.leader, c.ready, c.term, c.commit, c.applied, c.lag} {
+	for _, d := range []*prometheus.Desc{c.leader, c.ready, c.term, c.commit, c.applied, c.lag, c.stopped} {
 		ch <- d
 	}
 }
@@ -52,6 +53,7 @@ func (c *stateCollector) collect(ch chan<- prometheus.Metric, r *replica) {
 	leading := r.group.Leading()
 	gauge(c.leader, oneIf(leading))
 	gauge(c.ready, oneIf(r.ready()))
+	gauge(c.stopped, oneIf(r.fsm.Progress().SalesTurn.Stopped()))
 	gauge(c.term, r.group.Raft.CurrentTerm())
 	gauge(c.commit, r.group.Raft.CommitIndex())
 	gauge(c.applied, r.group.Raft.AppliedIndex())

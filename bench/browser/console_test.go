@@ -34,7 +34,7 @@ const (
 )
 
 // said are answers that the page tells in its own words: a file that can't be read, a token that is needed, an outage.
-var said = regexp.MustCompile(`status of (400|401|403|412|503) `)
+var said = regexp.MustCompile(`status of (400|401|403|404|412|503) `)
 
 // views are how the pages are looked at.
 var views = []struct {
@@ -51,6 +51,8 @@ var pages = []struct{ name, path, ready string }{
 	{"after", "/#/after/" + demoSKU, `document.querySelector('.facts dd') && document.querySelectorAll('.funnel li').length > 1`},
 	{"diary", "/#/diary", `document.querySelectorAll('.diary tbody tr').length > 2`},
 	{"find", "/#/find", `document.querySelector('input[name=who]')`},
+	{"totals", "/#/totals", `document.querySelector('.totals tbody tr')`},
+	{"runbook", "/#/docs/runbooks/StockadeDown", `document.querySelector('.docs pre')?.textContent.includes('--ops-url http://127.0.0.1:') && document.querySelector('.docs a[href="#/docs/operations?when-a-node-dies"]')`},
 	{"wall", "/#/wall/" + demoSKU + "/demo", `document.querySelectorAll('.tiles .number:not(:empty)').length === 2`},
 }
 
@@ -83,7 +85,7 @@ func TestConsole(t *testing.T) {
 func TestQuiet(t *testing.T) {
 	b := open(t, startDemo(t))
 	b.view("light", 1280, 900)
-	b.visit("/#/", `document.querySelector('.empty h1').textContent === 'Nothing sells at the moment' && document.querySelectorAll('.ready li').length`)
+	b.visit("/#/", `document.querySelector('.empty h1').textContent === 'Nothing sells at the moment'`)
 	b.picture("light-quiet")
 	b.accessible("quiet")
 }
@@ -127,17 +129,6 @@ func (b *browser) after() {
 	b.visit("/#/after/demo", fmt.Sprintf(`document.querySelector('.facts dd')?.textContent === '%d' && document.querySelector('.funnel b').textContent === '2'`, sale.Data[0].Sold))
 	b.wait(`['paused', 'sells again'].every((what) => [...document.querySelectorAll('.diary td')].some((e) => e.textContent === what))`)
 	b.wait(`[...document.querySelectorAll('.after p')].some((e) => e.textContent.startsWith('Every unit is accounted for'))`)
-}
-
-// find: what a buyer holds and has bought is found by an order's number, and freed.
-func (b *browser) find() {
-	b.api("POST", b.selling+"/v1/reservations", `{"lines":[{"sku":"demo","quantity":2},{"sku":"canvas-tote","quantity":1}],"buyer_id":"bob","reference":"order-4711"}`, nil)
-	b.visit("/#/find", `document.querySelector('input[name=who]')`)
-	b.do(chromedp.SendKeys(chromedp.CSS(`input[name=who]`), "order-4711\r"))
-	b.wait(`document.querySelector('main [role=status]').textContent === '3 units held, 0 units bought lately.'`)
-	b.press("Free")
-	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=reason]`), "he has called\r"))
-	b.wait(`document.querySelector('main [role=status]').textContent.startsWith('Nobody called order-4711 holds anything')`)
 }
 
 // preorders: an order that was sold ahead waits until its unit is delivered, and then can go out.
@@ -195,7 +186,7 @@ func (b *browser) handoff() {
 	if _, err := fmt.Sscanf(label, "Let %s lead shard %s", &node, &shard); err != nil {
 		b.t.Fatalf("%q: %v", label, err)
 	}
-	b.wait(fmt.Sprintf(`document.querySelector('[aria-label^="%s leads shard %s,"]')`, node, shard))
+	b.wait(fmt.Sprintf(`document.querySelector('[aria-label="%s leads shard %s"]')`, node, shard))
 }
 
 // changes makes a SKU, restocks it and changes its rules, and looks at one that consists of it; then a node is drained and taken back.
@@ -278,10 +269,19 @@ func (b *browser) token() {
 	link := eval[string](b, `(() => { sessionStorage.clear(); return document.querySelector('main input').value })()`)
 	b.visit(strings.TrimPrefix(link, b.url), `document.querySelector('.tiles .number')?.textContent`)
 	b.visit("/#/sku/demo", `document.querySelector('.hero .number')?.textContent`)
+	b.shows(", role read")
+	if says := eval[string](b, `getComputedStyle(document.querySelector('.hero button'), '::after').content`); !strings.Contains(says, "needs admin") {
+		b.t.Errorf("Pause says %s before the click", says)
+	}
+	b.glance("light-reads")
 	b.press("Pause demo")
 	b.wait(`document.querySelector('#token').open && document.querySelector('#token-refused').textContent.startsWith('This needs a token with the role admin')`)
 	b.do(chromedp.SendKeys(chromedp.CSS(`#token input`), strings.TrimSpace(string(secret))+"\r"))
+	b.shows("boss, role admin")
+	b.press("Pause demo")
 	b.wait(`document.querySelector('.how').textContent.startsWith('Paused')`)
+	b.press("Sign out")
+	b.do(chromedp.WaitVisible(chromedp.CSS(`#token[open]`)))
 }
 
 // TestPictures makes those of the README: a sale in which a node was killed and came back.
@@ -372,6 +372,7 @@ func open(t *testing.T, d demo) *browser {
 	if err := chromedp.Do(ctx); err != nil {
 		t.Fatal(err)
 	}
+	b.speak("en-GB", "Europe/Berlin")
 	messages := chromedp.Console(ctx)
 	var reading sync.WaitGroup
 	reading.Go(func() {
@@ -387,6 +388,16 @@ func open(t *testing.T, d demo) *browser {
 	})
 	t.Cleanup(func() { closeTab(); reading.Wait() })
 	return b
+}
+
+// speak sets the language and the zone of the browser.
+func (b *browser) speak(locale, zone string) {
+	b.t.Helper()
+	_, _ = chromedp.Call(b.ctx, emulation.SetLocaleOverride, emulation.SetLocaleOverrideParams{}) // or the next one is refused
+	_, err := chromedp.Call(b.ctx, emulation.SetLocaleOverride, emulation.SetLocaleOverrideParams{Locale: locale})
+	if _, failed := chromedp.Call(b.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: zone}); err != nil || failed != nil {
+		b.t.Fatal(err, failed)
+	}
 }
 
 func unpack(t *testing.T, file string) string {

@@ -21,7 +21,7 @@ var stockFiles = []struct{ name, data, query, want, says string }{
 	{"names.csv", " SKU ,Name,On hand\nW-lamp,\"Lamp, green\",40\nW-vase,Vase,5\n", "", "lamp=40 vase=5", "Lamp, green"},
 	{"magento.csv", "\"source_code\",\"sku\",\"status\",\"quantity\"\n\"main\",\"W-lamp\",\"1\",\"90.0000\"\n\"north\",\"W-lamp\",\"1\",\"30.0000\"\n", "locations=all", "lamp=120", "status"},
 	{"shopify.csv", "Handle,SKU,Location,Committed (not editable),Available (not editable),On hand (current),On hand (new)\n" +
-		"lamp,W-lamp,Warehouse,2,40,42,\nlamp,W-lamp,\"Shop, Main Street\",0,5,5,\nvase,W-vase,Warehouse,0,not stocked,not stocked,\n", "locations=all", "lamp=45", "is not stocked"},
+		"lamp,W-lamp,Warehouse,2,40,42,\nlamp,W-lamp,\"Shop, Main Street\",0,5,5,\nvase,W-vase,Warehouse,0,not stocked,not stocked,\n", "locations=all", "lamp=45", "that is not stocked"},
 	{"numbers.csv", "sku;on_hand\nW-a;200.0000\nW-b;1,300\nW-c;1 300\nW-d;1'300\nW-e;'1300\nW-f;1.3E+03\nW-g;007\n", "", "a=200 b=1300 c=1300 d=1300 e=1300 g=7", "may be rounded"},
 	{"flags.csv", "sku,on_hand,watch\nW-a,1,TRUE\nW-b,1,yes\nW-c,1,WAHR\nW-d,1,0\n", "", "a=1 b=1 c=1 d=1", ""},
 	{"times.csv", "sku,on_hand,sale_starts_at\nW-a,1,2031-02-03T10:00+01:00\nW-c,1,2/3/2031 10:00\n", "", "a=1", "does not tell day and month apart"},

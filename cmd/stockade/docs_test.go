@@ -165,7 +165,7 @@ func TestHelp(t *testing.T) {
 			}
 		}
 		c.Flags().VisitAll(func(f *pflag.Flag) {
-			if f.Deprecated == "" && (f.Usage == "" || !strings.Contains(r.stdout, "--"+f.Name)) {
+			if !f.Hidden && (f.Usage == "" || !strings.Contains(r.stdout, "--"+f.Name)) {
 				t.Errorf("%s: --%s is not explained", c.CommandPath(), f.Name)
 			}
 		})

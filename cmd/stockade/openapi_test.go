@@ -132,10 +132,15 @@ func TestLiveAnswersMatchOpenAPI(t *testing.T) {
 func (l *live) many() {
 	var done api.BulkResult
 	l.want(200, "", "POST /v1/bulk", "", `{"prefix":"imported-","rules":{"max_per_buyer":9}}`).into(l.t, &done)
+	l.want(422, "idempotency-key-reused", "POST /v1/bulk", "", `{"prefix":"imported-","paused":true}`, "Idempotency-Key: "+done.ID)
 	l.want(412, "precondition-failed", "POST /v1/bulk", "", `{"prefix":"imported-","paused":true,"expect":99}`)
 	l.want(400, "invalid-request", "POST /v1/bulk", "", `{}`)
 	l.want(200, "", "POST /v1/bulk/undo", "", `{"id":"`+done.ID+`"}`)
 	l.want(400, "invalid-request", "POST /v1/bulk/undo", "", `{"id":"none"}`)
+	l.want(200, "", "GET /v1/sales", "", "")
+	l.want(400, "invalid-request", "GET /v1/sales?since=x", "", "")
+	l.want(200, "", "POST /v1/stock", "", `{"skus":["imported-1"]}`)
+	l.want(400, "invalid-request", "POST /v1/stock", "", `{}`)
 	for _, what := range []string{"stop", "resume"} {
 		l.want(200, "", "POST /v1/cluster/"+what+"-sales", "", "")
 		l.want(400, "invalid-request", "POST /v1/cluster/"+what+"-sales?x=1", "", "")

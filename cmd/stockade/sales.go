@@ -43,7 +43,7 @@ func showSales(w io.Writer, s *api.Sales) {
 	case s.Stopped:
 		fmt.Fprintf(w, "ALL SALES ARE STOPPED, since %s. \"stockade cluster resume-sales\" ends that\n", s.Since)
 	default:
-		fmt.Fprintln(w, "The cluster sells")
+		fmt.Fprintln(w, `The cluster sells, but for SKUs that were paused themselves: "stockade sku list --filter paused"`)
 	}
 	if s.PendingShards != nil {
 		fmt.Fprintf(w, "No answer from %s: repeat the command to check\n", api.ShardList(s.PendingShards))

@@ -34,12 +34,13 @@ func newSKUBulkCommand() *cobra.Command {
 		Short: "Pause, resume, restock or change the rules of many SKUs",
 		Long: `Do one thing with the SKUs that are named, or that --prefix, --search and --filter
 select as for "stockade sku list", or with --all. The node finishes it even if the
-command is ended. It is one line in the diary, and "stockade sku undo" takes it back.
+command is ended. It is one line in the diary; "stockade sku undo" takes it back.
 
 On a terminal the command shows how many are selected, and asks.`,
 		Example: `  stockade sku bulk --search sneaker --sale-starts-at 2026-11-27T20:00:00+01:00
   stockade sku bulk --filter not_limited --max-per-buyer 2
   stockade sku bulk --prefix TEE- --pause`,
+		Args: cobra.ArbitraryArgs,
 	})
 	f, selection := cmd.Flags(), selectionFlags(cmd)
 	f.BoolVar(&body.All, "all", false, "all SKUs")
@@ -109,7 +110,8 @@ func newSKUUndoCommand() *cobra.Command {
 		Short: "Take back a change of many SKUs",
 		Long: `Take back what "stockade sku bulk", or the console, has done within 60 days. The
 command and the diary have its ID. Rules that were changed again since stay as they
-are, and so do units that buyers have by now. It can be repeated.`,
+are, and so do units that buyers have by now; a pause is lifted even if it was
+renewed since. What was taken back once is left alone when it is repeated.`,
 		Args: cobra.ExactArgs(1),
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -146,6 +148,10 @@ func follow(cmd *cobra.Command, path string, body any, key string) error {
 
 // showBulk prints what became of the SKUs.
 func showBulk(w io.Writer, r *api.BulkResult) {
+	if r.Total == 0 {
+		fmt.Fprintln(w, "No SKU is like that, so nothing was done")
+		return
+	}
 	fmt.Fprintf(w, "%d of %d SKUs changed, %d were like that already, %d refused\n", r.Changed, r.Total, r.Same, r.Refused)
 	for _, why := range r.Reasons {
 		fmt.Fprintf(w, "%d like %s: %s\n", why.Count, why.SKU, withCommands(why.Detail))

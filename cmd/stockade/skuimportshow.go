@@ -151,7 +151,7 @@ func showReading(w io.Writer, r *api.ImportReading, all bool) {
 	}
 	for _, p := range r.Parts {
 		if p.Asked {
-			fmt.Fprintf(w, "Choose with --%s: %s\n", p.Parameter, p.Reason)
+			fmt.Fprintf(w, "Choose with --%s: %s\n", strings.ReplaceAll(p.Parameter, "_", "-"), p.Reason)
 		}
 		for i := 0; i < len(p.Options) && p.Asked; i++ {
 			fmt.Fprintf(w, "  %s\t%s\n", asFlag(p.Parameter, p.Options[i].Value), p.Options[i].Result)

@@ -8,12 +8,13 @@ import (
 // BulkRequest does one thing with many SKUs: those that are named, or those that a list with the same prefix, search and filter has.
 // Its Idempotency-Key, which Delta needs, is the ID of the change.
 type BulkRequest struct {
-	SKUs   []string `json:"skus,omitempty"`
-	Prefix string   `json:"prefix,omitempty"`
-	Search string   `json:"search,omitempty"`
-	Filter string   `json:"filter,omitempty"`
-	All    bool     `json:"all,omitzero"`    // needed if nothing else selects
-	Expect *int64   `json:"expect,omitzero"` // nothing is done unless so many are selected
+	SKUs    []string `json:"skus,omitempty"`
+	Prefix  string   `json:"prefix,omitempty"`
+	Search  string   `json:"search,omitempty"`
+	Filter  string   `json:"filter,omitempty"`
+	All     bool     `json:"all,omitzero"` // needed if nothing else selects
+	Without []string `json:"without,omitempty"`
+	Expect  *int64   `json:"expect,omitzero"` // nothing is done unless so many are selected
 
 	Paused     *bool           `json:"paused,omitzero"`
 	Rules      json.RawMessage `json:"rules,omitempty"`      // a merge patch of the policy, without components and metadata

@@ -2,23 +2,31 @@ package api
 
 // Moment is what there is to see at one moment, as GET /console/stream sends it once a second.
 type Moment struct {
-	At   Time   `json:"at"`
-	Node string `json:"node,omitempty"` // that sends it; empty: a router without a node
-	Demo bool   `json:"demo,omitzero"`  // a cluster to play with: its nodes may be killed
+	At     Time    `json:"at"`
+	Node   string  `json:"node,omitempty"`   // that sends it; empty: a router without a node
+	Demo   bool    `json:"demo,omitzero"`    // a cluster to play with: its nodes may be killed
+	Viewer *Viewer `json:"viewer,omitempty"` // nil: nobody needs a token
 	// Seconds are those that are new, and the last ones again: they may have become more complete.
 	// The first Moment has five minutes.
 	Seconds    []Second  `json:"seconds"`
-	Name       string    `json:"name"`      // of the SKU looked at; empty: none sells
-	SKU        *SKU      `json:"sku"`       // nil: there is none, or see Uncounted
-	State      string    `json:"state"`     // how its sale stands, in words
-	Uncounted  string    `json:"uncounted"` // why what sells can't be counted just now, such as "shard 0 has no leader"; empty: it can
-	Flows      []Moved   `json:"flows"`     // of SKU
-	Waiting    int       `json:"waiting"`   // requests in line for SKU
-	Busy       []BusySKU `json:"busy"`      // SKUs that sell, the busiest first
+	Name       string    `json:"name"`             // of the SKU looked at; empty: none sells
+	SKU        *SKU      `json:"sku"`              // nil: there is none, or see Uncounted
+	State      string    `json:"state"`            // how its sale stands, in words
+	GoneAt     Time      `json:"gone_at,omitzero"` // when its last unit will go, at the present pace; 0: nobody can say
+	Uncounted  string    `json:"uncounted"`        // why what sells can't be counted just now, such as "shard 0 has no leader"; empty: it can
+	Flows      []Moved   `json:"flows"`            // of SKU
+	Waiting    int       `json:"waiting"`          // requests in line for SKU
+	Busy       []BusySKU `json:"busy"`             // SKUs that sell, the busiest first
 	Cluster    Cluster   `json:"cluster"`
 	Operations           // what the cluster is not done with
 	Problems   []Trouble `json:"problems"` // the worst first
 	Health     Trouble   `json:"health"`   // the worst one, or that all is well
+}
+
+// Viewer is the token with which somebody looks.
+type Viewer struct {
+	Name string `json:"name"`
+	Role Role   `json:"role"`
 }
 
 // Second is what all nodes together saw in one second.
@@ -45,9 +53,10 @@ type BusySKU struct {
 	SKU  string  `json:"sku"`
 	Rate float64 `json:"rate"` // units asked for a second, over the last ten
 	Sums
-	Asked    int64 `json:"asked,omitempty"` // units asked for since its shards have their leaders
-	Oversold int64 `json:"oversold"`        // units accounted for that never came in
-	Stranded int64 `json:"stranded"`        // units on their way between shards for seconds
+	Asked    int64 `json:"asked,omitempty"`  // units asked for since its shards have their leaders
+	Oversold int64 `json:"oversold"`         // units accounted for that never came in
+	GoneAt   Time  `json:"gone_at,omitzero"` // see Moment
+	Stranded int64 `json:"stranded"`         // units on their way between shards for seconds
 }
 
 // Trouble is something that somebody should know, in sentences.

@@ -27,6 +27,28 @@ type HistoryRow struct {
 	Committed int64            `json:"committed"`
 }
 
+// SalesPage is what became of the SKUs that were asked for within a time, in the order of their names.
+type SalesPage struct {
+	Since      Time      `json:"since"`
+	Until      Time      `json:"until"`
+	Data       []SKUSale `json:"data"`
+	NextCursor *string   `json:"next_cursor"` // nil on the last page
+	Silent     []string  `json:"silent"`      // see History
+}
+
+// SKUSale is the History of a SKU, added up.
+type SKUSale struct {
+	SKU          string `json:"sku"`
+	Name         string `json:"name,omitempty"`
+	Held         int64  `json:"held"`
+	Sold         int64  `json:"sold"`
+	Freed        int64  `json:"freed"`
+	RefusedGone  int64  `json:"refused_gone"`  // requests for which there were too few units
+	RefusedOther int64  `json:"refused_other"` // all other requests that got none
+	SoldOutAt    Time   `json:"sold_out_at,omitzero"`
+	Available    *int64 `json:"available,omitzero"` // now; nil: the SKU was deleted
+}
+
 // Note is something that somebody has done, or that has happened to a node.
 type Note struct {
 	At        Time              `json:"at"`

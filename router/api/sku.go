@@ -225,6 +225,11 @@ type SKUPage struct {
 	Total      *int         `json:"total,omitzero"` // only in a list with it: how many there are on all pages
 }
 
+// SKUList has those of some SKUs that exist, in the order in which they were asked for.
+type SKUList struct {
+	Data []SKU `json:"data"`
+}
+
 // Buyer says how many units of a SKU count against a buyer's limit: those that are
 // held, and those that were bought and not returned.
 type Buyer struct {

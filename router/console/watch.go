@@ -1,8 +1,10 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -58,6 +60,35 @@ type second struct {
 type Last struct {
 	At  int64 // the last second; 0: nothing
 	SKU string
+
+	seen map[int64]*api.Sums // of SKU, by second
+}
+
+// complete adds what the viewer has seen of a SKU to the seconds in which no node has sampled it: they take only the busiest.
+func (l *Last) complete(m *api.Moment) {
+	if l.SKU != m.Name || l.seen == nil {
+		l.seen = make(map[int64]*api.Sums)
+	}
+	if m.SKU == nil || len(m.Seconds) == 0 {
+		return
+	}
+	l.seen[m.Seconds[len(m.Seconds)-1].At] = new(m.SKU.Sums)
+	maps.DeleteFunc(l.seen, func(at int64, _ *api.Sums) bool { return at < m.Seconds[0].At })
+	for i := range m.Seconds {
+		m.Seconds[i].Stock = cmp.Or(m.Seconds[i].Stock, l.seen[m.Seconds[i].At])
+	}
+}
+
+// secondsOf gives the seconds with the stock of a SKU.
+func secondsOf(sku string, seconds []second) []api.Second {
+	all := make([]api.Second, len(seconds))
+	for i := range seconds {
+		all[i] = seconds[i].Second
+		if k := slices.IndexFunc(seconds[i].skus, func(k api.BusySKU) bool { return k.SKU == sku }); k >= 0 {
+			all[i].Stock = &seconds[i].skus[k].Sums
+		}
+	}
+	return all
 }
 
 // Next waits until the next second is over, and tells about it. sku is the one to look at; empty:
@@ -71,18 +102,15 @@ func (w *Watch) Next(ctx context.Context, r Router, sku string, last *Last) (*ap
 	if sku == "" {
 		m.Name = busiest(seconds)
 	}
-	for i := range seconds {
-		s := seconds[i].Second
-		if k := slices.IndexFunc(seconds[i].skus, func(k api.BusySKU) bool { return k.SKU == m.Name }); k >= 0 {
-			s.Stock = &seconds[i].skus[k].Sums
-		}
-		m.Seconds = append(m.Seconds, s)
+	m.Seconds, m.Busy = secondsOf(m.Name, seconds), busy(seconds)
+	for i := range m.Busy {
+		m.Busy[i].GoneAt = goneAt(secondsOf(m.Busy[i].SKU, seconds), m.At)
 	}
-	m.Busy = busy(seconds)
 	var err error
 	if m.Name != "" {
 		err = lookAt(ctx, r, m)
 	}
+	last.complete(m)
 	m.Uncounted = uncounted(m, err)
 	m.Problems = problems(m)
 	m.State, m.Health = state(m, time.Now()), health(m)
@@ -202,6 +230,9 @@ func busiest(seconds []second) (sku string) {
 	asked := make(map[string]float64)
 	for i := len(seconds) - 1; i >= 0 && (i >= len(seconds)-busyFor || sku == ""); i-- {
 		for _, s := range seconds[i].skus {
+			if s.Available+s.InTransit == 0 { // people go on asking for it, but what sells says more
+				s.Rate = min(s.Rate, 1) / 1e6
+			}
 			asked[s.SKU] += s.Rate
 			if asked[s.SKU] > asked[sku] {
 				sku = s.SKU

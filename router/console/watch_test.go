@@ -187,7 +187,7 @@ func TestState(t *testing.T) {
 	// sale is one of a hundred units, of which so many were left in each second.
 	sale := func(left ...int64) (seconds []api.Second) {
 		for i, n := range left {
-			seconds = append(seconds, api.Second{At: int64(i + 1), Stock: &api.Sums{OnHand: 100, Available: n}})
+			seconds = append(seconds, api.Second{At: int64(i + 1), Stock: &api.Sums{OnHand: 100, Available: n, Reserved: 100 - n}})
 		}
 		return seconds
 	}

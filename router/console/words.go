@@ -12,14 +12,10 @@ import (
 	"stockade/router/findings"
 )
 
-const (
-	// paceOver is over how many seconds a sale's pace is measured, and paceFrom how many must be known.
-	paceOver, paceFrom = 10, 5
-	// farAway is from when on it makes no sense to say when something is sold out.
-	farAway = 24 * time.Hour
-)
+// paceOver is over how many seconds it is measured how much is asked for.
+const paceOver = 10
 
-// state says how the sale of the SKU that is looked at stands.
+// state says how the sale of the SKU that is looked at stands, and sets when it will be gone.
 func state(m *api.Moment, now time.Time) string {
 	v := m.SKU
 	if v == nil {
@@ -36,6 +32,7 @@ func state(m *api.Moment, now time.Time) string {
 		return "The sale has ended"
 	case v.Available+v.InTransit > 0:
 		if left, ok := untilSoldOut(m.Seconds); ok {
+			m.GoneAt = at + api.Time(left.Milliseconds())
 			return "Sold out in " + about(left)
 		}
 		return "On sale"
@@ -92,27 +89,6 @@ func after(seconds []api.Second) string {
 		}
 	}
 	return ""
-}
-
-// untilSoldOut guesses when the last unit goes, from the pace of the last seconds. Of a SKU that was not asked for
-// in the last ones there is no guess.
-func untilSoldOut(seconds []api.Second) (time.Duration, bool) {
-	var first, last *api.Second
-	known := 0
-	for i := len(seconds) - 1; i >= 0 && known <= paceOver; i-- {
-		if s := &seconds[i]; s.Stock != nil {
-			if first = s; last == nil {
-				last = s
-			}
-			known++
-		}
-	}
-	if known < paceFrom || seconds[len(seconds)-1].At-last.At > overlap || first.Stock.Available <= last.Stock.Available {
-		return 0, false
-	}
-	pace := float64(first.Stock.Available-last.Stock.Available) / float64(last.At-first.At)
-	left := time.Duration(float64(last.Stock.Available) / pace * float64(time.Second))
-	return left, left < farAway
 }
 
 // about is a time that is only guessed: round, so that it does not flicker.

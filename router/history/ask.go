@@ -14,10 +14,11 @@ import (
 
 // question is what nodes and routers ask a Store: to keep something, or what it knows.
 type question struct {
-	Keep  *Memo  `json:"keep,omitempty"`
-	Rows  *Span  `json:"rows,omitempty"`
-	Notes *Notes `json:"notes,omitempty"`
-	Erase string `json:"erase,omitempty"` // a buyer, in all notes
+	Keep   *Memo   `json:"keep,omitempty"`
+	Rows   *Span   `json:"rows,omitempty"`
+	Notes  *Notes  `json:"notes,omitempty"`
+	Totals *Totals `json:"totals,omitempty"`
+	Erase  string  `json:"erase,omitempty"` // a buyer, in all notes
 }
 
 // Span asks for the rows of a SKU.
@@ -25,6 +26,7 @@ type Span struct {
 	SKU      string
 	From, To int64 // in Unix time; To is not in it
 	Step     time.Duration
+	Kept     bool `json:",omitempty"` // what is still being counted is not needed
 }
 
 // Notes asks for the newest notes of a time.
@@ -45,8 +47,9 @@ func (a *Notes) wants(n *Note) bool {
 
 // found is a Store's answer.
 type found struct {
-	Rows  map[string][]Row `json:"rows,omitempty"` // by source
-	Notes []Note           `json:"notes,omitempty"`
+	Rows   map[string][]Row            `json:"rows,omitempty"` // by source
+	Notes  []Note                      `json:"notes,omitempty"`
+	Totals map[string]map[string][]Row `json:"totals,omitempty"` // by SKU and source
 }
 
 // encode writes a question or an answer, which nodes limit in length. They have nothing but numbers, names, and JSON that was read.
@@ -76,8 +79,13 @@ func (s *Store) Answer(ctx context.Context, asked []byte) ([]byte, error) {
 	case q.Keep != nil:
 		err = s.Keep(q.Keep, nil)
 	case q.Rows != nil:
-		s.counts.Load().settle(ctx)
+		if !q.Rows.Kept {
+			s.counts.Load().settle(ctx)
+		}
 		f.Rows, err = s.Rows(q.Rows)
+	case q.Totals != nil:
+		s.counts.Load().settle(ctx)
+		f.Totals, err = s.Totals(q.Totals)
 	case q.Notes != nil:
 		if q.Notes.Undo != "" {
 			s.counts.Load().settle(ctx)

@@ -1,6 +1,8 @@
 package history
 
 import (
+	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"strconv"
@@ -9,9 +11,22 @@ import (
 	"stockade/router/api"
 )
 
+// Levels asks all nodes what became of a SKU within a time. now is what there is of it at present.
+func (r *Recorder) Levels(ctx context.Context, span Span, now api.SKU) (data []api.HistoryRow, silent []string) {
+	rows, silent := r.Rows(ctx, span)
+	looked := slices.ContainsFunc(slices.Concat(slices.Collect(maps.Values(rows))...), func(r Row) bool { return r.Stock != nil && r.Stock.OnHand != 0 })
+	if end := time.Now().Unix() + 1; !looked && span.To < end { // then it had what it has, less what has come since
+		later, _ := r.Rows(ctx, Span{SKU: span.SKU, From: span.To, To: end, Step: time.Hour, Kept: true})
+		for _, row := range slices.Concat(slices.Collect(maps.Values(later))...) {
+			now.OnHand -= row.Came
+		}
+	}
+	return Of(rows, &now), silent
+}
+
 // Of makes one account of what the sources tell of a SKU. now is what there is of it at present.
 func Of(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
-	at := make(map[int64]*api.HistoryRow)
+	at, came, asked := make(map[int64]*api.HistoryRow), make(map[int64]int64), make(map[int64]bool)
 	for _, series := range rows {
 		for i := range series {
 			r := &series[i]
@@ -21,19 +36,16 @@ func Of(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
 				at[r.At] = sum
 			}
 			sum.Held, sum.Sold, sum.Freed = sum.Held+r.Held, sum.Sold+r.Sold, sum.Freed+r.Freed
+			came[r.At], asked[r.At] = came[r.At]+r.Came, asked[r.At] || r.Came == 0 || r.asked()
 			for code, n := range r.Answers {
 				sum.Answers[code] += n
 			}
 		}
 	}
 	times := slices.Sorted(maps.Keys(at))
-	onHand := now.OnHand + now.Short
 	for _, b := range now.Buckets {
 		series := rows[strconv.Itoa(b.Shard)]
 		s := before(series, Stock{Held: b.Reserved, Sold: b.Committed})
-		if s.OnHand != 0 {
-			onHand = s.OnHand
-		}
 		for _, t := range times {
 			if len(series) > 0 && series[0].At == t {
 				s.follow(&series[0])
@@ -42,14 +54,16 @@ func Of(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
 			at[t].Reserved, at[t].Committed, at[t].OnHand = at[t].Reserved+s.Held, at[t].Committed+s.Sold, max(at[t].OnHand, s.OnHand)
 		}
 	}
-	for _, t := range times {
+	onHand := now.OnHand + now.Short // where no leader has looked, it is what came later, less what came in between
+	for _, t := range slices.Backward(times) {
 		r := at[t]
-		if r.OnHand == 0 {
-			r.OnHand = onHand
+		r.OnHand = cmp.Or(r.OnHand, max(0, onHand))
+		r.Available, onHand = max(0, r.OnHand-r.Reserved-r.Committed-now.SafetyStock), r.OnHand-came[t]
+		if asked[t] {
+			data = append(data, *r)
 		}
-		r.Available = max(0, r.OnHand-r.Reserved-r.Committed-now.SafetyStock)
-		data = append(data, *r)
 	}
+	slices.Reverse(data)
 	return data
 }
 
@@ -77,12 +91,17 @@ func Sum(rows []api.HistoryRow, step time.Duration) []api.HistoryRow {
 // now is what it has at present, if nothing has happened since.
 func before(series []Row, now Stock) Stock {
 	var since Stock
+	var came int64
 	for i := range series {
 		since.follow(&Row{Held: series[i].Held, Sold: series[i].Sold, Freed: series[i].Freed})
+		came += series[i].Came
 		if s := series[i].Stock; s != nil {
 			now = *s
 			break
 		}
+	}
+	if now.OnHand != 0 {
+		now.OnHand = max(0, now.OnHand-came)
 	}
 	return Stock{OnHand: now.OnHand, Held: max(0, now.Held-since.Held), Sold: max(0, now.Sold-since.Sold)}
 }
@@ -97,5 +116,7 @@ func (s *Stock) follow(r *Row) {
 		}
 		return
 	}
-	s.Held, s.Sold = s.Held+r.Held-r.Sold-r.Freed, s.Sold+r.Sold
+	if s.Held, s.Sold = s.Held+r.Held-r.Sold-r.Freed, s.Sold+r.Sold; s.OnHand != 0 {
+		s.OnHand += r.Came
+	}
 }

@@ -17,6 +17,7 @@ type Row struct {
 	Held    int64            `json:"h,omitempty"`
 	Sold    int64            `json:"s,omitempty"`
 	Freed   int64            `json:"f,omitempty"`
+	Came    int64            `json:"c,omitempty"` // by deliveries and corrections; only the anchor knows it
 	Answers map[string]int64 `json:"a,omitempty"` // by problem code, "ok" for reservations
 	Stock   *Stock           `json:"n,omitempty"` // of one shard, in the end
 }
@@ -71,7 +72,7 @@ func (n *Note) Mark() Mark { return append(MarkAt(n.At), n.ID...) }
 
 // add adds what a later row has of the same time.
 func (r *Row) add(o *Row) {
-	r.Held, r.Sold, r.Freed = r.Held+o.Held, r.Sold+o.Sold, r.Freed+o.Freed
+	r.Held, r.Sold, r.Freed, r.Came = r.Held+o.Held, r.Sold+o.Sold, r.Freed+o.Freed, r.Came+o.Came
 	if r.Stock == nil {
 		r.Stock = o.Stock
 	} else { // what was there in the end of the first part goes on
@@ -92,6 +93,9 @@ func (r *Row) add(o *Row) {
 	r.Answers = sum
 }
 
+// asked reports whether a buyer has done something.
+func (r *Row) asked() bool { return r.Held+r.Sold+r.Freed > 0 || len(r.Answers) > 0 }
+
 // weight is how much a row tells.
 func (r *Row) weight() (sum int64) {
 	for _, n := range r.Answers {
@@ -100,7 +104,7 @@ func (r *Row) weight() (sum int64) {
 	if r.Stock != nil {
 		sum++
 	}
-	return sum + 2*(r.Held+r.Sold+r.Freed)
+	return sum + 2*(r.Held+r.Sold+r.Freed+max(r.Came, -r.Came))
 }
 
 // reduce adds up the rows of the same step, and sorts them.
@@ -151,5 +155,7 @@ func (r *Row) count(m *allocator.UnitChange) {
 		r.Sold += n
 	case allocator.EventCanceled, allocator.EventExpired:
 		r.Freed += n
+	default:
+		r.Came += n
 	}
 }

@@ -232,31 +232,36 @@ func decodeRows(value []byte) (rows []Row, err error) {
 }
 
 // Rows gives the rows of a SKU by source.
-func (s *Store) Rows(span *Span) (map[string][]Row, error) {
-	found := make(map[string][]Row)
-	err := s.view(func(tx *bbolt.Tx) error {
-		for _, hour := range hours(tx, []byte{inMinutes, inSeconds}, span.From, span.To) {
-			prefix := []byte(span.SKU + "\x00")
-			c := tx.Bucket(hour).Cursor()
-			for k, v := c.Seek(prefix); bytes.HasPrefix(k, prefix); k, v = c.Next() {
-				rows, err := decodeRows(v)
-				if err != nil {
-					return err
-				}
-				source := string(k[len(prefix) : len(k)-2])
-				for _, r := range rows {
-					if r.At >= span.From && r.At < span.To {
-						found[source] = append(found[source], r)
-					}
-				}
+func (s *Store) Rows(span *Span) (found map[string][]Row, err error) {
+	err = s.view(func(tx *bbolt.Tx) (err error) {
+		found, err = rowsIn(tx, span)
+		return err
+	})
+	return found, err
+}
+
+func rowsIn(tx *bbolt.Tx, span *Span) (map[string][]Row, error) {
+	found, prefix, step := make(map[string][]Row), []byte(span.SKU+"\x00"), max(span.Step, time.Second)
+	for _, hour := range hours(tx, []byte{inMinutes, inSeconds}, span.From, span.To) {
+		c := tx.Bucket(hour).Cursor()
+		for k, v := c.Seek(prefix); bytes.HasPrefix(k, prefix); k, v = c.Next() {
+			if minute := hourOf(hour).Unix() + 60*int64(k[len(k)-1]); hour[0] == inSeconds && (minute+60 <= span.From || minute >= span.To) {
+				continue
+			}
+			rows, err := decodeRows(v)
+			if err != nil {
+				return nil, err
+			}
+			source := string(k[len(prefix) : len(k)-2])
+			if rows = slices.DeleteFunc(rows, func(r Row) bool { return r.At < span.From || r.At >= span.To }); len(rows) > 0 {
+				found[source] = append(found[source], reduce(rows, step)...)
 			}
 		}
-		return nil
-	})
-	for source := range found {
-		found[source] = reduce(found[source], max(span.Step, time.Second))
 	}
-	return found, err
+	for source := range found {
+		found[source] = reduce(found[source], step)
+	}
+	return found, nil
 }
 
 // Notes gives the newest ones first.

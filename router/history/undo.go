@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -24,7 +25,7 @@ func (a *Notes) lists(id string) bool {
 
 // KeepUndo keeps a piece of what takes a change back, for as long as the diary. It has 32 KiB at most.
 func (r *Recorder) KeepUndo(change string, piece json.RawMessage) {
-	r.Note(Note{ID: undoPrefix(change) + rand.Text(), At: time.Now().UnixMilli(), Op: "undo_piece", Detail: piece})
+	r.Note(Note{ID: undoPrefix(change) + strconv.FormatInt(time.Now().UnixNano(), 36) + rand.Text()[:8], At: time.Now().UnixMilli(), Op: "undo_piece", Detail: piece})
 }
 
 // Undo gives all pieces of a change, the newest first. silent are the nodes that did not answer.

@@ -11,6 +11,7 @@ import (
 	"stockade/router/access"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
+	"stockade/shard/formation"
 )
 
 // Who may do what. A request shows who sends it by a bearer token, or by a certificate of the cluster,
@@ -64,8 +65,8 @@ func (c *call) entitle() error {
 	if c.token == nil {
 		return nil
 	}
-	if !c.token.Has(c.route.role) {
-		return forbidden("this needs a token with the role " + string(c.route.role) + "; token " + c.token.Name + " has the role " + string(c.token.Role))
+	if err := c.needs(c.route.role); err != nil {
+		return err
 	}
 	switch {
 	case len(c.route.params) > 0 && c.route.params[0] == "sku":
@@ -74,6 +75,14 @@ func (c *call) entitle() error {
 		return forbidden("token " + c.token.Name + " is good only for SKUs that begin with " + c.token.SKUPrefix + ", and this is about more")
 	}
 	return nil
+}
+
+// needs refuses a token that lacks a role.
+func (s sender) needs(role formation.Role) error {
+	if s.token == nil || s.token.Has(role) {
+		return nil
+	}
+	return forbidden("this needs a token with the role " + string(role) + "; token " + s.token.Name + " has the role " + string(s.token.Role))
 }
 
 // lasting tells why the sender may not change who has access for longer than clients without TLS are let in.
@@ -119,6 +128,18 @@ func (s sender) permit(sku string) error {
 		return nil
 	}
 	return forbidden("token " + s.token.Name + " is good only for SKUs that begin with " + s.token.SKUPrefix)
+}
+
+// permitAll is permit for a list, which it gives as names.
+func (s sender) permitAll(skus []string) ([]allocator.SKU, error) {
+	names := make([]allocator.SKU, len(skus))
+	for i, sku := range skus {
+		if err := s.permit(sku); err != nil {
+			return nil, err
+		}
+		names[i] = allocator.SKU(sku)
+	}
+	return names, nil
 }
 
 // permitLines is permit for what a request is about: one SKU, or all of its lines.

@@ -92,7 +92,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 				want = http.StatusUnauthorized
 			case slices.Index(roles, string(from.Role)) < slices.Index(roles, need):
 				want = http.StatusForbidden
-			case from.SKUPrefix != "" && !route.sees && !strings.Contains(row.path, "demo"), from.Name == "other" && route.op != "nodes" && route.op != "events", from.SKUPrefix != "" && (route.op == "list_skus" || route.op == opBulk):
+			case from.SKUPrefix != "" && !route.sees && !strings.Contains(row.path, "demo"), from.Name == "other" && route.op != "nodes" && route.op != "events" && route.op != "undo_change", from.SKUPrefix != "" && (route.op == "list_skus" || route.op == opBulk):
 				want = http.StatusForbidden
 			}
 			got := a.StatusCode

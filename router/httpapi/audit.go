@@ -67,7 +67,9 @@ func (c *call) audit() {
 		return
 	}
 	before, after := differences(c.seen.before, c.seen.after)
-	if _, ofSKU := c.seen.after.(skuState); c.changes() && !(ofSKU && before == nil && after == nil && c.seen.detail == nil) {
+	_, ofSKU := c.seen.after.(skuState)
+	_, ofSales := c.seen.after.(salesState)
+	if c.changes() && !((ofSKU || ofSales) && before == nil && after == nil && c.seen.detail == nil) {
 		c.note(before, after)
 	}
 	c.log("administration", attribute("before", before), attribute("after", after), attribute("detail", c.seen.detail))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"stockade/docs"
+	"stockade/router/api"
 	"stockade/router/console"
 	"stockade/router/httpapi/imports"
 )
@@ -33,7 +34,7 @@ func frontPage(c *call) error {
 	return nil
 }
 
-// consoleFile is GET /console/*. The runbooks are shown as they are written.
+// consoleFile is GET /console/*. Runbooks are there as they are written, and as parts of a page.
 func consoleFile(c *call) {
 	if c.r.URL.Path == "/console/template.xlsx" {
 		c.w.Header().Set("Content-Type", "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet")
@@ -41,8 +42,15 @@ func consoleFile(c *call) {
 		return
 	}
 	files := console.Assets()
+	if name, page := strings.CutSuffix(strings.TrimPrefix(c.r.URL.Path, "/console/"), ".html"); page {
+		if html, err := docs.HTML(name + ".md"); err == nil {
+			c.w.Header()[headerContentType] = htmlHeader
+			c.w.Write(html)
+			return
+		}
+	}
 	if strings.HasPrefix(c.r.URL.Path, "/console/runbooks/") {
-		files = docs.Runbooks
+		files = docs.Pages
 		c.w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	}
 	http.StripPrefix("/console/", http.FileServerFS(files)).ServeHTTP(c.w, c.r)
@@ -64,7 +72,9 @@ func consoleStream(c *call) {
 		if err != nil || !c.still() {
 			return
 		}
-		m.Node, m.Demo = string(c.Node), c.Demo != nil
+		if m.Node, m.Demo = string(c.Node), c.Demo != nil; c.token != nil {
+			m.Viewer = &api.Viewer{Name: c.token.Name, Role: api.Role(c.token.Role)}
+		}
 		_ = control.SetWriteDeadline(time.Now().Add(streamWrite)) // without it the server's own applies
 		c.out = append(appendDocument(append(c.out[:0], "data: "...), m), "\n\n"...)
 		c.w.Write(c.out)

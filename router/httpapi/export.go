@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/csv"
 	"net/http"
+	"time"
 
 	"stockade/allocator"
 	"stockade/router"
@@ -15,12 +16,13 @@ const csvType = "text/csv"
 // exportSKUs is GET /v1/skus for who wants a table: all SKUs of a selection. When it fails in the middle the
 // connection breaks.
 func exportSKUs(c *call, s router.Selection) error {
-	c.ctx = c.r.Context() // it takes as long as it needs
+	c.ctx = c.r.Context()                                  // it takes as long as it needs
+	zone, _ := time.LoadLocation(c.query.Get("time_zone")) // it was checked; without one it is UTC
 	table := csv.NewWriter(patientWriter{c, http.NewResponseController(c.w), csvType + "; charset=utf-8", "skus.csv"})
 	err := table.Write(imports.Headings())
 	err = cmp.Or(err, c.Router.EachPage(c.ctx, s, func(rows []allocator.SKUSummary) error {
 		return cmp.Or(c.Router.Look(c.ctx, router.NamesOf(rows), func(s *router.Stock) {
-			_ = table.Write(imports.Cells(new(s.SKU()))) // the table keeps the error
+			_ = table.Write(imports.Cells(new(s.SKU()), zone)) // the table keeps the error
 		}), table.Error())
 	}))
 	if err == nil {

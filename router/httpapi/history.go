@@ -68,19 +68,16 @@ func getHistory(c *call) error {
 	if asked.SKU = now.SKU; long/time.Second <= maxHistory {
 		asked.Step = time.Second // in which it was sold out
 	}
-	rows, silent := c.History.Rows(c.ctx, asked)
+	rows, silent := c.History.Levels(c.ctx, asked, now)
 	notes, _ := c.History.Notes(c.ctx, history.Notes{From: span.From, Before: history.MarkAt(span.To * 1000), SKU: now.SKU, Wide: !c.scoped(), Most: maxNotes})
 	if c.scoped() { // others may be about further SKUs
 		notes = slices.DeleteFunc(notes, func(n history.Note) bool { return n.Target["sku"] != now.SKU })
 	}
 	h := api.History{
 		SKU: now.SKU, Since: api.Time(span.From * 1000), Until: api.Time(span.To * 1000), StepSeconds: int64(span.Step / time.Second),
-		Data: append([]api.HistoryRow{}, history.Of(rows, &now)...), Notes: noteDocuments(notes), Silent: append([]string{}, silent...),
+		Data: append([]api.HistoryRow{}, rows...), Notes: noteDocuments(notes), Silent: append([]string{}, silent...),
 	}
-	if i := slices.IndexFunc(h.Data, func(r api.HistoryRow) bool { return r.Available == 0 && r.OnHand > 0 }); i >= 0 {
-		h.SoldOutAt = h.Data[i].At
-	}
-	h.Data = history.Sum(h.Data, span.Step)
+	h.SoldOutAt, h.Data = soldOutAt(h.Data), history.Sum(h.Data, span.Step)
 	return c.answer(&h, nil)
 }
 

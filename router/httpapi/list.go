@@ -49,6 +49,16 @@ func listSKUs(c *call) error {
 	return c.answer(page, err)
 }
 
+// getSKUs is POST /v1/stock.
+func getSKUs(c *call, body *api.AvailabilityRequest) error {
+	names, err := c.permitAll(body.SKUs)
+	if err != nil {
+		return err
+	}
+	all, err := c.Router.Documents(c.ctx, names)
+	return c.answer(api.SKUList{Data: all}, err)
+}
+
 // busiest answers with the SKUs that are asked for most. It has one page.
 func busiest(c *call, prefix string) error {
 	page := api.SKUPage{Data: []api.SKUSummary{}}

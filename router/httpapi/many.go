@@ -24,20 +24,23 @@ import (
 
 // bulkLog is what the log and the diary say of it.
 type bulkLog struct {
-	ID         string          `json:"id,omitempty"`   // to undo it with
-	Undone     string          `json:"undo,omitempty"` // the id of what was taken back
-	Paused     *bool           `json:"paused,omitzero"`
-	Rules      json.RawMessage `json:"rules,omitempty"`
-	Delta      int64           `json:"delta,omitzero"`
-	SoldBefore api.Time        `json:"sold_before,omitzero"`
-	Reference  string          `json:"reference,omitempty"`
-	Changed    int             `json:"changed"`
-	Refused    int             `json:"refused,omitzero"`
+	ID         string         `json:"id,omitempty"`   // to undo it with
+	Undone     string         `json:"undo,omitempty"` // the id of what was taken back
+	Paused     *bool          `json:"paused,omitzero"`
+	Rules      api.MergePatch `json:"rules,omitzero"`
+	Delta      int64          `json:"delta,omitzero"`
+	SoldBefore api.Time       `json:"sold_before,omitzero"`
+	Reference  string         `json:"reference,omitempty"`
+	Changed    int            `json:"changed"`
+	Refused    int            `json:"refused,omitzero"`
 	changedSKUs
 }
 
 // changeMany is POST /v1/bulk.
 func changeMany(c *call, body *api.BulkRequest) error {
+	if err := c.needs(admin); err != nil && body.SoldBefore == 0 { // a warehouse may only tell what has left
+		return err
+	}
 	result, err := c.many(body)
 	if err != nil {
 		return err
@@ -52,8 +55,12 @@ func (c *call) many(body *api.BulkRequest) (*api.BulkResult, error) {
 		return nil, c.faults()
 	}
 	if body.Rules != nil {
-		if err := bulk.Apply(api.MergePatch(body.Rules), new(api.PatchSKURequest)); err != nil {
+		var rules api.PatchSKURequest
+		if err := bulk.Apply(api.MergePatch(body.Rules), &rules); err != nil {
 			return nil, err
+		}
+		if at := rules.SaleStartsAt; at != 0 && at.Time().Before(c.seen.began.Add(-time.Minute)) { // such as the wrong year
+			return nil, &router.Invalid{Errors: []api.FieldError{api.FieldAt("/rules/sale_starts_at", "is over, so that they would sell at once: if they shall, take the opening away")}}
 		}
 	}
 	ctx := context.WithoutCancel(c.ctx)
@@ -61,10 +68,19 @@ func (c *call) many(body *api.BulkRequest) (*api.BulkResult, error) {
 	if err != nil {
 		return nil, err
 	}
+	begun, err := c.begun(ctx, body)
+	if err != nil {
+		return nil, err
+	}
+	if body.Filter != "" { // what an earlier attempt has changed may have left the selection
+		skus = slices.Compact(slices.Sorted(slices.Values(append(skus, begun...))))
+	}
+	except := slices.Sorted(slices.Values(body.Without))
+	skus = slices.DeleteFunc(skus, func(sku string) bool { _, found := slices.BinarySearch(except, sku); return found })
 	if body.Expect != nil && *body.Expect != int64(len(skus)) {
 		return nil, &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: fmt.Sprintf("%d SKUs are selected now, and not %d, so nothing was done: look at them again", len(skus), *body.Expect)}
 	}
-	log := &bulkLog{Paused: body.Paused, Rules: body.Rules, Delta: body.Delta, SoldBefore: body.SoldBefore, Reference: body.Reference}
+	log := &bulkLog{Paused: body.Paused, Rules: api.MergePatch(body.Rules), Delta: body.Delta, SoldBefore: body.SoldBefore, Reference: body.Reference}
 	run := c.newRun(cmp.Or(c.key, strings.ToLower(rand.Text()[:16])), log)
 	if c.yes("dry_run") {
 		run.Begin(skus)
@@ -80,12 +96,41 @@ func (c *call) many(body *api.BulkRequest) (*api.BulkResult, error) {
 	return &run.Result, nil
 }
 
+// begun gives the SKUs that earlier attempts of a request have changed. A key stands for one change, so that its undo does.
+func (c *call) begun(ctx context.Context, body *api.BulkRequest) (skus []string, err error) {
+	if c.key == "" {
+		return nil, nil
+	}
+	pieces, _, err := c.piecesOf(ctx, c.key)
+	act := bulk.Act(body)
+	for i := range pieces {
+		if !pieces[i].Does(&act) {
+			return nil, &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: "this key is the id of another change, or of one that was undone, so nothing was done: use a new key"}
+		}
+		skus = append(skus, pieces[i].SKUs...)
+	}
+	if err == nil {
+		_, err = c.permitAll(skus)
+	}
+	return skus, err
+}
+
+// piecesOf reads what was written down of a change, the newest first.
+func (c *call) piecesOf(ctx context.Context, id string) (pieces []bulk.Piece, silent []string, err error) {
+	kept, silent := c.History.Undo(ctx, id)
+	pieces = make([]bulk.Piece, len(kept))
+	for i := range kept {
+		if err := json.Unmarshal(kept[i], &pieces[i]); err != nil {
+			return nil, nil, err
+		}
+	}
+	return pieces, silent, nil
+}
+
 // selected gives the SKUs of a request, each once.
 func (c *call) selected(ctx context.Context, body *api.BulkRequest) (skus []string, err error) {
 	if body.SKUs != nil {
-		for _, sku := range body.SKUs {
-			err = cmp.Or(err, c.permit(sku))
-		}
+		_, err := c.permitAll(body.SKUs)
 		return slices.Compact(slices.Sorted(slices.Values(body.SKUs))), err
 	}
 	s := input.Selection(body.Prefix, body.Search, body.Filter)
@@ -107,10 +152,12 @@ func (c *call) selected(ctx context.Context, body *api.BulkRequest) (skus []stri
 // undoMany is POST /v1/bulk/undo.
 func undoMany(c *call, body *api.UndoRequest) error {
 	ctx := context.WithoutCancel(c.ctx)
-	kept, silent := c.History.Undo(ctx, body.ID)
-	pieces := make([]bulk.Piece, len(kept))
-	for i := range kept {
-		if err := json.Unmarshal(kept[i], &pieces[i]); err != nil {
+	pieces, silent, err := c.piecesOf(ctx, body.ID)
+	if err != nil {
+		return err
+	}
+	for i := range pieces {
+		if _, err := c.permitAll(pieces[i].SKUs); err != nil {
 			return err
 		}
 	}
@@ -121,7 +168,8 @@ func undoMany(c *call, body *api.UndoRequest) error {
 		}
 		return &router.Invalid{Errors: []api.FieldError{api.FieldAt("/id", wrong)}}
 	}
-	run := c.newRun(body.ID, &bulkLog{Undone: body.ID})
+	act := &pieces[len(pieces)-1] // the oldest
+	run := c.newRun(body.ID, &bulkLog{Undone: body.ID, Paused: act.Paused, Rules: act.Rules, Delta: act.Delta})
 	run.Undo(ctx, pieces)
 	return c.finished(&run.Result)
 }
@@ -183,6 +231,10 @@ func setSales(stop bool) func(*call, *struct{}) error {
 	}
 }
 
+type salesState struct {
+	Stopped bool `json:"stopped"`
+}
+
 func stateOfSales(_ context.Context, c *call) (any, error) {
-	return map[string]bool{"stopped": c.Router.Agreed().Sales.Turn.Stopped()}, nil
+	return salesState{c.Router.Agreed().Sales.Turn.Stopped()}, nil
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/allocator"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 )
@@ -66,6 +67,10 @@ func TestSelections(t *testing.T) {
 	h, _ := newShirts(t)
 	h.do("POST", "/v1/skus/T-4/pause", "").want(http.StatusOK)
 	h.sold("T-5", 1, "ann")
+	h.do("PUT", "/v1/skus/kit", `{"components":[{"sku":"T-4","quantity":1}]}`).want(http.StatusCreated)
+	if got := h.listed("prefix=kit&filter=sold_out"); got != "" {
+		t.Error("a bundle is sold out because its component is paused")
+	}
 	for query, want := range map[string]string{
 		"": "T-1-XL T-2-xl T-3 T-4 T-5", "search=-Xl": "T-1-XL T-2-xl", "search=M%C3%9CTZE+t-1": "T-1-XL", "search=%22big": "T-2-xl", "search=name": "",
 		"filter=paused": "T-4", "filter=sold_out": "T-2-xl T-5", "filter=opens": "T-3", "filter=ends": "T-4", "filter=limited,not_sold_out": "T-1-XL", "filter=not_limited,not_opens&search=t": "T-2-xl T-4",
@@ -84,6 +89,7 @@ func TestBulkRules(t *testing.T) {
 	h.do("POST", "/v1/bulk", limit+`,"expect":4}`).problem(http.StatusPreconditionFailed, "precondition-failed")
 	h.do("POST", "/v1/bulk", `{"all":true,"rules":{"max_per_byer":3}}`).problem(http.StatusBadRequest, problems.Invalid)
 	h.do("POST", "/v1/bulk", `{"search":" ","paused":true}`).problem(http.StatusBadRequest, problems.Invalid)
+	h.do("POST", "/v1/bulk", `{"all":true,"rules":{"sale_starts_at":"2020-01-01T00:00:00Z"}}`).problem(http.StatusBadRequest, problems.Invalid)
 	if r := h.bulk("?dry_run=1", limit+"}"); r.Total != 5 || h.listed("prefix=T&filter=limited") != "T-1-XL T-5" {
 		t.Errorf("a look: %+v", r)
 	}
@@ -132,6 +138,39 @@ func TestBulkUnits(t *testing.T) {
 	}
 }
 
+// TestUndoOfWhatHasChanged: a newer pause, a count and a new SKU of the same name stand.
+func TestUndoOfWhatHasChanged(t *testing.T) {
+	h, _ := newShirts(t)
+	done := h.bulk("", `{"skus":["T-3","T-4"],"paused":true}`)
+	h.do("POST", "/v1/skus/T-3/resume", "").want(http.StatusOK)
+	h.do("POST", "/v1/skus/T-3/pause", "").want(http.StatusOK)
+	if got := h.undo(done); got != [3]int{1, 0, 1} || h.listed("filter=paused") != "T-3" {
+		t.Errorf("of a pause: %v", got)
+	}
+	done = h.bulk("", `{"skus":["T-1-XL","T-4","T-5"],"delta":-1}`, "Idempotency-Key: broken")
+	h.shards.Pass(allocator.Millis(h.router.Now().UnixMilli()) - h.shards.Now + 1000)
+	h.do("POST", "/v1/skus/T-1-XL/count", fmt.Sprintf(`{"counted":5,"counted_at":"%s"}`, api.Time(h.shards.Now)), "Idempotency-Key: count").want(http.StatusOK)
+	h.do("POST", "/v1/skus/T-4/pause", "").want(http.StatusOK)
+	h.do("DELETE", "/v1/skus/T-4", "").want(http.StatusNoContent)
+	h.put("T-4", 1)
+	if got := h.undo(done); got != [3]int{1, 1, 1} || h.sums("T-1-XL").OnHand != 5 || h.sums("T-4").OnHand != 1 || h.sums("T-5").OnHand != 1 {
+		t.Errorf("of units: %v", got)
+	}
+}
+
+// TestBulkKey stands for one change, which can be sent again although that has changed the selection.
+func TestBulkKey(t *testing.T) {
+	h, _ := newShirts(t)
+	const body, key = `{"prefix":"T","filter":"not_limited","expect":3,"rules":{"max_per_buyer":4}}`, "Idempotency-Key: k"
+	done := h.bulk("", body, key)
+	if got := fates(h.bulk("", body, key)); got != [3]int{0, 3, 0} {
+		t.Error(got)
+	}
+	h.do("POST", "/v1/bulk", `{"prefix":"T","paused":true}`, key).problem(http.StatusUnprocessableEntity, "idempotency-key-reused")
+	h.undo(done)
+	h.do("POST", "/v1/bulk", body, key).problem(http.StatusUnprocessableEntity, "idempotency-key-reused")
+}
+
 // TestBulkWithoutSender pauses several rounds of SKUs for somebody who has left. Its undo leaves paused what was so before.
 func TestBulkWithoutSender(t *testing.T) {
 	h, _ := newShirts(t)
@@ -151,6 +190,22 @@ func TestBulkWithoutSender(t *testing.T) {
 	if got := h.undo(done); got != [3]int{1204, 0, 0} || h.listed("filter=paused") != "T-4" {
 		t.Error(got)
 	}
+	h.bulk("", `{"search":"xl","without":["T-2-xl"],"paused":true,"expect":1}`)
+	if h.undo(done); h.listed("filter=paused") != "T-1-XL T-4" {
+		t.Error("a repeated undo has lifted a newer pause")
+	}
+}
+
+// TestBulkOfAWarehouse: it may tell what has left, and nothing else.
+func TestBulkOfAWarehouse(t *testing.T) {
+	h, headers := withTokens(t)
+	for _, from := range senders {
+		if from.Role == stock && from.SKUPrefix == "" {
+			h.do("POST", "/v1/bulk", `{"all":true,"paused":true}`, headers[from.Name]).problem(http.StatusForbidden, problems.Forbidden)
+			return
+		}
+	}
+	t.Error("no sender has that role")
 }
 
 // TestStopSales: it holds for every SKU when it is answered, also for a new one, and resuming leaves pauses as they are.

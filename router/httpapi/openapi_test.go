@@ -314,6 +314,8 @@ var goodRequests = []struct{ method, path, body string }{
 	{"GET", "/v1/skus/demo/audit", ""},
 	{"GET", "/v1/skus/demo/history", ""},
 	{"GET", "/v1/diary", ""},
+	{"GET", "/v1/sales", ""},
+	{"POST", "/v1/stock", `{"skus":["demo"]}`},
 	{"GET", "/v1/nodes", ""},
 	{"GET", "/v1/events", ""},
 	{"GET", "/v1/cluster", ""},
@@ -333,7 +335,7 @@ var goodRequests = []struct{ method, path, body string }{
 	{"POST", "/v1/cluster/upgrade", ""},
 	{"POST", "/v1/cluster/stop-sales", ""},
 	{"POST", "/v1/cluster/resume-sales", ""},
-	{"POST", "/v1/bulk", `{"all":true,"paused":true}`},
+	{"POST", "/v1/bulk", `{"all":true,"sold_before":"2026-01-01T00:00:00Z"}`},
 	{"POST", "/v1/bulk/undo", `{"id":"x"}`},
 }
 

@@ -123,9 +123,9 @@ var dataRoutes = []route{
 
 // opsRoutes are those of the ops port.
 var opsRoutes = []route{
-	{method: "GET", path: "/v1/skus", op: "list_skus", role: read, sees: true, query: []string{"prefix", "limit", "cursor", "with", "top", "search", "filter"}, handle: listSKUs},
-	{method: "POST", path: "/v1/bulk", op: opBulk, role: admin, sees: true, query: []string{"dry_run"}, waits: true, repeatable: true, body: list, handle: with(changeMany)},
-	{method: "POST", path: "/v1/bulk/undo", op: "undo_change", role: admin, waits: true, repeatable: true, handle: with(undoMany)},
+	{method: "GET", path: "/v1/skus", op: "list_skus", role: read, sees: true, query: []string{"prefix", "limit", "cursor", "with", "top", "search", "filter", "time_zone"}, handle: listSKUs},
+	{method: "POST", path: "/v1/bulk", op: opBulk, role: stock, sees: true, query: []string{"dry_run"}, waits: true, repeatable: true, body: list, handle: with(changeMany)},
+	{method: "POST", path: "/v1/bulk/undo", op: "undo_change", role: admin, sees: true, waits: true, repeatable: true, handle: with(undoMany)},
 	{method: "POST", path: "/v1/skus/import", op: opImport, role: admin, query: importParameters, waits: true, body: table, handle: importSKUs},
 	{method: "GET", path: ofSKU, op: "get_sku", role: read, query: []string{"consistency"}, handle: getSKU},
 	{method: "PUT", path: ofSKU, op: opPutSKU, role: admin, state: stateOfSKU, handle: with(putSKU)},
@@ -144,9 +144,11 @@ var opsRoutes = []route{
 	{method: "DELETE", path: ofSKU + "/buyers/{buyer}", op: "reset_buyer", role: admin, repeatable: true, body: optional, state: stateOfBuyer, handle: with(resetBuyer)},
 	{method: "POST", path: "/v1/buyers/erase", op: "erase_buyer", role: admin, repeatable: true, handle: with(eraseBuyer)},
 	{method: "GET", path: ofReservation, op: opGet, role: read, sees: true, handle: getReservation},
-	{method: "GET", path: "/v1/reservations", op: "find_reservations", role: read, query: []string{"buyer", "key", "reference", "preorders", "sku", "limit", "cursor"}, handle: findReservations},
+	{method: "GET", path: "/v1/reservations", op: "find_reservations", role: read, query: []string{"buyer", "key", "reference", "preorders", "sku", "limit", "cursor", "ended", "spelling"}, handle: findReservations},
 	{method: "GET", path: ofSKU + "/audit", op: "audit", role: read, handle: audit},
 	{method: "GET", path: ofSKU + "/history", op: "get_history", role: read, query: []string{"since", "until", "step"}, handle: getHistory},
+	{method: "GET", path: "/v1/sales", op: "list_sales", role: read, query: []string{"since", "until", "limit", "cursor"}, waits: true, handle: listSales},
+	{method: "POST", path: "/v1/stock", op: "get_skus", role: read, sees: true, repeatable: true, handle: with(getSKUs)},
 	{method: "GET", path: "/v1/diary", op: "list_notes", role: read, query: []string{"since", "until", "sku", "limit", "cursor"}, handle: getDiary},
 	{method: "GET", path: ofSKU + "/reservations", op: "list_reservations", role: read, query: []string{"buyer", "key", "older_than", "limit", "cursor"}, handle: listReservations},
 	{method: "POST", path: ofSKU + "/reservations/{id}/release", op: "release", role: admin, repeatable: true, state: stateOfReservation, handle: with(release)},

@@ -166,12 +166,9 @@ func availability(c *call) error {
 
 // availabilities is POST /v1/availability.
 func availabilities(c *call, body *api.AvailabilityRequest) error {
-	names := make([]allocator.SKU, len(body.SKUs))
-	for i, sku := range body.SKUs {
-		if err := c.permit(sku); err != nil {
-			return err
-		}
-		names[i] = allocator.SKU(sku)
+	names, err := c.permitAll(body.SKUs)
+	if err != nil {
+		return err
 	}
 	known, unknown, err := c.Router.Availabilities(c.ctx, names)
 	return c.answer(api.AvailabilityList{Data: known, Unknown: unknown, Total: api.TotalOf(known)}, err)

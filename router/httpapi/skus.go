@@ -197,7 +197,7 @@ func listReservations(c *call) error {
 func findReservations(c *call) error {
 	ask := router.OpenQuery{
 		BuyerID: c.query.Get("buyer"), Key: c.query.Get("key"), Reference: c.query.Get("reference"), Sold: true, Cursor: c.query.Get("cursor"), Limit: c.page(),
-		SKU: c.query.Get("sku"), Preorders: preorders[c.query.Get("preorders")],
+		SKU: c.query.Get("sku"), Preorders: preorders[c.query.Get("preorders")], Ended: c.yes("ended"), Spelling: spellings[c.query.Get("spelling")],
 	}
 	if ask.BuyerID+ask.Key+ask.Reference == "" && ask.Preorders == 0 {
 		c.badParam("buyer", "is missing: give buyer, key, reference or preorders")
@@ -206,6 +206,8 @@ func findReservations(c *call) error {
 	found, cursor, err := c.Router.OpenReservations(c.ctx, ask)
 	return c.reservations(found, cursor, err)
 }
+
+var spellings = map[string]allocator.Spelling{"any": allocator.AnySpelling, "part": allocator.AnyPart}
 
 var preorders = map[string]allocator.Preorders{"waiting": allocator.PreordersWaiting, "ready": allocator.PreordersReady}
 

@@ -241,7 +241,7 @@ func (t *table) settleColumns() error {
 		case "sale_starts_at":
 			return c.rank > 1 || t.some(i, func(cell string) bool { return strings.Contains(cell, ":") })
 		case fieldReserved, fieldUnsellable:
-			return other >= 0 && (available < 0 || c.field == fieldUnsellable) && t.some(i, func(cell string) bool { return isFigure(cell) })
+			return other >= 0 && (available < 0 || c.field == fieldUnsellable) && t.some(i, isFigure)
 		}
 		return t.columns[i].field != fieldName || t.column(fieldName) == i
 	})

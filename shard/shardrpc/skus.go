@@ -23,7 +23,9 @@ type SKUsRequest struct {
 	Count  bool   `json:",omitzero"` // tell how many there are, instead of which
 }
 
-func (r SKUsRequest) valid() bool { return r.Limit <= MaxSKUsPerRequest && !slices.Contains(r.Filter.Words, "") }
+func (r SKUsRequest) valid() bool {
+	return r.Limit <= MaxSKUsPerRequest && !slices.Contains(r.Filter.Words, "")
+}
 
 // Brief reports whether no more SKUs are looked at than are answered with.
 func (r SKUsRequest) Brief() bool {

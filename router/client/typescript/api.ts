@@ -513,6 +513,10 @@ export interface SKU {
   pending_shards?: number[]
 }
 
+export interface SKUList {
+  data: SKU[]
+}
+
 export interface SKUPage {
   /** In the order of the names. */
   data: SKUSummary[]
@@ -520,6 +524,25 @@ export interface SKUPage {
   next_cursor: string | null
   /** Only with with=total. */
   total?: number
+}
+
+export interface SKUSale {
+  sku: string
+  name?: string
+  /** Units that buyers got. */
+  held: number
+  /** Units that were paid for. */
+  sold: number
+  /** Units of reservations that were canceled or have expired. */
+  freed: number
+  /** Requests for which there were too few units. */
+  refused_gone: number
+  /** All other requests that got none. */
+  refused_other: number
+  /** When there was nothing for sale for the first time. */
+  sold_out_at?: string
+  /** Now; absent if the SKU was deleted. */
+  available?: number
 }
 
 export interface SKUSummary {
@@ -577,6 +600,16 @@ export interface SKUVersion {
   pending_shards?: number[]
 }
 
+export interface SalesPage {
+  since: string
+  until: string
+  data: SKUSale[]
+  /** The parameter cursor for the next page; null on the last one. */
+  next_cursor: string | null
+  /** Nodes that did not answer: what only they know is missing. */
+  silent: string[]
+}
+
 export interface ShardReadiness {
   /** The shard's number. */
   shard: number
@@ -610,6 +643,10 @@ export interface FindReservationsRequest {
   preorders?: 'ready' | 'waiting' | undefined
   /** Only those with this SKU. */
   sku?: string | undefined
+  /** 1: also those that expired or were canceled, within the retention. */
+  ended?: '' | '0' | '1' | 'false' | 'true' | undefined
+  /** any: buyer and reference in any case, with # or without; part: also as a part of the text. */
+  spelling?: 'any' | 'part' | undefined
 }
 
 export interface ReserveRequest {
@@ -785,6 +822,8 @@ export interface ListSkusRequest {
   search?: string | undefined
   /** What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it. */
   filter?: string | undefined
+  /** Of the times in a table, such as Europe/Berlin; without it UTC. */
+  time_zone?: string | undefined
 }
 
 export interface ChangeSkusRequest {
@@ -799,6 +838,8 @@ export interface ChangeSkusRequest {
   filter?: string | undefined
   /** All SKUs. */
   all?: boolean | undefined
+  /** SKUs that are left out of the selection. */
+  without?: string[] | undefined
   /** Nothing is done unless so many are selected (412). */
   expect?: number | undefined
   /** true pauses, false resumes. */
@@ -1060,6 +1101,21 @@ export interface ListNotesRequest {
   cursor?: string | undefined
 }
 
+export interface ListSalesRequest {
+  /** From when; by default 24 hours before until. */
+  since?: string | undefined
+  /** Until when; now, if it is left out. */
+  until?: string | undefined
+  /** SKUs on the page. */
+  limit?: number | undefined
+  /** next_cursor of the page before. */
+  cursor?: string | undefined
+}
+
+export interface GetSkusRequest {
+  skus: string[]
+}
+
 export interface EventsRequest {
   /** Where to begin: behind the event that came with this cursor. */
   after?: string | undefined
@@ -1170,8 +1226,8 @@ export class Stockade extends Client {
   }
 
   /** Take back a change of many SKUs. */
-  undoChange(request: UndoChangeRequest): Promise<BulkResult> {
-    return this.send('POST', '/v1/bulk/undo', { ...request, key: request.key ?? newKey() })
+  undoChange(request: UndoChangeRequest): AsyncGenerator<BulkResult> {
+    return this.follow('POST', '/v1/bulk/undo', { ...request, key: request.key ?? newKey() })
   }
 
   /** List the open reservations of a SKU. */
@@ -1257,6 +1313,16 @@ export class Stockade extends Client {
   /** List who has changed what. */
   listNotes(request: ListNotesRequest = {}): Promise<Notes> {
     return this.send('GET', '/v1/diary', request)
+  }
+
+  /** What became of all SKUs within a time. */
+  listSales(request: ListSalesRequest = {}): Promise<SalesPage> {
+    return this.send('GET', '/v1/sales', request)
+  }
+
+  /** Read many SKUs. */
+  getSkus(request: GetSkusRequest): Promise<SKUList> {
+    return this.send('POST', '/v1/stock', request)
   }
 
   /** What happens, as it happens. */

@@ -7,16 +7,23 @@ import {inRuleWords} from './rules.js';
 
 export const single = (/** @type {{sku: string}} */ sku) => ({name: sku.sku, select: {skus: [sku.sku]}, one: sku});
 
-// follow sends a change, and tells how far it is. It throws only if nothing was begun.
-async function follow(path, body, done, key = newKey()) {
-  const answer = await request('POST', path, {body, headers: {Accept: 'application/x-ndjson', 'Idempotency-Key': key}}).catch((error) => {
-    throw error instanceof Refusal ? error : new Error('There is no connection, so it may have been done or not. The diary will tell.');
+// begin sends a change, and throws if nothing was begun. It gives what tells how far the change is, until it has ended.
+async function begin(path, body, done, key) {
+  const answer = await request('POST', path, {body, headers: {Accept: 'application/x-ndjson', ...key && {'Idempotency-Key': key}}}).catch((error) => {
+    throw new Error(error instanceof Refusal ? inRuleWords(error.message) : LOST);
   });
+  return {ended: follow(answer, done)};
+}
+
+const LOST = 'The connection was lost, so a part of it may be done. Send it again as it is: that does the rest, and nothing twice.';
+
+async function follow(answer, done) {
   let r;
   try {
     for await (r of lines(answer)) if (!r.done && r.total > 1) say(`${count(r.changed + r.same + r.refused)} of ${units(r.total, 'SKU')} … It goes on if you close this page.`);
   } catch { /* see below */ }
-  if (r?.done) tell(r, done); else say('The connection was lost. The node goes on if it lives: the diary will tell.', true);
+  if (r?.done) tell(r, done); else say(LOST, true);
+  return Boolean(r?.done);
 }
 
 // tell says what became of a change.
@@ -30,23 +37,24 @@ export function tell(/** @type {object} */ r, /** @type {string} */ done) {
   dispatchEvent(new Event('changed'));
 }
 
-export const undo = (/** @type {string} */ id) => follow('v1/bulk/undo', {id}, 'as before').catch((error) => say(error.message, true));
+export const undo = (/** @type {string} */ id) => begin('v1/bulk/undo', {id}, 'as before').catch((error) => say(error.message, true));
 
-const change = (target, act, done, key) => follow('v1/bulk', {...target.select, ...act}, done, key);
+const change = (target, act, done, key) => begin('v1/bulk', {...target.select, ...act}, done, key);
 
 const restock = (target, key = newKey()) => ask({
   title: `Restock ${target.name}`, send: 'Change the stock', fields: [
     field(target.one ? 'Units' : 'Units for each', {name: 'quantity', type: 'number', min: -1e9, max: 1e9, required: true}, 'That came in. With a minus: that are gone, such as -3 when three broke.'),
     field('Reference', {name: 'reference', maxLength: 255}, 'Such as the number of a delivery, or a reason. It can be left out.'),
   ],
-  done({quantity, reference}) { // sent again, it is done once
+  async done({quantity, reference}) { // the dialog has the key, so it stays until the end is known
     const n = Number(quantity);
-    return change(target, {delta: n, reference}, n < 0 ? `corrected: ${units(-n)} taken away` : `restocked: ${units(n)} came in`, key);
+    const {ended} = await change(target, {delta: n, reference}, n < 0 ? `corrected: ${units(-n)} taken away` : `restocked: ${units(n)} came in${target.one ? '' : ' for each'}`, key);
+    if (!await ended) throw new Error(LOST);
   },
 });
 
 const limit = (target) => ask({
-  title: `Limit ${target.name}`, send: 'Set the limit', text: 'How many units one buyer can have in all. An empty field is no limit.',
+  title: `Limit ${target.name}`, send: 'Set the limit', text: 'How many units one buyer can have in all. An empty field is no limit. It holds for reservations in which the shop names the buyer.',
   fields: [field('Units per buyer', {name: 'most', type: 'number', min: 1, value: target.one?.max_per_buyer || ''})],
   done: ({most}) => change(target, {rules: {max_per_buyer: Number(most) || null}}, most ? `limited to ${count(Number(most))} for each buyer` : 'without a limit'),
 });
@@ -79,11 +87,11 @@ export function buttons(/** @type {string[]} */ dialogs = ['Restock', 'Limit']) 
   let [target, paused, waits] = [null, false, 0];
   const guarded = (act) => () => (Date.now() < waits ? say(`The page has just turned to ${target.name}, so nothing was done.`, true) : act());
   const pausing = (wanted) => {
-    const b = el('button', {onclick: guarded(() => attempt(b, () => change(target, {paused: wanted()}, wanted() ? 'paused: nobody can reserve' : 'resumed')))});
+    const b = el('button.as-admin', {onclick: guarded(() => attempt(b, async () => (await change(target, {paused: wanted()}, wanted() ? 'paused: nobody can reserve' : 'resumed')).ended))});
     return b;
   };
   const [toggle, resume] = [pausing(() => !paused), pausing(() => false)];
-  const element = el('p.actions.no-print', {}, toggle, resume, ...dialogs.map((name) => el('button', {onclick: guarded(() => DIALOGS[name](target))}, name)));
+  const element = el('p.actions.no-print', {}, toggle, resume, ...dialogs.map((name) => el(`button.as-${name === 'Shipped' ? 'stock' : 'admin'}`, {onclick: guarded(() => DIALOGS[name](target))}, name)));
   return {element, update(now, turned = false) {
     if (turned) waits = Date.now() + SETTLE;
     [target, paused, resume.hidden] = [now, Boolean(now.one?.paused), Boolean(now.one)];

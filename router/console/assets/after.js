@@ -1,5 +1,5 @@
 // After the sale: what was sold and who got nothing, on one page to print and to pass on.
-import {attempt, brief, count, csv, duration, el, field, json, keyed, local, skuLink, skuPath, stamp, text, units} from './ui.js';
+import {attempt, brief, count, csv, duration, el, field, json, keyed, local, sheetTime, skuLink, skuPath, stamp, text, units} from './ui.js';
 import {chart, legend} from './charts.js';
 import {concernsSales, notes} from './diary.js';
 import {parts} from './stock.js';
@@ -13,6 +13,8 @@ const reasons = [
   {name: 'got no answer in time', color: 'bad', codes: ['outcome-unknown', 'shard-unavailable', 'stock-unreachable', 'memory-full', 'overloaded', 'deadline-exceeded', 'not-ready', 'client-gone', 'internal-error']},
   {name: 'were refused otherwise', color: 'half', codes: null},
 ];
+
+const answered = (answers, why) => Object.entries(answers).reduce((n, [code, some]) => n + (reasons.find((r) => r.codes?.includes(code) ?? true) === why ? some : 0), 0);
 
 const levels = parts.slice(0, 3).map((p, i) => ({color: p.color, name: p.name, of: (r) => [r.committed, r.reserved, r.available][i]}));
 const flows = [{color: 'sold', name: 'sold', of: (r) => r.sold}, {color: 'none', name: 'refused', of: (r) => refused(r)}];
@@ -102,8 +104,7 @@ export function after(name, query = '') {
     facts.replaceChildren(...rows.map(([k, v]) => el('div', {}, el('dt', {}, k), el('dd', {}, v))));
     text(steps, `Units sold and buyers refused, each ${h.step_seconds === 1 ? 'second' : step}`);
     const all = Object.values(answers).reduce((a, b) => a + b, 0);
-    const known = reasons.flatMap((r) => r.codes ?? []);
-    const groups = reasons.map((r) => ({...r, n: Object.entries(answers).reduce((n, [code, some]) => n + ((r.codes ? r.codes.includes(code) : !known.includes(code)) ? some : 0), 0)}));
+    const groups = reasons.map((r) => ({...r, n: answered(answers, r)}));
     keyed(funnel, [{name: 'requests', color: 'ink', n: all}, ...groups.filter((g) => g.n)], (g) => g.name, (g) => {
       const bar = el(`i.${g.color}`);
       bar.style.width = `${all ? 100 * g.n / all : 0}%`;
@@ -117,8 +118,8 @@ export function after(name, query = '') {
     right.update(h.data.reduce((a, r) => ({sold: a.sold + r.sold, answers: {no: a.answers.no + refused(r)}}), {sold: 0, answers: {no: 0}}), 'in all');
     list.update(h.notes.filter(concernsSales));
   };
-  const save = () => shown && csv(`${name}.csv`, ['at', 'held', 'sold', 'freed', 'available', 'reserved', 'committed', 'on_hand', 'answers'],
-    shown.data.map((r) => [r.at, r.held, r.sold, r.freed, r.available, r.reserved, r.committed, r.on_hand, Object.entries(r.answers).map((a) => a.join(' ')).join('; ')]));
+  const save = () => shown && csv(`${name}.csv`, ['at', 'held', 'sold', 'freed', 'available', 'reserved', 'committed', 'on_hand', ...reasons.map((r) => r.name)],
+    shown.data.map((r) => [sheetTime(r.at), r.held, r.sold, r.freed, r.available, r.reserved, r.committed, r.on_hand, ...reasons.map((why) => answered(r.answers, why))]));
   const copy = el('button', {onclick: () => attempt(copy, async () => {
     history.replaceState(null, '', shown ? link(name, shown.since, shown.until) : location.hash);
     await navigator.clipboard.writeText(location.href);

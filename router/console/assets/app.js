@@ -1,5 +1,5 @@
 // Which page is shown, and what all pages have around them.
-import {askToken, clock, text, trouble} from './ui.js';
+import {clock, text, trouble} from './ui.js';
 import {age, live, onNews, stale, watch} from './live.js';
 import {sale} from './sale.js';
 import {sku} from './sku.js';
@@ -10,6 +10,9 @@ import {diary} from './diary.js';
 import {find} from './find.js';
 import {showStop} from './sales.js';
 import {wall} from './wall.js';
+import {totals} from './totals.js';
+import {docs} from './docs.js';
+import {showViewer} from './who.js';
 
 const pages = [
   [/^$/, sale],
@@ -17,6 +20,8 @@ const pages = [
   [/^sku\/(.+)$/, sku],
   [/^cluster$/, cluster],
   [/^after\/([^?]+)\??(.*)$/, after],
+  [/^totals\??(.*)$/, totals],
+  [/^docs\/([^?]+)\??(.*)$/, docs],
   [/^diary$/, diary],
   [/^find\/?(.*)$/, find],
   [/^wall\/(.+)$/, wall],
@@ -29,7 +34,6 @@ function takeToken() {
     sessionStorage.setItem('token', secret);
     history.replaceState(null, '', location.hash.replace(passed, ''));
   }
-  document.getElementById('sign-in').hidden = !sessionStorage.getItem('token');
 }
 
 const main = document.getElementById('main');
@@ -48,7 +52,7 @@ function show(event) {
   main.replaceChildren(page.element);
   document.title = `${page.title} · Stockade`;
   for (const link of document.querySelectorAll('nav a')) {
-    const here = link.hash.replace(/^#\/?/, '') === path.split('/')[0].replace(/^(sku|after)$/, 'skus');
+    const here = link.hash.replace(/^#\/?/, '') === path.split(/[/?]/)[0].replace(/^(sku|after)$/, 'skus').replace(/^docs$/, 'cluster');
     if (here) link.setAttribute('aria-current', 'page'); else link.removeAttribute('aria-current');
   }
   if (event) { main.focus({preventScroll: true}); scrollTo(0, 0); }
@@ -69,6 +73,8 @@ function news() {
     return;
   }
   showStop(m.cluster.sales_stopped);
+  showViewer(m.viewer);
+  health.hidden = !old && page.title === 'Cluster' && m.problems.some((p) => !p.note); // that page has them all
   if (old) {
     text(state, `No news since ${clock(live.heard)}`);
     const other = m.cluster.nodes.find((n) => n.id !== m.node && n.alive);
@@ -91,7 +97,7 @@ function sentence(kind, p) {
   health.replaceChildren(...trouble({...p, plain: true})); // it is a link itself
 }
 
-document.getElementById('sign-in').addEventListener('click', async () => { if (await askToken('', true)) watch(); });
+addEventListener('signed', () => watch());
 addEventListener('hashchange', show);
 onNews(news);
 show();

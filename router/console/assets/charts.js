@@ -1,5 +1,5 @@
 // Charts over time, mostly the last five minutes. All show the same time, and the cursor of one is that of all.
-import {clock, day, el, text} from './ui.js';
+import {clock, day, el, minute, text} from './ui.js';
 import {live} from './live.js';
 import {marks as marksOf} from './diary.js';
 
@@ -36,7 +36,7 @@ export function chart({layers, height, label, format, incrs = whole, source = li
       select: {show: false},
       scales: {x: {time: true, range: () => [data.from, data.to]}, y: {range: (_, __, max) => [0, top() ?? nice(max)]}},
       axes: [
-        {stroke: color('muted'), font, size: 26, grid: {show: false}, ticks: {show: false}, space: 90, values: times},
+        {stroke: color('muted'), font, size: 26, grid: {show: false}, ticks: {show: false}, space: 100, values: times},
         {stroke: color('muted'), font, size: 48, gap: 6, grid: {stroke: color('line'), width: 1}, ticks: {show: false}, space: 36, incrs, values: (_, all) => all.map(format)},
       ],
       // The highest sum is drawn first, and the lower ones on it.
@@ -105,7 +105,7 @@ function times(u, all) {
   const seconds = all.some((t) => t % 60);
   const {min, max} = u.scales.x;
   const edge = (max - min) * 28 / u.width; // half a text
-  const name = (at) => (max - min > 86_400 && clock(at) === '00:00:00' ? day(at) : clock(at).slice(0, seconds ? 8 : 5));
+  const name = (at) => (max - min > 86_400 && new Date(at).setHours(0, 0, 0, 0) === at ? day(at) : (seconds ? clock : minute)(at));
   return all.map((t) => (t < min + edge || t > max - edge ? '' : name(t * 1000)));
 }
 

@@ -1,5 +1,6 @@
 // The cluster: what is wrong, which node leads what, and how to move it.
 import {ask, count, el, json, keyed, say, text, trouble} from './ui.js';
+import {stopButton} from './sales.js';
 
 // doing says what is under way. Nodes that are awaited are a problem, and told as one.
 const doing = {
@@ -17,7 +18,7 @@ export function cluster() {
   const rows = el('tbody');
   return {
     title: 'Cluster', sku: '',
-    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Cluster')), problems, under,
+    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Cluster'), stopButton()), problems, under,
       el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Nodes and shards'}, el('table.matrix', {}, el('thead', {}, heads), rows)),
       el('p.legend', {}, el('span', {}, el('i.leads'), 'leads the shard'), el('span', {}, el('i.follows'), 'has a copy'), el('span', {}, el('i.behind'), 'is behind, by so many log entries'))),
     update(m) {
@@ -30,7 +31,7 @@ export function cluster() {
       keyed(heads, ['node', ...shards, 'do'], (h) => h.shard ?? h, (h) => {
         const term = el('span.note');
         return h.term === undefined ? {element: h === 'node' ? el('th', {scope: 'col'}, 'Node') : el('td')}
-          : {element: el('th', {scope: 'col'}, `Shard ${h.shard}`, term), update: (s) => text(term, s.idle ? 'not in use' : `term ${s.term}`)};
+          : {element: el('th', {scope: 'col'}, `Shard ${h.shard}`, term), update: (s) => text(term, s.idle ? 'not in use' : '')};
       });
       keyed(rows, nodes, (n) => n.id, (n) => row(n.id, m));
       for (const r of rows.kept.values()) r.fill(m);
@@ -41,7 +42,7 @@ export function cluster() {
 // row is a node, with a cell for each shard.
 function row(id) {
   const [state, address] = [el('span.state'), el('span.note')];
-  const drain = el('button', {onclick() {
+  const drain = el('button.as-admin', {onclick() {
     const {way} = drain;
     const out = way === 'drain';
     ask({
@@ -80,7 +81,7 @@ function row(id) {
 
 // cell is a node's replica of a shard. One that follows can be made to lead.
 function cell(node, number) {
-  const mark = el('button', {onclick: () => ask({
+  const mark = el('button.as-admin', {onclick: () => ask({
     title: `Let ${node} lead shard ${number}?`, text: 'Buyers wait for a moment while it changes hands.', send: 'Hand it over',
     done: async () => {
       await json('POST', `v1/cluster/shards/${number}/handoff?to=${encodeURIComponent(node)}`);
@@ -92,11 +93,11 @@ function cell(node, number) {
     const behind = replica ? shard.commit_index - replica.applied_index : 0;
     const leads = shard.leader === node;
     const kind = !shard.voters.includes(node) ? 'none' : !n.alive ? 'gone' : leads ? 'leads' : behind > 512 ? 'behind' : 'follows';
-    if (mark.className !== kind) mark.className = kind;
+    mark.className = `${kind} as-admin`;
     mark.hidden = kind === 'none';
     mark.disabled = leads || !n.alive;
     text(mark, kind === 'behind' ? count(behind) : '');
-    mark.title = {leads: `${node} leads shard ${number}, in term ${shard.term}`, follows: `Let ${node} lead shard ${number}`, behind: `${count(behind)} log entries behind`, gone: `${node} does not answer`, none: ''}[kind];
+    mark.title = {leads: `${node} leads shard ${number}`, follows: `Let ${node} lead shard ${number}`, behind: `${count(behind)} log entries behind`, gone: `${node} does not answer`, none: ''}[kind];
     if (mark.getAttribute('aria-label') !== mark.title) mark.setAttribute('aria-label', mark.title);
   }};
 }

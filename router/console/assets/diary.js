@@ -1,5 +1,5 @@
 // Who has changed what: as sentences, as a list, and as marks in charts.
-import {ask, attempt, count, csv, el, json, keyed, skuLink, stamp, text, units} from './ui.js';
+import {ask, attempt, count, csv, el, json, keyed, sheetTime, skuLink, stamp, text, units} from './ui.js';
 import {undo} from './actions.js';
 import {live} from './live.js';
 import {rulesInWords} from './rules.js';
@@ -10,12 +10,13 @@ const done = {
   restock: (n) => [`${units(n.detail?.quantity ?? 0)} came in`],
   adjust: (n) => [`corrected by ${count(n.detail?.delta ?? 0)}`], count: (n) => [`counted: ${count(n.detail?.counted ?? 0)}`],
   move: (n) => [`${units(n.detail?.quantity ?? 0)} moved to ${n.detail?.to_sku}`],
-  put_sku: (n) => [n.before ? 'new rules' : 'created'], patch_sku: (n) => [`new rules: ${changes(n)}`], release: () => ['units of a buyer freed'],
-  reset_buyer: () => ['limit of a buyer reset'], ship_sku: () => ['sold units shipped'], import_skus: (n) => [`${units((n.detail?.created ?? 0) + (n.detail?.changed ?? 0), 'SKU')} imported`], counts_batch: (n) => [`${units(n.detail?.counts ?? 0, 'SKU')} counted`],
-  change_skus: (n) => [many(n)], undo_change: (n) => [`undone for ${units(n.detail.changed, 'SKU')}`],
+  put_sku: (n) => [n.before ? `new rules: ${changes(n)}` : 'created'], patch_sku: (n) => [`new rules: ${changes(n)}`], release: () => ['units of a buyer freed'],
+  reset_buyer: () => ['limit of a buyer reset'], ship_sku: () => ['sold units shipped'], import_skus: (n) => [`${units((n.detail?.created ?? 0) + (n.detail?.changed ?? 0), 'SKU')} ${n.detail?.delivery ? `came in with the delivery ${n.detail.delivery}` : 'imported'}`], counts_batch: (n) => [`${units(n.detail?.counts ?? 0, 'SKU')} counted`],
+  change_skus: (n) => [many(n)], undo_change: (n) => [`undone: ${many(n)}`],
   stop_sales: (n) => [n.detail ? many(n) : 'all sales stopped', true], resume_sales: () => ['all sales resumed'],
   drain_node: (n) => [`${n.target.node} drained`], undrain_node: (n) => [`${n.target.node} taken back`], replace_node: (n) => [`${n.target.node} is replaced`], remove_node: (n) => [`${n.target.node} removed`],
   handoff_shard: (n) => [`shard ${n.target.shard} handed over`], put_token: (n) => [`token ${n.target.token} made or changed`], revoke_token: (n) => [`token ${n.target.token} revoked`],
+  delete_sku: () => ['deleted'], erase_buyer: () => ['a buyer forgotten'], split_cluster: () => ['all shards sell from now on'], upgrade_cluster: () => ['upgrade finished'],
   demo: (n) => [`${n.target.node}: ${n.target.what}, for the demo`],
   backup: () => ['backup taken'], restore: () => ['backup restored'],
 };
@@ -24,7 +25,7 @@ const changes = (n) => rulesInWords(Object.fromEntries(Object.keys({...n.before,
 
 // many says what was done with one SKU or many by one request.
 function many({detail: d}) {
-  const what = d.rules ? `new rules: ${rulesInWords(d.rules)}` : d.delta > 0 ? `${units(d.delta)} came in` : d.delta ? `corrected by ${count(d.delta)}` : d.sold_before ? 'sold units shipped' : d.paused ? 'paused' : 'resumed';
+  const what = d.rules ? `new rules: ${rulesInWords(d.rules)}` : d.delta > 0 ? `${units(d.delta)} came in${d.changed === 1 ? '' : ' for each'}` : d.delta ? `corrected by ${count(d.delta)}` : d.sold_before ? 'sold units shipped' : d.paused ? 'paused' : 'resumed';
   return d.changed === 1 ? what : `${units(d.changed, 'SKU')}: ${what}`;
 }
 
@@ -53,16 +54,18 @@ const id = (n) => n.at + n.request_id;
 export function notes() {
   const rows = el('tbody');
   const element = el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'What was changed'}, el('table.diary', {}, el('thead', {}, el('tr', {}, ...['When', 'What', 'SKU', 'Who'].map((t) => el('th', {scope: 'col'}, t)))), rows));
-  return {element, update(all) {
+  return {element, update(all, known = all) {
+    const undos = new Map(known.filter((n) => n.detail?.undo && !n.detail.refused).map((n) => [n.detail.undo, n.at]));
     element.hidden = !all.length;
-    keyed(rows, all, id, (n) => ({element: el('tr', {}, el('td', {}, stamp(n.at)), el('td', {}, told(n), back(n)),
+    const undone = (n) => n.detail?.id && undos.get(n.detail.id);
+    keyed(rows, all, (n) => id(n) + undone(n), (n) => ({element: el('tr', {}, el('td', {}, stamp(n.at)), el('td', {}, told(n), undone(n) ? el('span.note', {}, ` (undone at ${stamp(undone(n))})`) : back(n)),
       el('td', {}, ...named(n)), el('td', {}, !n.who || n.who === 'unknown' ? '–' : n.who))}));
   }};
 }
 
 // back offers to undo a change of many.
-const back = (n) => (/^(change_skus|stop_sales)$/.test(n.operation) && n.detail?.id ? el('button.no-print', {onclick: () => ask({
-  title: 'Undo this?', text: `${stamp(n.at)}, ${told(n)}. Rules that were changed again since stay as they are.`, send: 'Undo it', done: () => undo(n.detail.id),
+const back = (n) => (/^(change_skus|stop_sales)$/.test(n.operation) && n.detail?.id ? el('button.no-print.as-admin', {onclick: () => ask({
+  title: 'Undo this?', text: `${stamp(n.at)}, ${told(n)}. ${n.detail.rules ? 'Rules that were changed again since stay as they are.' : n.detail.delta ? 'Units that buyers have by now stay.' : `These SKUs ${n.detail.paused ? 'sell again' : 'are paused'}, whatever was done with them since.`}`, send: 'Undo it', done: () => undo(n.detail.id),
 })}, 'Undo') : null);
 
 // named is the first SKU of a note, and how many others there are.
@@ -73,7 +76,7 @@ function named(n) {
 }
 
 // save gives the user notes as a table.
-export const save = (all) => csv('diary.csv', ['at', 'operation', 'what', 'target', 'who', 'request_id'], all.map((n) => [n.at, n.operation, told(n), about(n), n.who, n.request_id]));
+export const save = (all) => csv('diary.csv', ['at', 'operation', 'what', 'target', 'who', 'request_id'], all.map((n) => [sheetTime(n.at), n.operation, told(n), about(n), n.who, n.request_id]));
 
 const [PAGE, SHOWN] = [1000, 200]; // notes that are read at once, and shown until more are asked for
 
@@ -86,10 +89,10 @@ export function diary() {
   const matching = () => all.filter((n) => `${told(n)} ${about(n)} ${n.who}`.toLowerCase().includes(search.value.trim().toLowerCase()));
   const show = () => {
     const some = matching();
-    list.update(some.slice(0, most));
+    list.update(some.slice(0, most), all);
     more.hidden = some.length <= most;
     const large = search.value.trim() ? all.filter(unnamed).length : 0;
-    text(found, large ? `${units(large, 'change')} of more than 100 SKUs may be about it too: search for “SKUs”.` : some.length ? '' : next === null ? 'Nobody has changed anything like that within 60 days.' : 'Looking further back …');
+    text(found, large ? `${units(large, 'change')} of more than 100 SKUs may be about it too: search for “SKUs”.` : some.length ? '' : next === null ? `Nobody has changed anything${search.value.trim() ? ' like that' : ''} within 60 days.` : 'Looking further back …');
   };
   // older reads on, one page after the other, for as long as it is wanted.
   let reading;

@@ -114,7 +114,8 @@ function outcome(s, words) {
 // inWords replaces the parameters that a problem names by what can be chosen here.
 function inWords(detail) {
   return detail
-    .replace(/choose with columns=on_hand=.*?(?=\. |\.?$)/g, 'say below that it has the units in the house')
+    .replace(/several columns that may be on_hand/, 'several columns that may have the stock')
+    .replace(/if it is a count, choose with columns=.*?(?=\. |\.?$)/g, 'if it is a count, say below that it has the units in the house')
     .replace(/choose with .*?(?=\. |\.?$)/g, 'choose below')
     .replace(/Import with existing=.*$/, 'To change it, choose below what to take from the file.')
     .replace(/: make a new one with dry_run=1/, '')

@@ -45,7 +45,7 @@ async function read(sku, signal) {
     try {
       const answer = await request('GET', `console/stream${sku ? `?sku=${encodeURIComponent(sku)}` : ''}`, {signal, headers: {Accept: 'text/event-stream'}});
       for await (const moment of lines(answer)) {
-        take(moment);
+        take({...moment, asked: sku});
         pause = 250;
       }
     } catch (error) { // it is tried again; that the data are old is said

@@ -1,10 +1,12 @@
 // The first page: the SKU that sells most, what is asked for, how fast it is answered, and whether
 // every unit is accounted for.
-import {REFRESH, attempt, clock, count, duration, el, json, keyed, rate, request, skuLink, text, units} from './ui.js';
+import {attempt, clock, count, duration, el, keyed, rate, request, skuLink, text, units} from './ui.js';
 import {live, watch} from './live.js';
 import {chart, legend} from './charts.js';
 import {buttons, single} from './actions.js';
 import {link} from './after.js';
+import {inShort, sales} from './totals.js';
+import {stopButton} from './sales.js';
 import {curve, hero, list} from './stock.js';
 
 const asked = [
@@ -50,6 +52,9 @@ export function sale() {
   const others = list();
   const also = el('section', {}, el('h2', {}, 'Also on sale'), others.element);
   const calm = quiet();
+  const day = el('span');
+  const together = el('p.together', {}, day, ' ', el('a', {href: '#/totals'}, 'All totals'), stopButton());
+  const stop = sales({}, 15_000, ({data}) => text(day, `Last 24 hours: ${data.length ? inShort(data) : 'nothing was asked for.'}`));
   const selling = el('div', {hidden: true}, top.element,
     el('div.wide-and-side', {}, el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, whole)), el('div.side', {}, promise.element, who.element)),
     el('div.halves', {}, requests.element, times.element), also);
@@ -64,9 +69,9 @@ export function sale() {
     return !stays || m.name === shown;
   };
   return {
-    title: 'Sale', sku: '', element: el('div', {}, selling, calm.element),
+    title: 'Sale', sku: '', element: el('div', {}, together, selling, calm.element),
     update(m) {
-      if (!keeps(m)) return;
+      if (!shown && m.asked || !keeps(m)) return; // the first may be that of the page before
       const turned = Boolean(shown) && m.name !== shown;
       if (m.name !== shown) [shown, until] = [m.name, Date.now() + STAY];
       selling.hidden = !m.sku;
@@ -81,56 +86,17 @@ export function sale() {
       also.hidden = !rest.length;
       others.update(rest);
     },
-    close() { [through, requests, times].forEach((c) => c.close()); },
+    close() { stop(); [through, requests, times].forEach((c) => c.close()); },
   };
 }
 
-// quiet is what there is to see when nothing sells: what could, and how to begin.
+// quiet is what there is to see when nothing sells.
 function quiet() {
-  const rows = el('ul.ready');
-  const try1 = el('pre', {tabIndex: 0});
-  const who = nodes();
-  const ready = el('div', {hidden: true}, el('h2', {}, 'Ready to sell'), rows, el('p', {}, 'Reserve one from a terminal:'), try1);
-  const over = el('ul.ready');
-  const sold = el('div', {hidden: true}, el('h2', {}, 'Sold or held'), over);
-  const none = el('p', {hidden: true}, 'There are no SKUs yet. ', el('a', {href: '#/skus'}, 'Make the first one'), '.');
   const [title, why] = [el('h1', {}, 'Loading …'), el('p')];
-  let asked = 0; // when
-  return {
-    element: el('div.wide-and-side', {}, el('section.empty', {}, title, why, sold, ready, none), who.element),
-    async update(m) {
-      who.update(m);
-      if (m.uncounted) {
-        text(title, 'What sells can’t be counted');
-        text(why, `Just now ${m.uncounted}. The sale shows here again as soon as it can be read.`);
-        ready.hidden = none.hidden = sold.hidden = true;
-        asked = 0;
-      }
-      if (m.uncounted || Date.now() - asked < 3 * REFRESH) return;
-      asked = Date.now();
-      try {
-        const {data} = await json('GET', 'v1/skus?limit=1000&with=available');
-        const gone = (s) => s.on_hand - s.safety_stock - (s.available ?? 0);
-        const most = data.filter((s) => gone(s) > 0).sort((a, b) => gone(b) - gone(a)).slice(0, 5);
-        keyed(over, most, (s) => s.sku, ({sku}) => {
-          const n = el('span');
-          return {element: el('li', {}, el('a', {href: link(sku)}, `The sale of ${sku}`), n), update: (s) => text(n, `${count(gone(s))} of ${units(s.on_hand)}`)};
-        });
-        sold.hidden = !most.length;
-        const some = data.filter((s) => s.available).slice(0, 8);
-        const first = some[0] ?? data[0];
-        keyed(rows, some, (s) => s.sku, ({sku}) => {
-          const left = el('span');
-          return {element: el('li', {}, el('a', {href: skuLink(sku)}, sku), left), update: (s) => text(left, `${units(s.available ?? 0)} for sale`)};
-        });
-        text(title, 'Nothing sells at the moment');
-        text(why, 'As soon as a SKU is asked for, its sale shows here by itself.');
-        none.hidden = data.length > 0;
-        ready.hidden = !some.length;
-        text(try1, `curl ${location.protocol}//${m.cluster.nodes.find((n) => n.alive)?.http}/v1/reservations -H 'Content-Type: application/json' -d '{"sku":"${first?.sku}","quantity":1}'`);
-      } catch { asked = 0; /* the next second may be better */ }
-    },
-  };
+  return {element: el('section.empty', {}, title, why, el('p', {}, el('a', {href: '#/skus'}, 'All SKUs'))), update(m) {
+    text(title, m.uncounted ? 'What sells can’t be counted' : 'Nothing sells at the moment');
+    text(why, m.uncounted ? `Just now ${m.uncounted}. The sale shows here again as soon as it can be read.` : 'As soon as a SKU is asked for, its sale shows here by itself.');
+  }};
 }
 
 // audit shows the two promises: nothing is sold twice, and nothing is left lying about.
@@ -144,6 +110,7 @@ function audit() {
       text(e, m.busy.length ? count(n) : '–');
       e.className = n ? 'bad' : '';
     }
+    element.classList.toggle('fine', !sum('oversold') && !sum('stranded'));
     text(how, m.busy.length
       ? `Every unit of ${m.busy.length === 1 ? 'the SKU' : `the ${m.busy.length} SKUs`} on sale is counted each second, in all shards.`
       : m.uncounted ? `Nothing can be counted: ${m.uncounted}.` : 'Every unit that sells is counted each second. Just now nothing sells.');
@@ -158,7 +125,7 @@ function nodes() {
     hint.hidden = !m.demo;
     keyed(rows, m.cluster.nodes, (n) => n.id, (node) => {
       const [role, name] = [el('span.role'), el('b', {}, node.id)];
-      const button = el('button', {hidden: true, onclick: () => attempt(button, () => request('POST', `v1/demo/${node.id}/${button.doing}`))});
+      const button = el('button.as-admin', {hidden: true, onclick: () => attempt(button, () => request('POST', `v1/demo/${node.id}/${button.doing}`))});
       return {element: el('li', {}, name, role, button), update(n) {
         const leads = live.moment.cluster.shards.filter((s) => s.leader === n.id && !s.idle).length;
         text(role, n.alive ? `leads ${units(leads, 'shard')}` : 'does not answer');

@@ -1,5 +1,5 @@
 // Stopping all sales, and the red line that says so on every page.
-import {ask, el, json, say, stamp, text} from './ui.js';
+import {ask, el, json, say, soon, text} from './ui.js';
 import {tell} from './actions.js';
 
 async function set(what, done) {
@@ -10,12 +10,12 @@ async function set(what, done) {
   dispatchEvent(new Event('changed'));
 }
 
-export const stopButton = () => el('button', {onclick: () => ask({
+export const stopButton = () => el('button.as-admin.stop', {onclick: () => ask({
   title: 'Stop all sales?', text: 'Nobody can reserve any SKU until somebody resumes. What buyers hold they can still pay.', send: 'Stop all sales', done: () => set('stop', 'All sales are stopped'),
 })}, 'Stop all sales');
 
 const said = el('b');
-const line = el('p.stopped', {hidden: true, role: 'alert'}, said, el('button', {onclick: () => ask({
+const line = el('p.stopped', {hidden: true, role: 'alert'}, said, el('button.as-admin', {onclick: () => ask({
   title: 'Resume all sales?', text: 'SKUs that were paused themselves stay paused.', send: 'Resume all sales', done: () => set('resume', 'Sales are resumed'),
 })}, 'Resume'));
 document.querySelector('header').append(line);
@@ -23,5 +23,5 @@ document.querySelector('header').append(line);
 // showStop shows since when all sales are stopped, or nothing.
 export function showStop(/** @type {{since: string, by: string} | null | undefined} */ s) {
   line.hidden = !s;
-  if (s) text(said, `All sales are stopped, since ${stamp(s.since).slice(0, -3)}${s.by === 'unknown' ? '' : `, by ${s.by.replace(/^token /, '')}`}.`);
+  if (s) text(said, `All sales are stopped, since ${soon(s.since)}${s.by === 'unknown' ? '' : `, by ${s.by.replace(/^token /, '')}`}.`);
 }

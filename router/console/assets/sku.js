@@ -57,7 +57,7 @@ function buckets() {
   arcs.setAttribute('aria-hidden', 'true');
   arcs.setAttribute('class', 'arcs');
   const moves = el('ol.moves');
-  const element = el('section.shards', {}, el('h2', {}, 'Shards'),
+  const element = el('details.shards', {}, el('summary', {}, 'Shards'),
     el('p.note', {}, 'Each shard sells its part. Where units run short, the others hand some over.'),
     el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Units by shard'}, el('div.field-of-shards', {}, arcs, columns)), moves);
   let before = null;
@@ -109,16 +109,17 @@ function arc(svg, columns, {from, to}, moved) {
 function policy(name) {
   const list = el('dl.policy');
   let now;
-  const edit = el('button', {onclick: () => ask(rules(name, now))}, 'Change the rules');
+  const edit = el('button.as-admin', {onclick: () => ask(rules(name, now))}, 'Change the rules');
   return {element: el('section', {}, el('h2', {}, 'Rules'), list, el('p.actions', {}, edit)), update(sku) {
     now = sku;
     const limit = (n) => (n ? count(n) : 'no limit');
     const rows = [
       ['Per reservation', limit(sku.max_per_reservation)], ['Per buyer', limit(sku.max_per_buyer) + (sku.limit_group ? ` of all in the group ${sku.limit_group}` : '')],
       ['Held for', duration(1000 * sku.default_ttl_seconds)], ['Kept back', count(sku.safety_stock)],
-      ['Sold before it is there', count(sku.backorder_limit)], ['Runs low at', sku.low_at ? count(sku.low_at) : 'not told'],
-      ['Paid late', sku.late_confirm === 'retake' ? 'sold, if there are units' : 'refused'],
+      ['Who pays after the hold', sku.late_confirm === 'retake' ? 'gets units, if some are left' : 'is refused'],
     ];
+    if (sku.backorder_limit) rows.push(['Pre-orders', `up to ${count(sku.backorder_limit)}`]);
+    if (sku.low_at) rows.push(['The shop is warned', `with ${count(sku.low_at)} left`]);
     if (sku.max_hold_seconds) rows.push(['Held at most, with extensions', duration(1000 * sku.max_hold_seconds)]);
     if (sku.backordered) rows.push(['Still to come for buyers', count(sku.backordered)]);
     if (sku.expected_at) rows.push(['More expected', when(sku.expected_at)]);
@@ -141,8 +142,8 @@ function rules(name, sku) {
     title: `Rules of ${name}`, send: 'Save', text: 'An empty field is no limit and no time. Without “Seconds held” units are held for 600.',
     fields: [el('div.pairs', {}, number('Units per reservation', 'max_per_reservation'), number('Units per buyer', 'max_per_buyer'),
       number('Seconds held', 'default_ttl_seconds'), number('Units kept back', 'safety_stock'),
-      number('Sold before it is there', 'backorder_limit'), moment('More expected', 'expected_at'), moment('Opens', 'sale_starts_at'), moment('Ends', 'sale_ends_at'),
-      number('Runs low at', 'low_at'), number('Seconds held at most', 'max_hold_seconds'),
+      number('Pre-orders', 'backorder_limit', 'Units that may be sold before they are there.'), moment('More expected', 'expected_at'), moment('Opens', 'sale_starts_at'), moment('Ends', 'sale_ends_at'),
+      number('Runs low at', 'low_at', 'With so few left the shop is warned.'), number('Seconds held at most', 'max_hold_seconds'),
       field('Name of the product', {name: 'name', maxLength: 200, value: named}),
       field('Group that shares the units per buyer', {name: 'limit_group', maxLength: 48, value: sku.limit_group ?? ''}))],
     done: async ({name: product, ...values}) => {
@@ -164,7 +165,8 @@ function held(name) {
   const more = el('button', {hidden: true, type: 'button', onclick: () => attempt(more, () => find(more.cursor))}, 'Show more');
   const search = el('button.main', {}, 'Find');
   const form = el('form.search', {onsubmit(event) { event.preventDefault(); attempt(search, () => find()); }},
-    field('Buyer', {name: 'buyer', maxLength: 128}), field('Idempotency-Key', {name: 'key', maxLength: 128}), field('Older than, in seconds', {name: 'older_than', type: 'number', min: 0}), search);
+    field('Buyer', {name: 'buyer', maxLength: 128}), search,
+    el('details', {}, el('summary', {}, 'More'), field('Idempotency-Key', {name: 'key', maxLength: 128}, 'With its buyer, if it has one.'), field('Older than, in seconds', {name: 'older_than', type: 'number', min: 0})));
   const find = async (cursor = '') => {
     const query = new URLSearchParams({limit: 25});
     for (const [key, value] of new FormData(form)) if (value) query.set(key, value);
@@ -176,11 +178,11 @@ function held(name) {
     table.hidden = !rows.children.length;
     text(found, rows.children.length ? `${units(rows.children.length, 'open reservation')}, the oldest first.` : 'No open reservation is like that.');
   };
-  return {element: el('section', {}, el('h2', {}, 'Open reservations'), el('p.note', {}, 'A key is found together with its buyer, if the reservation has one.'), form, found, el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Open reservations'}, table), more)};
+  return {element: el('section', {}, el('h2', {}, 'Open reservations'), form, found, el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Open reservations'}, table), more)};
 }
 
 function row(name, r) {
-  const free = el('button', {onclick: () => release(r, name, () => free.replaceWith('freed'))}, 'Free');
+  const free = el('button.as-admin', {onclick: () => release(r, name, () => free.replaceWith('freed'))}, 'Free');
   const left = Date.parse(r.expires_at) - Date.now();
   const here = r.lines.filter((l) => l.sku === name).reduce((n, l) => n + l.quantity, 0);
   return el('tr', {}, el('td', {}, stamp(r.created_at)), el('td', {}, left > 1000 ? duration(1000 * Math.round(left / 1000)) : 'now'),

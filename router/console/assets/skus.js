@@ -1,5 +1,5 @@
 // All SKUs, a page at a time: search and filters, several at once, new ones, and many from a file.
-import {REFRESH, ask, attempt, clock, count, download, el, field, json, keyed, newKey, rate, request, skuLink, skuPath, stamp, text, units, when} from './ui.js';
+import {REFRESH, ask, attempt, count, download, el, field, json, keyed, newKey, rate, request, skuLink, skuPath, soon, text, units, when} from './ui.js';
 import {buttons, single} from './actions.js';
 import {importer} from './import.js';
 import {live} from './live.js';
@@ -9,12 +9,13 @@ import {onWall} from './wall.js';
 const PAGE = 100; // rows, until more are asked for
 const RECOUNT = 30_000; // milliseconds after which all pages are counted again
 const PACE = 300_000; // milliseconds over which the pace is measured
+const LEAST = 20; // units: with fewer it says too little
 const BUSY = 'busy'; // no filter of the API, but its list of what sells now
 const FILTERS = {
-  '': 'All SKUs', [BUSY]: 'Selling now', 'not_paused,not_opens,not_sold_out': 'Not paused, open, in stock', paused: 'Paused', sold_out: 'Sold out', opens: 'Opens later', not_opens: 'Does not open later',
+  '': 'All SKUs', [BUSY]: 'Selling now', 'not_paused,not_opens,not_sold_out': 'Not paused, open, in stock', paused: 'Paused', sold_out: 'Sold out', opens: 'Opens later', not_opens: 'Already open',
   ends: 'With an end', not_ends: 'Without an end', limited: 'With a limit', not_limited: 'Without a limit',
 };
-const COLUMNS = ['SKU', 'For sale', 'State', 'Opens', 'Ends', 'Limit', 'A minute', 'Gone at'];
+const COLUMNS = ['SKU', 'For sale', 'State', 'Opens', 'Ends', 'Limit', 'Taken a minute', 'Gone at'];
 
 export function skus() {
   const known = new Map(); // by name: {seen: [[when, units for sale]], pace, gone}
@@ -30,9 +31,12 @@ export function skus() {
   const found = el('p.note', {role: 'status'}, 'Loading …');
   const rows = el('tbody');
   const pick = (some, on) => {
-    if (whole) for (const s of list.rows) chosen.set(s.sku, s);
-    whole = null;
-    for (const s of some) if (on) chosen.set(s.sku, s); else chosen.delete(s.sku);
+    if (some === list.rows && !on) whole = null;
+    for (const s of some) {
+      if (whole) whole.except[on ? 'delete' : 'add'](s.sku);
+      else if (on) chosen.set(s.sku, s);
+      else chosen.delete(s.sku);
+    }
     choice();
   };
   const every = el('input', {type: 'checkbox', ariaLabel: 'Choose all that are shown', onchange: () => pick(list.rows, every.checked)});
@@ -40,28 +44,29 @@ export function skus() {
   const more = el('button', {hidden: true, onclick() { most += PAGE; refresh(); }}, 'Show more');
   const act = buttons(['Restock', 'Limit', 'Opens', 'Ends', 'Shipped']);
   const many = el('b');
-  const all = el('button', {onclick() { chosen.clear(); whole = {asked: list.asked, total: list.total}; choice(); }});
+  const all = el('button', {onclick() { chosen.clear(); whole = {asked: list.asked, total: list.total, except: new Set()}; choice(); }});
   const wall = el('button', {onclick() { location.hash = onWall([...chosen.keys()]); }}, 'To the wall');
   const bar = el('div.chosen', {hidden: true}, many, all, act.element, wall, el('button', {onclick() { whole = null; chosen.clear(); choice(); }}, 'Choose none'));
 
+  const isChosen = (s) => (whole ? !whole.except.has(s.sku) : chosen.has(s.sku));
   // choice shows what is chosen. The buttons act on just so many: if the selection has others by then, nothing is done.
   const choice = () => {
-    keyed(rows, list.rows, (s) => s.sku, (s) => row(s.sku, known, () => Boolean(whole) || chosen.has(s.sku), pick));
-    const n = whole?.total ?? chosen.size;
+    keyed(rows, list.rows, (s) => s.sku, (s) => row(s.sku, known, () => isChosen(s), pick));
+    const n = whole ? whole.total - whole.except.size : chosen.size;
     bar.hidden = !n;
-    every.checked = list.rows.length > 0 && (Boolean(whole) || list.rows.every((s) => chosen.has(s.sku)));
+    every.checked = list.rows.length > 0 && list.rows.every(isChosen);
     all.hidden = Boolean(whole) || !every.checked || !list.more || !list.total || JSON.stringify(selection()) !== JSON.stringify(list.asked);
     wall.hidden = Boolean(whole);
     text(all, `Choose all ${count(list.total ?? 0)}`);
     text(many, `${units(n, 'SKU')} chosen`);
-    const select = whole ? {...whole.asked, all: !Object.keys(whole.asked).length, expect: n} : {skus: [...chosen.keys()]};
+    const select = whole ? {...whole.asked, all: !Object.keys(whole.asked).length, without: [...whole.except], expect: n} : {skus: [...chosen.keys()]};
     act.update(n === 1 && !whole ? single([...chosen.values()][0]) : {name: units(n, 'SKU'), select});
   };
   const show = () => {
     choice();
     [table.hidden, more.hidden] = [!list.rows.length, !list.more];
     const none = list.asked.top ? 'Nothing sells at the moment.' : Object.keys(list.asked).length ? 'No SKU is like that.' : 'There are no SKUs yet. Make one, or drop a file here.';
-    const of = list.more ? `The first ${count(list.rows.length)} of ${list.total === null ? 'more SKUs' : units(list.total, 'SKU')}.` : `${units(list.rows.length, 'SKU')}.`;
+    const of = list.more ? `The first ${count(list.rows.length)}${list.total === null ? ', counting the others …' : ` of ${units(list.total, 'SKU')}.`}` : `${units(list.rows.length, 'SKU')}.`;
     text(found, list.rows.length ? of + (list.asked.top ? ' What runs out next is on top.' : '') : none);
   };
   const refresh = async () => {
@@ -86,17 +91,17 @@ export function skus() {
   addEventListener('changed', changed);
 
   const file = el('input', {type: 'file', accept: '.csv,.tsv,.txt,.xlsx,.json,.ndjson,.jsonl', hidden: true, onchange: () => { if (file.files[0]) take(file.files[0]); file.value = ''; }});
-  const choose = el('button', {onclick: () => file.click()}, 'Import a file');
+  const choose = el('button.as-admin', {onclick: () => file.click()}, 'Import a file');
   const imported = importer(changed);
   const take = (given) => attempt(choose, () => imported.plan(given));
   const save = el('button', {onclick: () => attempt(save, async () => {
-    download('skus.csv', await (await request('GET', `v1/skus?${new URLSearchParams(filter.value === BUSY ? {} : selection())}`, {headers: {Accept: 'text/csv'}})).blob());
+    download('skus.csv', await (await request('GET', `v1/skus?${new URLSearchParams({...(filter.value !== BUSY && selection()), time_zone: Intl.DateTimeFormat().resolvedOptions().timeZone})}`, {headers: {Accept: 'text/csv'}})).blob());
   })}, 'Export');
   const element = el('div.droppable', {
     ondragover(event) { event.preventDefault(); element.classList.add('over'); },
     ondragleave(event) { if (event.target === element) element.classList.remove('over'); },
     ondrop(event) { event.preventDefault(); element.classList.remove('over'); if (event.dataTransfer.files[0]) take(event.dataTransfer.files[0]); },
-  }, el('div.headline', {}, el('h1', {}, 'SKUs'), el('button', {onclick: create}, 'New SKU'), choose, el('a', {href: 'console/template.xlsx', download: 'skus.xlsx'}, 'Template'), save, stopButton(), file),
+  }, el('div.headline', {}, el('h1', {}, 'SKUs'), el('button.as-admin', {onclick: create}, 'New SKU'), choose, el('a', {href: 'console/template.xlsx', download: 'skus.xlsx'}, 'Template'), save, stopButton(), file),
   imported.element, el('div.finder', {}, search, filter, found), el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'All SKUs'}, table), more, bar,
   el('p.note.aside', {}, 'Drop the stock export of a shop, a spreadsheet or JSON anywhere on this page: first you see what it would do.'));
   refresh();
@@ -131,15 +136,18 @@ async function pages(asked, most) {
   return {rows, more: cursor !== null};
 }
 
-// measure notes how many units there are, and from that when the last one goes.
+// measure notes how many units there are, and from that when the last one goes: as the nodes do for what sells most, whose word goes first.
+// Times in which units came in, left or were corrected don't count.
 function measure(known, s) {
   const k = known.get(s.sku) ?? {seen: []};
   const now = Date.now();
-  k.seen.push([now, s.available ?? 0]);
-  while (k.seen[0][0] < now - PACE) k.seen.shift();
-  const went = k.seen.reduce((n, [, left], i) => n + Math.max(0, i && k.seen[i - 1][1] - left), 0); // what came in is no pace
-  k.pace = now - k.seen[0][0] > 1000 ? 60_000 * went / (now - k.seen[0][0]) : null;
-  k.gone = k.pace && s.available && !s.paused ? now + 60_000 * s.available / k.pace : null;
+  k.seen.push({at: now, left: s.available ?? 0, of: s.on_hand - s.safety_stock});
+  while (k.seen[0].at < now - PACE) k.seen.shift();
+  const steps = k.seen.slice(1).map((b, i) => [k.seen[i], b]).filter(([a, b]) => a.of === b.of && a.left);
+  const [went, span] = [steps.reduce((n, [a, b]) => n + a.left - b.left, 0), steps.reduce((n, [a, b]) => n + b.at - a.at, 0)];
+  k.pace = span > 1000 && went > 0 ? 60_000 * went / span : null;
+  const told = live.moment?.busy.find((b) => b.sku === s.sku)?.gone_at;
+  k.gone = state(s) !== 'on sale' ? null : told ? Date.parse(told) : went >= LEAST && k.pace ? now + 60_000 * s.available / k.pace : null;
   known.set(s.sku, k);
 }
 
@@ -172,11 +180,11 @@ function row(sku, known, isChosen, pick) {
     text(of, ` of ${count(s.on_hand)}`);
     text(how, state(s));
     for (const [cell, at] of [[opens, s.sale_starts_at], [ends, s.sale_ends_at]]) {
-      text(cell, at ? stamp(at).replace(/:00$/, '') : '–');
+      text(cell, at ? soon(at) : '–');
       cell.title = at ? when(at) : '';
     }
     text(limit, [s.max_per_buyer && `${count(s.max_per_buyer)} a buyer`, s.max_per_reservation && `${count(s.max_per_reservation)} an order`].filter(Boolean).join(', ') || '–');
     text(pace, k.pace ? rate(k.pace) : '–');
-    text(gone, k.gone && k.gone < Date.now() + 86_400_000 ? clock(k.gone).slice(0, 5) : '–');
+    text(gone, k.gone && k.gone < Date.now() + 86_400_000 ? soon(k.gone) : '–');
   }};
 }

@@ -1,5 +1,5 @@
 // What there is of one SKU: the number that matters, a bar of all units, and the curve.
-import {brief, count, duration, el, keyed, rate, skuLink, text} from './ui.js';
+import {brief, count, duration, el, keyed, rate, skuLink, soon, text} from './ui.js';
 import {age, live} from './live.js';
 import {chart} from './charts.js';
 
@@ -20,6 +20,9 @@ export function bar(kind = 'bar') {
   }};
 }
 
+// stateOf says how the sale stands. When it will be gone is a time of day, unless that is within minutes.
+const stateOf = (m) => (Date.parse(m.gone_at) - Date.parse(m.at) > 120_000 ? `Gone at about ${soon(m.gone_at)}` : m.state);
+
 // hero is the head of a page about one SKU, with what can be done beside the number.
 export function hero(title, actions = null) {
   const number = el('b.number');
@@ -36,7 +39,7 @@ export function hero(title, actions = null) {
     text(number, count(sku.available));
     number.style.setProperty('--length', number.textContent.length); // it must fit
     text(unit, sku.components ? 'for sale' : sku.backorder_limit ? `for sale, also ahead; ${count(sku.on_hand)} in the house` : `for sale, of ${count(sku.on_hand)}`);
-    text(how, age() ? `Counted ${duration(age())} ago: ${live.moment.uncounted}` : live.moment.state);
+    text(how, age() ? `Counted ${duration(age())} ago: ${live.moment.uncounted}` : stateOf(live.moment));
     all.element.hidden = legend.hidden = Boolean(sku.components);
     all.update(sku);
     parts.forEach((p, i) => {
@@ -57,7 +60,7 @@ export function curve(height = 310) {
 
 // list shows SKUs that sell, one a line.
 export function list() {
-  const element = el('ul.skus');
+  const element = Object.assign(el('ul.skus'), {lingers: true});
   return {element, update(busy) {
     keyed(element, busy, (s) => s.sku, (s) => {
       const b = bar('thin');
@@ -65,7 +68,7 @@ export function list() {
       return {element: el('li', {}, el('a', {href: skuLink(s.sku)}, s.sku), b.element, left, speed), update(now) {
         b.update(now);
         text(left, `${count(now.available)} for sale`);
-        text(speed, `${rate(now.rate)} wanted a second`);
+        text(speed, now.gone_at ? `gone at ${soon(now.gone_at)}` : `${rate(now.rate)} wanted a second`);
       }};
     });
   }};

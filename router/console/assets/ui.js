@@ -22,22 +22,28 @@ export function text(e, value) {
 }
 
 // keyed shows items in a container, one element each. An element stays with its item, and with it
-// the focus and what is typed.
+// the focus and what is typed. In a container that lingers the row with the focus stays even without its item.
 export function keyed(container, items, key, make) {
   const there = container.kept ??= new Map();
   const wanted = new Set(items.map(key));
-  for (const [k, row] of there) if (!wanted.has(k)) { row.element.remove(); there.delete(k); }
+  const focus = container.contains(document.activeElement) ? document.activeElement : null;
+  for (const [k, row] of there) {
+    if (wanted.has(k) || container.lingers && row.element.contains(focus)) continue;
+    row.element.remove();
+    there.delete(k);
+  }
   items.forEach((item, i) => {
     let row = there.get(key(item));
     if (!row) there.set(key(item), row = make(item));
     row.update?.(item);
     if (container.children[i] !== row.element) container.insertBefore(row.element, container.children[i] ?? null);
   });
+  if (focus?.isConnected && focus !== document.activeElement) focus.focus({preventScroll: true}); // its row has moved
 }
 
-const whole = new Intl.NumberFormat('en');
-const short = new Intl.NumberFormat('en', {notation: 'compact'});
-const tenth = new Intl.NumberFormat('en', {maximumFractionDigits: 1, minimumFractionDigits: 1});
+const whole = new Intl.NumberFormat();
+const short = new Intl.NumberFormat(undefined, {notation: 'compact'});
+const tenth = new Intl.NumberFormat(undefined, {maximumFractionDigits: 1, minimumFractionDigits: 1});
 
 export const count = (n) => whole.format(Math.round(n));
 export const brief = (n) => short.format(n); // 24K
@@ -56,8 +62,10 @@ export function duration(ms) {
   return `${Math.round(s / 86400)} days`;
 }
 
-const [clocks, days] = [new Intl.DateTimeFormat('en-GB', {timeStyle: 'medium'}), new Intl.DateTimeFormat('en-GB', {day: 'numeric', month: 'short'})];
+const [clocks, days] = [new Intl.DateTimeFormat(undefined, {timeStyle: 'medium'}), new Intl.DateTimeFormat(undefined, {day: 'numeric', month: 'short'})];
 export const clock = (at) => clocks.format(new Date(at));
+const minutes = new Intl.DateTimeFormat(undefined, {timeStyle: 'short'});
+export const minute = (/** @type {number | string} */ at) => minutes.format(new Date(at));
 
 // local is a time as a field for times wants it.
 export function local(at) {
@@ -69,15 +77,22 @@ export const day = (at) => days.format(new Date(at)) + (new Date(at).getFullYear
 
 // when is a time that nobody can misread: with the month in letters, and the zone.
 export const when = (at) => moments[Math.sign(new Date(at).getSeconds())].format(new Date(at));
-const moments = [undefined, '2-digit'].map((second) => new Intl.DateTimeFormat('en-GB', {weekday: 'short', day: 'numeric', month: 'short', year: 'numeric', hour: '2-digit', minute: '2-digit', second, timeZoneName: 'short'}));
+const moments = [undefined, '2-digit'].map((second) => new Intl.DateTimeFormat(undefined, {weekday: 'short', day: 'numeric', month: 'short', year: 'numeric', hour: '2-digit', minute: '2-digit', second, timeZoneName: 'short'}));
 
 // stamp is a time with its day, unless that is today.
-export const stamp = (at) => (new Date(at).toDateString() === new Date().toDateString() ? '' : `${day(at)}, `) + clock(at);
+export const stamp = (at, time = clock) => (new Date(at).toDateString() === new Date().toDateString() ? '' : `${day(at)}, `) + time(at);
+
+// soon is stamp to the minute.
+export const soon = (/** @type {number | string} */ at) => stamp(at, minute);
+
+// sheetTime is a time of this zone as spreadsheets take it in any language.
+export const sheetTime = (/** @type {string} */ at) => at && local(at).replace('T', ' ');
 
 // csv gives the user a table as a file. A cell that a spreadsheet would take for a formula is marked as text.
 export function csv(name, head, rows) {
-  const cell = (v) => `"${String(v).replace(/^(?=[=+@\t\r]|-\D)/, "'").replaceAll('"', '""')}"`;
-  download(name, new Blob(['\ufeff', [head, ...rows].map((r) => r.map(cell).join(',')).join('\r\n')], {type: 'text/csv'}));
+  const cell = (v) => (typeof v === 'number' ? v : `"${String(v).replace(/^(?=[=+@\t\r]|-\D)/, "'").replaceAll('"', '""')}"`);
+  const separator = tenth.format(0.5).includes(',') ? ';' : ','; // as the spreadsheets of this language want it
+  download(name, new Blob(['\ufeff', [head, ...rows].map((r) => r.map(cell).join(separator)).join('\r\n')], {type: 'text/csv'}));
 }
 
 // download gives the user a file.
@@ -90,7 +105,7 @@ export function download(name, content) {
 // trouble is what is wrong, since when, and what ends it.
 export function trouble(p) {
   const command = p.command && !p.demo ? [p.nodes ? ` On ${p.nodes.join(' and ')}: ` : ' ', el('code', {}, p.command)] : [];
-  const more = p.runbook && !p.plain ? [' ', el('a', {href: `console/runbooks/${p.runbook}.md`}, 'What to do')] : [];
+  const more = p.runbook && !p.plain ? [' ', el('a', {href: `#/docs/runbooks/${p.runbook}`}, 'What to do')] : [];
   return [el('b', {}, p.what), p.since ? ` Since ${stamp(p.since)}.` : '', ` ${p.do}`, ...command, ...more];
 }
 
@@ -140,7 +155,7 @@ async function refusal(answer) {
 // sentence is what a problem says: what is wrong with each field, or else its detail.
 export function sentence(problem) {
   const fields = (problem.errors ?? []).map((e) => `${(e.pointer ?? e.parameter ?? e.header).replace(/^\//, '')} ${e.detail}.`.trim());
-  return fields.length ? fields.join(' ') : problem.detail?.replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g, stamp) ?? problem.title;
+  return fields.length ? fields.join(' ') : problem.detail?.replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g, (at) => stamp(at)) ?? problem.title;
 }
 
 // lines gives the documents of an answer that has one on each line, as they come.
@@ -171,7 +186,8 @@ export function askToken(why = '', wanted = false) {
     dialog.addEventListener('close', () => {
       declined = dialog.returnValue !== 'in';
       if (!declined) sessionStorage.setItem('token', input.value.trim());
-      document.getElementById('sign-in').hidden = false;
+      document.getElementById('sign-in').hidden = !declined;
+      if (!declined) dispatchEvent(new Event('signed'));
       asking = undefined;
       done(!declined);
     }, {once: true});

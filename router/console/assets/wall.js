@@ -1,37 +1,69 @@
 // For a screen on the wall: some SKUs, as large as they fit, and nothing to click.
-import {attempt, count, el, json, keyed, newKey, say, skuPath, text} from './ui.js';
+import {attempt, clock, count, el, json, keyed, newKey, say, soon, text} from './ui.js';
 import {bar} from './stock.js';
 import {live} from './live.js';
 
-const EVERY = 2000; // milliseconds
+const EVERY = 2000; // milliseconds from an answer to the next question
+const TURN = 10_000; // after which the next page is shown
+const OLD = 3 * EVERY;
 
 export function wall(names) {
-  const skus = names.split('/').filter(Boolean).map((n) => { try { return decodeURIComponent(n); } catch { return n; } });
+  const skus = names.split('/').filter(Boolean).map((n) => { try { return decodeURIComponent(n); } catch { return n; } }).slice(0, 1000);
   const tiles = el('div.tiles');
+  const status = el('span.note', {}, 'Loading …');
   const full = el('button', {onclick: () => document.documentElement.requestFullscreen()}, 'Full screen');
-  const refresh = async () => {
-    const all = await Promise.all(skus.map((sku) => json('GET', skuPath(sku)).catch(() => ({sku, missing: true}))));
-    tiles.style.setProperty('--length', Math.max(3, ...all.map((s) => count(s.available ?? 0).length))); // all numbers are of one size
-    tiles.style.setProperty('--rows', Math.ceil(skus.length / getComputedStyle(tiles).gridTemplateColumns.split(' ').length));
-    keyed(tiles, all, (s) => s.sku, ({sku}) => {
-      const [left, state, b] = [el('b.number'), el('p'), bar()];
-      return {element: el('section', {}, el('h1', {}, sku), left, b.element, state), update(s) {
-        if (s.missing) { text(state, 'can’t be counted now'); return; }
-        text(left, count(s.available));
-        b.update(s);
-        text(state, s.paused || live.moment?.cluster.sales_stopped ? 'Paused' : s.available ? `${count(s.committed)} sold, ${count(s.reserved)} held` : 'Sold out');
+  const began = Date.now();
+  let [known, read, timer] = [new Map(), 0, 0];
+  const show = () => {
+    if (!read) return;
+    const columns = Math.max(1, Math.floor(tiles.clientWidth / 380));
+    const fit = columns * Math.max(1, Math.floor((innerHeight - 100) / 280));
+    const pages = Math.ceil(skus.length / fit);
+    const page = Math.floor((Date.now() - began) / TURN) % pages;
+    const some = skus.slice(page * fit, (page + 1) * fit).map((sku) => known.get(sku) ?? {sku, missing: true});
+    const old = Date.now() - read > OLD;
+    tiles.classList.toggle('dim', old);
+    status.className = old ? 'bad' : 'note';
+    text(status, `${old ? 'No news since' : 'Counted at'} ${clock(read)}${pages > 1 ? ` · page ${page + 1} of ${pages}` : ''}`);
+    tiles.style.setProperty('--length', Math.max(3, ...some.map((s) => count(s.available ?? 0).length))); // all numbers are of one size
+    tiles.style.setProperty('--columns', Math.min(columns, skus.length));
+    tiles.style.setProperty('--rows', Math.ceil(Math.min(fit, skus.length) / columns));
+    keyed(tiles, some, (s) => s.sku, ({sku}) => {
+      const [name, left, state, b] = [el('h1', {title: sku}), el('b.number'), el('p'), bar()];
+      return {element: el('section', {}, name, left, b.element, state), update(s) {
+        text(name, typeof s.metadata?.name === 'string' ? `${sku} ${s.metadata.name}` : sku);
+        text(left, s.missing ? '–' : count(s.available));
+        if (!s.missing) b.update(s);
+        text(state, stateOf(s));
       }};
     });
   };
+  const refresh = async () => {
+    try {
+      const {data} = await json('POST', 'v1/stock', {body: {skus}, signal: AbortSignal.timeout(TURN)});
+      [known, read] = [new Map(data.map((s) => [s.sku, s])), Date.now()];
+    } catch (error) { if (!read) text(status, error.message); } // else the age tells
+    show();
+    if (timer !== null) timer = setTimeout(refresh, EVERY);
+  };
   // Without tokens every link can do everything.
-  const pass = el('button', {hidden: !sessionStorage.getItem('token'), onclick: () => attempt(pass, async () => {
+  const pass = el('button.as-admin', {hidden: !sessionStorage.getItem('token'), onclick: () => attempt(pass, async () => {
     pass.replaceWith(el('input', {value: await reading(), readOnly: true, ariaLabel: 'The link', onfocus(event) { event.target.select(); }}));
     say('Whoever has the link sees this page and changes nothing.');
   })}, 'A link that only reads');
   document.body.classList.add('wall');
   refresh();
-  const again = setInterval(refresh, EVERY);
-  return {title: 'Wall', sku: live.sku, element: el('div', {}, tiles, el('p.actions', {}, full, pass, el('a', {href: '#/skus'}, 'Back'))), update() {}, close() { clearInterval(again); document.body.classList.remove('wall'); }};
+  const again = setInterval(show, 1000);
+  return {title: 'Wall', sku: live.sku, element: el('div', {}, tiles, el('p.actions', {}, status, full, pass, el('a', {href: '#/skus'}, 'Back'))), update() {}, close() { clearInterval(again); clearTimeout(timer); timer = null; document.body.classList.remove('wall'); }};
+}
+
+// stateOf is the line below a number.
+function stateOf(s) {
+  const gone = live.moment?.busy.find((b) => b.sku === s.sku)?.gone_at;
+  if (s.missing) return 'There is no such SKU';
+  if (s.paused || live.moment?.cluster.sales_stopped) return 'Paused';
+  if (Date.parse(s.sale_starts_at) > Date.now()) return `Opens ${soon(s.sale_starts_at)}`;
+  return s.available ? `${count(s.committed)} sold, ${gone ? `gone at ${soon(gone)}` : `${count(s.reserved)} held`}` : 'Sold out';
 }
 
 // onWall leads to this page with some SKUs.

@@ -9,9 +9,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/input"
@@ -30,8 +32,26 @@ type Piece struct {
 	Paused *bool          `json:"paused,omitzero"`
 	Rules  api.MergePatch `json:"rules,omitzero"`
 	Delta  int64          `json:"delta,omitzero"`
-	Was    api.MergePatch `json:"was,omitzero"` // takes the rules back
-	SKUs   []string       `json:"skus"`
+	Trace
+	At     api.Time `json:"at"`              // when they were done
+	Undone bool     `json:"undone,omitzero"` // it was taken back for these
+	SKUs   []string `json:"skus"`
+}
+
+// Trace is what an undo has to know of a SKU.
+type Trace struct {
+	Was     api.MergePatch `json:"was,omitzero"`     // takes the rules back
+	Version uint64         `json:"version,omitzero"` // that its pause or resumption has made
+}
+
+// Act is a piece with what a request does.
+func Act(req *api.BulkRequest) Piece {
+	return Piece{Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta}
+}
+
+// Does reports whether two pieces have the same act.
+func (p *Piece) Does(o *Piece) bool {
+	return p.Delta == o.Delta && p.Rules == o.Rules && (p.Paused == nil) == (o.Paused == nil) && (p.Paused == nil || *p.Paused == *o.Paused)
 }
 
 // Run is a change under way.
@@ -48,7 +68,7 @@ type Run struct {
 type outcome struct {
 	changed bool
 	undo    bool // it is so by this change, maybe by an earlier attempt
-	was     api.MergePatch
+	trace   Trace
 	effect  api.Effect
 	err     error
 }
@@ -70,37 +90,63 @@ func (r *Run) Do(ctx context.Context, req *api.BulkRequest, skus []string) {
 			}
 			return r.patch(ctx, sku, api.MergePatch(req.Rules), "", o)
 		})
-		r.keep(Piece{Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta}, some, all)
+		r.keep(Act(req), some, all)
 	}
 }
 
-// Undo takes back what pieces say. It can be repeated.
+// Undo takes back what pieces say, the newest first. It can be repeated: what it has taken back once it leaves alone.
 func (r *Run) Undo(ctx context.Context, pieces []Piece) {
 	of := make(map[string]*Piece)
-	var skus []string
 	for i := range pieces {
 		for _, sku := range pieces[i].SKUs {
-			if of[sku] == nil { // else the request was repeated
-				of[sku], skus = &pieces[i], append(skus, sku)
+			if of[sku] == nil || !of[sku].Undone { // of a request that was repeated the first time counts
+				of[sku] = &pieces[i]
 			}
 		}
 	}
-	slices.Sort(skus)
+	skus := slices.Sorted(maps.Keys(of))
 	r.Begin(skus)
 	for some := range slices.Chunk(skus, round) {
-		r.each(ctx, some, func(sku string, o *outcome) error {
-			switch p := of[sku]; {
-			case p.Paused != nil:
-				return r.pause(ctx, sku, !*p.Paused, o)
-			case p.Delta != 0:
-				done, err := r.Router.Adjust(ctx, sku, "undo "+r.ID, &api.AdjustRequest{Delta: -p.Delta, Reason: "undone"})
-				o.changed = o.changed || !done.Replayed
-				return err
-			default:
-				return r.patch(ctx, sku, p.Was, p.Rules, o)
-			}
-		})
+		all := r.each(ctx, some, func(sku string, o *outcome) error { return r.takeBack(ctx, sku, of[sku], o) })
+		for i := range all {
+			all[i].undo, all[i].trace = !of[some[i]].Undone, Trace{}
+		}
+		r.keep(Piece{Undone: true}, some, all)
 	}
+}
+
+// takeBack undoes a piece for one SKU.
+func (r *Run) takeBack(ctx context.Context, sku string, p *Piece, o *outcome) error {
+	if p.Undone {
+		return nil
+	}
+	now, err := r.Router.AtAnchor(ctx, sku)
+	switch {
+	case err != nil:
+		return err
+	case api.Time(now.Created) > p.At:
+		return changedSince("SKU " + sku + " was deleted and created again since, and stays as it is")
+	case p.Paused != nil && now.Policy.Paused == *p.Paused && now.Policy.Version != p.Version:
+		return changedSince("SKU " + sku + " was changed again since, and stays as it is: pause or resume it yourself")
+	case p.Paused != nil:
+		return r.pause(ctx, sku, !*p.Paused, o)
+	case p.Delta == 0:
+		return r.patch(ctx, sku, p.Was, p.Rules, o)
+	}
+	back := api.AdjustRequest{Delta: -p.Delta, Reason: "undone"}
+	if r.Router.Agreed().Format >= format.Facts {
+		back.HappenedAt = p.At // so that a later count stands
+	}
+	done, err := r.Router.Adjust(ctx, sku, "undo "+r.ID, &back)
+	if err == nil && !done.Replayed {
+		after, unknown := r.Router.AtAnchor(ctx, sku)
+		o.changed = unknown != nil || after.Counted == now.Counted
+	}
+	return err
+}
+
+func changedSince(detail string) error {
+	return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: detail}
 }
 
 // Begin tells which SKUs are selected.
@@ -147,23 +193,24 @@ func (r *Run) refuse(sku string, err error) {
 
 // keep writes down the SKUs that were changed, together with those that were alike.
 func (r *Run) keep(act Piece, skus []string, all []outcome) {
-	alike, size := make(map[api.MergePatch][]string), make(map[api.MergePatch]int)
-	flush := func(was api.MergePatch) {
-		act.Was, act.SKUs = was, alike[was]
+	act.At = api.TimeOf(r.Router.Now())
+	alike, size := make(map[Trace][]string), make(map[Trace]int)
+	flush := func(t Trace) {
+		act.Trace, act.SKUs = t, alike[t]
 		r.Keep(act)
-		delete(alike, was)
-		delete(size, was)
+		delete(alike, t)
+		delete(size, t)
 	}
 	for i, o := range all {
 		if !o.undo || o.err != nil {
 			continue
 		}
-		if alike[o.was], size[o.was] = append(alike[o.was], skus[i]), size[o.was]+len(skus[i]); size[o.was] > pieceBytes {
-			flush(o.was)
+		if alike[o.trace], size[o.trace] = append(alike[o.trace], skus[i]), size[o.trace]+len(skus[i]); size[o.trace] > pieceBytes {
+			flush(o.trace)
 		}
 	}
-	for was := range alike {
-		flush(was)
+	for t := range alike {
+		flush(t)
 	}
 }
 
@@ -174,7 +221,7 @@ func (r *Run) pause(ctx context.Context, sku string, paused bool, o *outcome) er
 	}
 	o.changed, o.undo = true, true
 	done, err := r.Router.SetPaused(ctx, sku, paused)
-	o.effect = done.Effect
+	o.effect, o.trace.Version = done.Effect, done.Version
 	return err
 }
 
@@ -204,9 +251,9 @@ func (r *Run) patch(ctx context.Context, sku string, rules, only api.MergePatch,
 			return errSame
 		}
 		if since := before; only != "" && (Apply(only, &since) != nil || router.Difference(&before, &since) != "") {
-			return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: "these rules of SKU " + sku + " were changed again since, and stay as they are"}
+			return changedSince("these rules of SKU " + sku + " were changed again since, and stay as they are")
 		}
-		o.changed, o.undo, o.was = true, true, was
+		o.changed, o.undo, o.trace.Was = true, true, was
 		return nil
 	})
 	if o.effect = done.Effect; errors.Is(err, errSame) {

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/xuri/excelize/v2"
 
@@ -27,13 +28,13 @@ func Headings() []string {
 }
 
 // Cells is the row of a SKU in an export.
-func Cells(s *api.SKU) []string {
+func Cells(s *api.SKU, zone *time.Location) []string {
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 	moment := func(at api.Time) string {
 		if at == 0 {
 			return ""
 		}
-		return at.String()
+		return at.Time().In(zone).Format("2006-01-02T15:04:05.000Z07:00")
 	}
 	there, components := max(0, s.Available-s.BackorderLimit-s.Short), "" // what may be sold ahead is no stock to begin with
 	if len(s.Components) > 0 {                                            // then it has no stock of its own

@@ -30,7 +30,7 @@ func TestExport(t *testing.T) {
 		var text strings.Builder
 		w := csv.NewWriter(&text)
 		w.Comma = ';' // as a German Excel saves it
-		if err := w.WriteAll([][]string{Headings(), Cells(&sku)}); err != nil {
+		if err := w.WriteAll([][]string{Headings(), Cells(&sku, time.FixedZone("", 3600))}); err != nil {
 			t.Fatal(err)
 		}
 		if formula := strings.Contains(text.String(), `="`); formula != strings.ContainsAny(name, "0=@-/'") {

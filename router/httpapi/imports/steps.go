@@ -208,7 +208,7 @@ func (im *Import) look(ctx context.Context) (map[string]*present, error) {
 func (im *Import) wrong(row *stockfile.Row) error {
 	switch {
 	case row.Skipped != "":
-		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/sku", "is "+strconv.Quote(row.SKU)+", which is "+row.Skipped)})}
+		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/sku", "has "+strconv.Quote(row.SKU)+" in a row that is "+row.Skipped)})}
 	case len(row.Errors) > 0:
 		errs := row.Errors
 		if rest, ok := errors.AsType[*router.Invalid](im.read(row, row.Patch(), true, new(api.PatchSKURequest))); ok { // all at once, or the next import would be refused too

@@ -193,8 +193,8 @@ var refusals = []problem{
 	}, Explanation: api.Explanation{
 		Status: http.StatusConflict,
 		Title:  "The sale is paused",
-		What:   "The sale of this SKU was paused.",
-		Do:     "Wait until it is resumed, with /resume on the ops port.",
+		What:   "The sale of this SKU was paused, or all sales were stopped.",
+		Do:     "Wait until it is resumed, with /resume on the ops port; if all sales were stopped, with stockade cluster resume-sales.",
 	}},
 	{outcome: allocator.CodeSaleNotOpen, detail: "The sale of SKU {sku} has not started yet, or has ended: its availability says which.", Explanation: api.Explanation{
 		Status: http.StatusConflict,

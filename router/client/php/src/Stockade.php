@@ -44,9 +44,12 @@ namespace Stockade;
  * @phpstan-type Reservation array{id: string, status: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', lines: list<HeldLine>, buyer_id?: string, reference?: string, created_at: string, expires_at: string, ended_at?: string, place?: int, revision?: int, shipped?: list<HeldLine>, returned?: list<HeldLine>, backordered?: list<HeldLine>, ready_at?: string, status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting'}
  * @phpstan-type ReservationPage array{data: list<Reservation>, next_cursor: string | null}
  * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, as_of: string, effective_at?: string, pending_shards?: list<int>}
+ * @phpstan-type SKUList array{data: list<SKU>}
  * @phpstan-type SKUPage array{data: list<SKUSummary>, next_cursor: string | null, total?: int}
+ * @phpstan-type SKUSale array{sku: string, name?: string, held: int, sold: int, freed: int, refused_gone: int, refused_other: int, sold_out_at?: string, available?: int}
  * @phpstan-type SKUSummary array{sku: string, name?: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available?: int, rate?: float, safety_stock: int, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, created_at: string, updated_at: string}
  * @phpstan-type SKUVersion array{sku: string, version: int, effective_at?: string, pending_shards?: list<int>}
+ * @phpstan-type SalesPage array{since: string, until: string, data: list<SKUSale>, next_cursor: string | null, silent: list<string>}
  * @phpstan-type ShardReadiness array{shard: int, ready: bool, missing?: string, since?: string}
  * @phpstan-type Shortage array{sku: string, requested: int, available: int}
  */
@@ -62,6 +65,8 @@ final class Stockade extends Client
      * @param string|null $key Only the one that was made with this Idempotency-Key.
      * @param 'ready' | 'waiting'|null $preorders Only those that were sold before their units had come.
      * @param string|null $sku Only those with this SKU.
+     * @param '' | '0' | '1' | 'false' | 'true'|null $ended 1: also those that expired or were canceled, within the retention.
+     * @param 'any' | 'part'|null $spelling any: buyer and reference in any case, with # or without; part: also as a part of the text.
      * @return ReservationPage
      */
     public function findReservations(
@@ -72,6 +77,8 @@ final class Stockade extends Client
         ?string $key = null,
         ?string $preorders = null,
         ?string $sku = null,
+        ?string $ended = null,
+        ?string $spelling = null,
     ): array {
         return $this->send('GET', '/v1/reservations', get_defined_vars());
     }
@@ -383,6 +390,7 @@ final class Stockade extends Client
      * @param 'rate'|null $top rate: instead of a page by name the SKUs that are asked for most, the busiest first, each with its rate.
      * @param string|null $search Words that must all be a part of the SKU or of the name of its product, in any case.
      * @param string|null $filter What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it.
+     * @param string|null $time_zone Of the times in a table, such as Europe/Berlin; without it UTC.
      * @return SKUPage
      */
     public function listSkus(
@@ -393,6 +401,7 @@ final class Stockade extends Client
         ?string $top = null,
         ?string $search = null,
         ?string $filter = null,
+        ?string $time_zone = null,
     ): array {
         return $this->send('GET', '/v1/skus', get_defined_vars());
     }
@@ -406,6 +415,7 @@ final class Stockade extends Client
      * @param string|null $search Words that must all be a part of the SKU or of the name of its product, in any case.
      * @param string|null $filter What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it.
      * @param bool|null $all All SKUs.
+     * @param list<string>|null $without SKUs that are left out of the selection.
      * @param int|null $expect Nothing is done unless so many are selected (412).
      * @param bool|null $paused true pauses, false resumes.
      * @param array<string, mixed>|null $rules A merge patch as for PATCH /v1/skus/{sku}, without components and metadata.
@@ -422,6 +432,7 @@ final class Stockade extends Client
         ?string $search = null,
         ?string $filter = null,
         ?bool $all = null,
+        ?array $without = null,
         ?int $expect = null,
         ?bool $paused = null,
         ?array $rules = null,
@@ -787,6 +798,36 @@ final class Stockade extends Client
         ?string $cursor = null,
     ): array {
         return $this->send('GET', '/v1/diary', get_defined_vars());
+    }
+
+    /**
+     * What became of all SKUs within a time.
+     *
+     * @param string|null $since From when; by default 24 hours before until.
+     * @param string|null $until Until when; now, if it is left out.
+     * @param int|null $limit SKUs on the page.
+     * @param string|null $cursor next_cursor of the page before.
+     * @return SalesPage
+     */
+    public function listSales(
+        ?string $since = null,
+        ?string $until = null,
+        ?int $limit = null,
+        ?string $cursor = null,
+    ): array {
+        return $this->send('GET', '/v1/sales', get_defined_vars());
+    }
+
+    /**
+     * Read many SKUs.
+     *
+     * @param list<string> $skus
+     * @return SKUList
+     */
+    public function getSkus(
+        array $skus,
+    ): array {
+        return $this->send('POST', '/v1/stock', get_defined_vars());
     }
 
     /**

@@ -405,10 +405,26 @@ class SKU(TypedDict):
     pending_shards: NotRequired[list[int]]  # Only in answers to a change of policy or state: shards that were not seen to go by it in time.
 
 
+class SKUList(TypedDict):
+    data: list[SKU]
+
+
 class SKUPage(TypedDict):
     data: list[SKUSummary]  # In the order of the names.
     next_cursor: str | None  # The parameter cursor for the next page; null on the last one.
     total: NotRequired[int]  # Only with with=total.
+
+
+class SKUSale(TypedDict):
+    sku: str
+    name: NotRequired[str]
+    held: int  # Units that buyers got.
+    sold: int  # Units that were paid for.
+    freed: int  # Units of reservations that were canceled or have expired.
+    refused_gone: int  # Requests for which there were too few units.
+    refused_other: int  # All other requests that got none.
+    sold_out_at: NotRequired[str]  # When there was nothing for sale for the first time.
+    available: NotRequired[int]  # Now; absent if the SKU was deleted.
 
 
 class SKUSummary(TypedDict):
@@ -450,6 +466,14 @@ class SKUVersion(TypedDict):
     pending_shards: NotRequired[list[int]]  # Only in answers to a change of policy or state: shards that were not seen to go by it in time.
 
 
+class SalesPage(TypedDict):
+    since: str
+    until: str
+    data: list[SKUSale]
+    next_cursor: str | None  # The parameter cursor for the next page; null on the last one.
+    silent: list[str]  # Nodes that did not answer: what only they know is missing.
+
+
 class ShardReadiness(TypedDict):
     shard: int  # The shard's number.
     ready: bool
@@ -473,6 +497,8 @@ class FindReservationsRequest(TypedDict):
     key: NotRequired[str]  # Only the one that was made with this Idempotency-Key.
     preorders: NotRequired[Literal["ready", "waiting"]]  # Only those that were sold before their units had come.
     sku: NotRequired[str]  # Only those with this SKU.
+    ended: NotRequired[Literal["", "0", "1", "false", "true"]]  # 1: also those that expired or were canceled, within the retention.
+    spelling: NotRequired[Literal["any", "part"]]  # any: buyer and reference in any case, with # or without; part: also as a part of the text.
 
 
 class ReserveRequest(TypedDict):
@@ -593,6 +619,7 @@ class ListSkusRequest(TypedDict):
     top: NotRequired[Literal["rate"]]  # rate: instead of a page by name the SKUs that are asked for most, the busiest first, each with its rate.
     search: NotRequired[str]  # Words that must all be a part of the SKU or of the name of its product, in any case.
     filter: NotRequired[str]  # What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it.
+    time_zone: NotRequired[str]  # Of the times in a table, such as Europe/Berlin; without it UTC.
 
 
 class ChangeSkusRequest(TypedDict):
@@ -602,6 +629,7 @@ class ChangeSkusRequest(TypedDict):
     search: NotRequired[str]  # Words that must all be a part of the SKU or of the name of its product, in any case.
     filter: NotRequired[str]  # What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it.
     all: NotRequired[bool]  # All SKUs.
+    without: NotRequired[list[str]]  # SKUs that are left out of the selection.
     expect: NotRequired[int]  # Nothing is done unless so many are selected (412).
     paused: NotRequired[bool]  # true pauses, false resumes.
     rules: NotRequired[dict[str, Any]]  # A merge patch as for PATCH /v1/skus/{sku}, without components and metadata.
@@ -765,6 +793,17 @@ class ListNotesRequest(TypedDict):
     cursor: NotRequired[str]  # next_cursor of the page before.
 
 
+class ListSalesRequest(TypedDict):
+    since: NotRequired[str]  # From when; by default 24 hours before until.
+    until: NotRequired[str]  # Until when; now, if it is left out.
+    limit: NotRequired[int]  # SKUs on the page.
+    cursor: NotRequired[str]  # next_cursor of the page before.
+
+
+class GetSkusRequest(TypedDict):
+    skus: list[str]
+
+
 class EventsRequest(TypedDict):
     after: NotRequired[str]  # Where to begin: behind the event that came with this cursor.
     sku: NotRequired[str]  # Only events of this SKU and of reservations that have it.
@@ -925,6 +964,14 @@ class Stockade(Client):
         """List who has changed what."""
         return self._send("GET", "/v1/diary", {**request})
 
+    def list_sales(self, **request: Unpack[ListSalesRequest]) -> SalesPage:
+        """What became of all SKUs within a time."""
+        return self._send("GET", "/v1/sales", {**request})
+
+    def get_skus(self, **request: Unpack[GetSkusRequest]) -> SKUList:
+        """Read many SKUs."""
+        return self._send("POST", "/v1/stock", {**request})
+
     def events(self, **request: Unpack[EventsRequest]) -> Iterator[Event]:
         """What happens, as it happens."""
         return self._follow("GET", "/v1/events", {**request})
@@ -1013,9 +1060,9 @@ class AsyncStockade(AsyncClient):
         """Do one thing with many SKUs."""
         return self._follow("POST", "/v1/bulk", {**request, "key": request.get("key") or new_key()})
 
-    def undo_change(self, **request: Unpack[UndoChangeRequest]) -> AsyncIterator[BulkResult]:
+    async def undo_change(self, **request: Unpack[UndoChangeRequest]) -> BulkResult:
         """Take back a change of many SKUs."""
-        return self._follow("POST", "/v1/bulk/undo", {**request, "key": request.get("key") or new_key()})
+        return await self._send("POST", "/v1/bulk/undo", {**request, "key": request.get("key") or new_key()})
 
     async def list_reservations(self, **request: Unpack[ListReservationsRequest]) -> ReservationPage:
         """List the open reservations of a SKU."""
@@ -1084,6 +1131,14 @@ class AsyncStockade(AsyncClient):
     async def list_notes(self, **request: Unpack[ListNotesRequest]) -> Notes:
         """List who has changed what."""
         return await self._send("GET", "/v1/diary", {**request})
+
+    async def list_sales(self, **request: Unpack[ListSalesRequest]) -> SalesPage:
+        """What became of all SKUs within a time."""
+        return await self._send("GET", "/v1/sales", {**request})
+
+    async def get_skus(self, **request: Unpack[GetSkusRequest]) -> SKUList:
+        """Read many SKUs."""
+        return await self._send("POST", "/v1/stock", {**request})
 
     def events(self, **request: Unpack[EventsRequest]) -> AsyncIterator[Event]:
         """What happens, as it happens."""

@@ -1,0 +1,140 @@
+package browser
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+)
+
+// order makes a reservation, and gives its id.
+func (b *browser) order(body string) string {
+	b.t.Helper()
+	var held struct{ ID string }
+	b.api("POST", b.selling+"/v1/reservations", body, &held)
+	return held.ID
+}
+
+// find answers the phone: "I was charged and have nothing", "one more, please", "forget me".
+func (b *browser) find() {
+	b.api("PUT", b.url+"/v1/skus/scarf", `{"on_hand":9,"max_per_buyer":2}`, nil)
+	const anna = `{"sku":"scarf","buyer_id":"anna.müller@example.org",`
+	b.order(anna + `"quantity":1,"reference":"W-10023","ttl_seconds":1}`)
+	b.visit("/#/sku/scarf", `document.querySelector('.hero .number')?.textContent === '9'`) // it has expired
+	paid := b.order(anna + `"quantity":2,"reference":"W-10024"}`)
+	b.api("POST", b.selling+"/v1/reservations/"+paid+"/confirm", "", nil)
+	b.api("POST", b.selling+"/v1/reservations/"+paid+"/ship", "", nil)
+	b.order(`{"sku":"scarf","quantity":2,"reference":"order-4711"}`)
+	for _, c := range [][2]string{
+		{"#w-10023", "Expired: it was not paid by then"}, {"w-10024", "Shipped: 2 × scarf"}, {strings.ToUpper(paid), "Paid"}, {"müller", "these have it in their names"},
+		{"W-99", "That does not mean that there was no such order"}, {"order-4711", "2 units held"},
+	} {
+		b.visit("/#/find/"+url.PathEscape(c[0]), fmt.Sprintf(`document.querySelector('main').innerText.includes(%q)`, c[1]))
+	}
+	b.press("Free")
+	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=reason]`), "a call\r"))
+	b.shows("Canceled.")
+	b.visit("/#/find/"+url.PathEscape("Anna.Müller@example.org"), `document.querySelector('main').innerText.includes('2 of 2 used, 0 left')`)
+	b.glance("light-story")
+	b.accessible("a story")
+	b.press("Allow more")
+	b.press("Allow it")
+	b.shows("0 of 2 used, 2 left")
+	b.press("Forget")
+	b.press("Forget for good")
+	b.shows("Nothing is known here")
+}
+
+// TestEvening makes up one with known answers: of SKU i there are 1 + i%5 units, and i%7 buyers want one each. Then each tenth gets a delivery of 4, of which
+// one is broken.
+func TestEvening(t *testing.T) {
+	const skus = 300
+	b := open(t, startDemo(t))
+	file, wall := "sku,name,qty\n", ""
+	for i := range skus {
+		file += fmt.Sprintf("E-%03d,Shirt %d,%d\n", i, i, 1+i%5)
+	}
+	b.api("POST", b.url+"/v1/skus/import", file, nil)
+	want := make(map[string]string)
+	var sold, gone, late int
+	for i := range skus {
+		sku, units, buyers := fmt.Sprintf("E-%03d", i), 1+i%5, i%7
+		for n := range buyers {
+			if n >= units {
+				b.reserve(t.Context(), sku)
+			} else {
+				b.api("POST", b.selling+"/v1/reservations/"+b.order(`{"sku":"`+sku+`","quantity":1}`)+"/confirm", "", nil)
+			}
+		}
+		left := max(0, units-buyers)
+		if i%10 == 0 {
+			left += 3
+		}
+		if buyers > 0 {
+			want[sku] = fmt.Sprint(min(units, buyers), buyers >= units, max(0, buyers-units), 0, 0, left)
+			sold, late = sold+min(units, buyers), late+max(0, buyers-units)
+		}
+		if buyers >= units {
+			gone++
+		}
+		if i < 40 {
+			wall += "/" + sku
+		}
+	}
+	lead := fmt.Sprintf("%d sold, %d of %d SKUs sold out, %d requests came too late.", sold, gone, len(want), late)
+	b.view("light", 1280, 900)
+	b.visit("/#/totals", fmt.Sprintf(`document.querySelector('.lead').textContent === %q`, lead))
+	eval[any](b, `new Promise((later) => setTimeout(later, 1000))`) // the history has seconds
+	b.api("POST", b.url+"/v1/skus/import?delivery=1", tenth(skus, 4), nil)
+	for i := 0; i < skus; i += 10 {
+		b.api("POST", fmt.Sprintf("%s/v1/skus/E-%03d/adjust", b.url, i), `{"delta":-1,"reason":"broken"}`, nil)
+	}
+	b.visit("/#/totals", fmt.Sprintf(`document.querySelector('.lead').textContent === %q`, lead))
+	b.glance("light-evening")
+	b.press("Show more")
+	b.press("Show more")
+	rows := eval[[][]string](b, `[...document.querySelectorAll('.totals tbody tr')].map((r) => [r.querySelector('a').textContent, ...[...r.cells].slice(1).map((c) => c.textContent)])`)
+	for _, r := range rows {
+		if got := fmt.Sprint(r[1], " ", r[2] != "–", " ", strings.Join(r[3:], " ")); got != want[r[0]] {
+			t.Errorf("%s: %s, want %s", r[0], got, want[r[0]])
+		}
+	}
+	if len(rows) != len(want) || rows[0][3] != "5" {
+		t.Errorf("%d rows of %d, and on top %v", len(rows), len(want), rows[0])
+	}
+	b.visit("/#/after/E-020", `document.querySelector('.lead').textContent.startsWith('Sold out at') && document.querySelector('.facts dd').textContent === '1'`)
+	b.visit("/#/", fmt.Sprintf(`document.querySelector('.together').textContent.includes(%q)`, lead))
+
+	b.visit("/#/wall"+wall, `document.body.innerText.match(/Counted at .* page 1 of 7/)`)
+	b.glance("light-wall-forty")
+	if more := eval[int](b, `document.documentElement.scrollHeight - innerHeight`); more > 0 {
+		t.Errorf("the wall is %d pixels too high", more)
+	}
+	b.wait(`document.querySelector('.tiles h1').textContent === 'E-006 Shirt 6'`)
+
+	b.speak("de-DE", "Asia/Tokyo")
+	b.api("PATCH", b.url+"/v1/skus/demo", `{"sale_ends_at":"2031-03-05T11:00:00Z"}`, nil)
+	b.visit("/#/sku/demo", `document.querySelector('.hero .number')?.textContent === '1.000' && /5\. März 2031.*20:00/.test(document.querySelector('.policy').textContent)`)
+	b.visit("/#/diary", `/Ends: .*5\. März 2031.*20:00/.test(document.querySelector('.diary').textContent)`)
+
+	// A row keeps the focus when it moves.
+	if !eval[bool](b, `import('./console/ui.js').then(({el, keyed}) => {
+		const list = document.body.appendChild(el('div'));
+		const show = (...names) => keyed(list, names, (n) => n, (n) => ({element: el('button', {}, n)}));
+		show('a', 'b', 'c'); list.lastChild.focus(); show('c', 'a', 'b');
+		return document.activeElement === list.firstChild;
+	})`) {
+		t.Error("the focus is gone")
+	}
+}
+
+// tenth is a file with so many units of each tenth SKU.
+func tenth(skus, units int) string {
+	file := "sku,qty\n"
+	for i := 0; i < skus; i += 10 {
+		file += fmt.Sprintf("E-%03d,%d\n", i, units)
+	}
+	return file
+}

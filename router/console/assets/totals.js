@@ -1,0 +1,77 @@
+// The evening as a whole: each SKU that somebody has asked for, with what was sold and who got nothing. Live, and the morning after.
+import {count, csv, el, field, json, keyed, local, sheetTime, soon, text, when} from './ui.js';
+import {link} from './after.js';
+import {live} from './live.js';
+
+const SHOWN = 100; // rows, until more are asked for
+const COLUMNS = [
+  {name: 'SKU', of: (s) => s.sku}, {name: 'Sold', of: (s) => s.sold, sum: true}, {name: 'Gone at', of: (s) => s.sold_out_at ?? '', time: true},
+  {name: 'Refused: it was gone', of: (s) => s.refused_gone, sum: true}, {name: 'Refused otherwise', of: (s) => s.refused_other, sum: true},
+  {name: 'Not paid', of: (s) => s.freed, sum: true}, {name: 'Left now', of: (s) => s.available ?? 0, sum: true},
+];
+const sum = (all, of) => all.reduce((n, s) => n + of(s), 0);
+
+// sales reads what became of all SKUs again and again, and gives it to show. The longer that takes, the less often. It returns what stops it.
+export function sales(/** @type {Record<string, string>} */ span, /** @type {number} */ every, /** @type {Function} */ show, /** @type {Function} */ failed = () => {}) {
+  let [timer, stopped] = [0, false];
+  const read = async () => {
+    const began = Date.now();
+    try {
+      let all = null;
+      for (let cursor = ''; cursor !== null && !stopped && !document.hidden;) {
+        const page = await json('GET', `v1/sales?${new URLSearchParams({...span, ...(all && {since: all.since, until: all.until, cursor}), limit: 1000})}`);
+        all = {...page, data: [...all?.data ?? [], ...page.data]};
+        cursor = page.next_cursor;
+      }
+      if (all?.next_cursor === null && !stopped) show(all);
+    } catch (error) { failed(error); }
+    if (!stopped) timer = setTimeout(read, Math.max(every, 10 * (Date.now() - began)));
+  };
+  read();
+  return () => { stopped = true; clearTimeout(timer); };
+}
+
+// inShort is the sentence of all SKUs together.
+export const inShort = (/** @type {object[]} */ all) => `${count(sum(all, (s) => s.sold))} sold, ${count(all.filter((s) => s.sold_out_at).length)} of ${count(all.length)} SKUs sold out, ${count(sum(all, (s) => s.refused_gone))} requests came too late.`;
+
+export function totals(/** @type {string} */ query = '') {
+  const span = Object.fromEntries(new URLSearchParams(query));
+  let [all, by, most] = [[], COLUMNS[3], SHOWN];
+  const [lead, period] = [el('p.lead', {role: 'status'}, 'Loading …'), el('p.note')];
+  const [rows, foot] = [el('tbody'), el('tr')];
+  const heads = COLUMNS.map((c) => el('th', {scope: 'col'}, el('button', {onclick() { by = c; show(true); }}, c.name)));
+  const more = el('button.no-print', {hidden: true, onclick() { most += SHOWN; show(true); }}, 'Show more');
+  const table = el('table.totals', {hidden: true}, el('thead', {}, el('tr', {}, ...heads), foot), rows);
+  const show = (sort) => {
+    const place = new Map([...rows.kept?.keys() ?? []].map((sku) => [sku, [...rows.children].indexOf(rows.kept.get(sku).element)]));
+    const order = (a, b) => (by.sum ? by.of(b) - by.of(a) || b.sold - a.sold : (by.of(a) || '~').localeCompare(by.of(b) || '~'));
+    all.sort(sort ? order : (a, b) => (place.get(a.sku) ?? most) - (place.get(b.sku) ?? most));
+    keyed(rows, all.slice(0, most), (s) => s.sku, ({sku}) => {
+      const [name, ...cells] = COLUMNS.map((_, i) => el(i ? 'td' : 'small.note'));
+      return {element: el('tr', {}, el('td', {}, el('a', {href: link(sku, span.since, span.until)}, sku), name), ...cells), update(s) {
+        text(name, s.name ?? '');
+        for (const [i, c] of COLUMNS.slice(1).entries()) text(cells[i], c.time ? (c.of(s) ? soon(c.of(s)) : '–') : count(c.of(s)));
+      }};
+    });
+    foot.replaceChildren(...COLUMNS.map((c, i) => el('td', {}, i ? (c.sum ? count(sum(all, c.of)) : '') : 'All')));
+    for (const [i, th] of heads.entries()) th.ariaSort = COLUMNS[i] === by ? (by.sum ? 'descending' : 'ascending') : null;
+    [table.hidden, more.hidden] = [!all.length, all.length <= most];
+  };
+  const times = el('form.search.no-print', {onsubmit(event) {
+    event.preventDefault();
+    location.hash = `#/totals?${new URLSearchParams([...new FormData(times)].filter(([, v]) => v).map(([k, v]) => [k, new Date(v).toISOString()]))}`;
+  }}, ...[['From', 'since'], ['To', 'until']].map(([label, name]) => field(label, {name, type: 'datetime-local', value: span[name] ? local(span[name]).slice(0, 16) : ''})), el('button', {}, 'Show'));
+  const save = () => csv('sales.csv', ['SKU', 'Name', ...COLUMNS.slice(1).map((c) => c.name)], all.map((s) => [s.sku, s.name ?? '', ...COLUMNS.slice(1).map((c) => (c.time ? sheetTime(c.of(s)) : c.of(s)))]));
+  const close = sales(span, 5000, (page) => {
+    all = page.data;
+    text(lead, all.length ? inShort(all) : 'Nothing was asked for.');
+    text(period, `${span.since || span.until ? `${when(page.since)} to ${when(page.until)}` : 'The last 24 hours'}${page.silent.length ? `. ${page.silent.join(', ')} did not answer: something may be missing` : ''}`);
+    show(!rows.matches(':hover, :focus-within'));
+  }, (error) => text(period, error.message));
+  return {
+    title: 'Totals', sku: live.sku, close, update() {},
+    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Totals'), el('button', {onclick: () => print()}, 'Print'), el('button', {onclick: save}, 'CSV')), period, lead, times,
+      el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Sales by SKU'}, table), more,
+      el('p.note.aside', {}, 'What to buy again is on top: what most people asked for when it was gone. Refusals count requests, all else units. SKUs that nobody asked for are not here.')),
+  };
+}

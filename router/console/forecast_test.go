@@ -1,0 +1,49 @@
+package console
+
+import (
+	"math"
+	"math/rand/v2"
+	"testing"
+
+	"stockade/router/api"
+)
+
+// evening sells a SKU to buyers who come by chance, with a delivery and a correction, until it is gone. settled is the second of the last of these.
+func evening(r *rand.Rand) (seconds []api.Second, settled int) {
+	rate := 0.2 * math.Pow(500, r.Float64()) // up to 100 units a second
+	units := int64(rate * (300 + 900*r.Float64()))
+	s := api.Sums{OnHand: 3 * units, Available: 3 * units}
+	delivery, correction := 30+r.IntN(100), 140+r.IntN(100)
+	for at, next := 0, 0.0; s.Available > 0; at++ {
+		for ; next < float64(at) && s.Available > 0; next += r.ExpFloat64() / rate {
+			s.Available, s.Reserved = s.Available-1, s.Reserved+1
+		}
+		change := map[int]int64{delivery: units, correction: -3 * units}[at]
+		s.OnHand, s.Available = s.OnHand+change, s.Available+change
+		seconds = append(seconds, api.Second{At: int64(at), Stock: new(s)})
+	}
+	return seconds, correction
+}
+
+// TestForecast: of 300 made-up sales the guess is within a third of the truth nine times out of ten, from the second of a correction on, and
+// until the last ten units.
+func TestForecast(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	var right, all, rightThen int
+	for range 300 {
+		seconds, settled := evening(r)
+		for now := settled; now < len(seconds) && seconds[now].Stock.Available > 10; now += 10 {
+			left, ok := untilSoldOut(seconds[max(0, now-299) : now+1])
+			truth := float64(len(seconds) - 1 - now)
+			if all++; ok && math.Abs(left.Seconds()-truth) <= truth/3 {
+				if right++; now == settled {
+					rightThen++
+				}
+			}
+		}
+	}
+	t.Logf("%d of %d guesses are right, and %d of 300 in the second of a correction", right, all, rightThen)
+	if 10*right < 9*all || rightThen < 270 {
+		t.Fail()
+	}
+}
