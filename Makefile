@@ -29,7 +29,7 @@ ROUNDS  ?= 5
 SECONDS ?= 3
 
 # What a release is called, and the systems that it is for.
-VERSION   ?= $(shell git describe --tags --abbrev=0 2>/dev/null || echo 0.1.0)
+VERSION   ?= $(shell deploy/release/version.sh)
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 CC ?= cc
@@ -110,6 +110,7 @@ sim: ## simulate SEEDS random clusters by protocol, power failures at MOMENTS, C
 chaos: deps ## sell for MINUTES (default 10; 60 has each trouble several times) while machines fail in all ways, with a Prometheus whose alerts must be right; needs root
 	$(call install,ip:iproute2 iptables:iptables)
 	@CHAOS_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -exec 'unshare --net --mount' -run '^TestTroubles$$' -v ./cmd/stockade
+	@CHAOS_MINUTES=$(MINUTES) $(GO) test -count 1 -run '^TestOutage$$' -v ./cmd/stockade
 
 soak: MINUTES = 60
 soak: ## sell at a steady pace for MINUTES (default 60), and watch memory, disk, descriptors and goroutines

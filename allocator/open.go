@@ -1,6 +1,12 @@
 package allocator
 
-import "strings"
+import (
+	"slices"
+	"strings"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
+)
 
 // OpenFilter chooses open reservations; a zero field allows any.
 type OpenFilter struct {
@@ -25,7 +31,7 @@ type Spelling uint8
 const (
 	// AnySpelling takes any case, with a # in front or without.
 	AnySpelling Spelling = iota + 1
-	// AnyPart takes the texts that have it in them too.
+	// AnyPart takes the texts that have each of its words in them, whatever is between these, and with accents or without.
 	AnyPart
 )
 
@@ -34,9 +40,23 @@ func (s Spelling) takes(text, wanted string) bool {
 	case wanted == "" || text == wanted:
 		return true
 	case s == AnyPart:
-		return strings.Contains(strings.ToLower(text), strings.ToLower(wanted))
+		words, all := wordsOf(wanted), strings.Join(wordsOf(text), "")
+		return len(words) > 0 && !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(all, word) })
 	}
 	return s == AnySpelling && text != "" && strings.EqualFold(strings.TrimPrefix(text, "#"), strings.TrimPrefix(wanted, "#"))
+}
+
+// withoutAccents makes the usual ways to write a letter one: Müller, Mueller and Muller.
+var withoutAccents = strings.NewReplacer("ae", "a", "oe", "o", "ue", "u", "ß", "ss")
+
+func wordsOf(text string) []string {
+	text = strings.Map(func(r rune) rune {
+		if unicode.Is(unicode.Mn, r) {
+			return -1
+		}
+		return unicode.ToLower(r)
+	}, norm.NFD.String(text))
+	return strings.FieldsFunc(withoutAccents.Replace(text), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 }
 
 // Preorders chooses sales that lacked units.
@@ -167,4 +187,23 @@ func (p *page) reservation(s *stock, id ReservationID, at int) Reservation {
 		res.addLine(s, l.bucket, l.units, sold, p.moves.of(uint8(at), i))
 	}
 	return res
+}
+
+// Outlived counts the sales that were made before a time, and are still known.
+func (v *View) Outlived(before Millis) (sales int) {
+	for _, p := range v.receipts.pages {
+		for i := range p.receipts {
+			if p.endedAt(&p.receipts[i]) < before {
+				sales++
+			}
+		}
+	}
+	for _, p := range v.sortedPages() {
+		for i := range p.count {
+			if r := &p.records[i]; r.sold() && r.ended < before {
+				sales++
+			}
+		}
+	}
+	return sales
 }

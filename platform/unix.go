@@ -63,3 +63,12 @@ func OfAnother(info fs.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	return ok && int(stat.Uid) != os.Getuid()
 }
+
+// Owner is the id of the user that a file belongs to.
+func Owner(info fs.FileInfo) (uid int, known bool) {
+	s, known := info.Sys().(*syscall.Stat_t)
+	if !known {
+		return 0, false
+	}
+	return int(s.Uid), true
+}

@@ -57,3 +57,6 @@ func PortTaken(err error) bool { return errors.Is(err, windows.WSAEADDRINUSE) }
 // OfAnother reports whether a file belongs to another user, as far as info tells: here it
 // never does.
 func OfAnother(fs.FileInfo) bool { return false }
+
+// Owner is the id of the user that a file belongs to, which is no number here.
+func Owner(fs.FileInfo) (uid int, known bool) { return 0, false }

@@ -96,10 +96,20 @@ func (p *Proposer) ownCommands(progress Progress, inFlight int) (own [][]byte) {
 	if turn := p.salesDue(progress); turn != 0 {
 		own = append(own, (&allocator.SetSales{Turn: turn}).AppendTo(nil))
 	}
-	if span := p.returnsFor; span != progress.ReturnsFor && inFlight == 0 && p.fsm.cfg.Format() >= format.Receipts {
+	if span := p.returnsDue(progress.ReturnsFor); span != progress.ReturnsFor && inFlight == 0 && p.fsm.cfg.Format() >= format.Receipts {
 		own = append(own, (&allocator.KeepReceipts{For: span}).AppendTo(nil))
 	}
 	return own
+}
+
+// returnsDue gives the time for returns that a shard shall have. A shorter one forgets sales for good, so one node's setting only
+// raises it, or replaces the placeholder.
+func (p *Proposer) returnsDue(kept allocator.Millis) allocator.Millis {
+	const placeholder = allocator.MaxReturnsFor
+	if set := p.fsm.cfg.ReturnsFor; set != nil && set() != 0 {
+		return min(set(), placeholder-1)
+	}
+	return max(min(p.returnsFor, placeholder-1), kept%placeholder)
 }
 
 // factsDue reports whether the rules of facts are still to begin.

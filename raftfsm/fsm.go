@@ -45,6 +45,8 @@ type FSMConfig struct {
 	Selling func(Record) int
 	// SalesTurn is that of the cluster now, which the leader brings into the log before anything else. Optional.
 	SalesTurn func() allocator.SalesTurn
+	// ReturnsFor is the time for returns that somebody has set for the cluster; 0: nobody has. Optional.
+	ReturnsFor func() allocator.Millis
 	// OnRecord is called with the record when it may have changed, like OnApplied. Optional.
 	OnRecord func(Record)
 

@@ -116,7 +116,7 @@ type ProposerConfig struct {
 	Raft       Applier
 	FSM        *FSM // of the same replica; the proposer uses its clock and metrics too
 	Limits     Limits
-	ReturnsFor allocator.Millis // how long sold units can be returned
+	ReturnsFor allocator.Millis // how long sold units can be returned at least, unless FSMConfig.ReturnsFor says it
 }
 
 // Proposer is the group commit of one replica: it collects commands for the next log entry

@@ -324,6 +324,24 @@ func TestReceiptsBeginWithTheirFormat(t *testing.T) {
 	})
 }
 
+// TestASettingOnlyRaisesTheTimeForReturns: to lower it is for the cluster.
+func TestASettingOnlyRaisesTheTimeForReturns(t *testing.T) {
+	var set atomic.Int64
+	inRigOf(t, func(c *FSMConfig) { c.ReturnsFor = func() allocator.Millis { return allocator.Millis(set.Load()) } }, nil, func(r *rig) {
+		r.raft.set(func(f *fakeRaft) { f.auto = true })
+		r.start(1)
+		for i, step := range [][2]allocator.Millis{{0, testReturns}, {2 * testReturns, 2 * testReturns}, {0, 2 * testReturns}, {1000, 1000}, {0, testReturns}} {
+			set.Store(int64(step[0]))
+			for _, tk := range r.submitAll(2*i, 2*i+2) {
+				tk.wait()
+			}
+			if got := r.machine.Progress().ReturnsFor; got != step[1] {
+				t.Errorf("step %d: %d ms, want %d", i, got, step[1])
+			}
+		}
+	})
+}
+
 func TestProposerStartIsIdempotentWithinATerm(t *testing.T) {
 	inRig(t, nil, func(r *rig) {
 		r.start(1)

@@ -81,8 +81,8 @@ func (r *cluster) look(ctx context.Context) api.Cluster {
 		if m.Err != nil {
 			v.Nodes[i].Seen = api.TimeOf(lostSince(all, m.Node))
 		}
-		if f := m.Status.Fault; f != nil {
-			v.Nodes[i].Fault = &api.Fault{At: api.TimeOf(f.At), Reason: f.Reason}
+		if f := faultOf(all, &all[i]); f != nil {
+			v.Nodes[i].Fault = &api.Fault{At: api.TimeOf(f.At), Reason: f.Reason, Data: f.Data}
 			if f.Shard != nil {
 				shard := int(*f.Shard)
 				v.Nodes[i].Fault.Shard = &shard
@@ -94,7 +94,22 @@ func (r *cluster) look(ctx context.Context) api.Cluster {
 		v.Shards[i].Idle = i >= r.selling()
 	}
 	v.FailureTolerance = tolerance(&v)
+	if list := claims(0, all); of.ReturnsMS != 0 || len(list) == 0 {
+		v.ReturnsForSeconds = of.ReturnsMS / 1000
+	} else {
+		v.ReturnsForSeconds = (int64(list[0].ReturnsFor) + 1) / 1000 // the longest lacks a millisecond
+	}
 	return v
+}
+
+// faultOf is why a node has ended, as it says itself or said to others when it did.
+func faultOf(all []shardrpc.MemberStatus, m *shardrpc.MemberStatus) *shardrpc.Fault {
+	for i := range all {
+		if f := all[i].Status.Ended[m.Node]; f != nil && all[i].Err == nil && m.Err != nil {
+			return f
+		}
+	}
+	return m.Status.Fault
 }
 
 // wayBackUntil is when the cluster changes by itself to a newer format that all nodes know, to the minute; zero: it does
@@ -175,7 +190,7 @@ func mergeShard(shard allocator.ShardID, all []shardrpc.MemberStatus) api.Shard 
 	for _, c := range list {
 		v.CommitIndex, slowest = max(v.CommitIndex, c.CommitIndex), min(slowest, c.AppliedIndex)
 		v.Replicas = append(v.Replicas, api.Replica{
-			Node: string(c.from), AppliedIndex: c.AppliedIndex, Applied: c.Commands, Hash: fmt.Sprintf("%016x", c.StateHash),
+			Node: string(c.from), AppliedIndex: c.AppliedIndex, Rebuilding: c.Rebuilding, Applied: c.Commands, Hash: fmt.Sprintf("%016x", c.StateHash),
 		})
 		if c.from == best.Leader {
 			v.AppliedIndex = c.AppliedIndex

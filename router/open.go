@@ -94,10 +94,11 @@ func (r *stock) homesOf(ask *OpenQuery) (homes []allocator.ShardID) {
 // is another page.
 func (r *stock) openIn(ctx context.Context, shards []allocator.ShardID, f allocator.OpenFilter, after []uint64, limit int) ([]allocator.Reservation, error) {
 	answers := make([][]allocator.Reservation, len(shards))
-	err := InParallel(fillParallel, len(shards), func(i int) (err error) {
+	err := InParallel(fillParallel, len(shards), func(i int) error {
 		f := f
 		f.After = after[shards[i]]
-		answers[i], err = r.dispatch.Open(ctx, shardrpc.OpenRequest{Shard: shards[i], Filter: f, Limit: limit})
+		a, err := r.dispatch.Open(ctx, shardrpc.OpenRequest{Shard: shards[i], Filter: f, Limit: limit})
+		answers[i] = a.Reservations
 		return err
 	})
 	return slices.Concat(answers...), err

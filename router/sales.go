@@ -10,6 +10,7 @@ import (
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/formation"
+	"stockade/shard/shardrpc"
 )
 
 // SetSales stops all sales, or resumes them: in the cluster's record, and then in the log of each shard that sells. It names the shards
@@ -42,4 +43,25 @@ func (r *cluster) SetSales(ctx context.Context, stopped bool, who string) (s api
 // SalesOf tells whether a cluster sells.
 func SalesOf(c *formation.Cluster) api.Sales {
 	return api.Sales{Stopped: c.Sales.Turn.Stopped(), Since: api.TimeOf(c.Sales.Since), By: c.Sales.By}
+}
+
+// SetReturnsFor sets how long units can be returned, whatever the nodes' settings say, and tells what that forgets. With look it only tells.
+func (r *cluster) SetReturnsFor(ctx context.Context, span time.Duration, look bool) (s api.ReturnsFor, err error) {
+	if err := r.knows(format.Facts); err != nil {
+		return s, err
+	}
+	bounded, end, err := r.during(ctx, anyOther)
+	if err != nil {
+		return s, err
+	}
+	s = api.ReturnsFor{Seconds: int64(span / time.Second), WasSeconds: r.look(bounded).ReturnsForSeconds}
+	for shard := 0; shard < r.selling() && err == nil && (s.Seconds < s.WasSeconds || s.WasSeconds == 0); shard++ {
+		var a shardrpc.OpenAnswer
+		a, err = r.dispatch.Open(bounded, shardrpc.OpenRequest{Shard: allocator.ShardID(shard), SoldBefore: allocator.Millis(r.now().Add(-span).UnixMilli())})
+		s.Forgets += a.Sales
+	}
+	if end(); err != nil || look {
+		return s, asUnavailable(err)
+	}
+	return s, r.ChangeCluster(ctx, formation.Change{Op: formation.SetReturns, Returns: allocator.Millis(span.Milliseconds())})
 }

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"stockade/shard/shardrpc"
 )
 
 // How a node ends: because it is asked to, or because it can't go on.
@@ -19,6 +21,7 @@ type ending struct {
 	closing atomic.Bool // it was asked to end
 	failed  atomic.Bool // it can't go on
 	once    sync.Once
+	fault   atomic.Pointer[shardrpc.Fault]
 	reason  chan error // why it can't; capacity 1
 }
 
@@ -35,7 +38,7 @@ func (n *Node) fatal(err error) {
 			n.log.Error("while the node stopped: " + err.Error())
 		}
 		go n.port.Close()
-		keepFault(&n.cfg, err) // before anybody ends the process
+		n.keepFault(err) // before anybody ends the process
 		n.ending.reason <- err
 	})
 }
@@ -75,6 +78,7 @@ func (n *Node) Close(ctx context.Context) error {
 // release closes what is open, in the reverse order of open.
 func (n *Node) release(ctx context.Context) error {
 	n.ending.closing.Store(true)
+	n.sayLastWord()
 	n.tasks.stop()
 	n.levels.Close()
 	if n.dispatcher != nil {

@@ -34,7 +34,7 @@ type Config struct {
 	Timing  Timing
 	Storage Storage
 
-	ReturnsFor time.Duration // how long sold units can be returned; the shards' leaders decide
+	ReturnsFor time.Duration // how long sold units can be returned at least, until it is set for the cluster
 
 	Version, HTTP, Ops string // what Status says of this node
 

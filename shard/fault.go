@@ -1,21 +1,27 @@
 package shard
 
 import (
+	"context"
 	"errors"
+	"net"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
 	"stockade/raftfsm/format"
 	"stockade/shard/formation"
+	"stockade/shard/internal/peerhttp"
 	"stockade/shard/journal"
 	"stockade/shard/peernet"
 	"stockade/shard/shardrpc"
 )
 
 // A node ends before it would answer from data that is damaged or differs from the others'. Who watches it
-// mostly comes too late to see why, so the reason is kept in its data directory, over restarts.
+// mostly comes too late to see why, so the reason is kept in its data directory, and told to the other nodes.
 
 // brokenError is why the state machine of a shard can't go on.
 type brokenError struct {
@@ -34,17 +40,20 @@ func NeedsHelp(err error) bool {
 }
 
 // keepFault writes down why the node ends, if that is damage or a broken promise.
-func keepFault(cfg *Config, err error) {
+func (n *Node) keepFault(err error) {
+	cfg := &n.cfg
 	f := shardrpc.Fault{Reason: err.Error(), At: cfg.Clock.Wall().UTC()}
 	var broken *brokenError
 	var damage *journal.DamageError
 	switch {
-	case errors.Is(err, format.ErrUnknown): // an older program was started
+	case errors.Is(err, format.ErrUnknown), journal.Unread(err): // an older program was started, or by another user
 		return
 	case errors.As(err, &broken):
 		f.Shard = &broken.shard
 	case !errors.As(err, &damage):
 		return
+	default:
+		f.Data = true
 	}
 	for i := range cfg.Shards {
 		if damage != nil && strings.HasPrefix(damage.Path, formation.ReplicaDir(cfg.DataDir, i)) {
@@ -52,8 +61,83 @@ func keepFault(cfg *Config, err error) {
 			f.Shard = &shard
 		}
 	}
+	n.ending.fault.Store(&f)
+	if had := formation.Fault(cfg.DataDir); had != nil && !had.Data && f.Data {
+		return // nobody has seen to that yet, and it is worse
+	}
 	if err := formation.KeepFault(cfg.DataDir, &f); err != nil {
 		cfg.Logger.Error("the reason of this end can't be kept in the data directory", "error", err)
+	}
+}
+
+// mended forgets damage when the node has opened all that it has.
+func (n *Node) mended() error {
+	if f := formation.Fault(n.cfg.DataDir); f != nil && f.Data {
+		n.log.Info("the data that the node had ended over is mended", "was", f.Reason)
+		return os.Remove(filepath.Join(n.cfg.DataDir, formation.FaultFile))
+	}
+	return nil
+}
+
+// lastWord is what a node tells the others when it ends over a fault: nobody can ask it then.
+type lastWord struct {
+	Cluster string
+	Node    shardrpc.NodeID
+	Fault   shardrpc.Fault
+}
+
+const lastWordPath = "/ended"
+
+// sayLastWord tells the others of a fault, if there is one. The node's own connections may be closed.
+func (n *Node) sayLastWord() {
+	f, peers := n.ending.fault.Load(), n.met.Load()
+	if f == nil || peers == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), lastAnswersLimit)
+	defer cancel()
+	var telling sync.WaitGroup
+	for _, p := range peers.others() {
+		telling.Go(func() {
+			c := peerhttp.NewClient(func(ctx context.Context) (net.Conn, error) { return n.cfg.Network.Dial(ctx, string(p.ID), p.Addr) })
+			defer c.CloseIdleConnections()
+			_, _ = peerhttp.Call[struct{}](ctx, c, lastWordPath, lastWord{n.Cluster().ID, n.cfg.NodeID, *f}) // it may be down, or older
+		})
+	}
+	telling.Wait()
+}
+
+func (n *Node) hearLastWord(ctx context.Context, w lastWord) (struct{}, error) {
+	if err := formation.CallerOf(ctx).CheckNode(string(w.Node)); err != nil {
+		return struct{}{}, err
+	}
+	if c := n.Cluster(); c != nil && c.ID == w.Cluster {
+		if _, member := c.Member(w.Node); member {
+			n.lastWords.Store(w.Node, &w.Fault)
+		}
+	}
+	return struct{}{}, nil
+}
+
+// lastWords are the faults of other nodes, by their ids, until they serve again.
+type lastWords struct{ sync.Map }
+
+func (w *lastWords) all() (all map[shardrpc.NodeID]*shardrpc.Fault) {
+	for node, f := range w.Range {
+		if all == nil {
+			all = make(map[shardrpc.NodeID]*shardrpc.Fault)
+		}
+		all[node.(shardrpc.NodeID)] = f.(*shardrpc.Fault)
+	}
+	return all
+}
+
+// heard forgets the faults of nodes that have replicas again.
+func (w *lastWords) heard(others []shardrpc.Status) {
+	for i := range others {
+		if s := &others[i]; len(s.Shards) > 0 && (s.Fault == nil || !s.Fault.Data) {
+			w.Delete(s.Node)
+		}
 	}
 }
 
@@ -67,7 +151,7 @@ type faultCollector struct {
 
 func newFaultCollector(cfg *Config) *faultCollector {
 	return &faultCollector{cfg.DataDir, cfg.Shards, prometheus.NewDesc("stockade_invariant_violations_total",
-		"1 after the node has ended because of a broken invariant, a state that differs from the leader's, or damaged data, until "+formation.FaultFile+" is deleted from its data directory.",
+		"1 after the node has ended because of a broken invariant, or a state that differs from the leader's, until "+formation.FaultFile+" is deleted from its data directory.",
 		[]string{"shard"}, nil)}
 }
 
@@ -79,7 +163,7 @@ func (c *faultCollector) Collect(ch chan<- prometheus.Metric) {
 	f := formation.Fault(c.dataDir)
 	for i := range c.shards {
 		of := allocator.ShardID(i)
-		concerns := f != nil && (f.Shard == nil || *f.Shard == of)
+		concerns := f != nil && !f.Data && (f.Shard == nil || *f.Shard == of)
 		ch <- prometheus.MustNewConstMetric(c.desc, prometheus.CounterValue, float64(oneIf(concerns)), shardLabel(of))
 	}
 }

@@ -52,14 +52,15 @@ type Node struct {
 	dispatcher *shardrpc.Dispatcher
 	levels     *levels.Table
 
-	journal  *journal.Journal
-	replicas replicas
-	metrics  *metrics
-	room     *room
-	links    links
-	met      atomic.Pointer[Peers] // nil until the node follows the others; it answers them before
-	tasks    *tasks
-	ending   ending
+	journal   *journal.Journal
+	replicas  replicas
+	metrics   *metrics
+	room      *room
+	links     links
+	met       atomic.Pointer[Peers] // nil until the node follows the others; it answers them before
+	tasks     *tasks
+	ending    ending
+	lastWords lastWords
 
 	*members        // Cluster, Change, Relocate
 	*backup.Backups // Backup, Restore, OnSecret
@@ -90,7 +91,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n.room = newRoom(&n.cfg)
 	registerSpace(cfg.Metrics, cfg.DataDir)
 	if err := n.open(ctx); err != nil {
-		keepFault(&n.cfg, err)
+		n.keepFault(err)
 		ctx, cancel := context.WithTimeout(context.Background(), cfg.Timing.Close)
 		defer cancel()
 		return nil, errors.Join(n.ending.reasonFor(err), n.release(ctx))
@@ -126,7 +127,10 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err := n.openJournal(); err != nil {
 		return err
 	}
-	return n.openReplicas()
+	if err := n.openReplicas(); err != nil || n.ending.failed.Load() {
+		return err
+	}
+	return n.mended()
 }
 
 // openPort opens the peer port and begins to serve.
@@ -143,6 +147,7 @@ func (n *Node) openPort() (err error) {
 	n.formation.OnChange(n.members.change)
 	n.formation.Register(mux)
 	shardrpc.Register(mux, answers{n})
+	peerhttp.Handle(mux, lastWordPath, n.hearLastWord)
 	n.server = peerhttp.NewServer(mux, n.log)
 	n.server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return formation.WithCaller(ctx, c.(formation.Caller))
@@ -189,7 +194,11 @@ func (n *Node) meetPeers() {
 			n.fatal(err)
 		}
 	})
-	n.tasks.run((&peerWatch{peers: n.peers, cluster: n.Cluster, newer: n.members.fetch, clock: n.cfg.Clock, metrics: n.metrics, room: n.room, links: &n.links, heard: n.members.wayBack.heard, log: n.log}).run)
+	heard := func(others []shardrpc.Status, silent bool) {
+		n.lastWords.heard(others)
+		n.members.wayBack.heard(others, silent)
+	}
+	n.tasks.run((&peerWatch{peers: n.peers, cluster: n.Cluster, newer: n.members.fetch, clock: n.cfg.Clock, metrics: n.metrics, room: n.room, links: &n.links, heard: heard, log: n.log}).run)
 }
 
 // openStreams makes the node's end of the connections with others, and says who serves what comes there.

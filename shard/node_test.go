@@ -250,20 +250,18 @@ func TestDamagedJournal(t *testing.T) {
 		flip(t, filepath.Join(dir, "000001.log"), 0.0002)
 		says(t, refusesDamage(t, c.config("n1")), "000001.log", "at offset", "that was written later can", "move the directory "+dir)
 
+		status := func(of string) shardrpc.Status {
+			s, err := c.nodes[of].Local().Status(t.Context())
+			check(t, err)
+			return s
+		}
+		if f := status("n2").Ended["n1"]; f == nil || f.Shard != nil || !f.Data || !strings.Contains(f.Reason, "000001.log") {
+			t.Errorf("while it is down another one tells %+v", f)
+		}
+
 		check(t, os.Rename(dir, dir+"-damaged"))
 		c.start("n1")
-		fault := func() *shardrpc.Fault {
-			s, err := c.nodes["n1"].Local().Status(t.Context())
-			check(t, err)
-			return s.Fault
-		}
-		if f := fault(); f == nil || f.Shard != nil || !strings.Contains(f.Reason, "000001.log") {
-			t.Errorf("after the restart it tells %+v", f)
-		}
-		check(t, os.Remove(filepath.Join(c.config("n1").DataDir, formation.FaultFile)))
-		if f := fault(); f != nil {
-			t.Errorf("the fault was seen to, and it tells %+v", f)
-		}
+		eventually(t, "nobody tells of what is mended", func() bool { return status("n1").Fault == nil && status("n2").Ended == nil })
 		for shard := range allocator.ShardID(2) {
 			eventually(t, "it votes again", func() bool { return !c.nodes["n1"].journal.Log(int(shard)).Votes().Withheld() })
 		}

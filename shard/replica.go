@@ -95,18 +95,19 @@ func openReplica(env *environment, shard allocator.ShardID, metrics *raftfsm.Met
 func (r *replica) makeFSM(metrics *raftfsm.Metrics) (err error) {
 	cluster := r.env.cluster()
 	r.fsm, err = raftfsm.NewFSM(raftfsm.FSMConfig{
-		ClusterID: cluster.ID,
-		Allocator: cluster.Allocator(r.shard),
-		Format:    func() format.Version { return r.env.cluster().Format },
-		SalesTurn: func() allocator.SalesTurn { return r.env.cluster().Sales.Turn },
-		Newest:    r.env.cfg.Newest,
-		Clock:     r.time.clock,
-		Metrics:   metrics,
-		Events:    r.events,
-		OnApplied: r.applied,
-		OnRecord:  func(raftfsm.Record) { r.env.recorded() },
-		Selling:   selling,
-		Fatal:     func(err error) { r.env.group.Fatal(&brokenError{r.shard, err}) },
+		ClusterID:  cluster.ID,
+		Allocator:  cluster.Allocator(r.shard),
+		Format:     func() format.Version { return r.env.cluster().Format },
+		ReturnsFor: func() allocator.Millis { return allocator.Millis(r.env.cluster().ReturnsMS) },
+		SalesTurn:  func() allocator.SalesTurn { return r.env.cluster().Sales.Turn },
+		Newest:     r.env.cfg.Newest,
+		Clock:      r.time.clock,
+		Metrics:    metrics,
+		Events:     r.events,
+		OnApplied:  r.applied,
+		OnRecord:   func(raftfsm.Record) { r.env.recorded() },
+		Selling:    selling,
+		Fatal:      func(err error) { r.env.group.Fatal(&brokenError{r.shard, err}) },
 	})
 	return err
 }
@@ -228,6 +229,7 @@ func (r *replica) status() shardrpc.ShardStatus {
 		Restoring:    r.fsm.Restoring(),
 		Commands:     progress.Commands,
 		StateHash:    progress.Hash,
+		ReturnsFor:   progress.ReturnsFor,
 		Had:          r.group.Had(),
 	}
 	if servers, index := r.group.Servers(); status.Ready && status.CommitIndex >= index {

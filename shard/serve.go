@@ -156,6 +156,7 @@ func (a answers) Status(context.Context) (shardrpc.Status, error) {
 		Reaches:   n.met.Load().reached(),
 		Lost:      n.met.Load().lost(),
 		Fault:     formation.Fault(n.cfg.DataDir),
+		Ended:     n.lastWords.all(),
 	}
 	if c := n.Cluster(); c != nil {
 		s.Revision = c.Revision
@@ -195,7 +196,11 @@ func (a answers) Open(ctx context.Context, req shardrpc.OpenRequest) (answer sha
 		return answer, nil
 	}
 	_, view := r.fsm.Freeze()
-	answer.Reservations = view.Open(req.Filter, req.Limit)
+	if req.SoldBefore != 0 {
+		answer.Sales = view.Outlived(req.SoldBefore)
+	} else {
+		answer.Reservations = view.Open(req.Filter, req.Limit)
+	}
 	return answer, nil
 }
 

@@ -28,7 +28,7 @@ func (b *browser) find() {
 	b.api("POST", b.selling+"/v1/reservations/"+paid+"/ship", "", nil)
 	b.order(`{"sku":"scarf","quantity":2,"reference":"order-4711"}`)
 	for _, c := range [][2]string{
-		{"#w-10023", "Expired: it was not paid by then"}, {"w-10024", "Shipped: 2 × scarf"}, {strings.ToUpper(paid), "Paid"}, {"müller", "these have it in their names"},
+		{"#w-10023", "Expired: it was not paid by then"}, {"w-10024", "Shipped: 2 × scarf"}, {strings.ToUpper(paid), "Paid"}, {"Mueller, Anna", "W-10024"}, {"w 10023", "Expired"},
 		{"W-99", "That does not mean that there was no such order"}, {"order-4711", "2 units held"},
 	} {
 		b.visit("/#/find/"+url.PathEscape(c[0]), fmt.Sprintf(`document.querySelector('main').innerText.includes(%q)`, c[1]))

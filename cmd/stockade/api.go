@@ -28,6 +28,16 @@ func ask[T any](cmd *cobra.Command, r admin.Request, show func(io.Writer, *T)) e
 	return printAnswer(cmd, body, show)
 }
 
+// answerTo sends a request and reads its answer.
+func answerTo[T any](cmd *cobra.Command, r admin.Request) (*T, error) {
+	body, err := fetch(cmd, r)
+	document := new(T)
+	if err == nil {
+		err = decode(body, document)
+	}
+	return document, err
+}
+
 // printAnswer prints an answer: as it came with --json, else by show.
 func printAnswer[T any](cmd *cobra.Command, body []byte, show func(io.Writer, *T)) error {
 	if wantsJSON(cmd) {

@@ -293,7 +293,8 @@ until it was repeated with success.`,
 
 func showRestored(w io.Writer, r *api.Restored) {
 	fmt.Fprintf(w, "restored %d SKUs with %d units, and %d open reservations\nMISSING: everything since %s. The cluster sells again since %s.\n"+
-		"Bearer tokens are in no backup: make them again with stockade token make.\n",
+		"Bearer tokens are in no backup: make them again with stockade token make, also that of Prometheus.\n"+
+		"Give Prometheus the addresses of these nodes, instead of those that are gone.\n",
 		r.SKUs, r.OnHand, r.Reservations, r.TakenAt, r.RestoredAt)
 }
 

@@ -175,7 +175,7 @@ func (d *apiDoc) request(method, path string, text []byte) (op request, err erro
 			continue
 		}
 		for kind, c := range answer.Content {
-			if strings.HasPrefix(kind, "application/") {
+			if _, whole := answer.Content["application/json"]; kind == "application/json" || !whole && strings.HasPrefix(kind, "application/") {
 				op.Answer, op.Stream = c.Schema, kind == "application/x-ndjson"
 			}
 		}

@@ -38,7 +38,7 @@ the gossip address of any member in --join.`,
 	}
 	cmd.AddCommand(newMembersCommands()...)
 	cmd.AddCommand(newSalesCommands()...)
-	cmd.AddCommand(newSplitCommand(), newUpgradeCommand(), newKeysCommand(), newRecoverCommand())
+	cmd.AddCommand(newSetCommand(), newSplitCommand(), newUpgradeCommand(), newKeysCommand(), newRecoverCommand())
 	return cmd
 }
 
@@ -62,7 +62,7 @@ It need not be running. A node that lost its disk is replaced instead, unless
 there are enough others.
 
 This can't be taken back. On a terminal the command shows what will move, and
-asks.`, http.MethodDelete, "")),
+asks.`, http.MethodDelete, ""), tellRemoval),
 		onNode("replace", "Let an empty node take the place of one that lost its data", `Let an empty node take the place of one that lost its data. Then start the new
 one as the old one was started: with the same --id, and an empty data directory.`, http.MethodPost, "/replace"),
 		changing(handoff, func(shard string) admin.Request {
@@ -74,38 +74,23 @@ one as the old one was started: with the same --id, and an empty data directory.
 	}
 }
 
-// afterQuestion has the command that removes a node show first what that does. It asks only who can answer: scripts
-// go on without.
-func afterQuestion(remove *cobra.Command) *cobra.Command {
-	yes := remove.Flags().Bool("yes", false, "don't ask")
-	dry := remove.Flags().Bool("dry-run", false, "only show what would happen")
-	do := remove.RunE
-	remove.RunE = func(cmd *cobra.Command, args []string) error {
-		if !*dry && (*yes || !isTerminal(cmd.InOrStdin())) {
-			return do(cmd, args)
-		}
-		body, err := fetch(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/nodes/" + url.PathEscape(args[0]) + "/removal"})
-		if old, _ := errors.AsType[*admin.Problem](err); old != nil && old.Code == problems.NoPath {
-			return fmt.Errorf("nothing was done: the node that was asked has an older version, which can't tell what would move; --yes removes %s without", args[0])
-		}
-		if err != nil {
-			return err
-		}
-		if *dry {
-			return printAnswer(cmd, body, showRemoval(args[0]))
-		}
-		var left api.Operations
-		if err := decode(body, &left); err != nil {
-			return err
-		}
-		asked := cmd.ErrOrStderr() // the output may be for a program
-		showRemoval(args[0])(asked, &left)
-		if !typed(cmd, asked, "remove "+args[0]) {
-			return fmt.Errorf("nothing was done: node %s stays", args[0])
-		}
-		return do(cmd, args)
+// tellRemoval is the harm of cluster remove.
+func tellRemoval(cmd *cobra.Command, w io.Writer, args []string) (words string, err error) {
+	body, err := fetch(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/nodes/" + url.PathEscape(args[0]) + "/removal"})
+	if old, _ := errors.AsType[*admin.Problem](err); old != nil && old.Code == problems.NoPath {
+		return "", fmt.Errorf("nothing was done: the node that was asked has an older version, which can't tell what would move; --yes removes %s without", args[0])
 	}
-	return remove
+	if err != nil {
+		return "", err
+	}
+	if dry, _ := cmd.Flags().GetBool("dry-run"); dry { // it may be wanted as JSON
+		return "", printAnswer(cmd, body, showRemoval(args[0]))
+	}
+	var left api.Operations
+	if err = decode(body, &left); err == nil {
+		showRemoval(args[0])(w, &left)
+	}
+	return "remove " + args[0], err
 }
 
 // showRemoval prints what the removal of a node does.
@@ -320,6 +305,9 @@ func showCluster(w io.Writer, c *api.Cluster) {
 	}
 	fmt.Fprintf(w, "\nNodes that may fail now without stopping a shard: %d\n", c.FailureTolerance)
 	fmt.Fprintf(w, "The nodes write format %d\n", c.Format)
+	if c.ReturnsForSeconds > 0 {
+		fmt.Fprintf(w, "Units can be returned for %s\n", inWords(c.ReturnsForSeconds))
+	}
 	if len(c.Operations) > 0 || findings.Outage(c) == nil {
 		showOperations(w, &api.Operations{Operations: c.Operations})
 	}

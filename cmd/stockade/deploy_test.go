@@ -168,9 +168,7 @@ func TestHAProxy(t *testing.T) {
 		routers = append(routers, startRouter(t, "r"+n, "--join", nodes[0].Gossip, "--http", at+n+":8400", "--ops", at+n+":8401",
 			"--certs", filepath.Join(dir, "r"+n), "--accept-plain", "--gossip-key-file", "")) // the nodes have no certificates
 	}
-	front := at + "3:8480"
-	startHAProxy(t, front, strings.NewReplacer("127.0.0.1:8480", front, "/etc/haproxy/ca.crt", filepath.Join(dir, "ca.crt"),
-		"127.0.0.1:8500 port 8501", at+"1:8400 port 8401", "127.0.0.1:8600 port 8601", at+"2:8400 port 8401"))
+	front := startHAProxy(t, at+"3", filepath.Join(dir, "ca.crt"), routers)
 	for sku, units := range map[string]int{"haproxy": 1_000_000, "haproxy-none": 0} {
 		must(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": units})
 	}
@@ -283,14 +281,18 @@ func atLeast(t *testing.T, sold *atomic.Int64, want int64) {
 	})
 }
 
-// startHAProxy starts HAProxy with the repository's configuration and other addresses.
-func startHAProxy(t *testing.T, front string, addresses *strings.Replacer) {
+// startHAProxy starts HAProxy on a host, with the repository's configuration and two routers, and gives where it sells.
+func startHAProxy(t *testing.T, host, authority string, routers []*process) (front string) {
 	t.Helper()
+	front = host + ":8480"
+	addresses := strings.NewReplacer("127.0.0.1:8480", front, "127.0.0.1:8405", host+":8405", "/etc/haproxy/ca.crt", authority, "log /dev/log", "log stderr",
+		"127.0.0.1:8500", routers[0].HTTP, "127.0.0.1:8600", routers[1].HTTP, "port 8501", "port 8401", "port 8601", "port 8401")
 	path := writeFile(t, "haproxy.cfg", addresses.Replace(readText(t, filepath.Join(deployDir, "haproxy/haproxy.cfg"))))
 	if out, err := exec.Command("haproxy", "-c", "-q", "-f", path).CombinedOutput(); err != nil {
 		t.Fatalf("haproxy -c: %v\n%s", err, out)
 	}
 	startOther(t, exec.Command("haproxy", "-db", "-f", path), front, "/v1/nodes")
+	return front
 }
 
 // startOther runs a program of others for as long as the test, whose failure shows what it

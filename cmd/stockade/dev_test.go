@@ -283,7 +283,7 @@ func checkCommandLine(t *testing.T, ops string) {
 		{"availability shoes --strong", "SHARD  APPLIED  AVAILABLE  IN TRANSIT  WAITING\n0 "},
 		{"get shoes --strong", "available          57\n"},
 		{"get shoes --json", `"on_hand":57`},
-		{"list", "demo   999        1000     1        false\n"},
+		{"list", "demo   999        1000     1        false   -"},
 		{"list --prefix sh --json", `{"sku":"shoes","version":11,"paused":false,"on_hand":57,`},
 		{"buyer shoes ann", "shoes: 0 count against the limit of buyer ann (max per buyer: no limit)\n"},
 		{"buyer shoes ann --reset --json", `"counted":0`},

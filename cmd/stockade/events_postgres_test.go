@@ -130,6 +130,18 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 		if buyer := one[string](t, db.to("postgres", "old"), `SELECT buyer_id FROM stockade_reservations`); buyer != "" {
 			t.Errorf("the buyer who was erased is %q", buyer)
 		}
+		var events []api.Event
+		for i, sku := range []string{"KOŁO-2", "KOŚO-2"} {
+			events = append(events,
+				api.Event{ID: fmt.Sprint("0-3-", i), Type: api.EventSKUCreated, Data: api.EventData{SKU: &api.SKUSummary{SKU: sku, OnHand: 1, Policy: api.Policy{LimitGroup: sku}}}},
+				api.Event{ID: fmt.Sprint("0-4-", i), Type: api.EventConfirmed, Data: api.EventData{Reservation: &api.Reservation{ID: fmt.Sprint("p", i), Status: api.StatusConfirmed, Lines: []api.Line{{SKU: sku, Quantity: 1}}}}})
+		}
+		if _, err := s.Write(t.Context(), events, "c3"); err != nil {
+			t.Fatal(err)
+		}
+		if skus := one[string](t, db.to("postgres", "old"), `SELECT string_agg(sku, ' ' ORDER BY sku) FROM stockade_skus JOIN stockade_lines USING (sku)`); skus != "KO<U+0141>O-2 KO<U+015A>O-2" {
+			t.Errorf("the SKUs are %q", skus)
+		}
 	})
 
 	t.Run("a role that makes no tables", func(t *testing.T) {

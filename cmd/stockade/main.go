@@ -17,6 +17,7 @@ import (
 	"syscall"
 
 	"github.com/mattn/go-colorable"
+	_ "golang.org/x/crypto/x509roots/fallback" // public authorities, for where the system has none, as in the image
 
 	"stockade/cmd/stockade/server"
 	"stockade/cmd/stockade/settings"
@@ -63,6 +64,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	var usage *usageError
 	if errors.As(err, &usage) {
 		code, advice = exitUsage, "\nTry: "+usage.command+" --help"
+	}
+	if cmd.Name() == "node" || cmd.Name() == "router" {
+		err = server.WithOwner(err)
 	}
 	if cmd.Name() == "node" && shard.NeedsHelp(err) {
 		code = exitHelp

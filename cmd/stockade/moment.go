@@ -38,3 +38,15 @@ func (m *momentFlag) Set(text string) error {
 	*m.at = api.TimeOf(at)
 	return nil
 }
+
+// howLongAgo says how long ago something was.
+func howLongAgo(at api.Time) string {
+	since := max(time.Second, time.Since(at.Time()))
+	for _, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {
+		if since >= 2*unit || unit == time.Second {
+			since = since.Truncate(unit)
+			break
+		}
+	}
+	return inWords(int64(since/time.Second)) + " ago"
+}

@@ -593,6 +593,8 @@ func (l *live) members() {
 	l.want(404, "node-not-found", handoff, "99", "")
 	l.want(409, "cluster-change-refused", "POST /v1/cluster/split", "", "") // it sells from six shards since it was made
 	l.want(400, "invalid-request", "POST /v1/cluster/split?x=1", "", "")
+	l.want(200, "", "PUT /v1/cluster/returns-for", "", `{"seconds":7776000}`)
+	l.want(400, "invalid-request", "PUT /v1/cluster/returns-for", "", `{"seconds":1}`)
 	l.want(202, "", "POST /v1/cluster/upgrade", "", "") // it uses the newest format
 	l.want(400, "invalid-request", "POST /v1/cluster/upgrade?x=1", "", "")
 	for _, change := range []string{"POST " + node + "/replace", "DELETE " + node, "GET " + node + "/removal"} {

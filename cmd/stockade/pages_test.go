@@ -83,10 +83,10 @@ var expected = map[string]page{
 	"StockadeFollowerBehind": {time.Minute, func(p *pages, at time.Time, _ string) truth {
 		return when(p.missed(at) > 0, doubtful) // it depends on what is sold meanwhile
 	}},
-	"StockadeFollowerStuck": {0, func(p *pages, at time.Time, _ string) truth {
-		for back := time.Duration(0); back < 10*time.Minute; back += pageStep {
-			if p.missed(at.Add(-back)) > 0 || p.suffers(at.Add(-back), "", oneLink) {
-				return doubtful
+	"StockadeBalancerFails": {30 * time.Second, func(p *pages, at time.Time, _ string) truth {
+		for back := time.Duration(0); back < time.Minute; back += pageStep {
+			if p.missed(at.Add(-back)) > 0 || p.suffers(at.Add(-back), "", briefly) {
+				return doubtful // what it has sent to a machine that falls silent fails there
 			}
 		}
 		return fine

@@ -47,7 +47,7 @@ func TestPrometheus(t *testing.T) {
 		do   func(*testing.T)
 	}{
 		{"a healthy sale", w.sellsWell}, {"a router that restarts", w.restartsRouter}, {"a router that is cut off", w.locksRouterOut},
-		{"a damaged node", w.damagesNode}, {"one dies after the other", w.killsAll},
+		{"a damaged node", w.damagesNode}, {"a shop without a token", w.refusesShop}, {"one dies after the other", w.killsAll},
 	} {
 		if !t.Run(step.name, step.do) {
 			return
@@ -176,8 +176,7 @@ func (w *watched) locksRouterOut(t *testing.T) {
 	w.router.kill(t)
 }
 
-// damagesNode damages the log of a node. It does not start until that was moved away, and is told of until
-// somebody deletes the note.
+// damagesNode damages the log of a node. It does not start until that was moved away, and is told of for so long.
 func (w *watched) damagesNode(t *testing.T) {
 	p := w.nodes[2]
 	p.signal(t, syscall.SIGTERM)
@@ -188,21 +187,28 @@ func (w *watched) damagesNode(t *testing.T) {
 	if p.wait(t) == exitOK {
 		t.Error("it starts with a damaged log")
 	}
+	w.fires(t, "StockadeNodeDamaged", `node="n3"`)
 	w.fires(t, "StockadeDown", fmt.Sprintf("instance=%q", p.Ops))
 	w.fires(t, "StockadeNoneMayFail", "")
+	if says := w.command(t, "cluster", "status"); !strings.Contains(says, "node n3 ended itself: ") || strings.Contains(says, "systemctl start") {
+		t.Errorf("cluster status does not say why, or that a start would help: %s", says)
+	}
 	if err := os.Rename(journal, journal+"-damaged"); err != nil {
 		t.Fatal(err)
 	}
 	p.start(t)
 	p.ready(t)
-	w.fires(t, "StockadeInvariantViolated", fmt.Sprintf("instance=%q", p.Ops))
-	if says := w.command(t, "cluster", "status"); !strings.Contains(says, "node n3 ended itself: ") {
-		t.Errorf("cluster status does not say why: %s", says)
-	}
-	if err := os.Remove(filepath.Join(p.data(), formation.FaultFile)); err != nil {
-		t.Fatal(err)
-	}
-	w.says(t, `count(ALERTS{alertstate="firing", alertname="StockadeInvariantViolated"}) or vector(0)`, "0")
+	w.says(t, `count(ALERTS{alertname="StockadeNodeDamaged"}) or vector(0)`, "0")
+	w.says(t, `count(count_over_time(ALERTS{alertname="StockadeInvariantViolated"}[10m])) or vector(0)`, "0")
+}
+
+// refusesShop has a shop go on without a token.
+func (w *watched) refusesShop(t *testing.T) {
+	strange := *w
+	transport := w.client.Transport.(*http.Transport).Clone()
+	transport.TLSClientConfig.Certificates = nil
+	strange.client = &http.Client{Transport: transport}
+	strange.fails(t, func() { w.fires(t, "StockadeShopRefused", "") })
 }
 
 // overwrite changes some bytes of a file.
@@ -232,7 +238,7 @@ func (w *watched) killsAll(t *testing.T) {
 	w.fires(t, "StockadeBackupOld", "")
 }
 
-// fails sends reservations to a node without a majority until meanwhile is over.
+// fails sends reservations to a node that can't take them until meanwhile is over.
 func (w *watched) fails(t *testing.T, meanwhile func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())

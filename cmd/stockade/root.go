@@ -61,7 +61,7 @@ func newRootCommand() *cobra.Command {
 	)
 	root.AddCommand(
 		newDevCommand(), newNodeCommand(), newRouterCommand(),
-		newTopCommand(), newSKUCommand(), newBuyerCommand(), newTokenCommand(), newHealthCommand(), newDoctorCommand(), newInspectCommand(), newClusterCommand(), newCertsCommand(), newBackupCommand(), newRestoreCommand(), newEventsCommand(), newBenchCommand(),
+		newTopCommand(), newSKUCommand(), newBuyerCommand(), newTokenCommand(), newHealthCommand(), newDoctorCommand(), newInspectCommand(), newSupportCommand(), newClusterCommand(), newCertsCommand(), newBackupCommand(), newRestoreCommand(), newEventsCommand(), newBenchCommand(),
 		newConfigCommand(), newExplainCommand(), newVersionCommand(),
 	)
 	root.SetHelpCommandGroupID("help")

@@ -265,14 +265,31 @@ func newSKUDeleteCommand() *cobra.Command {
 		Short: "Delete a SKU that is not on sale",
 		Long: `Delete a SKU whose sale is paused or over, of which nobody holds any units, and
 which is no component of another one. What is left of it is no longer on hand.
-If you tell of shipments, sold units must have left. They can still be returned.`,
+If you tell of shipments, sold units must have left. They can still be returned.
+
+On a terminal the command says what it has and when it was asked for, and asks.`,
 		Args: cobra.ExactArgs(1),
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		_, err := fetch(cmd, admin.Request{Method: http.MethodDelete, Path: skuPath(args[0], "")})
 		return err
 	}
-	return cmd
+	return afterQuestion(cmd, tellDeletion)
+}
+
+func tellDeletion(cmd *cobra.Command, w io.Writer, args []string) (words string, err error) {
+	s, err := answerTo[api.SKU](cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "")})
+	if err != nil {
+		return "", err
+	}
+	fmt.Fprintf(w, "SKU %s has %s units on hand, of which %s are sold. Its stock and its rules go for good.\n", strings.TrimSpace(s.SKU+" "+api.NameIn(s.Metadata)), grouped(s.OnHand), grouped(s.Committed))
+	since := map[string]string{"since": api.TimeOf(time.Now().AddDate(0, 0, -60)).String(), "step": "60"}
+	if h, err := answerTo[api.History](cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/history"), Query: since}); err == nil && len(h.Data) > 0 {
+		fmt.Fprintf(w, "It was last asked for about %s.\n", howLongAgo(h.Data[len(h.Data)-1].At))
+	} else if err == nil {
+		fmt.Fprintln(w, "Nobody has asked for it for 60 days.")
+	}
+	return "delete " + args[0], nil
 }
 
 func newSKUBuyerCommand() *cobra.Command {

@@ -109,9 +109,9 @@ func newSKUUndoCommand() *cobra.Command {
 		Use:   "undo ID",
 		Short: "Take back a change of many SKUs",
 		Long: `Take back what "stockade sku bulk", or the console, has done within 60 days. The
-command and the diary have its ID. Rules that were changed again since stay as they
-are, and so do units that buyers have by now; a pause is lifted even if it was
-renewed since. What was taken back once is left alone when it is repeated.`,
+command and the diary have its ID. What has happened since stands: a change of the
+same rules, any change after a pause, a count, units that buyers have. What was
+taken back once is left alone when it is repeated.`,
 		Args: cobra.ExactArgs(1),
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

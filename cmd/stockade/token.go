@@ -7,10 +7,12 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/settings"
 	"stockade/router/access"
 	"stockade/router/api"
 )
@@ -45,6 +47,7 @@ func withToken(cmd *cobra.Command, want *api.PutTokenRequest) *cobra.Command {
 	cmd.Flags().StringVar((*string)(&want.Role), "role", "", "what it is good for: `read|sell|stock|admin`")
 	cmd.Flags().StringVar(&want.SKUPrefix, "sku-prefix", "", "only for SKUs that begin with `TEXT`")
 	cmd.Flags().Int64Var(&want.RequestsPerSecond, "requests-per-second", 0, "the most requests it may send to each node; 0: no limit")
+	cmd.Flags().Var(new(settings.Span), "valid-for", "how long from now on it is good; 0: for ever")
 	return withAPI(cmd)
 }
 
@@ -56,6 +59,11 @@ type newToken struct {
 
 // putToken sends the token that is wanted, with a new secret if there shall be one, and prints that.
 func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecret bool, header map[string]string) error {
+	if flag := cmd.Flags().Lookup("valid-for"); flag.Changed {
+		if want.ExpiresAt = 0; *flag.Value.(*settings.Span) > 0 {
+			want.ExpiresAt = api.TimeOf(time.Now().Add(time.Duration(*flag.Value.(*settings.Span))).Round(time.Second))
+		}
+	}
 	secret := ""
 	if newSecret {
 		var hash []byte
@@ -110,8 +118,8 @@ again. A file that it is written to can be read by its owner alone.`,
 func newTokenChangeCommand() *cobra.Command {
 	var want api.PutTokenRequest
 	cmd := &cobra.Command{
-		Use: "change NAME", Short: "Change a token's role, prefix, limit or secret", Args: cobra.ExactArgs(1),
-		Long: `Change a token's role, prefix, limit or secret. What is not given stays. With
+		Use: "change NAME", Short: "Change a token's role, prefix, limit, end or secret", Args: cobra.ExactArgs(1),
+		Long: `Change a token's role, prefix, limit, end or secret. What is not given stays. With
 --new-secret the old one is good for nothing from then on, and the new one is
 printed.`,
 	}
@@ -124,6 +132,7 @@ printed.`,
 		for flag, keep := range map[string]func(){
 			"role":                func() { want.Role = now.Role },
 			"sku-prefix":          func() { want.SKUPrefix = now.SKUPrefix },
+			"valid-for":           func() { want.ExpiresAt = now.ExpiresAt },
 			"requests-per-second": func() { want.RequestsPerSecond = now.RequestsPerSecond },
 		} {
 			if !cmd.Flags().Changed(flag) {
@@ -136,11 +145,7 @@ printed.`,
 }
 
 func findToken(cmd *cobra.Command, name string) (*api.Token, error) {
-	body, err := fetch(cmd, admin.Request{Method: http.MethodGet, Path: tokensPath})
-	var all api.Tokens
-	if err == nil {
-		err = decode(body, &all)
-	}
+	all, err := answerTo[api.Tokens](cmd, admin.Request{Method: http.MethodGet, Path: tokensPath})
 	if err != nil {
 		return nil, err
 	}
@@ -162,17 +167,36 @@ func newTokenListCommand() *cobra.Command {
 
 func newTokenRevokeCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "revoke NAME", Short: "Have a token be good for nothing any more", Args: cobra.ExactArgs(1)}
+	cmd.Long = `Have a token be good for nothing any more, at once and for good. On a terminal the
+command says when it was used last, and asks.`
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		_, err := fetch(cmd, admin.Request{Method: http.MethodDelete, Path: tokensPath + "/" + url.PathEscape(args[0])})
 		return err
 	}
-	return withAPI(cmd)
+	return afterQuestion(withAPI(cmd), func(cmd *cobra.Command, w io.Writer, args []string) (string, error) {
+		k, err := findToken(cmd, args[0])
+		if err == nil {
+			fmt.Fprintf(w, "Token %s has the role %s. Last use: %s.\nWhoever sends it is refused at once, and needs a new one.\n", k.Name, k.Role, lastUse(k))
+		}
+		return "revoke " + args[0], err
+	})
+}
+
+func lastUse(k *api.Token) string {
+	if k.LastUsedAt == 0 {
+		return "none known"
+	}
+	return fmt.Sprintf("%s, from %s", howLongAgo(k.LastUsedAt), k.LastUsedFrom)
 }
 
 // showTokens prints tokens for people.
 func showTokens(w io.Writer, all *api.Tokens) {
-	fmt.Fprintln(w, "NAME\tROLE\tSKUS\tREQUESTS/S")
+	fmt.Fprintln(w, "NAME\tROLE\tSKUS\tREQUESTS/S\tENDS\tLAST USE")
 	for _, k := range all.Tokens {
-		fmt.Fprintf(w, "%s\t%s\t%s*\t%s\n", k.Name, k.Role, k.SKUPrefix, limit(k.RequestsPerSecond))
+		ends := "never"
+		if k.ExpiresAt != 0 {
+			ends = k.ExpiresAt.String()
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s*\t%s\t%s\t%s\n", k.Name, k.Role, k.SKUPrefix, limit(k.RequestsPerSecond), ends, lastUse(&k))
 	}
 }

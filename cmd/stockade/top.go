@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -184,6 +185,10 @@ func (t *top) requests(line func(string, ...any)) {
 		return
 	}
 	last := len(asked) - 1
+	if slices.Max(asked) == 0 {
+		line("Requests, all SKUs  none at the nodes; routers of their own show theirs")
+		return
+	}
 	line("Requests, all SKUs  %s %s a second", chart(asked), t.bold(grouped(int64(asked[last]))))
 	within := "–" // nothing was asked
 	if took[last] > 0 {

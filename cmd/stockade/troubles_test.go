@@ -33,6 +33,7 @@ const (
 // to machines in years: TestChaos's faults, cut links, disks that are full or were replaced by copies, little memory,
 // and what operators do. Backups are taken all the time. In the end the answers must match the state, as in
 // TestChaos, and each alert of a Prometheus beside it must have had its trouble, and each trouble its alerts.
+// Buyers who come through HAProxy must all be served soon after each.
 func TestTroubles(t *testing.T) {
 	askedFor(t, chaosMinutesEnv, "chaos")
 	m := newMachines(t)
@@ -62,6 +63,7 @@ type lab struct {
 	saved  string // the directory of the backups
 	rand   *rand.Rand
 	pages  *pages
+	queue  *queue   // of buyers at HAProxy
 	wrong  []string // what was found until the end
 }
 
@@ -90,6 +92,8 @@ func newLab(t *testing.T, m *machines, seed uint64) *lab {
 	startAll(t, all)
 	l.chaos = &chaos{t: t, seed: seed, nodes: nodes, campaign: newCampaign(t, seed, nodes, true)}
 	l.campaign.doors, l.campaign.buyers = all, troubleBuyers
+	must(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/queue", "", map[string]any{"on_hand": 1_000_000})
+	l.queue = startQueue(t, m.network+"254", filepath.Join(l.certs, "ca.crt"), []*process{l.router, nodes[0]}, "queue", 10)
 	l.watch(all)
 	return l
 }
@@ -104,6 +108,7 @@ func (l *lab) watch(all []*process) {
 	l.pages = &pages{of: all, began: time.Now(), prom: startPrometheus(l.t, map[string]string{
 		"ca.crt":               readText(l.t, filepath.Join(l.certs, "ca.crt")),
 		"token":                token,
+		"haproxy.yml":          fmt.Sprintf("- targets: [%q]\n", l.network+"254:8405"),
 		"targets/stockade.yml": fmt.Sprintf("- targets: [%s]\n", strings.Join(targets, ", ")),
 	}, strings.NewReplacer())}
 	l.campaign.heard = l.pages.hear
@@ -196,6 +201,11 @@ func (l *lab) suffer(lasts time.Duration) {
 			l.t.Logf("%s %s", began.Format(time.TimeOnly), all[i].name)
 			_, _ = l.shards.look(l.nodes) // commands applied so far do not count as progress
 			all[i].do()
+			served, err := l.queue.served()
+			if err != nil {
+				l.found("%v", err)
+			}
+			l.t.Logf("all buyers at HAProxy were served after %v", served)
 			l.t.Logf("%s it took %v, and all worked after %v",
 				time.Now().Format(time.TimeOnly), time.Since(began).Round(time.Second), l.progress(startTimeout))
 			<-time.After(troubleRest)

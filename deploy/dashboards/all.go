@@ -32,7 +32,7 @@ func units(state string) string {
 
 // All are the dashboards.
 func All() []Dashboard {
-	return []Dashboard{flashSale(), service(), shards(), movement(), nodes()}
+	return []Dashboard{flashSale(), service(), shards(), nodes()}
 }
 
 func flashSale() Dashboard {
@@ -46,8 +46,8 @@ func flashSale() Dashboard {
 				{"Left", "Units that can be bought now.", Stat, Count, one(units("available"), ""), nil},
 				{"Sell-through", "Share of the stock that is sold or held, without safety stock.", Stat, Ratio,
 					one(`sum(stockade_shard_units{state=~"reserved|committed"}`+leads+`) / sum(stockade_shard_units{state!="safety_stock"}`+leads+`) or vector(0)`, ""), nil},
-				{"Oversold", "Broken promises: errors that stopped a replica before it could sell a unit twice, and refusals that missed units. Must be 0.", Stat, Count,
-					one(`sum(stockade_invariant_violations_total) + sum(stockade_shard_false_refusals_total)`, ""), bad(1)},
+				{"Oversold", "Wrong sums or hashes, over which a node stopped before it could sell a unit twice. Must be 0.", Stat, Count,
+					one(`sum(stockade_invariant_violations_total)`, ""), bad(1)},
 				{"Stranded", "Units in transit between shards. 0 within a second after the last transfer.", Stat, Count, one(units("in_transit"), ""), nil},
 				{"Waiting", "Requests that wait for returned units, or for units of another shard.", Stat, Count,
 					one(`sum(stockade_shard_parked_requests) or vector(0)`, ""), nil},
@@ -56,13 +56,15 @@ func flashSale() Dashboard {
 				{"Reservations", "Requests to reserve by outcome: sold, sold out, other refusals, no answer in time.", Graph, PerSecond,
 					one(`sum by (code) (`+reservations("")+`)`, "{{code}}"), nil},
 				{"Refused for lack of stock", "Share of reservations that found no units. Near 1 after a sell-out, when refusals are cheap.", Graph, Ratio,
-					one(`sum(`+reservations(`,code="insufficient-stock"`)+`) / sum(`+reservations("")+`)`, "refused"), nil},
+					one(`sum(`+reservations(`,code="insufficient-stock"`)+`) / sum(`+reservations("")+`) or vector(0)`, "refused"), nil},
 				{"Units by state", "Where the stock is. Reserved units come back if nobody confirms them in time.", Graph, Count,
 					one(`sum by (state) (stockade_shard_units`+leads+`)`, "{{state}}"), nil},
 				{"Watched SKUs", "Units for sale of watched SKUs, at most 50.", Graph, Count,
 					one(`sum by (sku) (stockade_watched_units{state="available"})`, "{{sku}}"), nil},
 				{"How reservations end", "Final status of reservations. If many expire, units are held for too long: shorten their lifetime.", Graph, PerSecond,
 					one(`sum by (how) (rate(stockade_shard_reservations_ended_total[1m])`+leads+`)`, "{{how}}"), nil},
+				{"Expiry lag", "Age of the most overdue expiry. Its units are not for sale yet.", Graph, Seconds,
+					one(`max by (shard) (stockade_shard_expiry_lag_seconds`+leads+`)`, "shard {{shard}}"), bad(findings.ExpiryLag.Seconds())},
 			}},
 		},
 	}
@@ -125,30 +127,6 @@ func shards() Dashboard {
 				{"Size of snapshots", "It grows with live reservations and SKUs.", Graph, Bytes, one(`max by (shard) (stockade_snapshot_size_bytes)`, "shard {{shard}}"), nil},
 			}},
 		},
-	}
-}
-
-func movement() Dashboard {
-	return Dashboard{
-		UID: "stockade-movement", Title: "Stockade: stock movement",
-		Description: "How units move to the shards where they are requested.",
-		Rows: []Row{{"Movement", []Panel{
-			{"Transfers", "Moves of units between shards. Many of one unit each mean that the stock is nearly gone.", Graph, PerSecond,
-				one(`sum(rate(stockade_transfers_total[1m])`+leads+`)`, "transfers"), nil},
-			{"Units moved", "Units in these transfers.", Graph, PerSecond, one(`sum(rate(stockade_transfer_units_total[1m])`+leads+`)`, "units"), nil},
-			{"In line", "Requests that wait for units of another shard, or for returned units.", Graph, Count,
-				one(`sum by (instance) (stockade_shard_parked_requests)`, "{{instance}}"), nil},
-			{"Time in line", "How long requests waited, with any outcome. Those of 5 s and more had asked to wait.", Graph, Seconds,
-				quantiles(`sum by (le) (rate(stockade_shard_parked_duration_seconds_bucket[1m]))`), nil},
-			{"Answer of a giver", "From the request for another shard's units to its answer.", Graph, Seconds,
-				quantiles(`sum by (le) (rate(stockade_shard_pull_duration_seconds_bucket[1m]))`), bad(0.25)},
-			{"Age of levels", "Age of the oldest level used for a decision. No request is refused by levels older than 50 ms.", Graph, Seconds,
-				quantiles(`sum by (le) (rate(stockade_levels_age_seconds_bucket[1m]))`), bad(0.05)},
-			{"Undelivered", "Messages to other shards that are not acknowledged.", Graph, Count,
-				one(`sum by (shard) (stockade_shard_outbox_messages`+leads+`)`, "shard {{shard}}"), nil},
-			{"Expiry lag", "Age of the most overdue expiry. Its units are not for sale yet.", Graph, Seconds,
-				one(`max by (shard) (stockade_shard_expiry_lag_seconds`+leads+`)`, "shard {{shard}}"), bad(findings.ExpiryLag.Seconds())},
-		}}},
 	}
 }
 

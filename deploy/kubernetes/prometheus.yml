@@ -15,5 +15,7 @@ scrape_configs:
         namespaces: {names: [stockade]}
     relabel_configs:
       - {source_labels: [__meta_kubernetes_pod_label_app, __meta_kubernetes_pod_container_port_name], regex: stockade;ops, action: keep}
+      # Kubernetes keeps pods that are over, with their addresses.
+      - {source_labels: [__meta_kubernetes_pod_phase], regex: Failed|Succeeded, action: drop}
       - {source_labels: [__meta_kubernetes_pod_name], target_label: instance}
       - {source_labels: [__meta_kubernetes_namespace], target_label: cluster}

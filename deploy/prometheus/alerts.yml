@@ -4,32 +4,72 @@ groups:
   - name: stockade
     rules:
       - alert: StockadeInvariantViolated
-        expr: max_over_time(stockade_invariant_violations_total[5m]) > 0 or max_over_time(stockade_shard_false_refusals_total[1h]) > 0
-        labels: {severity: critical}
+        expr: max by (cluster, node) (max_over_time(stockade_node_fault{kind="invariant"}[1m])) > 0 or sum by (cluster) (increase(stockade_shard_false_refusals_total[1h])) > 0
+        labels: {severity: "{{ if $labels.node }}critical{{ else }}warning{{ end }}"}
         annotations:
           summary: A promise is broken, or nearly was
-          description: "{{ $labels.instance }}{{ with $labels.shard }}, shard {{ . }}{{ end }}: a replica stopped before it could sell a unit twice, or a refusal would have missed units."
+          description: "{{ with $labels.node }}Node {{ . }} stopped before it could sell a unit twice.{{ else }}A read of all shards has missed units within the last hour. Nobody was refused for that.{{ end }}"
           runbook: docs/runbooks/StockadeInvariantViolated.md
+      - alert: StockadeNodeDamaged
+        expr: max by (cluster, node) (stockade_node_fault{kind="data"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A node can't use its data
+          description: "Node {{ $labels.node }} has ended over what is on its disk, and does not start until somebody sees to it. Nothing was sold twice."
+          runbook: docs/runbooks/StockadeNodeDamaged.md
       - alert: StockadeStockStranded
-        expr: max by (cluster, shard) (min_over_time(stockade_shard_outbox_messages[2m])) > 0 unless on (cluster, shard) max by (cluster, shard) (rate(stockade_transfers_total[2m])) > 0
+        expr: |-
+          max by (cluster, shard) (min_over_time(stockade_shard_units{state="in_transit"}[2m]) and stockade_shard_units{state="in_transit"}) > 0
+          unless on (cluster, shard) max by (cluster, shard) (rate(stockade_transfers_total[2m])) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: Units do not arrive
-          description: "Messages of shard {{ $labels.shard }} to other shards have not been acknowledged for two minutes. What they carry can't be sold."
+          description: "{{ $value }} units have been on their way from shard {{ $labels.shard }} to others for two minutes, and can't be sold."
           runbook: docs/runbooks/StockadeStockStranded.md
       - alert: StockadeShardWithoutLeader
-        # No node leads the shard; no router reaches the one that does; or none of the nodes that there were answers.
+        # No node leads a shard that is in use, or no router reaches the one that does. Or none of the nodes that there were answers,
+        # unless a new cluster has taken their place: on some of their machines, or in Prometheus's list of targets.
         expr: |-
-          max by (cluster, shard) (stockade_shard_ready) == 0
-          or max by (cluster, shard) (stockade_shard_reachable unless on (cluster, instance) stockade_shard_ready) == 0
-          or group by (cluster) (last_over_time(stockade_shard_ready[1d:5m]) unless on (instance) stockade_shard_ready) unless on (cluster) group by (cluster) (stockade_shard_ready)
+          (
+            max by (cluster, shard) (stockade_shard_ready) == 0
+            or max by (cluster, shard) (stockade_shard_reachable unless on (cluster, instance) stockade_shard_ready) == 0
+          ) unless on (cluster, shard) min by (cluster, shard) (stockade_shard_idle) == 1
+          or group by (cluster) (last_over_time(stockade_shard_ready[1d:5m]))
+            unless on (cluster) (last_over_time(stockade_shard_ready[1d:5m]) and on (instance) stockade_shard_ready or stockade_shard_ready)
+            unless on (cluster) (
+              (group by (cluster) (last_over_time(stockade_shard_ready[1d:5m])) unless on (cluster) (last_over_time(stockade_shard_ready[1d:5m]) and on (instance) up))
+              and on () (stockade_shard_ready unless on (cluster) stockade_shard_ready offset 1d)
+            )
         for: 10s
         labels: {severity: critical}
         annotations:
           summary: A shard serves nobody
-          description: "{{ with $labels.shard }}Nobody has served shard {{ . }} for ten seconds. Its part of all stock can't be sold, and keys whose home it is get 503.{{ else }}No node of the cluster answers: nothing can be sold.{{ end }}"
+          description: "{{ with $labels.shard }}Nobody has served shard {{ . }} for ten seconds. Its part of all stock can't be sold, and keys whose home it is get 503.{{ else }}No node of the cluster answers Prometheus: nothing can be sold, or its token is refused.{{ end }}"
           runbook: docs/runbooks/StockadeShardWithoutLeader.md
+      - alert: StockadeBalancerFails
+        # What HAProxy answers itself no node or router counts.
+        expr: |-
+          (
+            sum by (cluster, instance) (rate(haproxy_frontend_http_responses_total{proxy="selling",code="5xx"}[1m]))
+            - sum by (cluster, instance) (rate(haproxy_server_http_responses_total{proxy=~"routers|waiting",code="5xx"}[1m]))
+          ) / clamp_min(sum by (cluster, instance) (rate(haproxy_frontend_http_responses_total{proxy="selling"}[1m])), 1) > 0.05
+          or sum by (cluster, instance) (haproxy_backend_active_servers{proxy="routers"}) == 0
+          or sum by (cluster, instance) (up{job="haproxy"}) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: Buyers don't get through the load balancer
+          description: "HAProxy at {{ $labels.instance }} {{ if $value }}answers {{ $value | humanizePercentage }} of the requests itself, with an error.{{ else }}has no router to send to, or does not run.{{ end }}"
+          runbook: docs/runbooks/StockadeBalancerFails.md
+      - alert: StockadeShopRefused
+        expr: sum by (cluster) (stockade:shop_requests:rate1m{code=~"unauthorized|forbidden"}) / clamp_min(sum by (cluster) (stockade:shop_requests:rate1m), 1) > 0.5
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: The shop's token is refused
+          description: "{{ $value | humanizePercentage }} of the requests of the last minute got 401 or 403."
+          runbook: docs/runbooks/StockadeShopRefused.md
       - alert: StockadeErrorsNow
         expr: stockade:request_error_ratio:rate1m > 0.05
         for: 30s
@@ -100,13 +140,6 @@ groups:
           summary: A replica does not keep up
           description: "The replica of shard {{ $labels.shard }} on {{ $labels.peer }} is {{ $value }} entries behind. Until it has caught up it does not protect against a failure."
           runbook: docs/runbooks/StockadeFollowerBehind.md
-      - alert: StockadeFollowerStuck
-        expr: sum by (cluster, shard, peer, why) (increase(stockade_shard_follower_alarms_total[10m])) > 0
-        labels: {severity: warning}
-        annotations:
-          summary: A replica takes no entries
-          description: "The leader of shard {{ $labels.shard }} raised an alarm about {{ $labels.peer }}: {{ $labels.why }}."
-          runbook: docs/runbooks/StockadeFollowerStuck.md
       - alert: StockadeSnapshotOld
         expr: time() - stockade_snapshot_timestamp_seconds > 3600 and stockade_snapshot_timestamp_seconds > 0 and on (cluster, instance, shard) increase(stockade_shard_commit_index[1h]) > 100000
         labels: {severity: warning}
@@ -132,10 +165,10 @@ groups:
           runbook: docs/runbooks/StockadeEventsBehind.md
       - alert: StockadeCertificateEnds
         expr: stockade_certificate_end_timestamp_seconds - time() < 14 * 86400 and stockade_certificate_end_timestamp_seconds > 0
-        labels: {severity: warning}
+        labels: {severity: "{{ if lt $value 172800.0 }}critical{{ else }}warning{{ end }}"} # two days
         annotations:
           summary: A certificate ends soon
-          description: "A certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}. From then on nobody connects to it."
+          description: "A certificate of {{ $labels.instance }} {{ if gt $value 0.0 }}ends in {{ $value | humanizeDuration }}. From then on{{ else }}has ended:{{ end }} nobody connects to it."
           runbook: docs/runbooks/StockadeCertificateEnds.md
       - alert: StockadeClockSkew
         expr: abs(stockade_peer_clock_offset_seconds) > 0.5
@@ -154,7 +187,7 @@ groups:
           description: "{{ $labels.instance }} has not answered a scrape for a minute."
           runbook: docs/runbooks/StockadeDown.md
       - alert: StockadeCutOff
-        expr: count by (cluster, instance) (stockade_shard_reachable == 0 and on (cluster, shard) max by (cluster, shard) (stockade_shard_ready) == 1)
+        expr: count by (cluster, instance) (stockade_shard_reachable == 0 and on (cluster, shard) max by (cluster, shard) (stockade_shard_ready) == 1 unless on (cluster, instance, shard) stockade_shard_idle == 1)
         for: 30s
         labels: {severity: warning}
         annotations:

@@ -2,44 +2,118 @@
 rule_files: [rules.yml, alerts.yml]
 evaluation_interval: 1m
 tests:
-  - name: StockadeInvariantViolated fires
+  - name: A node has found a wrong sum
     interval: 15s
     input_series:
-      - {series: "stockade_invariant_violations_total{instance=\"n1:8401\",shard=\"3\"}", values: "0x20 1x20"}
+      - {series: 'stockade_node_fault{instance="a",node="n1",kind="invariant"}', values: "0x20 1x20"}
+      - {series: 'stockade_node_fault{instance="b",node="n1",kind="invariant"}', values: "0x20 1x20"}
     alert_rule_test:
+      - {alertname: StockadeInvariantViolated, eval_time: 4m, exp_alerts: []}
+      - {alertname: StockadeNodeDamaged, eval_time: 8m, exp_alerts: []}
       - alertname: StockadeInvariantViolated
         eval_time: 8m
         exp_alerts:
-          - exp_labels: {"instance": "n1:8401", "shard": "3", "severity": "critical"}
-            exp_annotations: {"summary": "A promise is broken, or nearly was", "description": "n1:8401, shard 3: a replica stopped before it could sell a unit twice, or a refusal would have missed units.", "runbook": "docs/runbooks/StockadeInvariantViolated.md"}
-  - name: StockadeInvariantViolated is quiet
+          - exp_labels: {node: n1, severity: critical}
+            exp_annotations: {"summary": "A promise is broken, or nearly was", "description": "Node n1 stopped before it could sell a unit twice.", "runbook": "docs/runbooks/StockadeInvariantViolated.md"}
+  - name: One false refusal
     interval: 15s
     input_series:
-      - {series: "stockade_invariant_violations_total{instance=\"n1:8401\",shard=\"3\"}", values: "0x40"}
+      - {series: 'stockade_shard_false_refusals_total{instance="n1",shard="0"}', values: "0x5 1x700"}
     alert_rule_test:
       - alertname: StockadeInvariantViolated
-        eval_time: 8m
-        exp_alerts: []
-  - name: StockadeStockStranded fires
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {"summary": "A promise is broken, or nearly was", "description": "A read of all shards has missed units within the last hour. Nobody was refused for that.", "runbook": "docs/runbooks/StockadeInvariantViolated.md"}
+      - {alertname: StockadeInvariantViolated, eval_time: 2h, exp_alerts: []}
+  - name: A disk is damaged, and mended
     interval: 15s
     input_series:
-      - {series: "stockade_shard_outbox_messages{instance=\"n1:8401\",shard=\"1\"}", values: "2x60"}
-      - {series: "stockade_transfers_total{instance=\"n1:8401\",shard=\"1\"}", values: "7x60"}
+      - {series: 'stockade_node_fault{instance="a",node="n2",kind="data"}', values: "0x4 1x20 0x20"}
+      - {series: 'stockade_node_fault{instance="b",node="n2",kind="data"}', values: "0x4 1x20 0x20"}
     alert_rule_test:
+      - alertname: StockadeNodeDamaged
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {node: n2, severity: critical}
+            exp_annotations: {"summary": "A node can't use its data", "description": "Node n2 has ended over what is on its disk, and does not start until somebody sees to it. Nothing was sold twice.", "runbook": "docs/runbooks/StockadeNodeDamaged.md"}
+      - {alertname: StockadeInvariantViolated, eval_time: 3m, exp_alerts: []}
+      - {alertname: StockadeNodeDamaged, eval_time: 7m, exp_alerts: []}
+  - name: Units wait in shard 1, move in 2, and 3 has only other messages
+    interval: 15s
+    input_series:
+      - {series: 'stockade_shard_units{instance="n1",shard="1",state="in_transit"}', values: "2x60"}
+      - {series: 'stockade_transfers_total{instance="n1",shard="1"}', values: "7x60"}
+      - {series: 'stockade_shard_units{instance="n1",shard="2",state="in_transit"}', values: "2x60"}
+      - {series: 'stockade_transfers_total{instance="n1",shard="2"}', values: "0+3x60"}
+      - {series: 'stockade_shard_units{instance="n1",shard="3",state="in_transit"}', values: "0x60"}
+      - {series: 'stockade_shard_outbox_messages{instance="n1",shard="3"}', values: "2x60"}
+    alert_rule_test:
+      - {alertname: StockadeStockStranded, eval_time: 30s, exp_alerts: []}
       - alertname: StockadeStockStranded
         eval_time: 10m
         exp_alerts:
-          - exp_labels: {"shard": "1", "severity": "critical"}
-            exp_annotations: {"summary": "Units do not arrive", "description": "Messages of shard 1 to other shards have not been acknowledged for two minutes. What they carry can't be sold.", "runbook": "docs/runbooks/StockadeStockStranded.md"}
-  - name: StockadeStockStranded is quiet
+          - exp_labels: {shard: "1", severity: critical}
+            exp_annotations: {"summary": "Units do not arrive", "description": "2 units have been on their way from shard 1 to others for two minutes, and can't be sold.", "runbook": "docs/runbooks/StockadeStockStranded.md"}
+  - name: A shard that is not in use
     interval: 15s
     input_series:
-      - {series: "stockade_shard_outbox_messages{instance=\"n1:8401\",shard=\"1\"}", values: "2x60"}
-      - {series: "stockade_transfers_total{instance=\"n1:8401\",shard=\"1\"}", values: "0+3x60"}
+      - {series: 'stockade_shard_ready{instance="n1",shard="2"}', values: "0x20"}
+      - {series: 'stockade_shard_idle{instance="n1",shard="2"}', values: "1x20"}
     alert_rule_test:
-      - alertname: StockadeStockStranded
+      - {alertname: StockadeShardWithoutLeader, eval_time: 4m, exp_alerts: []}
+  - name: A restore on other machines, and on some of the same
+    interval: 15s
+    input_series:
+      - {series: 'stockade_shard_ready{cluster="moved",instance="a",shard="0"}', values: "1x30 stale"}
+      - {series: 'up{instance="a"}', values: "1x30 stale"}
+      - {series: 'stockade_shard_ready{cluster="shrunk",instance="b",shard="0"}', values: "1x30 stale"}
+      - {series: 'stockade_shard_ready{cluster="shrunk",instance="c",shard="0"}', values: "1x30 stale"}
+      - {series: 'up{instance="c"}', values: "1x30 0x200"}
+      - {series: 'stockade_shard_ready{cluster="new",instance="b",shard="0"}', values: "_x40 1x200"}
+    alert_rule_test:
+      - {alertname: StockadeShardWithoutLeader, eval_time: 30m, exp_alerts: []}
+  - name: HAProxy answers for the routers, then has none, and passes their errors on
+    interval: 15s
+    input_series:
+      - {series: 'haproxy_frontend_http_responses_total{instance="lb",proxy="selling",code="2xx"}', values: "0+50x80"}
+      - {series: 'haproxy_frontend_http_responses_total{instance="lb",proxy="selling",code="5xx"}', values: "0+50x80"}
+      - {series: 'haproxy_server_http_responses_total{instance="lb",proxy="routers",server="r1",code="5xx"}', values: "0x20 0+50x60"}
+      - {series: 'haproxy_backend_active_servers{instance="lb",proxy="routers"}', values: "2x30 0x10 2x40"}
+    alert_rule_test:
+      - alertname: StockadeBalancerFails
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {instance: lb, severity: critical}
+            exp_annotations: {"summary": "Buyers don't get through the load balancer", "description": "HAProxy at lb answers 50% of the requests itself, with an error.", "runbook": "docs/runbooks/StockadeBalancerFails.md"}
+      - alertname: StockadeBalancerFails
         eval_time: 10m
-        exp_alerts: []
+        exp_alerts:
+          - exp_labels: {instance: lb, severity: critical}
+            exp_annotations: {"summary": "Buyers don't get through the load balancer", "description": "HAProxy at lb has no router to send to, or does not run.", "runbook": "docs/runbooks/StockadeBalancerFails.md"}
+      - {alertname: StockadeBalancerFails, eval_time: 15m, exp_alerts: []}
+  - name: A token is revoked
+    interval: 15s
+    input_series:
+      - {series: 'stockade_http_requests_total{operation="reserve",status="201",code="ok"}', values: "0+90x20 1800x20"}
+      - {series: 'stockade_http_requests_total{operation="reserve",status="401",code="unauthorized"}', values: "0+1x20 20+90x20"}
+    alert_rule_test:
+      - {alertname: StockadeShopRefused, eval_time: 4m, exp_alerts: []}
+      - alertname: StockadeShopRefused
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: {"summary": "The shop's token is refused", "description": "100% of the requests of the last minute got 401 or 403.", "runbook": "docs/runbooks/StockadeShopRefused.md"}
+  - name: A certificate has ended
+    interval: 15s
+    input_series:
+      - {series: 'stockade_certificate_end_timestamp_seconds{instance="n1"}', values: "60x30"}
+    alert_rule_test:
+      - alertname: StockadeCertificateEnds
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {instance: n1, severity: critical}
+            exp_annotations: {"summary": "A certificate ends soon", "description": "A certificate of n1 has ended: nobody connects to it.", "runbook": "docs/runbooks/StockadeCertificateEnds.md"}
   - name: StockadeShardWithoutLeader fires
     interval: 15s
     input_series:
@@ -252,24 +326,6 @@ tests:
       - alertname: StockadeFollowerBehind
         eval_time: 4m
         exp_alerts: []
-  - name: StockadeFollowerStuck fires
-    interval: 15s
-    input_series:
-      - {series: "stockade_shard_follower_alarms_total{instance=\"n1:8401\",shard=\"4\",peer=\"n3\",why=\"stuck\"}", values: "0x20 1x40"}
-    alert_rule_test:
-      - alertname: StockadeFollowerStuck
-        eval_time: 8m
-        exp_alerts:
-          - exp_labels: {"shard": "4", "peer": "n3", "why": "stuck", "severity": "warning"}
-            exp_annotations: {"summary": "A replica takes no entries", "description": "The leader of shard 4 raised an alarm about n3: stuck.", "runbook": "docs/runbooks/StockadeFollowerStuck.md"}
-  - name: StockadeFollowerStuck is quiet
-    interval: 15s
-    input_series:
-      - {series: "stockade_shard_follower_alarms_total{instance=\"n1:8401\",shard=\"4\",peer=\"n3\",why=\"stuck\"}", values: "0x60"}
-    alert_rule_test:
-      - alertname: StockadeFollowerStuck
-        eval_time: 8m
-        exp_alerts: []
   - name: StockadeSnapshotOld fires
     interval: 15s
     input_series:
@@ -416,12 +472,13 @@ tests:
       - {series: "stockade_shard_ready{cluster=\"prod\",instance=\"p1\",shard=\"2\"}", values: "1x12 stale"}
       - {series: "stockade_shard_ready{cluster=\"made anew\",instance=\"s1\",shard=\"2\"}", values: "1x12 stale"}
       - {series: "stockade_shard_ready{cluster=\"staging\",instance=\"s1\",shard=\"2\"}", values: "_x13 1x800"}
+      - {series: "up{instance=\"p1\"}", values: "1x12 0x800"}
     alert_rule_test:
       - alertname: StockadeShardWithoutLeader
         eval_time: 2h
         exp_alerts:
           - exp_labels: {"cluster": "prod", "severity": "critical"}
-            exp_annotations: {"summary": "A shard serves nobody", "description": "No node of the cluster answers: nothing can be sold.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+            exp_annotations: {"summary": "A shard serves nobody", "description": "No node of the cluster answers Prometheus: nothing can be sold, or its token is refused.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
   - name: No router reaches the nodes
     interval: 15s
     input_series:

@@ -25,6 +25,10 @@ scrape_configs:
     authorization: {credentials_file: token}
     file_sd_configs:
       - files: [targets/*.yml]
+  # If there is one, with deploy/haproxy: "- targets: [10.0.0.9:8405]" in haproxy.yml.
+  - job_name: haproxy
+    file_sd_configs:
+      - files: [haproxy.yml]
 
 # alerting:
 #   alertmanagers:

@@ -14,6 +14,13 @@ contents:
   - {src: "${FILES}/zsh", dst: /usr/share/zsh/vendor-completions/_stockade, expand: true, packager: deb}
   - {src: "${FILES}/zsh", dst: /usr/share/zsh/site-functions/_stockade, expand: true, packager: rpm}
   - {src: node.yaml, dst: /etc/stockade/node.yaml, type: config|noreplace}
+  - {src: needrestart.conf, dst: /etc/needrestart/conf.d/stockade.conf, type: config|noreplace}
+  - {src: "../../docs/*.md", dst: /usr/share/doc/stockade/}
+  - {src: ../../docs/runbooks/, dst: /usr/share/doc/stockade/runbooks/}
   - {src: ../../LICENSE, dst: /usr/share/doc/stockade/copyright}
 scripts:
   postinstall: postinstall.sh
+  preremove: preremove.sh
+overrides:
+  deb: {depends: [passwd]}
+  rpm: {depends: [/usr/sbin/useradd]}

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
+	"encoding/hex"
 	"math"
 	"slices"
 	"strconv"
@@ -60,6 +61,18 @@ type Token struct {
 	formation.Token
 	policy []string // value of the header RateLimit-Policy
 	sent   *rate.Limiter
+	used   atomic.Int64 // the last second
+}
+
+// Mark tells a token from earlier ones of its name.
+func Mark(t *formation.Token) string { return t.Name + " " + hex.EncodeToString(t.Hash[:4]) }
+
+// Ended reports whether the token's time is over.
+func (t *Token) Ended() bool { return t.Ends != 0 && time.Now().UnixMilli() >= t.Ends }
+
+// FirstUse reports whether nobody has used the token in this second before.
+func (t *Token) FirstUse(second int64) bool {
+	return t.used.Load() < second && t.used.Swap(second) < second
 }
 
 // Find gives the token that a request has in its Authorization headers; nil: none that is known.

@@ -15,6 +15,8 @@ type Cluster struct {
 	RetentionSeconds int64   `json:"retention_seconds"` // how long a finished request answers for its key
 	Format           int     `json:"format"`            // that the nodes write; all know it
 
+	ReturnsForSeconds int64 `json:"returns_for_seconds,omitzero"` // how long sold units can be returned; 0: not known yet
+
 	// WayBackUntil is when the cluster changes by itself to a newer format, which all nodes know. Until then each can
 	// go back to the version from before.
 	WayBackUntil Time `json:"way_back_until,omitzero"`
@@ -36,7 +38,7 @@ type Node struct {
 	Zone    string `json:"zone,omitempty"`
 	State   string `json:"state"`          // serving, drained, leaving or lost
 	Seen    Time   `json:"seen,omitzero"`  // when it last answered, if it is not alive
-	Fault   *Fault `json:"fault,omitzero"` // why it ended; until fault.json is deleted from its data directory
+	Fault   *Fault `json:"fault,omitzero"` // why it ended: with Data until it runs again, else until fault.json is deleted from its data directory
 
 	// MemoryUsed is the part used of what may live in its memory; from 1 on it has no room for new reservations.
 	MemoryUsed float64 `json:"memory_used,omitzero"`
@@ -47,6 +49,19 @@ type Fault struct {
 	At     Time   `json:"at"`
 	Shard  *int   `json:"shard,omitzero"` // missing: all that the node has
 	Reason string `json:"reason"`
+	Data   bool   `json:"data,omitzero"` // its disk is damaged, or others were started from old copies: no sum or hash was wrong
+}
+
+// ReturnsForRequest sets how long sold units can be returned.
+type ReturnsForRequest struct {
+	Seconds int64 `json:"seconds"`
+}
+
+// ReturnsFor is what that does.
+type ReturnsFor struct {
+	Seconds    int64 `json:"seconds"`
+	WasSeconds int64 `json:"was_seconds,omitzero"`
+	Forgets    int   `json:"forgets"` // sales that can never be returned then, at most
 }
 
 // Operations lists what the cluster is not done with.
@@ -95,8 +110,9 @@ type Shard struct {
 type Replica struct {
 	Node         string `json:"node"` // its id
 	AppliedIndex uint64 `json:"applied_index"`
-	Applied      uint64 `json:"applied"` // commands, ever
-	Hash         string `json:"hash"`    // rolling hash after them: 16 hexadecimal digits
+	Rebuilding   bool   `json:"rebuilding,omitzero"` // it has lost its log, and does not vote until the others have filled it
+	Applied      uint64 `json:"applied"`             // commands, ever
+	Hash         string `json:"hash"`                // rolling hash after them: 16 hexadecimal digits
 }
 
 // Readiness is the answer of /readyz?verbose=1.

@@ -31,7 +31,7 @@ func state(m *api.Moment, now time.Time) string {
 	case v.SaleEndsAt != 0 && v.SaleEndsAt <= at:
 		return "The sale has ended"
 	case v.Available+v.InTransit > 0:
-		if left, ok := untilSoldOut(m.Seconds); ok {
+		if left, ok := untilSoldOut(m.Seconds); ok && (v.SaleEndsAt == 0 || now.Add(left).Before(v.SaleEndsAt.Time())) {
 			m.GoneAt = at + api.Time(left.Milliseconds())
 			return "Sold out in " + about(left)
 		}

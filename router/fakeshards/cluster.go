@@ -380,7 +380,8 @@ func (n *node) Open(_ context.Context, r shardrpc.OpenRequest) (a shardrpc.OpenA
 	n.c.Mu.Lock()
 	defer n.c.Mu.Unlock()
 	if a.Reason, a.Leader = n.answers(r.Shard); a.Reason == shardrpc.ReasonNone {
-		a.Reservations = n.c.States[r.Shard].Freeze().Open(r.Filter, r.Limit)
+		view := n.c.States[r.Shard].Freeze()
+		a.Reservations, a.Sales = view.Open(r.Filter, r.Limit), view.Outlived(r.SoldBefore)
 	}
 	return a, nil
 }

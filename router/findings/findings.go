@@ -22,6 +22,7 @@ const (
 	MostOffset    = 500 * time.Millisecond
 	SlowWrite     = 0.1 // seconds for a write to the log; one of its buckets
 	CertsLeft     = 14 * 24 * time.Hour
+	CertsNearly   = 2 * 24 * time.Hour // from then on it is urgent: no process starts without them
 	OldBackup     = 24 * time.Hour
 	ExpiryLag     = 5 * time.Second
 )

@@ -53,6 +53,8 @@ func TestOf(t *testing.T) {
 			[]string{"severe invariants Buyers may be told wrong: the replicas of shard 0 on a and b differ"}},
 		"a node ended itself": {func(v *api.Cluster) { v.Nodes[1].Fault = &api.Fault{Reason: "shard 3: it is damaged"} },
 			[]string{"severe invariants No buyer was told anything wrong, because node b ended itself: shard 3: it is damaged."}},
+		"a disk is damaged": {func(v *api.Cluster) { down(v, "b"); v.Nodes[1].Fault = &api.Fault{Reason: "it is damaged", Data: true} },
+			[]string{"severe nodes No buyer was told anything wrong, because node b ended itself: it is damaged.", "warning nodes Sales go on: b is down."}},
 		"memory fills":      {func(v *api.Cluster) { v.Nodes[0].MemoryUsed = 0.8 }, []string{"warning memory Sales go on until the memory of node a is full: it uses 80 %"}},
 		"memory is full":    {func(v *api.Cluster) { v.Nodes[0].MemoryUsed = 1 }, []string{"severe memory New reservations are refused: the memory of node a is full."}},
 		"a node is drained": {func(v *api.Cluster) { v.Nodes[2].State = "drained" }, []string{"warning nodes Sales go on: node c is drained"}},
@@ -106,5 +108,13 @@ func TestSince(t *testing.T) {
 	v.Shards[0].Leader = &leader
 	if got := Outage(&v).Since; got != 10 {
 		t.Errorf("a node is down since %d", got)
+	}
+}
+
+// TestAllJournalsMovedAway: no election helps then.
+func TestAllJournalsMovedAway(t *testing.T) {
+	v := api.Cluster{Shards: []api.Shard{{Replicas: []api.Replica{{Node: "a"}, {Node: "b", Rebuilding: true}, {Node: "c", Rebuilding: true}}}}}
+	if out := Outage(&v); !strings.Contains(out.Do, "put back") || len(out.Nodes) != 2 {
+		t.Errorf("%+v", out)
 	}
 }

@@ -12,7 +12,14 @@ import (
 // ofNode judges what a node says of itself.
 func ofNode(n *api.Node) (found []api.Trouble) {
 	on := []string{n.ID}
-	if n.Fault != nil {
+	switch {
+	case n.Fault != nil && n.Fault.Data:
+		found = append(found, api.Trouble{
+			Check: nodes, Severe: true, Since: n.Fault.At, Nodes: on, Command: "stockade inspect /var/lib/stockade", Runbook: "StockadeNodeDamaged",
+			What: fmt.Sprintf("No buyer was told anything wrong, because node %s ended itself: %s.", n.ID, strings.TrimSuffix(n.Fault.Reason, ".")),
+			Do:   "Until that is done it does not start.",
+		})
+	case n.Fault != nil:
 		found = append(found, api.Trouble{
 			Check: invariants, Severe: true, Since: n.Fault.At, Nodes: on, Command: "rm /var/lib/stockade/fault.json", Runbook: "StockadeInvariantViolated",
 			What: fmt.Sprintf("No buyer was told anything wrong, because node %s ended itself: %s.", n.ID, strings.TrimSuffix(n.Fault.Reason, ".")),

@@ -72,12 +72,20 @@ func Outage(v *api.Cluster) *api.Trouble {
 
 // advise tells what helps against an outage.
 func advise(t *api.Trouble, v *api.Cluster, down []string, without []*api.Shard) {
+	if empty := emptied(without); empty != nil {
+		t.Check, t.Nodes, t.Command = shards, empty, "ls /var/lib/stockade"
+		t.Do = "Most replicas have lost their logs, and nobody can fill them. Stop these nodes, put back the directories that were moved away, and start them. If those are gone, restore."
+		return
+	}
 	if len(down) == 0 {
 		t.Check, t.Nodes, t.Command = shards, without[0].Voters, "journalctl -u stockade@node -n 100"
 		t.Do = "A new one is elected within two seconds. If it lasts, the nodes' logs say why."
 		return
 	}
 	t.Check, t.Nodes, t.Command = nodes, down, startNode
+	if slices.ContainsFunc(v.Nodes, func(n api.Node) bool { return !n.Alive && n.Fault != nil && n.Fault.Data }) {
+		t.Command = "journalctl -u stockade@node -n 100" // it would end again
+	}
 	switch {
 	case slices.ContainsFunc(without, func(s *api.Shard) bool { return Spare(v, s) < 0 }):
 		t.Do = "Start them again; a node whose disk is lost is replaced. If they run, the network is cut, and others may sell."
@@ -88,6 +96,22 @@ func advise(t *api.Trouble, v *api.Cluster, down []string, without []*api.Shard)
 	default:
 		t.Do = fmt.Sprintf("%d more may fail.", v.FailureTolerance)
 	}
+}
+
+// emptied names the nodes whose replicas are so many of a shard that it can't elect who would fill them.
+func emptied(without []*api.Shard) []string {
+	for _, s := range without {
+		var empty []string
+		for _, r := range s.Replicas {
+			if r.Rebuilding {
+				empty = append(empty, r.Node)
+			}
+		}
+		if len(empty) > 0 && 2*len(empty) >= max(len(s.Voters), len(s.Replicas)) {
+			return empty
+		}
+	}
+	return nil
 }
 
 // silent names the nodes that don't answer, and begins a finding with the time of the first.

@@ -18,6 +18,7 @@ type question struct {
 	Rows   *Span   `json:"rows,omitempty"`
 	Notes  *Notes  `json:"notes,omitempty"`
 	Totals *Totals `json:"totals,omitempty"`
+	Uses   bool    `json:"uses,omitempty"`
 	Erase  string  `json:"erase,omitempty"` // a buyer, in all notes
 }
 
@@ -50,6 +51,7 @@ type found struct {
 	Rows   map[string][]Row            `json:"rows,omitempty"` // by source
 	Notes  []Note                      `json:"notes,omitempty"`
 	Totals map[string]map[string][]Row `json:"totals,omitempty"` // by SKU and source
+	Uses   map[string]Use              `json:"uses,omitempty"`
 }
 
 // encode writes a question or an answer, which nodes limit in length. They have nothing but numbers, names, and JSON that was read.
@@ -91,6 +93,9 @@ func (s *Store) Answer(ctx context.Context, asked []byte) ([]byte, error) {
 			s.counts.Load().settle(ctx)
 		}
 		f.Notes, err = s.Notes(q.Notes)
+	case q.Uses:
+		s.counts.Load().settle(ctx)
+		f.Uses, err = s.uses()
 	case q.Erase != "":
 		err = s.erase(q.Erase)
 	}
@@ -137,6 +142,8 @@ func (r *Recorder) ask(ctx context.Context, q question) (all []found, silent []s
 	if r == nil {
 		return nil, nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, 5*askTime)
+	defer cancel()
 	asked := encode(q)
 	var mu sync.Mutex
 	var asking sync.WaitGroup

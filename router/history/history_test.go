@@ -201,6 +201,15 @@ func TestOf(t *testing.T) {
 	}
 }
 
+// TestOfThePast: what was delivered and sold later, in a shard of which a time has no row, is not in it.
+func TestOfThePast(t *testing.T) {
+	now := api.SKU{Sums: api.Sums{OnHand: 120}, Buckets: []api.Bucket{{Shard: 0, Committed: 1}, {Shard: 1, Committed: 68}}}
+	then := rewound(now, map[string][]Row{"0": {{At: 60, Came: 100}}, "1": {{At: 60, Held: 68, Sold: 68}}})
+	if got := Of(map[string][]Row{"0": {{At: 1, Held: 1, Sold: 1}}}, &then); got[0].OnHand != 20 || got[0].Available != 19 {
+		t.Errorf("%+v", got)
+	}
+}
+
 // TestEraseBuyer: notes stay, without the buyer.
 func TestEraseBuyer(t *testing.T) {
 	s := openStore(t, t.TempDir())

@@ -14,14 +14,26 @@ import (
 // Levels asks all nodes what became of a SKU within a time. now is what there is of it at present.
 func (r *Recorder) Levels(ctx context.Context, span Span, now api.SKU) (data []api.HistoryRow, silent []string) {
 	rows, silent := r.Rows(ctx, span)
-	looked := slices.ContainsFunc(slices.Concat(slices.Collect(maps.Values(rows))...), func(r Row) bool { return r.Stock != nil && r.Stock.OnHand != 0 })
-	if end := time.Now().Unix() + 1; !looked && span.To < end { // then it had what it has, less what has come since
-		later, _ := r.Rows(ctx, Span{SKU: span.SKU, From: span.To, To: end, Step: time.Hour, Kept: true})
-		for _, row := range slices.Concat(slices.Collect(maps.Values(later))...) {
-			now.OnHand -= row.Came
-		}
+	unseen := func(b api.Bucket) bool {
+		return !slices.ContainsFunc(rows[strconv.Itoa(b.Shard)], func(r Row) bool { return r.Stock != nil })
+	}
+	if end := time.Now().Unix() + 1; span.To < end && slices.ContainsFunc(now.Buckets, unseen) {
+		later, _ := r.Rows(ctx, Span{SKU: span.SKU, From: span.To, To: end, Step: time.Hour, Kept: span.Kept})
+		now = rewound(now, later)
 	}
 	return Of(rows, &now), silent
+}
+
+// rewound is a SKU before some rows that reach up to the present.
+func rewound(now api.SKU, later map[string][]Row) api.SKU {
+	now.Buckets = slices.Clone(now.Buckets)
+	for i := range now.Buckets {
+		b := &now.Buckets[i]
+		for _, r := range later[strconv.Itoa(b.Shard)] {
+			now.OnHand, b.Reserved, b.Committed = now.OnHand-r.Came, b.Reserved-r.Held+r.Sold+r.Freed, b.Committed-r.Sold
+		}
+	}
+	return now
 }
 
 // Of makes one account of what the sources tell of a SKU. now is what there is of it at present.
@@ -58,7 +70,7 @@ func Of(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
 	for _, t := range slices.Backward(times) {
 		r := at[t]
 		r.OnHand = cmp.Or(r.OnHand, max(0, onHand))
-		r.Available, onHand = max(0, r.OnHand-r.Reserved-r.Committed-now.SafetyStock), r.OnHand-came[t]
+		r.Available, onHand = max(0, r.OnHand+now.BackorderLimit-r.Reserved-r.Committed-now.SafetyStock), r.OnHand-came[t]
 		if asked[t] {
 			data = append(data, *r)
 		}

@@ -36,8 +36,9 @@ const (
 
 // Memo is what one process tells others to keep.
 type Memo struct {
-	Rows  []Series `json:"rows,omitempty"`
-	Notes []Note   `json:"notes,omitempty"`
+	Rows  []Series       `json:"rows,omitempty"`
+	Notes []Note         `json:"notes,omitempty"`
+	Uses  map[string]Use `json:"uses,omitempty"` // by token
 }
 
 // Series are rows of one SKU from one source.
@@ -46,7 +47,7 @@ type Series struct {
 	Rows []Row `json:"rows"`
 }
 
-func (m *Memo) empty() bool { return len(m.Rows)+len(m.Notes) == 0 }
+func (m *Memo) empty() bool { return len(m.Rows)+len(m.Notes)+len(m.Uses) == 0 }
 
 // Config says what a Recorder works with.
 type Config struct {
@@ -74,6 +75,7 @@ type Recorder struct {
 	last    answer // was counted last, and its count: in a sale the next is mostly the same
 	count   *int64
 	notes   []Note
+	uses    map[string]Use
 }
 
 // place is where a row belongs.
@@ -206,14 +208,14 @@ func (r *Recorder) noted() bool {
 // take gives what was answered and noted since the last time.
 func (r *Recorder) take() *Memo {
 	r.mu.Lock()
-	answers, notes := r.answers, r.notes
-	r.answers, r.notes, r.count = make(map[answer]*int64), nil, nil
+	answers, notes, uses := r.answers, r.notes, r.uses
+	r.answers, r.notes, r.uses, r.count = make(map[answer]*int64), nil, nil, nil
 	r.mu.Unlock()
 	rows := make(map[place]*Row)
 	for a, n := range answers {
 		rowAt(rows, place{Key{a.sku, r.cfg.Self}, a.at}).add(&Row{Answers: map[string]int64{a.code: *n}})
 	}
-	return &Memo{Rows: seriesOf(rows), Notes: notes}
+	return &Memo{Rows: seriesOf(rows), Notes: notes, Uses: uses}
 }
 
 // rowAt gives the row of a place, a new one if there is none.
@@ -246,8 +248,8 @@ func (r *Recorder) tell(m *Memo) {
 	}
 	text := encode(question{Keep: m})
 	if rows, notes := (len(m.Rows)+1)/2, len(m.Notes)/2; len(text) > shardrpc.MaxHistory && rows+notes < len(m.Rows)+len(m.Notes) {
-		r.tell(&Memo{m.Rows[:rows], m.Notes[:notes]})
-		r.tell(&Memo{m.Rows[rows:], m.Notes[notes:]})
+		r.tell(&Memo{m.Rows[:rows], m.Notes[:notes], nil})
+		r.tell(&Memo{m.Rows[rows:], m.Notes[notes:], m.Uses})
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)

@@ -176,7 +176,7 @@ func (s *Store) Keep(m *Memo, places map[string]events.Position) error {
 				return err
 			}
 		}
-		return keepPlaces(tx, places)
+		return errors.Join(keepUses(tx, m.Uses), keepPlaces(tx, places))
 	})
 }
 

@@ -86,10 +86,10 @@ func (r *Recorder) Sales(ctx context.Context, span Span, after string, most int)
 // Gone is the code of a refusal for lack of units.
 const Gone = "insufficient-stock"
 
-// Suspects are the times, the earliest first, in which the last unit may have gone: those with the last holds before a refusal or a delivery
+// Suspects are the times, the earliest first, in which the last unit may have gone: those with the last holds before a refusal or units that come
 // and, if none is left, the last of all.
 func (s *Sale) Suspects(left int64) (spans []Span) {
-	const most = 4
+	const most = 8
 	var holds []int64
 	suspect := func(last int) {
 		for _, at := range holds[max(0, len(holds)-last):] {
@@ -102,7 +102,7 @@ func (s *Sale) Suspects(left int64) (spans []Span) {
 		if r.Held > 0 {
 			holds = append(holds, r.At)
 		}
-		if (r.Answers[Gone] > 0 || r.Came > 0) && len(spans) < most {
+		if r.Answers[Gone]+r.Freed+max(0, r.Came) > 0 && len(spans) < most {
 			suspect(2)
 		}
 	}

@@ -5,11 +5,13 @@ import (
 	"iter"
 	"math"
 	"strconv"
+	"strings"
 
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/access"
 	"stockade/router/api"
+	"stockade/router/history"
 	"stockade/router/httpapi/problems"
 	"stockade/shard/formation"
 )
@@ -25,11 +27,14 @@ const (
 	unknown = "the token in the header Authorization is not known: it is mistyped, or was revoked"
 )
 
-// authorize tells why the sender may not do what the request asks for. It takes no memory, unless the token
-// has a limit.
+// authorize tells why the sender may not do what the request asks for. It takes memory only once a second, unless the
+// token has a limit.
 func (c *call) authorize() error {
 	err := c.identify()
 	if err == nil && c.token != nil {
+		if at := c.seen.began.Unix(); c.History != nil && c.token.FirstUse(at) {
+			c.History.Used(access.Mark(&c.token.Token), history.Use{At: at, From: strings.Clone(c.from())})
+		}
 		err = c.count(c.token)
 	}
 	if err == nil {
@@ -56,6 +61,10 @@ func (c *call) identify() error {
 			return &problems.Error{Code: problems.Unauthorized, Detail: noToken}
 		}
 		return &problems.Error{Code: problems.Unauthorized, Detail: unknown}
+	}
+	if c.token.Ended() {
+		c.w.Header()["Www-Authenticate"] = bearerHeader
+		return &problems.Error{Code: problems.Unauthorized, Detail: "token " + c.token.Name + " has ended at " + api.Time(c.token.Ends).String() + ": an administrator gives it more time with stockade token change"}
 	}
 	return nil
 }

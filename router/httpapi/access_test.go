@@ -271,3 +271,22 @@ func TestTokensOverHTTP(t *testing.T) {
 	h.do("DELETE", shop, "", by).problem(http.StatusNotFound, problems.NoToken)
 	h.do("PUT", shop, `{"role":"sell"}`, by).problem(http.StatusNotFound, problems.NoToken)
 }
+
+// TestTokenEndsAndIsUsed: the list says when each was sent last. Somebody must be able to administer for ever.
+func TestTokenEndsAndIsUsed(t *testing.T) {
+	h, headers := withTokens(t)
+	h.upgrade()
+	h.keepDiary()
+	const over = `,"expires_at":"2020-01-01T00:00:00Z"}`
+	h.do("GET", "/v1/cluster", "", headers["seller"]).want(http.StatusOK)
+	h.do("PUT", "/v1/cluster/tokens/seller", `{"role":"sell"`+over, headers["boss"]).want(http.StatusOK)
+	h.do("GET", "/v1/cluster", "", headers["seller"]).problem(http.StatusUnauthorized, problems.Unauthorized)
+	h.do("PUT", "/v1/cluster/tokens/boss", `{"role":"admin"`+over, headers["boss"]).problem(http.StatusConflict, problems.ChangeRefused)
+	var all api.Tokens
+	h.do("GET", "/v1/cluster/tokens", "", headers["boss"]).decode(&all)
+	for _, k := range all.Tokens {
+		if used := k.Name == "boss" || k.Name == "seller"; used != (k.LastUsedAt != 0) || used != (k.LastUsedFrom == "192.0.2.1") {
+			t.Errorf("%+v", k)
+		}
+	}
+}

@@ -67,7 +67,7 @@ func TestWhoDidWhat(t *testing.T) {
 // out of it.
 func TestChangesHaveAState(t *testing.T) {
 	for _, r := range opsRoutes {
-		if changes := r.role == admin && r.method != http.MethodGet && r.handle != nil; changes && r.state == nil && !slices.Contains([]string{opImport, opBulk, "undo_change", "erase_buyer"}, r.op) {
+		if changes := r.role == admin && r.method != http.MethodGet && r.handle != nil; changes && r.state == nil && !slices.Contains([]string{opImport, opBulk, "undo_change", "erase_buyer", "set_returns_for"}, r.op) {
 			t.Errorf("%s has no state", r.op)
 		}
 	}

@@ -6,8 +6,10 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"time"
 
 	"stockade/raftfsm/format"
+	"stockade/router/access"
 	"stockade/router/api"
 	"stockade/router/findings"
 	"stockade/router/httpapi/problems"
@@ -63,6 +65,13 @@ func upgradeCluster(c *call, _ *struct{}) error {
 	return c.changeCluster(formation.Change{Op: formation.Upgrade, Format: format.Version(findings.NewestFormat(&v))})
 }
 
+// setReturnsFor is PUT /v1/cluster/returns-for.
+func setReturnsFor(c *call, body *api.ReturnsForRequest) error {
+	done, err := c.Router.SetReturnsFor(c.ctx, time.Duration(body.Seconds)*time.Second, c.yes("dry_run"))
+	c.seen.detail = done
+	return c.answer(done, err)
+}
+
 // changeCluster makes a change, and answers with what the cluster has to do then.
 func (c *call) changeCluster(change formation.Change) error {
 	err := c.Router.ChangeCluster(c.ctx, change)
@@ -80,15 +89,18 @@ func (c *call) changeCluster(change formation.Change) error {
 // listTokens is GET /v1/cluster/tokens.
 func listTokens(c *call) error {
 	all := api.Tokens{Tokens: []api.Token{}}
+	uses := c.History.Uses(c.ctx)
 	for _, t := range c.Router.Agreed().Tokens {
-		all.Tokens = append(all.Tokens, tokenDocument(&t))
+		d, last := tokenDocument(&t), uses[access.Mark(&t)]
+		d.LastUsedAt, d.LastUsedFrom = api.Time(1000*last.At), last.From
+		all.Tokens = append(all.Tokens, d)
 	}
 	return c.answer(all, nil)
 }
 
 // tokenDocument shows a token without its hash.
 func tokenDocument(t *formation.Token) api.Token {
-	return api.Token{Name: t.Name, Role: api.Role(t.Role), SKUPrefix: t.SKUPrefix, RequestsPerSecond: int64(t.Limit)}
+	return api.Token{Name: t.Name, Role: api.Role(t.Role), SKUPrefix: t.SKUPrefix, RequestsPerSecond: int64(t.Limit), ExpiresAt: api.Time(t.Ends)}
 }
 
 // putToken is PUT /v1/cluster/tokens/{token}.
@@ -97,7 +109,7 @@ func putToken(c *call, body *api.PutTokenRequest) error {
 		c.badHeader(headerIfMatch, "has no meaning for a token, which has no versions")
 		return c.faults()
 	}
-	t := formation.Token{Name: c.args[0], Role: formation.Role(body.Role), SKUPrefix: body.SKUPrefix, Limit: int(body.RequestsPerSecond)}
+	t := formation.Token{Name: c.args[0], Role: formation.Role(body.Role), SKUPrefix: body.SKUPrefix, Limit: int(body.RequestsPerSecond), Ends: int64(body.ExpiresAt)}
 	if t.Hash, _ = hex.DecodeString(body.SHA256); t.Hash != nil { // it was checked
 		c.seen.detail = map[string]bool{"new_secret": true}
 	}

@@ -125,6 +125,23 @@ func TestWhichUnitComesBack(t *testing.T) {
 	}
 }
 
+// TestShorterReturns counts the sales that a shorter time for returns would forget, with a record and with only a receipt.
+func TestShorterReturns(t *testing.T) {
+	h := newGoods(t)
+	h.sold("mug", 2, "ann")
+	h.shards.Pass(20 * 60 * 1000)
+	h.sold("mug", 1, "bob")
+	for before, want := range map[allocator.Millis]int{fakeNow - 1000: 0, fakeNow + 2000: 1, h.shards.Now + 1: 2} {
+		sales := 0
+		for _, s := range h.shards.States {
+			sales += s.Freeze().Outlived(before)
+		}
+		if sales != want {
+			t.Errorf("%d sales before %d, want %d", sales, before, want)
+		}
+	}
+}
+
 // TestShippedByDay is for shops that don't tell of each parcel, long after the sale.
 func TestShippedByDay(t *testing.T) {
 	h := newGoods(t)

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -73,7 +74,7 @@ func (c *call) many(body *api.BulkRequest) (*api.BulkResult, error) {
 		return nil, err
 	}
 	if body.Filter != "" { // what an earlier attempt has changed may have left the selection
-		skus = slices.Compact(slices.Sorted(slices.Values(append(skus, begun...))))
+		skus = slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(skus, maps.Keys(begun)))))
 	}
 	except := slices.Sorted(slices.Values(body.Without))
 	skus = slices.DeleteFunc(skus, func(sku string) bool { _, found := slices.BinarySearch(except, sku); return found })
@@ -92,25 +93,24 @@ func (c *call) many(body *api.BulkRequest) (*api.BulkResult, error) {
 	if body.SoldBefore == 0 {
 		run.Result.ID, log.ID = run.ID, run.ID
 	}
-	run.Do(ctx, body, skus)
+	run.Do(ctx, body, skus, begun)
 	return &run.Result, nil
 }
 
 // begun gives the SKUs that earlier attempts of a request have changed. A key stands for one change, so that its undo does.
-func (c *call) begun(ctx context.Context, body *api.BulkRequest) (skus []string, err error) {
+func (c *call) begun(ctx context.Context, body *api.BulkRequest) (map[string]bool, error) {
 	if c.key == "" {
 		return nil, nil
 	}
 	pieces, _, err := c.piecesOf(ctx, c.key)
-	act := bulk.Act(body)
+	sum, skus := bulk.Sum(*body), make(map[string]bool)
 	for i := range pieces {
-		if !pieces[i].Does(&act) {
+		if pieces[i].Sum != sum {
 			return nil, &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: "this key is the id of another change, or of one that was undone, so nothing was done: use a new key"}
 		}
-		skus = append(skus, pieces[i].SKUs...)
-	}
-	if err == nil {
-		_, err = c.permitAll(skus)
+		for _, sku := range pieces[i].SKUs {
+			skus[sku] = true
+		}
 	}
 	return skus, err
 }

@@ -163,10 +163,11 @@ func TestBulkKey(t *testing.T) {
 	h, _ := newShirts(t)
 	const body, key = `{"prefix":"T","filter":"not_limited","expect":3,"rules":{"max_per_buyer":4}}`, "Idempotency-Key: k"
 	done := h.bulk("", body, key)
+	h.do("PATCH", "/v1/skus/T-3", `{"max_per_buyer":7}`).want(http.StatusOK) // which a late message must not take back
 	if got := fates(h.bulk("", body, key)); got != [3]int{0, 3, 0} {
 		t.Error(got)
 	}
-	h.do("POST", "/v1/bulk", `{"prefix":"T","paused":true}`, key).problem(http.StatusUnprocessableEntity, "idempotency-key-reused")
+	h.do("POST", "/v1/bulk", strings.Replace(body, `"T"`, `"T-"`, 1), key).problem(http.StatusUnprocessableEntity, "idempotency-key-reused")
 	h.undo(done)
 	h.do("POST", "/v1/bulk", body, key).problem(http.StatusUnprocessableEntity, "idempotency-key-reused")
 }

@@ -332,6 +332,7 @@ var goodRequests = []struct{ method, path, body string }{
 	{"DELETE", "/v1/cluster/nodes/n1", ""},
 	{"POST", "/v1/cluster/shards/1/handoff?to=n1", ""},
 	{"POST", "/v1/cluster/split", ""},
+	{"PUT", "/v1/cluster/returns-for", `{"seconds":86400}`},
 	{"POST", "/v1/cluster/upgrade", ""},
 	{"POST", "/v1/cluster/stop-sales", ""},
 	{"POST", "/v1/cluster/resume-sales", ""},

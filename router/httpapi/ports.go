@@ -165,6 +165,7 @@ var opsRoutes = []route{
 	{method: "POST", path: "/v1/cluster/stop-sales", op: opStopSales, role: admin, repeatable: true, body: optional, state: stateOfSales, handle: with(setSales(true))},
 	{method: "POST", path: "/v1/cluster/resume-sales", op: "resume_sales", role: admin, repeatable: true, body: optional, state: stateOfSales, handle: with(setSales(false))},
 	{method: "POST", path: "/v1/cluster/upgrade", op: "upgrade_cluster", role: admin, repeatable: true, body: optional, state: stateOfFormat, handle: with(upgradeCluster)},
+	{method: "PUT", path: "/v1/cluster/returns-for", op: "set_returns_for", role: admin, query: []string{"dry_run"}, repeatable: true, handle: with(setReturnsFor)},
 	{method: "GET", path: "/v1/cluster/tokens", op: "list_tokens", role: admin, handle: listTokens},
 	{method: "PUT", path: ofToken, op: "put_token", role: admin, repeatable: true, state: stateOfToken, handle: with(putToken)},
 	{method: "DELETE", path: ofToken, op: "revoke_token", role: admin, repeatable: true, body: optional, state: stateOfToken, handle: with(revokeToken)},

@@ -75,7 +75,7 @@ func (c *call) saleOf(sale *history.Sale, now *api.SKU, within history.Span) api
 
 // soldOutAt is when there was nothing for sale for the first time; 0: never.
 func soldOutAt(rows []api.HistoryRow) api.Time {
-	if i := slices.IndexFunc(rows, func(r api.HistoryRow) bool { return r.Available == 0 && r.OnHand > 0 }); i >= 0 {
+	if i := slices.IndexFunc(rows, func(r api.HistoryRow) bool { return r.Available == 0 && r.OnHand+r.Reserved+r.Committed > 0 }); i >= 0 {
 		return rows[i].At
 	}
 	return 0

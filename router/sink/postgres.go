@@ -205,6 +205,9 @@ func (p *Postgres) Close() error {
 // Write implements Sink.
 func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) (Result, error) {
 	batch := new(pgx.Batch)
+	for i := 0; i < len(events) && p.charset != nil; i++ {
+		p.spell(&events[i].Data)
+	}
 	if err := p.queue(batch, events); err != nil {
 		return Result{}, err
 	}
@@ -312,6 +315,37 @@ func (p *Postgres) queueReservations(batch *pgx.Batch, all map[string]*api.Reser
 var charsets = map[string]*charmap.Charmap{
 	"LATIN1": charmap.ISO8859_1, "LATIN2": charmap.ISO8859_2, "LATIN9": charmap.ISO8859_15,
 	"WIN1250": charmap.Windows1250, "WIN1251": charmap.Windows1251, "WIN1252": charmap.Windows1252,
+}
+
+// spell writes the characters of SKUs that the database can't keep by their numbers, so that no two SKUs become one.
+func (p *Postgres) spell(d *api.EventData) {
+	spelled := func(sku *string) {
+		var b strings.Builder
+		for _, r := range *sku {
+			if _, ok := p.charset.EncodeRune(r); ok {
+				b.WriteRune(r)
+			} else {
+				fmt.Fprintf(&b, "<%U>", r)
+			}
+		}
+		*sku = b.String()
+	}
+	var lists [][]api.Line
+	if r := d.Reservation; r != nil {
+		lists = append(lists, r.Lines, r.Shipped, r.Returned)
+	}
+	if r := d.Receipt; r != nil {
+		lists = append(lists, r.Lines, r.Shipped, r.Returned)
+	}
+	for _, lines := range lists {
+		for i := range lines {
+			spelled(&lines[i].SKU)
+		}
+	}
+	if d.SKU != nil {
+		spelled(&d.SKU.SKU)
+		spelled(&d.SKU.LimitGroup)
+	}
 }
 
 // storable replaces the characters that the database can't keep. None can keep NUL.

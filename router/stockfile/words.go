@@ -64,7 +64,7 @@ var words = map[string]string{
 		"lagerort lagername standort filiale entrepot emplacement almacen magazzino magazijn",
 	"sale_starts_at": "opens opensat", "sale_ends_at": "ends endsat", "max_per_buyer": "unitsperbuyer perbuyer limitperbuyer maxprokunde", fieldSafety: "keptback unitskeptback",
 	"max_per_reservation": "unitsperreservation perreservation", "default_ttl_seconds": "secondsheld", "max_hold_seconds": "secondsheldatmost", "low_at": "runslowat",
-	"backorder_limit": "preorders", "expected_at": "moreexpected", "limit_group": "groupthatsharestheunitsperbuyer",
+	"backorder_limit": "preorderlimit soldbeforeitisthere", "expected_at": "moreexpected", "limit_group": "groupthatsharestheunitsperbuyer",
 }
 
 // meanings has the field of each heading.

@@ -96,6 +96,15 @@ func (c *Certs) Plain() bool { return c != nil && c.plain }
 // Ends is when the first of the certificates ends.
 func (c *Certs) Ends() time.Time { return c.now.Load().ends }
 
+// ErrEnded says what to do when Ended.
+var ErrEnded = errors.New("a certificate has ended, or this machine's clock is wrong: make new ones with stockade certs make, and copy them to the machines")
+
+// Ended reports whether an error is that of a certificate whose time is over.
+func Ended(err error) bool {
+	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
+	return ok && invalid.Reason == x509.Expired || err != nil && strings.HasSuffix(err.Error(), "tls: expired certificate") // what the other side says has no type
+}
+
 // Covers returns an error if clients of the HTTP ports would not trust a host name or IP address.
 func (c *Certs) Covers(host string) (err error) {
 	if c == nil {
@@ -138,7 +147,9 @@ func (l *loaded) load(files [][]byte) error {
 	if l.own, err = keyPair(files[1:3], certFile, keyFile); err != nil {
 		return err
 	}
-	if err := verify(l.own, l.roots); err != nil {
+	if err := verify(l.own, l.roots); Ended(err) {
+		return fmt.Errorf("%s: %w (%w)", certFile, ErrEnded, err)
+	} else if err != nil {
 		return fmt.Errorf("%s is not one of the cluster's: %w", certFile, err)
 	}
 	all := append([]*x509.Certificate{l.own.Leaf}, authorities...)

@@ -19,17 +19,18 @@ type Op string
 
 // The changes. Each may be repeated: what is so already stays as it is.
 const (
-	Join      Op = "join"    // the member of the change becomes one, or is one and says in which zone it is now
-	Drain     Op = "drain"   // a node leads no shards any more
-	Undrain   Op = "undrain" // it leads again; also takes back Replace
-	Remove    Op = "remove"  // a node gives its replicas to others, and then leaves
-	Replace   Op = "replace" // a node has lost its data: an empty one of its name may take its place
-	Handoff   Op = "handoff" // another replica leads a shard
-	forget    Op = "forget"  // a node that was removed has no replicas any more
-	NewSecret Op = "secret"  // the hash secret is that of a backup, and the same shards are in use
-	Upgrade   Op = "upgrade" // a newer format is used, which all nodes know
-	Split     Op = "split"   // all shards sell
-	SetSales  Op = "sales"   // all sales are stopped, or resumed
+	Join       Op = "join"    // the member of the change becomes one, or is one and says in which zone it is now
+	Drain      Op = "drain"   // a node leads no shards any more
+	Undrain    Op = "undrain" // it leads again; also takes back Replace
+	Remove     Op = "remove"  // a node gives its replicas to others, and then leaves
+	Replace    Op = "replace" // a node has lost its data: an empty one of its name may take its place
+	Handoff    Op = "handoff" // another replica leads a shard
+	forget     Op = "forget"  // a node that was removed has no replicas any more
+	NewSecret  Op = "secret"  // the hash secret is that of a backup, and the same shards are in use
+	Upgrade    Op = "upgrade" // a newer format is used, which all nodes know
+	Split      Op = "split"   // all shards sell
+	SetSales   Op = "sales"   // all sales are stopped, or resumed
+	SetReturns Op = "returns" // units can be returned for another time, whatever the nodes' settings say
 
 	NewToken    Op = "new-token"    // there is a further token; another one of its name is in the way
 	SetToken    Op = "set-token"    // a token is as the change has it; without a hash it keeps its secret
@@ -38,17 +39,18 @@ const (
 
 // Change is one change of a cluster.
 type Change struct {
-	Op     Op
-	Node   shardrpc.NodeID // whom it is about; with Handoff who shall lead, empty: the next host
-	Shard  int             // with Handoff
-	Member Member          // with Join
-	Token  Token           // with the changes of tokens; of RevokeToken its name is enough
-	Format format.Version  // with Upgrade
-	Stop   bool            `json:",omitzero"` // with SetSales
-	Sales  Sales           `json:",omitzero"` // with SetSales: since when, and by whom
-	secret string          // with NewSecret; Ask does not send it
-	inUse  int             // nor these
-	split  bool
+	Op      Op
+	Node    shardrpc.NodeID  // whom it is about; with Handoff who shall lead, empty: the next host
+	Shard   int              // with Handoff
+	Member  Member           // with Join
+	Token   Token            // with the changes of tokens; of RevokeToken its name is enough
+	Format  format.Version   // with Upgrade
+	Stop    bool             `json:",omitzero"` // with SetSales
+	Sales   Sales            `json:",omitzero"` // with SetSales: since when, and by whom
+	Returns allocator.Millis `json:",omitzero"` // with SetReturns
+	secret  string           // with NewSecret; Ask does not send it
+	inUse   int              // nor these
+	split   bool
 }
 
 // Forget is the last change of a node that was removed.
@@ -89,6 +91,8 @@ func (c *Cluster) Changed(by Change) (*Cluster, error) {
 		return c.split()
 	case SetSales:
 		return c.selling(by), nil
+	case SetReturns:
+		return c.returning(by.Returns)
 	case NewToken, SetToken, RevokeToken:
 		return c.tokenChanged(by.Op, by.Token)
 	}
@@ -164,6 +168,18 @@ func (c *Cluster) selling(by Change) *Cluster {
 	next := c.next(c.Members)
 	next.Sales, next.Sales.Turn = by.Sales, c.Sales.Turn+1
 	return next
+}
+
+func (c *Cluster) returning(span allocator.Millis) (*Cluster, error) {
+	switch {
+	case c.Format < format.Facts || span < 1 || span > allocator.MaxReturnsFor:
+		return nil, Refuse("units can't be returned for %d ms in format %d", span, c.Format)
+	case c.ReturnsMS == int64(span):
+		return c, nil
+	}
+	next := c.next(c.Members)
+	next.ReturnsMS = int64(span)
+	return next, nil
 }
 
 // upgraded never goes back: there is data in the format that is used.

@@ -90,10 +90,11 @@ type Cluster struct {
 	Replicas    int             `json:"replicas"`          // wanted of each shard; fewer while there are fewer nodes
 	RetentionMS int64           `json:"retention_ms"`
 	HashSecret  string          `json:"hash_secret"`
-	Members     []Member        `json:"members"`          // sorted by id
-	Hosts       placement.Table `json:"hosts"`            // where replicas shall be, by shard
-	Tokens      []Token         `json:"tokens,omitempty"` // sorted by name
-	Sales       Sales           `json:"sales,omitzero"`   // from format 5 on
+	Members     []Member        `json:"members"`             // sorted by id
+	Hosts       placement.Table `json:"hosts"`               // where replicas shall be, by shard
+	Tokens      []Token         `json:"tokens,omitempty"`    // sorted by name
+	Sales       Sales           `json:"sales,omitzero"`      // from format 5 on
+	ReturnsMS   int64           `json:"returns_ms,omitzero"` // from format 5 on; 0: the nodes' settings say it
 	Formed      time.Time       `json:"formed"`
 }
 

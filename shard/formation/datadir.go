@@ -144,7 +144,7 @@ func (id identity) check(want identity, path string) error {
 	switch {
 	case id.Format < dataFormat:
 		return fmt.Errorf("%s was written before the first release, and this version of Stockade can't read it: nothing was changed; "+
-			"docs/operations.md says how to bring its stock into a new cluster (\"Stock from before the first release\")", where)
+			"the version of commit 945f4d1 can list its stock, for an import into a new cluster", where)
 	case id.Format > dataFormat:
 		return fmt.Errorf("%s has format %d, and this version of Stockade reads format %d: start the version that wrote it", where, id.Format, dataFormat)
 	case id.NodeID != want.NodeID:

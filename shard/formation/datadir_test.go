@@ -190,7 +190,7 @@ func TestDataDirBeforeTheFirstRelease(t *testing.T) {
 	if err := writeJSON(filepath.Join(dir, nodeFile), identity{Format: 1, NodeID: "n1", Shards: 4, Incarnation: newIncarnation(), LogStore: "wal"}); err != nil {
 		t.Fatal(err)
 	}
-	refuses(t, dir, wantIdentity(), "nothing was changed", "Stock from before the first release")
+	refuses(t, dir, wantIdentity(), "nothing was changed", "945f4d1")
 }
 
 // A crash while the identity is written leaves a directory that can be used.

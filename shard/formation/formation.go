@@ -252,6 +252,9 @@ func WithCaller(ctx context.Context, c Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
+// CallerOf gives the connection of a request.
+func CallerOf(ctx context.Context) Caller { return ctx.Value(callerKey{}).(Caller) }
+
 // Join gives the cluster. At the first start that forms now, or the node joins it: Join waits, until
 // ctx ends, for the other nodes. The cluster is on disk before anything can depend on it.
 func (f *Formation) Join(ctx context.Context) (*Cluster, error) {

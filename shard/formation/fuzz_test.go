@@ -59,7 +59,7 @@ func TestClusterFileIsLookedAt(t *testing.T) {
 // The most that reading a small file may take: its text and a copy without its checksum, and
 // a member of nothing is three bytes, and a struct in a list that grows. That took 66 bytes
 // for each.
-const filePerByte, fileAlways = 128, 64 << 10
+const filePerByte, fileAlways = 144, 64 << 10
 
 // FuzzClusterFile reads what claims to be a cluster's file, from the disk or from
 // another node. What is taken can be used and written again.

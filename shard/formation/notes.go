@@ -13,8 +13,8 @@ import (
 
 // What a node notes in its data directory for people, and needs for nothing itself. Either file may be deleted.
 const (
-	// FaultFile has why the node ended when its data was damaged, or differed from that of the others. Whoever
-	// has seen to it deletes the file.
+	// FaultFile has why the node ended when its data was damaged, or differed from that of the others. The node
+	// deletes it when damage is mended; else whoever has seen to it does.
 	FaultFile = "fault.json"
 	// backupFile has when the node has last given a backup of the cluster.
 	backupFile = "backup.json"

@@ -35,6 +35,7 @@ type Token struct {
 	Role      Role   `json:"role"`
 	SKUPrefix string `json:"sku_prefix,omitempty"` // it is good for SKUs that begin with this, and nothing else
 	Limit     int    `json:"limit,omitempty"`      // requests a second, at each node and router; 0: no limit
+	Ends      int64  `json:"ends,omitzero"`        // in milliseconds since 1970; 0: never. From format 5 on
 	Hash      []byte `json:"hash"`                 // SHA-256 of the whole token
 }
 
@@ -45,7 +46,7 @@ func (t *Token) valid() bool {
 }
 
 func (t *Token) is(o *Token) bool {
-	return t.Name == o.Name && t.Role == o.Role && t.SKUPrefix == o.SKUPrefix && t.Limit == o.Limit && bytes.Equal(t.Hash, o.Hash)
+	return t.Name == o.Name && t.Role == o.Role && t.SKUPrefix == o.SKUPrefix && t.Limit == o.Limit && t.Ends == o.Ends && bytes.Equal(t.Hash, o.Hash)
 }
 
 // validTokens checks the tokens of a cluster.
@@ -78,6 +79,8 @@ func (c *Cluster) tokenChanged(op Op, t Token) (*Cluster, error) {
 		tokens = slices.Delete(tokens, i, i+1)
 	case t.Role == RoleStock && c.Format < stockFormat:
 		return nil, Refuse("the role %s works when the upgrade of the cluster is finished: run stockade cluster upgrade", t.Role)
+	case t.Ends != 0 && c.Format < format.Facts:
+		return nil, Refuse("a token can have an end when the upgrade of the cluster is finished: run stockade cluster upgrade")
 	case !t.valid():
 		return nil, Refuse("token %q is not complete: it needs a role and a secret", t.Name)
 	case found && c.Tokens[i].is(&t):
@@ -94,8 +97,8 @@ func (c *Cluster) tokenChanged(op Op, t Token) (*Cluster, error) {
 	// From the first administrator's token on requests need one, so that nobody could take this back.
 	admin := func(t Token) bool { return t.Role == RoleAdmin }
 	if (slices.ContainsFunc(c.Tokens, admin) || slices.ContainsFunc(tokens, admin)) &&
-		!slices.ContainsFunc(tokens, func(t Token) bool { return admin(t) && t.SKUPrefix == "" }) {
-		return nil, Refuse("then no token could administer everything: make one first with the role admin and no SKU prefix")
+		!slices.ContainsFunc(tokens, func(t Token) bool { return admin(t) && t.SKUPrefix == "" && t.Ends == 0 }) {
+		return nil, Refuse("then no token could administer everything: make one first with the role admin, no SKU prefix and no end")
 	}
 	next := c.next(c.Members)
 	next.Tokens = tokens

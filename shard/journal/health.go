@@ -3,10 +3,12 @@ package journal
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"runtime"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -37,11 +39,19 @@ func (e *DamageError) Error() string {
 	return fmt.Sprintf("%s %s: %s. It was left as it is. %s", where, wrong, e.What, e.Repair)
 }
 
+// Unread reports whether an error says nothing of what a file has: this process may not open it, or can't open any more.
+func Unread(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.EROFS)
+}
+
+// onlyHere is what must hold before anything is moved away.
+const onlyHere = "check the disk, and ask another node with stockade health whether the cluster sells without this one. Only if it does, "
+
 // damage returns an error about a file of the journal.
 func (j *Journal) damage(path string, offset int64, format string, args ...any) error {
 	return &DamageError{Path: path, Offset: offset, What: fmt.Sprintf(format, args...), Repair: fmt.Sprintf(
-		"To repair it: check the disk, make sure that the other nodes are up, move the directory %s away and start again; "+
-			"all replicas of this node are then rebuilt from the others", j.cfg.Dir)}
+		"To repair it: "+onlyHere+"move the directory %s away and start again; "+
+			"all replicas of this node are then rebuilt from the others. Keep that directory until then", j.cfg.Dir)}
 }
 
 // ErrHung is wrapped by errors about a write that does not return.

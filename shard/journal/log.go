@@ -308,6 +308,6 @@ func (l *Log) Differs(index uint64) error {
 
 // RepairReplica is the advice for a damaged replica if the journal is intact.
 func RepairReplica(dir string) string {
-	return fmt.Sprintf("To repair it: check the disk, make sure that the other replicas of this shard are up, "+
-		"move the directory %s away and start again; the replica is then rebuilt from the others", dir)
+	return fmt.Sprintf("To repair it: "+onlyHere+
+		"move the directory %s away and start again; the replica is then rebuilt from the others. Keep that directory until then", dir)
 }

@@ -185,10 +185,10 @@ func (j *Journal) loadVotes() error {
 		}
 		return nil
 	})
-	if err != nil {
+	if err != nil && !Unread(err) {
 		return j.damage(path, -1, "%v", err)
 	}
-	return nil
+	return err
 }
 
 // Votes are the term and vote of the log's replica.

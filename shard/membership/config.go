@@ -21,7 +21,7 @@ type Config struct {
 
 	// Port is the open gossip port.
 	Port *Port
-	// Advertise is the IP address and port at which others reach the gossip port. The
+	// Advertise is the IP address, and the port if that differs, at which others reach the gossip port. The
 	// default is where it listens, or a private address of this machine if that is
 	// unspecified.
 	Advertise string
@@ -70,9 +70,9 @@ func (c *Config) validate() error {
 	case c.Port == nil || c.Log == nil:
 		return errors.New("gossip needs an open port and a log")
 	}
-	if c.Advertise != "" {
+	if _, err := netip.ParseAddr(c.Advertise); err != nil && c.Advertise != "" {
 		if _, err := netip.ParseAddrPort(c.Advertise); err != nil {
-			return fmt.Errorf("advertised gossip address %q: it must be an IP address with a port: %w", c.Advertise, err)
+			return fmt.Errorf("advertised gossip address %q: it must be an IP address, with a port or without: %w", c.Advertise, err)
 		}
 	}
 	_, err := c.Facts.encode()

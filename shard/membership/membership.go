@@ -101,10 +101,10 @@ func (m *Membership) settings() *memberlist.Config {
 
 // advertised is the address for other members; "" lets memberlist choose one.
 func (m *Membership) advertised() (ip string, port int) {
-	if m.cfg.Advertise == "" {
-		return "", m.port.addr().Port
+	addr, err := netip.ParseAddrPort(m.cfg.Advertise)
+	if err != nil { // it is empty, or has no port
+		return m.cfg.Advertise, m.port.addr().Port
 	}
-	addr := netip.MustParseAddrPort(m.cfg.Advertise) // validated before
 	return addr.Addr().String(), int(addr.Port())
 }
 

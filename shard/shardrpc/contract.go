@@ -229,6 +229,8 @@ type OpenRequest struct {
 	Shard  allocator.ShardID
 	Filter allocator.OpenFilter
 	Limit  int // at most MaxOpenPerRequest
+
+	SoldBefore allocator.Millis `json:",omitzero"` // tell instead how many sales from before are known. Since format 5
 }
 
 func (r OpenRequest) valid() bool { return r.Limit <= MaxOpenPerRequest }
@@ -236,6 +238,7 @@ func (r OpenRequest) valid() bool { return r.Limit <= MaxOpenPerRequest }
 // OpenAnswer answers an OpenRequest.
 type OpenAnswer struct {
 	Reservations []allocator.Reservation
+	Sales        int    `json:",omitzero"`
 	Reason       Reason // if not ReasonNone, there is no answer
 	Leader       NodeID
 }
@@ -268,6 +271,7 @@ type ShardStatus struct {
 	Rebuilding   bool             // the replica is being filled from the others and does not vote yet
 	Restoring    bool             // the shard is closed for a restore
 	Commands     uint64           // applied since the shard began
+	ReturnsFor   allocator.Millis // 0: not known
 	StateHash    uint64           // rolling hash after them: replicas with as many commands have the same
 
 	// From a replica that is Ready, when the group's configuration is committed: its index in the
@@ -298,7 +302,8 @@ type Status struct {
 	Reaches   []NodeID             // the nodes that it is connected with; nil: it is of a version that does not say
 	Lost      map[NodeID]time.Time // since when it has no connection with the others
 	Shards    []ShardStatus
-	Fault     *Fault // nil: none that nobody has seen to
+	Fault     *Fault            // nil: none that nobody has seen to
+	Ended     map[NodeID]*Fault // what others said last, which have not answered since
 }
 
 // Fault is why a node ended when its data was damaged, or differed from that of the others.
@@ -306,6 +311,8 @@ type Fault struct {
 	At     time.Time          `json:"at"`
 	Shard  *allocator.ShardID `json:"shard,omitempty"` // nil: all that the node has
 	Reason string             `json:"reason"`
+	// Data says that the fault is one of the node's disk or of where its data came from, and that no sum or hash was wrong.
+	Data bool `json:"data,omitempty"`
 }
 
 // Node is a node in this or another process. Implementations are safe for concurrent use.

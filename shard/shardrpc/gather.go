@@ -276,14 +276,13 @@ func (d *Dispatcher) Ask(ctx context.Context, r ExistRequest) (a ExistAnswer, er
 
 // Open lists open reservations of one shard, and retries until ctx ends. The error is an
 // *UnavailableError.
-func (d *Dispatcher) Open(ctx context.Context, r OpenRequest) ([]allocator.Reservation, error) {
-	var a OpenAnswer
-	err := d.read(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
+func (d *Dispatcher) Open(ctx context.Context, r OpenRequest) (a OpenAnswer, err error) {
+	err = d.read(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
 		var err error
 		a, err = n.Open(ctx, r)
 		return a.Reason, a.Leader, err
 	})
-	return a.Reservations, err
+	return a, err
 }
 
 // read asks the leader of shard until it answers or ctx ends.

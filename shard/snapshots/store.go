@@ -108,6 +108,9 @@ func (s *Store) damaged(path string, err error) error { return Damage(s.cfg.Dir,
 
 // Damage is the error for a snapshot of a replica, or one of its files, that can't be read.
 func Damage(replica, path string, err error) error {
+	if journal.Unread(err) {
+		return err
+	}
 	return &journal.DamageError{Path: path, Offset: -1, What: "the snapshot can't be read: " + err.Error(), Repair: journal.RepairReplica(replica)}
 }
 

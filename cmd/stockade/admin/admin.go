@@ -18,6 +18,7 @@ import (
 
 	"stockade/cmd/stockade/settings"
 	"stockade/router/api"
+	"stockade/shard/certs"
 )
 
 const (
@@ -167,6 +168,9 @@ func (c *Client) send(ctx context.Context, base string, r Request) (io.ReadClose
 
 // WrongSetting says which setting keeps a request from reaching a port; "": none is known to.
 func WrongSetting(err error) string {
+	if certs.Ended(err) {
+		return certs.ErrEnded.Error()
+	}
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
 		return "--certs or STOCKADE_CERTS must name the certificates of its cluster"
 	}

@@ -268,9 +268,12 @@ func (x *examination) notReady(node string, shard int) (missing string, since ap
 func checkInvariants(x *examination) (found []Finding) {
 	for i := range x.nodes {
 		n := &x.nodes[i]
-		if n.Fault == nil && n.metrics.sum("stockade_invariant_violations_total")+n.metrics.sum("stockade_shard_false_refusals_total") > 0 {
+		if n.Fault == nil && n.metrics.sum("stockade_invariant_violations_total") > 0 {
 			found = append(found, newFinding(LevelProblem, "Keep the data directories and logs as they are, and follow the runbook",
 				"node %s has found one broken", n.ID).helped("StockadeInvariantViolated", "journalctl -u stockade@node", n.ID))
+		} else if n.metrics.sum("stockade_shard_false_refusals_total") > 0 {
+			found = append(found, newFinding(levelWarning, "No buyer was refused for that; report it",
+				"since its start node %s has missed units in a read of all shards", n.ID).helped("StockadeInvariantViolated", "stockade support", n.ID))
 		}
 	}
 	return found
@@ -353,7 +356,11 @@ func checkCertificates(x *examination) (found []Finding) {
 		n := &x.nodes[i]
 		end := n.metrics.sum("stockade_certificate_end_timestamp_seconds")
 		if at := time.Unix(int64(end), 0); end > 0 && time.Until(at) < findings.CertsLeft {
-			found = append(found, newFinding(levelWarning, "Make new ones where the authority is, and copy them to the machines",
+			level := levelWarning
+			if time.Until(at) < findings.CertsNearly {
+				level = LevelProblem
+			}
+			found = append(found, newFinding(level, "Make new ones where the authority is, and copy them to the machines",
 				"a certificate of node %s ends on %s: nobody accepts it any more then", n.ID, at.UTC().Format(time.DateTime)).helped("StockadeCertificateEnds", "stockade certs make /etc/stockade/certs"))
 		}
 		if n.ready.AcceptsPlain {
@@ -375,7 +382,7 @@ func checkBackups(x *examination) []Finding {
 	}
 	message := "the last one was taken %v ago"
 	if last == 0 {
-		last, message = up, "the nodes know of none, and the first of them has run for %v"
+		last, message = up, "no backup yet; the cluster has run for %v"
 	}
 	age := time.Since(time.Unix(int64(last), 0))
 	f := newFinding(levelOK, "", message, age.Round(time.Minute))

@@ -137,7 +137,7 @@ func TestDoctorJudges(t *testing.T) {
 		"disk full":    {metric(0, "free_bytes 4e+10", "free_bytes 4e+09"), []string{"warning disks the disk of node a is nearly full: 4.0 GB of 100.0 GB are left"}},
 		"disk slow":    {metric(0, "4990", "4900"), []string{"warning disks 100 of 5000 writes to the log of node a took longer than 0.1 s"}},
 		"few files":    {metric(0, "65536", "1024"), []string{"warning files node a has 60 files open and may open 1024"}},
-		"certificate":  {metric(0, "4e+09", "1e+09"), []string{"warning certs a certificate of node a ends on 2001-09-09"}},
+		"certificate":  {metric(0, "4e+09", "1e+09"), []string{"problem certs a certificate of node a ends on 2001-09-09"}},
 		"old backup": {func(x *examination) {
 			for i, at := range []string{"1.1e+09", "1.2e+09", "0"} {
 				x.nodes[i].metrics = readMetrics(t, strings.Replace(wellMetrics, "backup_timestamp_seconds 4e+09", "backup_timestamp_seconds "+at, 1))
@@ -147,7 +147,7 @@ func TestDoctorJudges(t *testing.T) {
 			for i := range x.nodes {
 				x.nodes[i].metrics = readMetrics(t, strings.Replace(wellMetrics, "backup_timestamp_seconds 4e+09", "backup_timestamp_seconds 0", 1))
 			}
-		}, []string{"warning backups the nodes know of none, and the first"}},
+		}, []string{"warning backups no backup yet"}},
 		"many files": {metric(0, "open_fds 60", "open_fds 60000"), []string{"warning files node a has 60000 files open"}},
 		"little memory": {func(x *examination) { x.machine = machine{memory: 16e9, memoryLeft: 1e9} },
 			[]string{"warning memory this machine has 1.0 GB of 16.0 GB left"}},

@@ -151,7 +151,7 @@ func checkDataDir(x *examination) []Finding {
 	}
 	told := func(n nodeAnswers) bool { return n.Fault != nil && n.Fault.At == api.TimeOf(m.fault.At) }
 	if m.fault != nil && !slices.ContainsFunc(x.nodes, told) {
-		f := newFinding(LevelProblem, "Do what it says; then start the node, and delete fault.json", "the node of %s had to end: %s", m.dataDir, m.fault.Reason)
+		f := newFinding(LevelProblem, "Do what it says, and then start the node", "the node of %s had to end: %s", m.dataDir, m.fault.Reason)
 		f.Since = api.TimeOf(m.fault.At)
 		return []Finding{f}
 	}

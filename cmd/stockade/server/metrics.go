@@ -75,7 +75,7 @@ type outlook struct {
 	reaches func(context.Context) []bool // by shard
 	cluster func(context.Context) (api.Cluster, error)
 
-	reachable, tolerance *prometheus.Desc
+	reachable, tolerance, idle, fault *prometheus.Desc
 }
 
 func newOutlook(h *health, cluster func(context.Context) (api.Cluster, error)) *outlook {
@@ -83,6 +83,8 @@ func newOutlook(h *health, cluster func(context.Context) (api.Cluster, error)) *
 		reaches: h.reaches, cluster: cluster,
 		reachable: prometheus.NewDesc("stockade_shard_reachable", "1 if this process reaches a leader of the shard, and so can sell from it, else 0.", []string{"shard"}, nil),
 		tolerance: prometheus.NewDesc("stockade_failure_tolerance", "Nodes that may fail now without stopping a shard, as this process sees it. A cluster of one or two nodes has no such series: none may ever fail.", nil, nil),
+		idle:      prometheus.NewDesc("stockade_shard_idle", "1 if the shard is not in use, so that no buyer needs it, else 0.", []string{"shard"}, nil),
+		fault:     prometheus.NewDesc("stockade_node_fault", "1 if a node has ended itself, as this process was told: over its data, until it runs again; or over an invariant, until fault.json is deleted.", []string{"node", "kind"}, nil),
 	}
 }
 
@@ -90,19 +92,32 @@ func newOutlook(h *health, cluster func(context.Context) (api.Cluster, error)) *
 func (o *outlook) Describe(ch chan<- *prometheus.Desc) {
 	ch <- o.reachable
 	ch <- o.tolerance
+	ch <- o.idle
+	ch <- o.fault
 }
 
 // Collect implements prometheus.Collector.
 func (o *outlook) Collect(ch chan<- prometheus.Metric) {
 	ctx := context.Background() // both end by themselves
-	for shard, reached := range o.reaches(ctx) {
+	flag := func(d *prometheus.Desc, is bool, labels ...string) {
 		value := 0.0
-		if reached {
+		if is {
 			value = 1
 		}
-		ch <- prometheus.MustNewConstMetric(o.reachable, prometheus.GaugeValue, value, strconv.Itoa(shard))
+		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
-	if c, err := o.cluster(ctx); err == nil && len(c.Nodes) >= fewestNodes {
+	for shard, reached := range o.reaches(ctx) {
+		flag(o.reachable, reached, strconv.Itoa(shard))
+	}
+	c, _ := o.cluster(ctx) // then it is empty
+	for i := range c.Shards {
+		flag(o.idle, c.Shards[i].Idle, strconv.Itoa(i))
+	}
+	for _, n := range c.Nodes {
+		flag(o.fault, n.Fault != nil && n.Fault.Data, n.ID, "data")
+		flag(o.fault, n.Fault != nil && !n.Fault.Data, n.ID, "invariant")
+	}
+	if len(c.Nodes) >= fewestNodes {
 		ch <- prometheus.MustNewConstMetric(o.tolerance, prometheus.GaugeValue, float64(c.FailureTolerance))
 	}
 }

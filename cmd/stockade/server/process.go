@@ -106,7 +106,7 @@ func (p *Process) untilEnd(ctx context.Context, start, whenReady func(context.Co
 // fatal logs why the process ends: operators of a running service look at its
 // log.
 func (p *Process) fatal(err error) error {
-	p.Log.Error("can't go on: " + err.Error())
+	p.Log.Error("can't go on: " + WithOwner(err).Error())
 	return errors.Join(ErrLogged, err)
 }
 

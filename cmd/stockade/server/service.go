@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -69,8 +70,13 @@ func (p *Process) open(ctx context.Context, wanted Addresses, own *certs.Certs) 
 		if own.Plain() {
 			s.log.Warn("connections without TLS are accepted too: when all nodes, routers and clients use TLS, restart without --accept-plain")
 		}
+		var told time.Time // the end that the log has
 		go s.follow("certificates", func() ([]any, error) {
 			changed, err := own.Reload()
+			if end := own.Ends(); time.Now().After(end) && !end.Equal(told) {
+				told = end
+				s.log.Error("no new connection can be made: "+certs.ErrEnded.Error(), "end", end)
+			}
 			if !changed {
 				return nil, err
 			}

@@ -58,7 +58,7 @@ func (s *Service) follow(what string, reload func() (news []any, err error)) {
 			last, times = err.Error(), 0
 		}
 		if times++; times == 2 { // the first time, the files may just be written
-			s.log.Error("can't reload the "+what+"; the previous ones stay in use", "error", err)
+			s.log.Error("can't reload the "+what+"; the previous ones stay in use", "error", WithOwner(err))
 		}
 	}
 }

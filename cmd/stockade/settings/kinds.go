@@ -43,15 +43,16 @@ var (
 )
 
 var (
-	boolean    = Kind{Arg: "", values: []string{"true", "false"}, check: among("true", "false")}
-	address    = Kind{Arg: "ADDR", check: checkAddress}
-	reachable  = Kind{Arg: "ADDR", check: checkReachable}
-	addrList   = Kind{Arg: "ADDR,...", check: checkAddresses}
-	netList    = Kind{Arg: "CIDR,...", check: func(text string) error { _, err := parseNetworks(text); return err }}
-	memberList = Kind{Arg: "ID=ADDR,...", check: func(text string) error { _, err := parseMembers(text); return err }}
-	seedList   = Kind{Arg: "SKU=UNITS", check: func(text string) error { _, err := parseSeeds(text); return err }}
-	httpURLs   = Kind{Arg: "URL", check: checkURLs}
-	receiver   = Kind{Arg: "URL", check: checkReceiver}
+	boolean     = Kind{Arg: "", values: []string{"true", "false"}, check: among("true", "false")}
+	address     = Kind{Arg: "ADDR", check: checkAddress}
+	reachable   = Kind{Arg: "ADDR", check: checkReachable}
+	reachableIP = Kind{Arg: "ADDR", check: checkReachableIP}
+	addrList    = Kind{Arg: "ADDR,...", check: checkAddresses}
+	netList     = Kind{Arg: "CIDR,...", check: func(text string) error { _, err := parseNetworks(text); return err }}
+	memberList  = Kind{Arg: "ID=ADDR,...", check: func(text string) error { _, err := parseMembers(text); return err }}
+	seedList    = Kind{Arg: "SKU=UNITS", check: func(text string) error { _, err := parseSeeds(text); return err }}
+	httpURLs    = Kind{Arg: "URL", check: checkURLs}
+	receiver    = Kind{Arg: "URL", check: checkReceiver}
 )
 
 func anyText(arg string) Kind {
@@ -210,6 +211,13 @@ func checkReachable(text string) error {
 		return errReach
 	}
 	return nil
+}
+
+func checkReachableIP(text string) error {
+	if ip := net.ParseIP(text); ip != nil && !ip.IsUnspecified() {
+		return nil
+	}
+	return checkReachable(text)
 }
 
 func checkAddresses(text string) error {

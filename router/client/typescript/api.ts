@@ -1221,13 +1221,13 @@ export class Stockade extends Client {
   }
 
   /** Do one thing with many SKUs. */
-  changeSkus(request: ChangeSkusRequest): AsyncGenerator<BulkResult> {
-    return this.follow('POST', '/v1/bulk', { ...request, key: request.key ?? newKey() })
+  changeSkus(request: ChangeSkusRequest): Promise<BulkResult> {
+    return this.send('POST', '/v1/bulk', { ...request, key: request.key ?? newKey() })
   }
 
   /** Take back a change of many SKUs. */
-  undoChange(request: UndoChangeRequest): AsyncGenerator<BulkResult> {
-    return this.follow('POST', '/v1/bulk/undo', { ...request, key: request.key ?? newKey() })
+  undoChange(request: UndoChangeRequest): Promise<BulkResult> {
+    return this.send('POST', '/v1/bulk/undo', { ...request, key: request.key ?? newKey() })
   }
 
   /** List the open reservations of a SKU. */

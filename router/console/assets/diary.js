@@ -1,5 +1,5 @@
 // Who has changed what: as sentences, as a list, and as marks in charts.
-import {ask, attempt, count, csv, el, json, keyed, sheetTime, skuLink, stamp, text, units} from './ui.js';
+import {ask, attempt, count, csv, duration, el, json, keyed, sheetTime, skuLink, stamp, text, units} from './ui.js';
 import {undo} from './actions.js';
 import {live} from './live.js';
 import {rulesInWords} from './rules.js';
@@ -16,7 +16,7 @@ const done = {
   stop_sales: (n) => [n.detail ? many(n) : 'all sales stopped', true], resume_sales: () => ['all sales resumed'],
   drain_node: (n) => [`${n.target.node} drained`], undrain_node: (n) => [`${n.target.node} taken back`], replace_node: (n) => [`${n.target.node} is replaced`], remove_node: (n) => [`${n.target.node} removed`],
   handoff_shard: (n) => [`shard ${n.target.shard} handed over`], put_token: (n) => [`token ${n.target.token} made or changed`], revoke_token: (n) => [`token ${n.target.token} revoked`],
-  delete_sku: () => ['deleted'], erase_buyer: () => ['a buyer forgotten'], split_cluster: () => ['all shards sell from now on'], upgrade_cluster: () => ['upgrade finished'],
+  delete_sku: () => ['deleted'], erase_buyer: () => ['a buyer forgotten'], set_returns_for: (n) => [`returns are taken for ${duration(1000 * n.detail.seconds)}`], split_cluster: () => ['all shards sell from now on'], upgrade_cluster: () => ['upgrade finished'],
   demo: (n) => [`${n.target.node}: ${n.target.what}, for the demo`],
   backup: () => ['backup taken'], restore: () => ['backup restored'],
 };
@@ -65,7 +65,7 @@ export function notes() {
 
 // back offers to undo a change of many.
 const back = (n) => (/^(change_skus|stop_sales)$/.test(n.operation) && n.detail?.id ? el('button.no-print.as-admin', {onclick: () => ask({
-  title: 'Undo this?', text: `${stamp(n.at)}, ${told(n)}. ${n.detail.rules ? 'Rules that were changed again since stay as they are.' : n.detail.delta ? 'Units that buyers have by now stay.' : `These SKUs ${n.detail.paused ? 'sell again' : 'are paused'}, whatever was done with them since.`}`, send: 'Undo it', done: () => undo(n.detail.id),
+  title: 'Undo this?', text: `${stamp(n.at)}, ${told(n)}. ${n.detail.rules ? 'Rules that were changed again since stay as they are.' : n.detail.delta ? 'Units that buyers have by now stay, and so does a later count.' : `These SKUs ${n.detail.paused ? 'sell again' : 'are paused'}, but for those that were changed since.`}`, send: 'Undo it', done: () => undo(n.detail.id),
 })}, 'Undo') : null);
 
 // named is the first SKU of a note, and how many others there are.

@@ -10,7 +10,8 @@ export function docs(/** @type {string} */ name, /** @type {string} */ section =
   // Runbooks call the first three nodes 10.0.0.1 to 3. Those that answer come first.
   const address = () => {
     const nodes = [...live.moment?.cluster.nodes ?? []].sort((a, b) => b.alive - a.alive);
-    for (const [code, written] of commands) text(code, written.replace(/https:\/\/10\.0\.0\.(\d):8401/g, (_, n) => `${location.protocol}//${nodes[(n > 1 ? n - 2 : 0) % nodes.length]?.ops ?? location.host}`));
+    const real = (list) => list.split(',').map((_, i) => `${location.protocol}//${nodes[i % nodes.length]?.ops ?? location.host}`).join(',');
+    for (const [code, written] of commands) text(code, written.replace(/(,?https:\/\/10\.0\.0\.\d:8401)+/g, real));
   };
   const load = async () => {
     if (!SHOWN.test(name)) throw new Error('There is no such page.');
@@ -26,5 +27,5 @@ export function docs(/** @type {string} */ name, /** @type {string} */ section =
     page.querySelector(`[id="${CSS.escape(section)}"]`)?.scrollIntoView();
   };
   load().catch((e) => text(page.firstChild, e.message));
-  return {title: name.replace(/^runbooks\//, ''), sku: live.sku, element: el('div', {}, page, el('p.aside', {}, el('a', {href: '#/cluster'}, 'Back to the cluster'))), update: address};
+  return {title: name.replace(/^runbooks\//, ''), sku: live.sku, element: el('div', {}, name.startsWith('runbooks/') ? null : el('p.note.aside', {}, 'The names and addresses on this page are examples.'), page, el('p.aside', {}, el('a', {href: '#/cluster'}, 'Back to the cluster'))), update: address};
 }

@@ -42,7 +42,7 @@ export function find(/** @type {string} */ asked = '') {
     const sum = (status) => units(list.filter((r) => r.status === status).reduce((n, r) => n + r.lines.reduce((m, l) => m + l.quantity, 0), 0));
     const cut = list.some((r) => r.cut) ? ` There are more than ${MOST}: these are the oldest.` : '';
     text(found, !list.length ? `Nothing is known here by ${who}. That does not mean that there was no such order: look in the shop.`
-      : partly ? `Nothing is called ${who}, but these have it in their names.${cut}` : `${sum('reserved')} held, ${sum('confirmed')} bought.${cut}`);
+      : partly ? `Nothing is called ${who}, but these have it in their names.${cut}` : `In ${units(list.length, 'order')}: ${sum('reserved')} held, ${sum('confirmed')} bought.${cut}`);
     if (!partly) people.replaceChildren(...await buyers(list, again));
   };
   const again = () => attempt(button, look, (message) => text(found, message));
@@ -50,7 +50,7 @@ export function find(/** @type {string} */ asked = '') {
   return {
     title: 'Find', sku: live.sku,
     update(m) {
-      text(known, `For ${duration(1000 * m.cluster.retention_seconds)} after its end an order is found by its number too. After that one that expired or was canceled is forgotten; one that was paid is found by its buyer or its reservation, for as long as it can be returned.`);
+      text(known, `For ${duration(1000 * m.cluster.retention_seconds)} after its end an order is found by its number too. After that one that expired or was canceled is forgotten; one that was paid is found by its buyer’s whole name or its reservation, for as long as it can be returned. Requests that were refused are not kept.`);
     },
     element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Find a buyer')), el('form.search', {onsubmit(event) { event.preventDefault(); again(); }}, input, button), found, known, people, stories, preorders()),
   };
@@ -62,7 +62,7 @@ function story(r, again) {
   const sold = r.status === 'confirmed';
   const steps = [
     [r.created_at, r.status === 'waiting' ? 'On the waiting list' : sold && end === expires ? 'Held' : `Held until ${stamp(r.expires_at)}`, r.revision ? ', and changed since' : ''],
-    r.status === 'expired' && [r.ended_at, el('b', {}, 'Expired: it was not paid by then.'), ' Its units went back on sale. If the customer was charged, the shop did not get this order confirmed.'],
+    r.status === 'expired' && [r.ended_at, el('b', {}, 'Expired: it was not paid by then.'), ' Its units went back on sale. If the customer was charged, the shop did not confirm it, or only when the units were gone.'],
     r.status === 'canceled' && [r.ended_at, el('b', {}, 'Canceled.'), ' Its units went back on sale.'],
     sold && [r.ended_at, el('b', {}, end > expires ? 'Paid after the hold was over, and sold all the same' : 'Paid')],
     r.ready_at && [r.ready_at, 'Its last unit came in'], r.backordered && [null, 'Not there yet: ', ...lines(r.backordered)],
@@ -71,7 +71,7 @@ function story(r, again) {
   ].filter(Boolean);
   const free = r.status === 'reserved' && expires > Date.now() ? el('button.as-admin', {onclick: () => release(r, r.lines[0].sku, again)}, 'Free') : null;
   return el('section.story', {}, el('h2', {}, r.reference ?? r.id), el('p', {}, ...lines(r.lines), ' ', el('span.note', {}, [r.buyer_id, r.reference && r.id].filter(Boolean).join(' · ')), ' ', free),
-    el('ol', {}, ...steps.map(([at, ...what]) => el('li', {}, el('span.note', {}, at ? stamp(at) : 'since'), el('span', {}, ...what)))));
+    el('ol', {}, ...steps.map(([at, ...what]) => el('li', {}, el('span.note', {}, at ? stamp(at) : 'later'), el('span', {}, ...what)))));
 }
 
 // buyers shows what is left of their limits, and what can be done for them.
@@ -87,8 +87,10 @@ function buyers(list, again) {
     const forget = () => ask({
       title: `Forget ${buyer}?`, send: 'Forget for good', text: 'Its orders stay, without a buyer, and its limits begin anew. This can’t be taken back.',
       async done() {
+        if (all.some((r) => r.status === 'reserved')) throw new Error('This buyer still holds units: free them first.');
         const {silent} = await json('POST', 'v1/buyers/erase', {body: {buyer_id: buyer}});
-        say(silent.length ? `${silent.join(', ')} did not answer: do it again when all nodes are there.` : 'The buyer is forgotten.', silent.length > 0);
+        if (silent.length) throw new Error(`The orders have no buyer any more. But ${silent.join(', ')} did not answer, whose diary may have the name: press again when all nodes are there.`);
+        say('The buyer is forgotten.');
         again();
       },
     });
@@ -100,7 +102,7 @@ function buyers(list, again) {
 // release gives the units of a reservation back, after a question.
 export const release = (r, sku, done) => ask({
   title: 'Free these units?', text: `${r.buyer_id || 'The buyer'} loses the reservation ${r.id}, and others can buy its units.`, send: 'Free them',
-  fields: [field('Reason', {name: 'reason', required: true, maxLength: 255}, 'It is kept in the diary.')],
+  fields: [field('Reason', {name: 'reason', required: true, maxLength: 255}, 'It is kept in the diary, also when the buyer is forgotten: leave names out.')],
   done: async (body) => {
     await json('POST', skuPath(sku, `/reservations/${r.id}/release`), {body});
     say('The units are for sale again.');

@@ -3,7 +3,7 @@ import {count, when} from './ui.js';
 
 export const RULES = {
   max_per_buyer: 'Units per buyer', max_per_reservation: 'Units per reservation', sale_starts_at: 'Opens', sale_ends_at: 'Ends', safety_stock: 'Kept back',
-  default_ttl_seconds: 'Seconds held', max_hold_seconds: 'Seconds held at most', backorder_limit: 'Pre-orders', expected_at: 'More expected', low_at: 'Runs low at',
+  default_ttl_seconds: 'Seconds held', max_hold_seconds: 'Seconds held at most', backorder_limit: 'Pre-order limit', expected_at: 'More expected', low_at: 'Runs low at',
   limit_group: 'Group that shares the units per buyer',
 };
 

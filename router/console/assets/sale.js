@@ -54,7 +54,7 @@ export function sale() {
   const calm = quiet();
   const day = el('span');
   const together = el('p.together', {}, day, ' ', el('a', {href: '#/totals'}, 'All totals'), stopButton());
-  const stop = sales({}, 15_000, ({data}) => text(day, `Last 24 hours: ${data.length ? inShort(data) : 'nothing was asked for.'}`));
+  const stop = sales({}, 30_000, ({data}) => text(day, `Last 24 hours: ${data.length ? inShort(data) : 'nothing was asked for.'}`));
   const selling = el('div', {hidden: true}, top.element,
     el('div.wide-and-side', {}, el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, whole)), el('div.side', {}, promise.element, who.element)),
     el('div.halves', {}, requests.element, times.element), also);

@@ -40,7 +40,7 @@ export function skus() {
     choice();
   };
   const every = el('input', {type: 'checkbox', ariaLabel: 'Choose all that are shown', onchange: () => pick(list.rows, every.checked)});
-  const table = el('table.names', {hidden: true}, el('thead', {}, el('tr', {}, el('td', {}, every), ...COLUMNS.map((t) => el('th', {scope: 'col'}, t)))), rows);
+  const table = el('table.names.plans', {hidden: true}, el('thead', {}, el('tr', {}, el('td', {}, every), ...COLUMNS.map((t) => el('th', {scope: 'col'}, t)))), rows);
   const more = el('button', {hidden: true, onclick() { most += PAGE; refresh(); }}, 'Show more');
   const act = buttons(['Restock', 'Limit', 'Opens', 'Ends', 'Shipped']);
   const many = el('b');

@@ -72,6 +72,6 @@ export function totals(/** @type {string} */ query = '') {
     title: 'Totals', sku: live.sku, close, update() {},
     element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Totals'), el('button', {onclick: () => print()}, 'Print'), el('button', {onclick: save}, 'CSV')), period, lead, times,
       el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Sales by SKU'}, table), more,
-      el('p.note.aside', {}, 'What to buy again is on top: what most people asked for when it was gone. Refusals count requests, all else units. SKUs that nobody asked for are not here.')),
+      el('p.note.aside', {}, 'What to buy again is on top: what most people asked for when it was gone. Refusals count requests, also those for more than was left; all else counts units. Bundles count under their parts. SKUs that nobody asked for are not here.')),
   };
 }

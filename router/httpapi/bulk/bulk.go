@@ -7,6 +7,8 @@ package bulk
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -32,6 +34,7 @@ type Piece struct {
 	Paused *bool          `json:"paused,omitzero"`
 	Rules  api.MergePatch `json:"rules,omitzero"`
 	Delta  int64          `json:"delta,omitzero"`
+	Sum    string         `json:"sum,omitzero"` // of the request
 	Trace
 	At     api.Time `json:"at"`              // when they were done
 	Undone bool     `json:"undone,omitzero"` // it was taken back for these
@@ -44,14 +47,12 @@ type Trace struct {
 	Version uint64         `json:"version,omitzero"` // that its pause or resumption has made
 }
 
-// Act is a piece with what a request does.
-func Act(req *api.BulkRequest) Piece {
-	return Piece{Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta}
-}
-
-// Does reports whether two pieces have the same act.
-func (p *Piece) Does(o *Piece) bool {
-	return p.Delta == o.Delta && p.Rules == o.Rules && (p.Paused == nil) == (o.Paused == nil) && (p.Paused == nil || *p.Paused == *o.Paused)
+// Sum is a hash of what a request selects and does.
+func Sum(req api.BulkRequest) string {
+	req.Expect = nil
+	text, _ := json.Marshal(req) // it was JSON
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:8])
 }
 
 // Run is a change under way.
@@ -73,12 +74,15 @@ type outcome struct {
 	err     error
 }
 
-// Do does what a request says with SKUs.
-func (r *Run) Do(ctx context.Context, req *api.BulkRequest, skus []string) {
+// Do does what a request says with SKUs, but for those that an earlier attempt is done with.
+func (r *Run) Do(ctx context.Context, req *api.BulkRequest, skus []string, done map[string]bool) {
+	act := Piece{Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta, Sum: Sum(*req)}
 	r.Begin(skus)
 	for some := range slices.Chunk(skus, round) {
 		all := r.each(ctx, some, func(sku string, o *outcome) error {
 			switch {
+			case done[sku]:
+				return nil
 			case req.Paused != nil:
 				return r.pause(ctx, sku, *req.Paused, o)
 			case req.Delta != 0:
@@ -90,7 +94,7 @@ func (r *Run) Do(ctx context.Context, req *api.BulkRequest, skus []string) {
 			}
 			return r.patch(ctx, sku, api.MergePatch(req.Rules), "", o)
 		})
-		r.keep(Act(req), some, all)
+		r.keep(act, some, all)
 	}
 }
 

@@ -104,7 +104,7 @@ spec:
             - --ops-advertise=$(POD_NAME).stockade.{{ .Release.Namespace }}:8401
             - --peer=0.0.0.0:8402
             - --gossip=0.0.0.0:8403
-            - --gossip-advertise=$(POD_IP):8403
+            - --gossip-advertise=$(POD_IP)
             - --certs=/certs
             - --join=stockade:8403
             - --log-format=json
@@ -169,7 +169,7 @@ spec:
             - --http=0.0.0.0:8400
             - --ops=0.0.0.0:8401
             - --gossip=0.0.0.0:8403
-            - --gossip-advertise=$(POD_IP):8403
+            - --gossip-advertise=$(POD_IP)
             - --certs=/certs
             - --join=stockade:8403
             - --log-format=json

@@ -423,7 +423,7 @@ final class Stockade extends Client
      * @param string|null $sold_before All that was sold before has left the house.
      * @param string|null $reference Why, or of the delivery.
      * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @return \Generator<int, BulkResult>
+     * @return BulkResult
      */
     public function changeSkus(
         ?string $dry_run = null,
@@ -440,9 +440,9 @@ final class Stockade extends Client
         ?string $sold_before = null,
         ?string $reference = null,
         ?string $key = null,
-    ): \Generator {
+    ): array {
         $key ??= self::newKey();
-        return $this->follow('POST', '/v1/bulk', get_defined_vars());
+        return $this->send('POST', '/v1/bulk', get_defined_vars());
     }
 
     /**
@@ -450,14 +450,14 @@ final class Stockade extends Client
      *
      * @param string $id Of the change, as its answer and the diary have it.
      * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @return \Generator<int, BulkResult>
+     * @return BulkResult
      */
     public function undoChange(
         string $id,
         ?string $key = null,
-    ): \Generator {
+    ): array {
         $key ??= self::newKey();
-        return $this->follow('POST', '/v1/bulk/undo', get_defined_vars());
+        return $this->send('POST', '/v1/bulk/undo', get_defined_vars());
     }
 
     /**

@@ -888,13 +888,13 @@ class Stockade(Client):
         """List SKUs."""
         return self._send("GET", "/v1/skus", {**request})
 
-    def change_skus(self, **request: Unpack[ChangeSkusRequest]) -> Iterator[BulkResult]:
+    def change_skus(self, **request: Unpack[ChangeSkusRequest]) -> BulkResult:
         """Do one thing with many SKUs."""
-        return self._follow("POST", "/v1/bulk", {**request, "key": request.get("key") or new_key()})
+        return self._send("POST", "/v1/bulk", {**request, "key": request.get("key") or new_key()})
 
-    def undo_change(self, **request: Unpack[UndoChangeRequest]) -> Iterator[BulkResult]:
+    def undo_change(self, **request: Unpack[UndoChangeRequest]) -> BulkResult:
         """Take back a change of many SKUs."""
-        return self._follow("POST", "/v1/bulk/undo", {**request, "key": request.get("key") or new_key()})
+        return self._send("POST", "/v1/bulk/undo", {**request, "key": request.get("key") or new_key()})
 
     def list_reservations(self, **request: Unpack[ListReservationsRequest]) -> ReservationPage:
         """List the open reservations of a SKU."""
@@ -1056,9 +1056,9 @@ class AsyncStockade(AsyncClient):
         """List SKUs."""
         return await self._send("GET", "/v1/skus", {**request})
 
-    def change_skus(self, **request: Unpack[ChangeSkusRequest]) -> AsyncIterator[BulkResult]:
+    async def change_skus(self, **request: Unpack[ChangeSkusRequest]) -> BulkResult:
         """Do one thing with many SKUs."""
-        return self._follow("POST", "/v1/bulk", {**request, "key": request.get("key") or new_key()})
+        return await self._send("POST", "/v1/bulk", {**request, "key": request.get("key") or new_key()})
 
     async def undo_change(self, **request: Unpack[UndoChangeRequest]) -> BulkResult:
         """Take back a change of many SKUs."""

@@ -1,0 +1,34 @@
+package main
+
+import (
+	"errors"
+	"io"
+
+	"github.com/spf13/cobra"
+)
+
+// harm tells what a command would do that can't be taken back, and gives the words to type for it; "": it does no harm.
+type harm func(cmd *cobra.Command, w io.Writer, args []string) (words string, err error)
+
+// afterQuestion has a command tell its harm first, and ask. It asks only who can answer: scripts go on without.
+func afterQuestion(cmd *cobra.Command, tell harm) *cobra.Command {
+	yes, dry := cmd.Flags().Bool("yes", false, "don't ask"), cmd.Flags().Bool("dry-run", false, "only show what would happen")
+	do := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *dry {
+			_, err := tell(cmd, cmd.OutOrStdout(), args)
+			return err
+		}
+		if !*yes && isTerminal(cmd.InOrStdin()) {
+			words, err := tell(cmd, cmd.ErrOrStderr(), args) // the output may be for a program
+			if err != nil {
+				return err
+			}
+			if words != "" && !typed(cmd, cmd.ErrOrStderr(), words) {
+				return errors.New("nothing was done")
+			}
+		}
+		return do(cmd, args)
+	}
+	return cmd
+}

@@ -1,0 +1,48 @@
+package server
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+
+	"stockade/platform"
+)
+
+// WithOwner adds to the error about a file that may not be opened whose it is, and what mends that.
+func WithOwner(err error) error {
+	denied, ok := errors.AsType[*fs.PathError](err)
+	if !ok || !errors.Is(denied, fs.ErrPermission) {
+		return err
+	}
+	path := denied.Path
+	info, unseen := os.Stat(path)
+	for unseen != nil && path != filepath.Dir(path) { // it is a directory above that is closed
+		path = filepath.Dir(path)
+		info, unseen = os.Stat(path)
+	}
+	if unseen != nil {
+		return err
+	}
+	owner, known := platform.Owner(info)
+	if !known || owner == os.Geteuid() {
+		return err
+	}
+	self, dir := userName(os.Geteuid()), path
+	if !info.IsDir() {
+		dir = filepath.Dir(path)
+	}
+	return fmt.Errorf("%w. Nothing is damaged: %s belongs to %s, and this runs as %s. If %s is Stockade's alone: chown -R %[4]s %[5]s", err, path, userName(owner), self, dir)
+}
+
+func userName(uid int) string {
+	id := strconv.Itoa(uid)
+	if u, err := user.LookupId(id); err == nil {
+		return cmp.Or(u.Username, id)
+	}
+	return id
+}

@@ -1,0 +1,147 @@
+package main
+
+import (
+	"archive/zip"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/doctor"
+	"stockade/cmd/stockade/inspect"
+	"stockade/cmd/stockade/settings"
+	"stockade/router/api"
+	"stockade/shard/formation"
+)
+
+func newSupportCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "support",
+		Short:   "Write one file with what whoever helps you will ask for",
+		GroupID: "use",
+		Long: `Write one ZIP file with what doctor finds, and of each node its view of the cluster,
+its readiness, its metrics and its goroutines. Of this machine it has the last day
+of the services' log and, with --data-dir, what "stockade inspect" says and why the
+node has ended. What can't be had is named in missing.txt.
+
+It has no token, key, certificate or stock. Logs name SKUs, addresses, and buyers
+for whom an administrator has done something.`,
+		Example: "  stockade support --ops-url https://10.0.0.1:8401 --data-dir /var/lib/stockade",
+	}
+	to := cmd.Flags().String("to", "", "the `FILE` to write (default: stockade-support-TIME.zip)")
+	return withSettings(cmd, settings.ForCommands|settings.ForDoctor, func(cmd *cobra.Command, s settings.Values) error {
+		client, err := admin.HTTPClientOf(s)
+		if err != nil {
+			return err
+		}
+		name := cmp.Or(*to, "stockade-support-"+time.Now().UTC().Format("20060102-150405")+".zip")
+		file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err != nil {
+			return err
+		}
+		b := &bundle{zip: zip.NewWriter(file), client: client}
+		b.document("version.json", ownVersions(), nil)
+		b.document("doctor.json", doctor.Examine(cmd.Context(), client, s.OpsURLs(), s.Text("data-dir")), nil)
+		b.nodes(cmd.Context(), s.OpsURLs())
+		b.machine(cmd.Context(), s.Text("data-dir"))
+		missing := strings.Join(b.missing, "")
+		b.add("missing.txt", []byte(missing), nil)
+		if err := errors.Join(b.err, b.zip.Close(), file.Close()); err != nil {
+			return errors.Join(err, os.Remove(name))
+		}
+		fmt.Fprint(cmd.ErrOrStderr(), missing)
+		_, err = fmt.Fprintln(cmd.OutOrStdout(), name)
+		return err
+	})
+}
+
+// bundle is the file that is being written.
+type bundle struct {
+	zip     *zip.Writer
+	client  *http.Client
+	missing []string
+	err     error // of writing
+}
+
+// add adds a part, or why there is none.
+func (b *bundle) add(name string, content []byte, lack error) {
+	if lack != nil {
+		b.missing = append(b.missing, fmt.Sprintf("without %s: %v\n", name, lack))
+		return
+	}
+	w, err := b.zip.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Deflate, Modified: time.Now()})
+	if err == nil {
+		_, err = w.Write(content)
+	}
+	b.err = cmp.Or(b.err, err)
+}
+
+func (b *bundle) document(name string, v any, lack error) {
+	text, err := json.MarshalIndent(v, "", "  ")
+	b.add(name, text, cmp.Or(lack, err))
+}
+
+func (b *bundle) get(ctx context.Context, base, path string, query map[string]string) ([]byte, error) {
+	const patience = 5 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	body, err := admin.New(base, b.client).Do(ctx, admin.Request{Method: http.MethodGet, Path: path, Query: query})
+	if p, ok := errors.AsType[*admin.Problem](err); ok && path == "/readyz" {
+		return p.Document, nil // why it is not
+	}
+	return body, err
+}
+
+// nodes adds what each node says that the first URL with an answer names.
+func (b *bundle) nodes(ctx context.Context, urls []string) {
+	var c api.Cluster
+	for _, base := range urls {
+		body, err := b.get(ctx, base, "/v1/cluster", nil)
+		if err = cmp.Or(err, decode(body, &c)); err != nil {
+			b.add(base, nil, err)
+			continue
+		}
+		scheme, _, _ := strings.Cut(base, "//")
+		for _, n := range c.Nodes {
+			dir, at := "nodes/"+filepath.Base(n.ID)+"/", scheme+"//"+n.Ops
+			body, err := b.get(ctx, at, "/v1/cluster", nil)
+			if b.add(dir+"cluster.json", body, err); err != nil {
+				continue
+			}
+			body, err = b.get(ctx, at, "/readyz", map[string]string{"verbose": "1"})
+			b.add(dir+"ready.json", body, err)
+			body, err = b.get(ctx, at, "/metrics", nil)
+			b.add(dir+"metrics.txt", body, err)
+			body, err = b.get(ctx, at, "/debug/pprof/goroutine", map[string]string{"debug": "1"}) // without arguments
+			b.add(dir+"goroutines.txt", body, err)
+		}
+		return
+	}
+}
+
+// machine adds what only this machine has.
+func (b *bundle) machine(ctx context.Context, dataDir string) {
+	log, err := exec.CommandContext(ctx, "journalctl", "--unit", "stockade*", "--since", "-1d", "--lines", "100000", "--output", "short-iso", "--quiet").Output()
+	if err == nil && len(log) == 0 {
+		err = errors.New("the journal of this machine has no line of it")
+	}
+	if b.add("log.txt", log, err); dataDir == "" {
+		b.add("inspect.json", nil, errors.New("--data-dir was not given"))
+		return
+	}
+	contents, err := inspect.Read(dataDir, false, false)
+	b.document("inspect.json", contents, err)
+	if f := formation.Fault(dataDir); f != nil {
+		b.document(formation.FaultFile, f, nil)
+	}
+}

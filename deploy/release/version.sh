@@ -1,0 +1,9 @@
+#!/bin/sh
+# Prints the version of this commit. Tags are vX.Y.0, and the last number counts the commits since: installers compare
+# versions and not contents, so each commit needs a higher one, in a form that all of them take.
+set -eu
+cd "$(dirname "$0")"
+tag=$(git describe --tags --abbrev=0 --match 'v*.*.0' 2>/dev/null || true)
+base=${tag:-v0.1.0}
+base=${base#v}
+echo "${base%.0}.$(git rev-list --count "${tag:+$tag..}HEAD")"

@@ -1,0 +1,72 @@
+package history
+
+import (
+	"context"
+	"encoding/json"
+
+	"go.etcd.io/bbolt"
+)
+
+// Use is the last time that a token was sent.
+type Use struct {
+	At   int64  `json:"at"` // in Unix time
+	From string `json:"from"`
+}
+
+var usesBucket = []byte("uses")
+
+// Used notes that a token was sent.
+func (r *Recorder) Used(token string, u Use) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.uses == nil {
+		r.uses = make(map[string]Use)
+	}
+	r.uses[token] = u
+}
+
+// Uses asks all nodes when each token was sent last.
+func (r *Recorder) Uses(ctx context.Context) map[string]Use {
+	if r == nil {
+		return nil
+	}
+	r.tell(r.take())
+	all, _ := r.ask(ctx, question{Uses: true})
+	last := make(map[string]Use)
+	for i := range all {
+		for token, u := range all[i].Uses {
+			if u.At > last[token].At {
+				last[token] = u
+			}
+		}
+	}
+	return last
+}
+
+func keepUses(tx *bbolt.Tx, uses map[string]Use) error {
+	b, err := tx.CreateBucketIfNotExists(usesBucket)
+	for token, u := range uses {
+		var had Use
+		if err == nil && (json.Unmarshal(b.Get([]byte(token)), &had) != nil || had.At < u.At) {
+			text, _ := json.Marshal(u) // a number and a text
+			err = b.Put([]byte(token), text)
+		}
+	}
+	return err
+}
+
+func (s *Store) uses() (all map[string]Use, err error) {
+	all = make(map[string]Use)
+	return all, s.view(func(tx *bbolt.Tx) error {
+		b := tx.Bucket(usesBucket)
+		if b == nil {
+			return nil
+		}
+		return b.ForEach(func(token, text []byte) error {
+			var u Use
+			err := json.Unmarshal(text, &u)
+			all[string(token)] = u
+			return err
+		})
+	})
+}
