@@ -26,6 +26,7 @@ import (
 //
 //	drop    the request is lost
 //	lose    it gets there, and the answer is lost
+//	reset   the same, and the proxy answers 503 in its own words, as Envoy does
 //	twice   it gets there twice
 //	cut     the answer ends after its first line
 //	kill    the leader of shard 0 is killed first, if that was not done yet
@@ -85,6 +86,9 @@ func (p *faultyProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "lose":
 		p.pass(httptest.NewRecorder(), r)
 		panic(http.ErrAbortHandler)
+	case "reset":
+		p.pass(httptest.NewRecorder(), r)
+		http.Error(w, "upstream connect error", http.StatusServiceUnavailable)
 	case "twice":
 		p.pass(httptest.NewRecorder(), r)
 		r.Body = io.NopCloser(bytes.NewReader(body))

@@ -164,13 +164,17 @@ func (a *answer) judge(n *node) verdict {
 		v.kind = done
 		return v
 	}
+	v.kind = kindOf(a.status)
 	var p api.Problem
 	if err := json.Unmarshal(a.body, &p); err != nil || p.Code == "" {
 		// This was not a node but something in between, such as a proxy: only
 		// the status is known.
 		p = api.Problem{Status: a.status, Code: "http-" + strconv.Itoa(a.status), Detail: fmt.Sprintf("%.200q", a.body)}
+		if v.kind == notDone { // it may have passed the request on before
+			v.kind = unknown
+		}
 	}
-	v.problem, v.kind = &p, kindOf(a.status)
+	v.problem = &p
 	return v
 }
 

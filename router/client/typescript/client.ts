@@ -64,8 +64,9 @@ export class Client {
       headers.set('X-Timeout-Ms', `${time}`)
       const answer = await this.#exchange(url, time, { method, headers, ...(body && { body }) })
       if ('body' in answer) return answer.body as T
-      const nothingDone = answer.status === 429 || answer.status === 503 || unsent(answer.cause)
-      const refused = answer.status > 0 && answer.status < 500 && !nothingDone
+      const later = answer.status === 429 || answer.status === 503
+      const nothingDone = (later && typeof failure(answer).code === 'string') || unsent(answer.cause) // a proxy may have passed it on
+      const refused = answer.status > 0 && answer.status < 500 && !later
       unknown ||= !nothingDone && method !== 'GET'
       const pause = answer.retryAfter ? answer.retryAfter * (1000 + Math.random() * 500) : backoff(attempt)
       if (refused || Date.now() + pause > end) {

@@ -88,8 +88,10 @@ abstract class Client
             if (intdiv($answer['status'], 100) === 2) {
                 return $answer['body'];
             }
-            $nothingDone = $answer['unsent'] || in_array($answer['status'], [429, 503], true);
-            $refused = $answer['status'] > 0 && $answer['status'] < 500 && !$nothingDone;
+            $later = in_array($answer['status'], [429, 503], true);
+            // A proxy may have passed it on.
+            $nothingDone = $answer['unsent'] || $later && is_string($answer['body']['code'] ?? null);
+            $refused = $answer['status'] > 0 && $answer['status'] < 500 && !$later;
             $unknown = $unknown || !$nothingDone && $method !== 'GET';
             $pause = $answer['retryAfter'] * random_int(100, 150) / 100 ?: self::backoff($attempt);
             if ($refused || microtime(true) + $pause > $end) {

@@ -129,8 +129,9 @@ class Client:
             answer = self._exchange(request, max(0.001, min(end - time.monotonic(), ATTEMPT + request.wait, 30)))
             if answer.status // 100 == 2:
                 return json.loads(answer.text) if answer.text else None
-            nothing_done = answer.status in (429, 503) or answer.unsent
-            refused = 0 < answer.status < 500 and not nothing_done
+            later = answer.status in (429, 503)
+            nothing_done = later and isinstance(answer.error().code, str) or answer.unsent  # a proxy may have passed it on
+            refused = 0 < answer.status < 500 and not later
             unknown = unknown or not nothing_done and method != "GET"
             pause = answer.retry_after * random.uniform(1, 1.5) or backoff(attempt)
             if refused or time.monotonic() + pause > end:
