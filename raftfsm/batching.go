@@ -96,7 +96,7 @@ func (p *Proposer) ownCommands(progress Progress, inFlight int) (own [][]byte) {
 	if turn := p.salesDue(progress); turn != 0 {
 		own = append(own, (&allocator.SetSales{Turn: turn}).AppendTo(nil))
 	}
-	if span := p.returnsDue(progress.ReturnsFor); span != progress.ReturnsFor && inFlight == 0 && p.fsm.cfg.Format() >= format.Receipts {
+	if span := p.returnsDue(progress.ReturnsFor); span != progress.ReturnsFor && inFlight == 0 {
 		own = append(own, (&allocator.KeepReceipts{For: span}).AppendTo(nil))
 	}
 	return own
@@ -106,6 +106,9 @@ func (p *Proposer) ownCommands(progress Progress, inFlight int) (own [][]byte) {
 // raises it, or replaces the placeholder.
 func (p *Proposer) returnsDue(kept allocator.Millis) allocator.Millis {
 	const placeholder = allocator.MaxReturnsFor
+	if p.fsm.cfg.Format() < format.Receipts {
+		return kept
+	}
 	if set := p.fsm.cfg.ReturnsFor; set != nil && set() != 0 {
 		return min(set(), placeholder-1)
 	}
@@ -200,7 +203,8 @@ func (p *Proposer) tickDue(progress Progress, now time.Time, inFlight int) bool 
 	if p.term.opening {
 		return true
 	}
-	return inFlight == 0 && (p.factsDue(progress) || p.salesDue(progress) != 0 || progress.HasDue && p.clock.Until(tickAt(progress)) == 0)
+	raised := progress.ReturnsFor != 0 && p.returnsDue(progress.ReturnsFor) > progress.ReturnsFor // before the old time drops anything
+	return inFlight == 0 && (raised || p.factsDue(progress) || p.salesDue(progress) != 0 || progress.HasDue && p.clock.Until(tickAt(progress)) == 0)
 }
 
 // tickAt is the stamp that a tick needs. It must be new, because the state does

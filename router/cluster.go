@@ -94,10 +94,11 @@ func (r *cluster) look(ctx context.Context) api.Cluster {
 		v.Shards[i].Idle = i >= r.selling()
 	}
 	v.FailureTolerance = tolerance(&v)
-	if list := claims(0, all); of.ReturnsMS != 0 || len(list) == 0 {
-		v.ReturnsForSeconds = of.ReturnsMS / 1000
-	} else {
-		v.ReturnsForSeconds = (int64(list[0].ReturnsFor) + 1) / 1000 // the longest lacks a millisecond
+	v.ReturnsForSeconds = of.ReturnsMS / 1000
+	for shard := 0; shard < r.selling() && of.ReturnsMS == 0; shard++ { // a node's setting has raised only those that it has led
+		if list := claims(allocator.ShardID(shard), all); len(list) > 0 {
+			v.ReturnsForSeconds = max(v.ReturnsForSeconds, (int64(list[0].ReturnsFor)+1)/1000) // the longest lacks a millisecond
+		}
 	}
 	return v
 }

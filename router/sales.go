@@ -55,7 +55,7 @@ func (r *cluster) SetReturnsFor(ctx context.Context, span time.Duration, look bo
 		return s, err
 	}
 	s = api.ReturnsFor{Seconds: int64(span / time.Second), WasSeconds: r.look(bounded).ReturnsForSeconds}
-	for shard := 0; shard < r.selling() && err == nil && (s.Seconds < s.WasSeconds || s.WasSeconds == 0); shard++ {
+	for shard := 0; shard < r.selling() && err == nil; shard++ {
 		var a shardrpc.OpenAnswer
 		a, err = r.dispatch.Open(bounded, shardrpc.OpenRequest{Shard: allocator.ShardID(shard), SoldBefore: allocator.Millis(r.now().Add(-span).UnixMilli())})
 		s.Forgets += a.Sales

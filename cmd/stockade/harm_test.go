@@ -46,6 +46,7 @@ func TestHarmIsTold(t *testing.T) {
 
 	token = strings.TrimSpace(does(exitOK, "stk_", "token", "make", "boss", "--role", "admin"))
 	does(exitOK, "stk_", "token", "make", "shop", "--role", "sell", "--valid-for", "90d")
+	does(exitUsage, "negative", "token", "change", "shop", "--valid-for", "-1h")
 	does(exitOK, "Last use: none known", "token", "revoke", "shop", "--dry-run")
 	does(exitOK, "ago, from 127.0.0.1", "token", "revoke", "boss", "--dry-run")
 

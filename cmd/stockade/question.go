@@ -1,7 +1,7 @@
 package main
 
 import (
-	"errors"
+	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -25,7 +25,7 @@ func afterQuestion(cmd *cobra.Command, tell harm) *cobra.Command {
 				return err
 			}
 			if words != "" && !typed(cmd, cmd.ErrOrStderr(), words) {
-				return errors.New("nothing was done")
+				return fmt.Errorf("nothing was done: that was not %q", words)
 			}
 		}
 		return do(cmd, args)

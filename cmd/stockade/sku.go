@@ -286,8 +286,12 @@ func tellDeletion(cmd *cobra.Command, w io.Writer, args []string) (words string,
 	since := map[string]string{"since": api.TimeOf(time.Now().AddDate(0, 0, -60)).String(), "step": "60"}
 	if h, err := answerTo[api.History](cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/history"), Query: since}); err == nil && len(h.Data) > 0 {
 		fmt.Fprintf(w, "It was last asked for about %s.\n", howLongAgo(h.Data[len(h.Data)-1].At))
-	} else if err == nil {
-		fmt.Fprintln(w, "Nobody has asked for it for 60 days.")
+	} else {
+		fmt.Fprintln(w, "No request for it is known.")
+	}
+	if !s.Paused && (s.SaleEndsAt == 0 || s.SaleEndsAt > s.AsOf) {
+		fmt.Fprintln(w, "It is on sale, so this will be refused: pause it first.")
+		return "", nil
 	}
 	return "delete " + args[0], nil
 }

@@ -30,7 +30,7 @@ func newSupportCommand() *cobra.Command {
 		Short:   "Write one file with what whoever helps you will ask for",
 		GroupID: "use",
 		Long: `Write one ZIP file with what doctor finds, and of each node its view of the cluster,
-its readiness, its metrics and its goroutines. Of this machine it has the last day
+its readiness, its metrics and its goroutines. Of this machine it has the end
 of the services' log and, with --data-dir, what "stockade inspect" says and why the
 node has ended. What can't be had is named in missing.txt.
 
@@ -131,9 +131,9 @@ func (b *bundle) nodes(ctx context.Context, urls []string) {
 
 // machine adds what only this machine has.
 func (b *bundle) machine(ctx context.Context, dataDir string) {
-	log, err := exec.CommandContext(ctx, "journalctl", "--unit", "stockade*", "--since", "-1d", "--lines", "100000", "--output", "short-iso", "--quiet").Output()
-	if err == nil && len(log) == 0 {
-		err = errors.New("the journal of this machine has no line of it")
+	log, err := exec.CommandContext(ctx, "journalctl", "--unit", "stockade*", "--lines", "100000", "--output", "short-iso", "--quiet").Output()
+	if err != nil || len(log) == 0 {
+		err = errors.New("journalctl has no line of it for this user")
 	}
 	if b.add("log.txt", log, err); dataDir == "" {
 		b.add("inspect.json", nil, errors.New("--data-dir was not given"))

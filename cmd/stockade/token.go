@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"io"
@@ -60,8 +61,12 @@ type newToken struct {
 // putToken sends the token that is wanted, with a new secret if there shall be one, and prints that.
 func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecret bool, header map[string]string) error {
 	if flag := cmd.Flags().Lookup("valid-for"); flag.Changed {
-		if want.ExpiresAt = 0; *flag.Value.(*settings.Span) > 0 {
-			want.ExpiresAt = api.TimeOf(time.Now().Add(time.Duration(*flag.Value.(*settings.Span))).Round(time.Second))
+		span := time.Duration(*flag.Value.(*settings.Span))
+		if span < 0 {
+			return usagef(cmd, "--valid-for can't be negative: to end a token now, revoke it")
+		}
+		if want.ExpiresAt = 0; span > 0 {
+			want.ExpiresAt = api.TimeOf(time.Now().Add(span).Round(time.Second))
 		}
 	}
 	secret := ""
@@ -75,7 +80,10 @@ func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecr
 		return err
 	}
 	if !newSecret {
-		return printAnswer(cmd, body, func(w io.Writer, k *api.Token) { showTokens(w, &api.Tokens{Tokens: []api.Token{*k}}) })
+		return printAnswer(cmd, body, func(w io.Writer, k *api.Token) {
+			listed, _ := findToken(cmd, name) // which has its last use
+			showTokens(w, &api.Tokens{Tokens: []api.Token{*cmp.Or(listed, k)}})
+		})
 	}
 	if err := ownersAlone(cmd.OutOrStdout()); err != nil {
 		return err

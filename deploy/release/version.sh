@@ -1,6 +1,7 @@
 #!/bin/sh
 # Prints the version of this commit. Tags are vX.Y.0, and the last number counts the commits since: installers compare
-# versions and not contents, so each commit needs a higher one, in a form that all of them take.
+# versions and not contents, so each commit needs a higher one, in a form that all of them take. The first tag must be v0.2.0 or
+# higher, and the clone must have all commits.
 set -eu
 cd "$(dirname "$0")"
 tag=$(git describe --tags --abbrev=0 --match 'v*.*.0' 2>/dev/null || true)

@@ -32,11 +32,8 @@ func WithOwner(err error) error {
 	if !known || owner == os.Geteuid() {
 		return err
 	}
-	self, dir := userName(os.Geteuid()), path
-	if !info.IsDir() {
-		dir = filepath.Dir(path)
-	}
-	return fmt.Errorf("%w. Nothing is damaged: %s belongs to %s, and this runs as %s. If %s is Stockade's alone: chown -R %[4]s %[5]s", err, path, userName(owner), self, dir)
+	return fmt.Errorf("%w. Nothing is damaged: %s belongs to %s, and this runs as %s. Run chown -R %[4]s on the directories of --data-dir and --certs",
+		err, path, userName(owner), userName(os.Geteuid()))
 }
 
 func userName(uid int) string {

@@ -21,7 +21,7 @@ import (
 const readyPoll = 100 * time.Millisecond
 
 // noticeTime is how long a process goes on with requests after /readyz has begun to say no, if anybody asked
-// there. HAProxy with our configuration needs two seconds, Kubernetes about as long to tell all its machines.
+// there. HAProxy with our configuration needs up to four seconds, Kubernetes about two to tell all its machines.
 const noticeTime = 5 * time.Second
 
 // ErrLogged marks an error that the log has already.
