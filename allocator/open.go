@@ -3,9 +3,6 @@ package allocator
 import (
 	"slices"
 	"strings"
-	"unicode"
-
-	"golang.org/x/text/unicode/norm"
 )
 
 // OpenFilter chooses open reservations; a zero field allows any.
@@ -46,17 +43,11 @@ func (s Spelling) takes(text, wanted string) bool {
 	return s == AnySpelling && text != "" && strings.EqualFold(strings.TrimPrefix(text, "#"), strings.TrimPrefix(wanted, "#"))
 }
 
-// withoutAccents makes the usual ways to write a letter one: Müller, Mueller and Muller.
-var withoutAccents = strings.NewReplacer("ae", "a", "oe", "o", "ue", "u", "ß", "ss")
+// withoutAccents makes the usual ways to write a letter of Western Europe one: Müller, Mueller and Muller.
+var withoutAccents = strings.NewReplacer(strings.Fields("ae a oe o ue u ä a ö o ü u ß ss á a à a â a ã a å a ç c é e è e ê e ë e í i î i ï i ñ n ó o ô o õ o ø o ú u û u")...)
 
 func wordsOf(text string) []string {
-	text = strings.Map(func(r rune) rune {
-		if unicode.Is(unicode.Mn, r) {
-			return -1
-		}
-		return unicode.ToLower(r)
-	}, norm.NFD.String(text))
-	return strings.FieldsFunc(withoutAccents.Replace(text), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
+	return strings.FieldsFunc(withoutAccents.Replace(strings.ToLower(text)), func(r rune) bool { return strings.ContainsRune(" \u00a0#-–—_.,;:/@+", r) })
 }
 
 // Preorders chooses sales that lacked units.

@@ -124,7 +124,7 @@ func TestWatch(t *testing.T) {
 		}
 		asked := r.asked
 		for range 2 {
-			also := *last
+			also := Last{At: last.At, SKU: last.SKU}
 			go func() { _, _ = w.Next(t.Context(), r, "", &also) }()
 		}
 		m, _ = w.Next(t.Context(), r, "", last)
