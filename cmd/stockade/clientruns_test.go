@@ -138,7 +138,7 @@ func runGo(t *testing.T, calls []conformanceCall) (outcomes []outcome) {
 		}
 		o := outcome{}
 		if e := (*client.Error)(nil); errors.As(err, &e) {
-			failed := map[string]any{"unknown": e.Unknown, "key": e.Key, "message": e.Error()}
+			failed := map[string]any{"unknown": e.Unknown, "key": e.Key, "message": e.Error(), "has_request_id": e.RequestID != ""}
 			if e.Problem != nil {
 				failed["code"] = e.Problem.Code
 			}
@@ -206,6 +206,10 @@ func goCall(t *testing.T, call *conformanceCall, id *string) (answer any, err er
 		r, err = c.ReturnAs(t.Context(), with.Key, with.ID, api.ReturnRequest{Lines: with.Lines, HappenedAt: with.HappenedAt})
 	case "get_reservation":
 		r, err = c.Reservation(t.Context(), with.ID)
+	case "sign_webhook":
+		secret := client.NewWebhookSecret()
+		header, _ := client.SignWebhook(secret, []byte(with.Reference)) // else it is refused
+		return client.WebhookEvent(secret, header, []byte(with.Reference))
 	case "availability":
 		return c.Availability(t.Context(), with.SKU)
 	case "events":

@@ -236,6 +236,8 @@ func (h *webhook) given(kind string) *webhook {
 	switch kind {
 	case "with another body":
 		changed.Body += " "
+	case "without headers":
+		changed.Headers = map[string]string{"Webhook-Id": "1"}
 	case "for another secret":
 		changed.Secret = "whsec_" + base64.StdEncoding.EncodeToString(make([]byte, 24))
 	case "of yesterday":

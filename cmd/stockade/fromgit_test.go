@@ -14,7 +14,7 @@ import (
 )
 
 // TestFromGit installs each client as the README says, from this repository under another address, and runs the
-// README's lines for its language.
+// README's program in its language as it is.
 func TestFromGit(t *testing.T) {
 	nodes := sharedNodes(t)
 	must(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/demo-git", "", map[string]any{"on_hand": 100})
@@ -27,16 +27,14 @@ func TestFromGit(t *testing.T) {
 	}
 	install := make(map[string]string)
 	for _, part := range regexp.MustCompile(`(?m)^# (\S+).*\n((?:[^#\n].*\n)+)`).FindAllStringSubmatch(block("sh"), -1) {
-		install[part[1]] = part[2]
+		install[strings.TrimSuffix(part[1], ",")] = part[2]
 	}
 	served := serveRepository(t)
 	for _, of := range []struct{ name, before, file, text, run string }{
-		{"Go", "go mod init shop", "main.go", "package main\n\nimport (\n\"context\"\n\"fmt\"\n\"stockade/router/api\"\n\"stockade/router/client\"\n)\n\nfunc main() {\nctx := context.Background()\n" +
-			block("go") + "fmt.Println(r.Status, err)\n}\n", "go run ."},
-		{"TypeScript", "true", "shop.mjs", "import { Stockade } from 'stockade'\n" + block("ts") + "console.log(held.status)\n", "node shop.mjs"},
-		{"Python", "/usr/bin/python3 -m venv --system-site-packages own && . own/bin/activate", "shop.py", "import stockade\n" + block("python") + `print(held["status"])`, "own/bin/python shop.py"},
-		{"PHP", "composer init --quiet --name shop/shop && composer config repositories.packagist.org false", "shop.php",
-			"<?php require 'vendor/autoload.php';\n" + block("php") + "echo $held['status'];", "php shop.php"},
+		{"Go", "go mod init shop", "main.go", block("go"), "go run ."},
+		{"TypeScript", "true", "shop.mjs", block("ts"), "node shop.mjs"},
+		{"Python", "/usr/bin/python3 -m venv --system-site-packages own && . own/bin/activate", "shop.py", block("python"), "own/bin/python shop.py"},
+		{"PHP", "composer init --quiet --name shop/shop && composer config repositories.packagist.org false", "shop.php", block("php"), "php shop.php"},
 	} {
 		t.Run(of.name, func(t *testing.T) {
 			needClients(t)
@@ -70,7 +68,7 @@ func serveRepository(t *testing.T) (env []string) {
 	t.Cleanup(server.Close)
 	return []string{
 		"GIT_CONFIG_COUNT=1", fmt.Sprintf("GIT_CONFIG_KEY_0=url.%s/.insteadOf", server.URL), "GIT_CONFIG_VALUE_0=https://git.invalid/",
-		"GOPRIVATE=git.invalid", "GOFLAGS=" + os.Getenv("GOFLAGS") + " -mod=mod", "COMPOSER_ALLOW_SUPERUSER=1",
+		"GOFLAGS=" + os.Getenv("GOFLAGS") + " -mod=mod", "COMPOSER_ALLOW_SUPERUSER=1",
 		"PIP_NO_BUILD_ISOLATION=0", "PIP_NO_INDEX=1", // what builds a package is installed, for not everybody reaches the index
 	}
 }

@@ -16,6 +16,7 @@ npm install --no-audit --no-fund >/dev/null # compiles it too
 mv "$(npm pack --silent)" "$out/stockade-npm-$version.tgz"
 
 sed -i "s/^version = .*/version = \"$version\"/" router/client/python/pyproject.toml
+cp LICENSE router/client/python
 $python -m pip wheel --quiet --no-deps --no-build-isolation --wheel-dir "$out" router/client/python
 
 sed -i "s/^{/{\n    \"version\": \"$version\",/" composer.json

@@ -45,6 +45,7 @@ type answer struct {
 	status     int
 	body       []byte
 	retryAfter time.Duration
+	requestID  string
 	err        error
 	unsent     bool // there was no connection to the node
 }
@@ -93,7 +94,7 @@ func (c *Client) exchange(ctx context.Context, n *node, r *request) (a answer) {
 	if err != nil {
 		return answer{err: fmt.Errorf("read the answer: %w", err)}
 	}
-	a = answer{status: res.StatusCode, body: body}
+	a = answer{status: res.StatusCode, body: body, requestID: res.Header.Get("Request-Id")}
 	if seconds, err := strconv.Atoi(res.Header.Get("Retry-After")); err == nil && seconds > 0 {
 		a.retryAfter = time.Duration(min(seconds, maxRetryAfter)) * time.Second
 	}
@@ -134,6 +135,7 @@ type verdict struct {
 	retryAfter time.Duration // 0 if the server names none
 	err        error
 	node       *node
+	requestID  string
 }
 
 type kind uint8
@@ -149,7 +151,7 @@ const (
 
 // judge classifies an answer by the API's contract, and decodes its problem.
 func (a *answer) judge(n *node) verdict {
-	v := verdict{node: n, err: a.err, retryAfter: a.retryAfter}
+	v := verdict{node: n, err: a.err, retryAfter: a.retryAfter, requestID: a.requestID}
 	switch {
 	case a.unsent && misconfigured(a.err):
 		v.kind = hopeless

@@ -94,7 +94,7 @@ func (k *call) wait(v verdict) time.Duration {
 func (k *call) fail(cause error) error {
 	e := &Error{
 		Op: k.op, Problem: k.last.problem, Unknown: k.unsure, Final: k.last.kind == refused, Key: k.key,
-		Attempts: k.attempts, Took: time.Since(k.began), Err: cause,
+		Attempts: k.attempts, Took: time.Since(k.began), Err: cause, RequestID: k.last.requestID,
 	}
 	if k.last.node != nil {
 		e.Node = k.last.node.base

@@ -66,6 +66,8 @@ type Error struct {
 	Took     time.Duration // duration of the call
 	Node     string        // node of the last attempt; "" if there was none
 	Err      error         // the reason for no answer, or for giving up; may be nil
+
+	RequestID string // of the last answer, as the log of its node has it
 }
 
 // Error implements error.

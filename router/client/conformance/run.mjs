@@ -1,9 +1,11 @@
 // Makes the calls on standard input with the installed package, and prints what came of each.
 import { readFileSync } from 'node:fs'
-import { Stockade, webhookEvent } from 'stockade'
+import { newWebhookSecret, Stockade, signWebhook, webhookEvent } from 'stockade'
 
 async function make({ call, with: given, take }, client) {
   if (call === 'webhook_event') return webhookEvent(given.secret, given.headers, given.body)
+  const secret = newWebhookSecret()
+  if (call === 'sign_webhook') return webhookEvent(secret, await signWebhook(secret, given.reference), Buffer.from(given.reference))
   const answer = client[call.replace(/_(.)/g, (_, letter) => letter.toUpperCase())](given)
   if (!take) return answer
   const subjects = []
@@ -22,7 +24,7 @@ for (const { nodes, seconds, ...call } of JSON.parse(readFileSync(0, 'utf8'))) {
     outcomes.push({ answer })
   } catch (error) {
     const { code, unknown, key, message } = error
-    outcomes.push({ error: { code, unknown, key, message } })
+    outcomes.push({ error: { code, unknown, key, message, has_request_id: Boolean(error.requestId) } })
   }
 }
 console.log(JSON.stringify(outcomes))

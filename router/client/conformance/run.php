@@ -11,6 +11,10 @@ require 'vendor/autoload.php';
 
 function make(Stockade $client, string $call, array $given, int $take): mixed
 {
+    if ($call === 'sign_webhook') {
+        [$secret, $body] = [Stockade::newWebhookSecret(), $given['reference']];
+        return Stockade::webhookEvent($secret, Stockade::signWebhook($secret, $body), $body);
+    }
     $answer = $client->{lcfirst(str_replace('_', '', ucwords($call, '_')))}(...$given);
     if (!$take) {
         return $answer;
@@ -42,6 +46,7 @@ foreach (json_decode(stream_get_contents(STDIN), true) as $one) {
             'unknown' => $error->unknown,
             'key' => $error->key,
             'message' => $error->getMessage(),
+            'has_request_id' => (bool) $error->requestId,
         ]];
     }
 }

@@ -42,7 +42,10 @@ def main():
         if given.get("id") == "$id":
             given["id"] = last
         try:
-            if sys.argv[1:] == ["async"]:
+            if one["call"] == "sign_webhook":
+                secret = stockade.new_webhook_secret()
+                answer = stockade.webhook_event(secret, stockade.sign_webhook(secret, given["reference"]), given["reference"])
+            elif sys.argv[1:] == ["async"]:
                 client = stockade.AsyncStockade(*one["nodes"], timeout=one["seconds"])
                 answer = asyncio.run(make_async(client, one["call"], given, one["take"]))
             else:
@@ -51,7 +54,7 @@ def main():
             last = answer.get("id", last) if isinstance(answer, dict) else last
             outcomes.append({"answer": answer})
         except stockade.StockadeError as error:
-            outcomes.append({"error": {"code": error.code, "unknown": error.unknown, "key": error.key, "message": str(error)}})
+            outcomes.append({"error": {"code": error.code, "unknown": error.unknown, "key": error.key, "message": str(error), "has_request_id": bool(error.request_id)}})
     print(json.dumps(outcomes))
 
 

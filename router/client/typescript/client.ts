@@ -24,6 +24,8 @@ export class StockadeError extends Error {
   unknown = false
   /** The key that was sent. */
   key?: string
+  /** Of the last answer, as the log of its node has it. */
+  requestId?: string | undefined
 }
 
 /** A new key (UUIDv7). What was done is known by its key for 60 days unless the cluster says otherwise, what came to nothing for 15 minutes. */
@@ -39,6 +41,7 @@ interface Answer {
   text?: string
   node?: string
   retryAfter?: number
+  requestId?: string | undefined
   cause?: unknown
 }
 
@@ -51,6 +54,7 @@ export class Client {
 
   /** @param nodes one port of some nodes or of a load balancer, such as http://10.0.0.1:8400 or 10.0.0.1:8400 */
   constructor(nodes: string | string[], { token = '', timeout = 10_000 }: Options = {}) {
+    if (![nodes].flat()[0]) throw new TypeError("a node's address is missing")
     this.#nodes = [nodes].flat().map((node) => (node.includes('://') ? node : `http://${node}`).replace(/\/$/, ''))
     this.#token = token.trim()
     this.#timeout = timeout
@@ -83,8 +87,9 @@ export class Client {
       const answer = await this.#fetch(url, { ...init, signal: AbortSignal.timeout(time + slack) })
       const text = await answer.text()
       if (answer.ok) return { status: answer.status, body: text ? JSON.parse(text) : undefined }
-      return { status: answer.status, text, retryAfter: Number(answer.headers.get('Retry-After')) }
+      return { status: answer.status, text, retryAfter: Number(answer.headers.get('Retry-After')), requestId: answer.headers.get('Request-Id') ?? undefined }
     } catch (cause) {
+      if (cause instanceof Error && 'digest' in cause) throw cause // Next.js tells so that a page can't be made at the build
       return { status: 0, node, cause }
     }
   }
@@ -92,7 +97,7 @@ export class Client {
   #fetch(url: string, init: RequestInit): Promise<Response> {
     const headers = new Headers(init.headers)
     if (this.#token) headers.set('Authorization', `Bearer ${this.#token}`)
-    return fetch(this.#node() + url, { ...init, headers, redirect: 'manual' })
+    return fetch(this.#node() + url, { ...init, headers, redirect: 'manual', cache: 'no-store' })
   }
 
   /** The node whose turn it is. */
@@ -171,7 +176,7 @@ function segment(name: string, value: string): string {
   return encodeURIComponent(value)
 }
 
-function failure({ status, text = '', node, cause }: Answer, fields: Partial<StockadeError> = {}): StockadeError {
+function failure({ status, text = '', node, cause, requestId }: Answer, fields: Partial<StockadeError> = {}): StockadeError {
   let problem: Problem | undefined
   try {
     problem = JSON.parse(text)
@@ -180,7 +185,7 @@ function failure({ status, text = '', node, cause }: Answer, fields: Partial<Sto
   }
   const reason = problem?.code ? `${problem.code}: ${problem.detail}` : status ? `status ${status}: ${text.slice(0, 200)}` : `no answer from ${node}: ${why(cause)}`
   const again = fields.unknown && fields.key ? `; it may have been done: repeat it with the key ${fields.key}` : ''
-  return Object.assign(new StockadeError(reason + again, { cause }), { code: problem?.code, problem, ...fields })
+  return Object.assign(new StockadeError(reason + again, { cause }), { code: problem?.code, problem, requestId, ...fields })
 }
 
 /** The reason for no answer: fetch itself only says that it failed. */
@@ -205,18 +210,36 @@ const sleep = (time: number) => new Promise((resolve) => setTimeout(resolve, tim
  * @param headers of the request
  * @param body as it came, before anybody has parsed it
  */
-export async function webhookEvent(secret: string, headers: Headers | Record<string, string | string[] | undefined>, body: string): Promise<Event> {
+export async function webhookEvent(secret: string, headers: Headers | Record<string, string | string[] | undefined>, body: string | Uint8Array): Promise<Event> {
+  const key = await keyOf(secret)
+  if (typeof body !== 'string' && !ArrayBuffer.isView(body)) throw new StockadeError('the body of the webhook was parsed already: give it as it came')
+  const text = typeof body === 'string' ? body : new TextDecoder().decode(body)
   const given = new Headers(headers as HeadersInit)
-  const time = given.get('webhook-timestamp')
-  const key = await crypto.subtle.importKey('raw', secretOf(secret), { name: 'HMAC', hash: 'SHA-256' }, false, ['verify'])
-  const signed = new TextEncoder().encode(`${given.get('webhook-id')}.${time}.${body}`)
-  const fresh = Math.abs(Date.now() / 1000 - Number(time)) < 300
-  for (const signature of (given.get('webhook-signature') ?? '').split(' ')) {
-    const [version, code = ''] = signature.split(',')
-    if (fresh && version === 'v1' && (await crypto.subtle.verify('HMAC', key, bytes(code), signed))) return JSON.parse(body)
+  const [id, time, signatures] = ['id', 'timestamp', 'signature'].map((name) => given.get(`webhook-${name}`))
+  if (!id || !time || !signatures) throw new StockadeError('the webhook lacks one of the headers webhook-id, webhook-timestamp and webhook-signature')
+  const signed = new TextEncoder().encode(`${id}.${time}.${text}`)
+  for (const [, code = ''] of signatures.matchAll(/(?:^| )v1,([A-Za-z0-9+/]{43}=)/g)) {
+    if (!(await crypto.subtle.verify('HMAC', key, bytes(code), signed))) continue
+    if (Math.abs(Date.now() / 1000 - Number(time)) < 300) return JSON.parse(text)
+    throw new StockadeError('the webhook is older than five minutes, or a clock is wrong')
   }
-  throw new StockadeError('the webhook is not signed with this secret, or older than five minutes')
+  throw new StockadeError('the webhook is not signed with this secret, or its body was changed')
 }
+
+/** A secret, for the file of `stockade events --secrets` and for webhookEvent. */
+export function newWebhookSecret(): string {
+  return `whsec_${base64(crypto.getRandomValues(new Uint8Array(32)))}`
+}
+
+/** The headers with which a body would be posted now, for your tests. */
+export async function signWebhook(secret: string, body: string): Promise<Record<string, string>> {
+  const [id, time] = [newKey(), `${Math.floor(Date.now() / 1000)}`]
+  const code = await crypto.subtle.sign('HMAC', await keyOf(secret), new TextEncoder().encode(`${id}.${time}.${body}`))
+  return { 'webhook-id': id, 'webhook-timestamp': time, 'webhook-signature': `v1,${base64(new Uint8Array(code))}` }
+}
+
+const keyOf = (secret: string) => crypto.subtle.importKey('raw', secretOf(secret), { name: 'HMAC', hash: 'SHA-256' }, false, ['sign', 'verify'])
+const base64 = (data: Uint8Array) => btoa(String.fromCharCode(...data))
 
 function secretOf(text: string) {
   try {
@@ -226,4 +249,4 @@ function secretOf(text: string) {
   throw new StockadeError('the secret of webhooks is whsec_ and at least 24 bytes in base64; this is none')
 }
 
-const bytes = (base64: string) => Uint8Array.from(atob(base64), (character) => character.charCodeAt(0))
+const bytes = (text: string) => Uint8Array.from(atob(text), (character) => character.charCodeAt(0))

@@ -1,2 +1,2 @@
 export * from './api.ts'
-export { newKey, type Options, StockadeError, webhookEvent } from './client.ts'
+export { newKey, newWebhookSecret, type Options, StockadeError, signWebhook, webhookEvent } from './client.ts'

@@ -54,19 +54,45 @@ abstract class Client
     final public static function webhookEvent(string $secret, array $headers, string $body): array
     {
         $headers = array_change_key_case($headers);
-        $time = $headers['webhook-timestamp'] ?? '';
-        $signed = ($headers['webhook-id'] ?? '') . ".$time.$body";
+        [$id, $time] = [$headers['webhook-id'] ?? '', $headers['webhook-timestamp'] ?? ''];
+        $right = self::signature($secret, $id, $time, $body);
+        $signatures = array_filter(explode(' ', $headers['webhook-signature'] ?? ''));
+        $wrong = match (true) {
+            $id === '' || $time === '' || !$signatures
+                => 'the webhook lacks one of the headers webhook-id, webhook-timestamp and webhook-signature',
+            !array_filter($signatures, fn (string $one): bool => hash_equals($right, $one))
+                => 'the webhook is not signed with this secret, or its body was changed',
+            abs(time() - (int) $time) >= 300 => 'the webhook is older than five minutes, or a clock is wrong',
+            default => null,
+        };
+        return $wrong ? throw new StockadeError($wrong) : json_decode($body, true, flags: JSON_THROW_ON_ERROR);
+    }
+
+    /** A secret, for the file of "stockade events --secrets" and for webhookEvent. */
+    final public static function newWebhookSecret(): string
+    {
+        return 'whsec_' . base64_encode(random_bytes(32));
+    }
+
+    /**
+     * The headers with which a body would be posted now, for your tests.
+     *
+     * @return array<string, string>
+     */
+    final public static function signWebhook(string $secret, string $body): array
+    {
+        [$id, $time] = [self::newKey(), (string) time()];
+        $signature = self::signature($secret, $id, $time, $body);
+        return ['webhook-id' => $id, 'webhook-timestamp' => $time, 'webhook-signature' => $signature];
+    }
+
+    private static function signature(string $secret, string $id, string $time, string $body): string
+    {
         $key = (string) base64_decode(str_replace('whsec_', '', trim($secret)), true);
         if (strlen($key) < 24) { // everybody could sign with an empty one
             throw new StockadeError('the secret of webhooks is whsec_ and at least 24 bytes in base64; this is none');
         }
-        $right = 'v1,' . base64_encode(hash_hmac('sha256', $signed, $key, true));
-        foreach (explode(' ', $headers['webhook-signature'] ?? '') as $signature) {
-            if (abs(time() - (int) $time) < 300 && hash_equals($right, $signature)) {
-                return json_decode($body, true, flags: JSON_THROW_ON_ERROR);
-            }
-        }
-        throw new StockadeError('the webhook is not signed with this secret, or older than five minutes');
+        return 'v1,' . base64_encode(hash_hmac('sha256', "$id.$time.$body", $key, true));
     }
 
     /**
@@ -157,6 +183,9 @@ abstract class Client
             $headers[] = "$header: $rest[$name]";
             unset($rest[$name]);
         }
+        if (($rest['metadata'] ?? null) === []) { // which would be a list
+            $rest['metadata'] = new \stdClass();
+        }
         return [$url, $headers, json_encode((object) $rest, JSON_THROW_ON_ERROR)];
     }
 
@@ -176,15 +205,16 @@ abstract class Client
      * Sends a request to a node. Without an answer the status is 0.
      *
      * @param array<int, mixed> $options
-     * @return array{status: int, text: string, body: mixed, retryAfter: int, unsent: bool}
+     * @return array{status: int, text: string, body: mixed, retryAfter: int, unsent: bool, id?: ?string}
      */
     private function roundTrip(string $url, float $limit, array $options): array
     {
-        $retryAfter = 0;
+        [$retryAfter, $id] = [0, null];
         curl_setopt_array($this->curl, $options + $this->options($url) + [
             CURLOPT_RETURNTRANSFER => true,
             CURLOPT_TIMEOUT_MS => (int) (($limit + self::SLACK) * 1000),
-            CURLOPT_HEADERFUNCTION => function (\CurlHandle $curl, string $line) use (&$retryAfter): int {
+            CURLOPT_HEADERFUNCTION => function (\CurlHandle $curl, string $line) use (&$retryAfter, &$id): int {
+                $id = preg_match('/^request-id: *(\S+)/i', $line, $found) ? $found[1] : $id;
                 sscanf(strtolower($line), 'retry-after: %d', $retryAfter);
                 return strlen($line);
             },
@@ -197,7 +227,7 @@ abstract class Client
             $text = $this->unanswered(curl_error($this->curl) ?: 'what came is not JSON');
             return ['status' => 0, 'text' => $text, 'body' => null, 'retryAfter' => 0, 'unsent' => $unsent];
         }
-        return compact('status', 'text', 'body') + ['retryAfter' => (int) $retryAfter, 'unsent' => false];
+        return compact('status', 'text', 'body', 'id') + ['retryAfter' => (int) $retryAfter, 'unsent' => false];
     }
 
     /** The node whose turn it is. */
@@ -224,6 +254,7 @@ abstract class Client
         $curl = curl_init();
         curl_setopt_array($curl, $this->options($url) + [
             CURLOPT_HTTPHEADER => $headers,
+            CURLOPT_CONNECTTIMEOUT_MS => (int) (1000 * (self::ATTEMPT + self::SLACK)),
             CURLOPT_LOW_SPEED_LIMIT => 1,
             CURLOPT_LOW_SPEED_TIME => self::SILENCE,
             CURLOPT_WRITEFUNCTION => function (\CurlHandle $curl, string $part) use (&$text): int {
@@ -257,7 +288,7 @@ abstract class Client
         if ($problem) {
             $reason = "$problem[code]: $problem[detail]";
         }
-        return new StockadeError($reason, $problem, $unknown, $key);
+        return new StockadeError($reason, $problem, $unknown, $key, $answer['id'] ?? null);
     }
 
     private static function backoff(int $attempt): float

@@ -53,7 +53,7 @@ namespace Stockade;
  * @phpstan-type ShardReadiness array{shard: int, ready: bool, missing?: string, since?: string}
  * @phpstan-type Shortage array{sku: string, requested: int, available: int}
  */
-final class Stockade extends Client
+class Stockade extends Client
 {
     /**
      * Find what somebody holds and has bought, or what was sold ahead.

@@ -11,12 +11,14 @@ final class StockadeError extends \RuntimeException
      * @param array<string, mixed>|null $problem The last answer, with more about the reason.
      * @param bool $unknown It may have been done: the same call with this key tells. If false, nothing was done.
      * @param ?string $key The key that was sent.
+     * @param ?string $requestId Of the last answer, as the log of its node has it.
      */
     public function __construct(
         string $message,
         public readonly ?array $problem = null,
         public readonly bool $unknown = false,
         public readonly ?string $key = null,
+        public readonly ?string $requestId = null,
     ) {
         $again = $unknown && $key !== null ? "; it may have been done: repeat it with the key $key" : '';
         parent::__construct($message . $again);

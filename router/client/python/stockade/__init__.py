@@ -3,4 +3,6 @@
 from .api import *  # noqa: F403
 from .client import StockadeError as StockadeError
 from .client import new_key as new_key
+from .client import new_webhook_secret as new_webhook_secret
+from .client import sign_webhook as sign_webhook
 from .client import webhook_event as webhook_event

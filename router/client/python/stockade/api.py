@@ -2,12 +2,22 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, AsyncIterator, Iterator, Literal, TypedDict
+import sys
+from typing import TYPE_CHECKING, Any, AsyncIterator, Iterator, Literal
 
 from .client import AsyncClient, Client, new_key
 
+# Pydantic reads the types while the program runs. It brings typing_extensions, and before Python 3.12 takes no other TypedDict.
 if TYPE_CHECKING:
-    from typing_extensions import NotRequired, Unpack
+    from typing_extensions import NotRequired, TypedDict, Unpack
+else:
+    try:
+        from typing_extensions import NotRequired, TypedDict, Unpack
+    except ImportError:
+        from typing import TypedDict
+
+        if sys.version_info >= (3, 11):
+            from typing import NotRequired, Unpack
 
 ProblemCode = Literal[
     "idempotency-key-reused",

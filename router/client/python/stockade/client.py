@@ -33,7 +33,7 @@ HEADERS = {"key": "Idempotency-Key", "if_match": "If-Match", "if_none_match": "I
 class StockadeError(Exception):
     """Why a call failed."""
 
-    def __init__(self, reason: str, problem: Optional[Problem] = None, unknown: bool = False, key: Optional[str] = None):
+    def __init__(self, reason: str, problem: Optional[Problem] = None, unknown: bool = False, key: Optional[str] = None, request_id: Optional[str] = None):
         again = f"; it may have been done: repeat it with the key {key}" if unknown and key else ""
         super().__init__(reason + again)
         self.problem = problem
@@ -44,6 +44,8 @@ class StockadeError(Exception):
         """It may have been done: the same call with this key tells. If false, nothing was done."""
         self.key = key
         """The key that was sent."""
+        self.request_id = request_id
+        """Of the last answer, as the log of its node has it."""
 
 
 def new_key() -> str:
@@ -86,12 +88,13 @@ class Answer(NamedTuple):
     cause: Optional[Exception] = None
     node: str = ""  # that did not answer
     unsent: bool = False  # there was no connection
+    request_id: Optional[str] = None
 
     def error(self, unknown: bool = False, key: Optional[str] = None) -> StockadeError:
         reason = f"status {self.status}: {self.text[:200]!r}" if self.status else f"no answer from {self.node}: {self.cause!r}"
         try:
             problem = json.loads(self.text)
-            return StockadeError(f"{problem['code']}: {problem['detail']}", problem, unknown, key)
+            return StockadeError(f"{problem['code']}: {problem['detail']}", problem, unknown, key, self.request_id)
         except (ValueError, LookupError, TypeError):  # it comes from a proxy, or there is none
             return StockadeError(reason, None, unknown, key)
 
@@ -152,10 +155,10 @@ class Client:
                 connection.connect()
             sent = True
             headers = {**self._headers, **request.headers, "X-Timeout-Ms": str(int(limit * 1000))}
-            connection.request(request.method, request.url, request.body, headers)
+            connection.request(request.method, self._nodes[at].path.rstrip("/") + request.url, request.body, headers)
             with connection.getresponse() as answer:
                 after = answer.headers.get("Retry-After", "")  # a proxy may name a date
-                return Answer(answer.status, answer.read(), float(after) if after.isdecimal() else 0)
+                return Answer(answer.status, answer.read(), float(after) if after.isdecimal() else 0, request_id=answer.headers.get("Request-Id"))
         except (OSError, HTTPException, ValueError) as cause:
             connection.close()
             return Answer(0, cause=cause, node=self._nodes[at].geturl(), unsent=not sent)
@@ -175,7 +178,7 @@ class Client:
         while not stream.over:
             at = self._next % len(self._nodes)
             try:
-                url = compose(method, path, {**given, "after": after} if after else given).url
+                url = self._nodes[at].path.rstrip("/") + compose(method, path, {**given, "after": after} if after else given).url
                 for event in stream.read(self._connection(at), url, self._headers):
                     began, failures = True, 0
                     yield event
@@ -199,10 +202,11 @@ class Stream:
         self.socket: Optional[socket.socket] = None
 
     def read(self, connection: HTTPConnection, url: str, headers: Mapping[str, str]) -> Iterator[Any]:
-        connection.timeout = SILENCE
+        connection.timeout = ATTEMPT + SLACK
         try:
             connection.connect()
             self.socket = connection.sock
+            connection.sock.settimeout(SILENCE)
             connection.request("GET", url, headers=headers)
             answer = connection.getresponse()
             if answer.status != 200:
@@ -251,17 +255,34 @@ def webhook_event(secret: str, headers: Mapping[str, str], body: Union[bytes, st
     body: as it came, before anybody has parsed it
     """
     given = {name.lower(): value for name, value in headers.items()}
-    at = given.get("webhook-timestamp", "0")
-    text = body.encode() if isinstance(body, str) else body
+    name, at, signatures = (given.get(f"webhook-{part}", "") for part in ("id", "timestamp", "signature"))
+    right = signature(secret, name, at, body)
+    if not (name and at.isdecimal() and signatures):
+        raise StockadeError("the webhook lacks one of the headers webhook-id, webhook-timestamp and webhook-signature")
+    if not any(hmac.compare_digest(right.encode(), one.encode()) for one in signatures.split()):
+        raise StockadeError("the webhook is not signed with this secret, or its body was changed")
+    if abs(time.time() - int(at)) >= 300:
+        raise StockadeError("the webhook is older than five minutes, or a clock is wrong")
+    return json.loads(body)
+
+
+def new_webhook_secret() -> str:
+    """A secret, for the file of "stockade events --secrets" and for webhook_event."""
+    return "whsec_" + base64.b64encode(os.urandom(32)).decode()
+
+
+def sign_webhook(secret: str, body: Union[bytes, str]) -> dict[str, str]:
+    """The headers with which a body would be posted now, for your tests."""
+    name, at = new_key(), str(int(time.time()))
+    return {"webhook-id": name, "webhook-timestamp": at, "webhook-signature": signature(secret, name, at, body)}
+
+
+def signature(secret: str, name: str, at: str, body: Union[bytes, str]) -> str:
     try:
         key = base64.b64decode((secret or "").strip().replace("whsec_", ""), validate=True)
     except ValueError:
         key = b""
     if len(key) < 24:  # everybody could sign with an empty one
         raise StockadeError("the secret of webhooks is whsec_ and at least 24 bytes in base64; this is none")
-    signed = f"{given.get('webhook-id')}.{at}.".encode() + text
-    right = "v1," + base64.b64encode(hmac.digest(key, signed, hashlib.sha256)).decode()
-    fresh = at.isdecimal() and abs(time.time() - int(at)) < 300
-    if fresh and any(hmac.compare_digest(right, one) for one in given.get("webhook-signature", "").split()):
-        return json.loads(text)
-    raise StockadeError("the webhook is not signed with this secret, or older than five minutes")
+    signed = f"{name}.{at}.".encode() + (body.encode() if isinstance(body, str) else body)
+    return "v1," + base64.b64encode(hmac.digest(key, signed, hashlib.sha256)).decode()
