@@ -209,6 +209,17 @@ func TestBulkOfAWarehouse(t *testing.T) {
 	t.Error("no sender has that role")
 }
 
+// TestUndoWithAPrefix: a token takes back only what concerns its own SKUs.
+func TestUndoWithAPrefix(t *testing.T) {
+	h, headers := withTokens(t)
+	h.keepDiary()
+	undo := `{"id":"` + h.bulk("", `{"skus":["demo"],"paused":true}`, headers["own"]).ID + `"}`
+	h.do("POST", "/v1/bulk/undo", undo, headers["other"]).problem(http.StatusForbidden, problems.Forbidden)
+	if got := fates(h.bulk("/undo", undo, headers["own"])); got != [3]int{1, 0, 0} {
+		t.Error(got)
+	}
+}
+
 // TestStopSales: it holds for every SKU when it is answered, also for a new one, and resuming leaves pauses as they are.
 func TestStopSales(t *testing.T) {
 	h, _ := newShirts(t)
