@@ -81,6 +81,20 @@ func (o *opsPort) restock(ctx context.Context, skus []string, units int64, key s
 	})
 }
 
+// empty takes away what is left of SKUs, which would dwarf all real stock in the cluster's sums. If that fails they stay as they are.
+func (o *opsPort) empty(skus []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), patience(len(skus)))
+	defer cancel()
+	_ = each(len(skus), func(i int) error {
+		var left api.SKU
+		if err := o.do(ctx, call{method: http.MethodGet, path: skuPath(skus[i], "?consistency=strong"), into: &left}); err != nil {
+			return err
+		}
+		gone := api.AdjustRequest{Delta: -left.Available, Reason: "benchmark"}
+		return o.do(ctx, call{method: http.MethodPost, path: skuPath(skus[i], "/adjust"), key: skus[i] + "-empty", body: gone})
+	})
+}
+
 func (o *opsPort) audits(ctx context.Context, skus []string) ([]api.Audit, error) {
 	all := make([]api.Audit, len(skus))
 	return all, each(len(skus), func(i int) error {

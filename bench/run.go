@@ -32,16 +32,17 @@ type Live struct {
 
 // run is one call of Run.
 type run struct {
-	cfg      Config
-	workload *Workload
-	ops      *opsPort
-	client   *client.Client
-	live     func(Live)
-	name     string // prefix of its SKUs and keys
-	result   Result
-	skus     []string
-	stock    int64
-	books    *books
+	cfg       Config
+	workload  *Workload
+	ops       *opsPort
+	client    *client.Client
+	live      func(Live)
+	name      string // prefix of its SKUs and keys
+	result    Result
+	skus      []string
+	stock     int64
+	plentiful []string // its SKUs with plenty of units
+	books     *books
 }
 
 // Run measures a cluster under load. It calls live once a second unless that is nil. If ctx
@@ -73,6 +74,7 @@ func Run(ctx context.Context, cfg Config, version string, live func(Live)) (*Res
 	}
 	r.measure(ctx)
 	r.prove()
+	r.ops.empty(r.plentiful)
 	return &r.result, nil
 }
 
@@ -171,6 +173,9 @@ const afterRun = 10 * time.Minute
 
 // create makes SKUs.
 func (r *run) create(ctx context.Context, skus []string, units int64) error {
+	if units >= plenty {
+		r.plentiful = append(r.plentiful, skus...)
+	}
 	return r.ops.create(ctx, skus, units, time.Now().Add(r.cfg.Warmup+r.cfg.Duration+afterRun))
 }
 

@@ -102,17 +102,18 @@ func (p *Proposer) ownCommands(progress Progress, inFlight int) (own [][]byte) {
 	return own
 }
 
-// returnsDue gives the time for returns that a shard shall have. A shorter one forgets sales for good, so one node's setting only
-// raises it, or replaces the placeholder.
+// returnsDue gives the time for returns that a shard shall have. A shorter one forgets sales for good, and what this node knows may
+// be outdated: so it only raises the time, or replaces the placeholder. Who lowers it proposes that himself.
 func (p *Proposer) returnsDue(kept allocator.Millis) allocator.Millis {
 	const placeholder = allocator.MaxReturnsFor
 	if p.fsm.cfg.Format() < format.Receipts {
 		return kept
 	}
+	least := p.returnsFor
 	if set := p.fsm.cfg.ReturnsFor; set != nil && set() != 0 {
-		return min(set(), placeholder-1)
+		least = set()
 	}
-	return max(min(p.returnsFor, placeholder-1), kept%placeholder)
+	return max(min(least, placeholder-1), kept%placeholder)
 }
 
 // factsDue reports whether the rules of facts are still to begin.

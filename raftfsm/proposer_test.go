@@ -324,13 +324,13 @@ func TestReceiptsBeginWithTheirFormat(t *testing.T) {
 	})
 }
 
-// TestASettingOnlyRaisesTheTimeForReturns: to lower it is for the cluster.
-func TestASettingOnlyRaisesTheTimeForReturns(t *testing.T) {
+// TestALeaderOnlyRaisesTheTimeForReturns, by its own setting or by the cluster's record, which may be an earlier one.
+func TestALeaderOnlyRaisesTheTimeForReturns(t *testing.T) {
 	var set atomic.Int64
 	inRigOf(t, func(c *FSMConfig) { c.ReturnsFor = func() allocator.Millis { return allocator.Millis(set.Load()) } }, nil, func(r *rig) {
 		r.raft.set(func(f *fakeRaft) { f.auto = true })
 		r.start(1)
-		for i, step := range [][2]allocator.Millis{{0, testReturns}, {2 * testReturns, 2 * testReturns}, {0, 2 * testReturns}, {1000, 1000}, {0, testReturns}} {
+		for i, step := range [][2]allocator.Millis{{0, testReturns}, {2 * testReturns, 2 * testReturns}, {0, 2 * testReturns}, {1000, 2 * testReturns}} {
 			set.Store(int64(step[0]))
 			for _, tk := range r.submitAll(2*i, 2*i+2) {
 				tk.wait()

@@ -95,7 +95,7 @@ func (r *cluster) look(ctx context.Context) api.Cluster {
 	}
 	v.FailureTolerance = tolerance(&v)
 	v.ReturnsForSeconds = of.ReturnsMS / 1000
-	for shard := 0; shard < r.selling() && of.ReturnsMS == 0; shard++ { // a node's setting has raised only those that it has led
+	for shard := 0; shard < r.selling(); shard++ { // some may have been raised by their leaders, or not lowered yet
 		if list := claims(allocator.ShardID(shard), all); len(list) > 0 {
 			v.ReturnsForSeconds = max(v.ReturnsForSeconds, (int64(list[0].ReturnsFor)+1)/1000) // the longest lacks a millisecond
 		}

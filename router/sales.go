@@ -63,5 +63,12 @@ func (r *cluster) SetReturnsFor(ctx context.Context, span time.Duration, look bo
 	if end(); err != nil || look {
 		return s, asUnavailable(err)
 	}
-	return s, r.ChangeCluster(ctx, formation.Change{Op: formation.SetReturns, Returns: allocator.Millis(span.Milliseconds())})
+	keep := allocator.Millis(span.Milliseconds())
+	if err := r.ChangeCluster(ctx, formation.Change{Op: formation.SetReturns, Returns: keep}); err != nil {
+		return s, err
+	}
+	return s, InParallel(r.selling(), r.selling(), func(shard int) error { // leaders never lower it by themselves
+		_, err := r.propose(ctx, allocator.ShardID(shard), &allocator.KeepReceipts{For: min(keep, allocator.MaxReturnsFor-1)})
+		return err
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"stockade/bench"
+	"stockade/router/api"
 )
 
 // documentedBench matches the benchmarks that documents show.
@@ -48,6 +49,13 @@ func TestBench(t *testing.T) {
 		}
 		if result.Proof.Sold == 0 || !result.Proof.Holds() || result.Cluster.Nodes != 3 {
 			t.Errorf("%s: %s", line, r.stdout)
+		}
+	}
+	var left api.AvailabilityPage
+	must(t, http.StatusOK, http.MethodGet, shared.nodes[0].HTTP, "/v1/availability?prefix=bench-&limit=1000", "", nil).into(t, &left)
+	for _, a := range left.Data {
+		if a.Available > 10_000_000 {
+			t.Errorf("%d units of %s are left", a.Available, a.SKU)
 		}
 	}
 }

@@ -51,6 +51,11 @@ func TestHarmIsTold(t *testing.T) {
 	does(exitOK, "ago, from 127.0.0.1", "token", "revoke", "boss", "--dry-run")
 
 	file, data := filepath.Join(t.TempDir(), "support.zip"), filepath.Join(dir, "n1")
+	journalctl := writeFile(t, "journalctl", "#!/bin/sh\necho the log of \"$2\"\n")
+	if err := os.Chmod(journalctl, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", filepath.Dir(journalctl))
 	does(exitOK, file, "support", "--to", file, "--data-dir", data)
 	var secrets struct {
 		HashSecret string `json:"hash_secret"`
@@ -60,7 +65,7 @@ func TestHarmIsTold(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := unzipped(t, file)
-	for _, want := range []string{"doctor.json", "inspect.json", "nodes/n3/metrics.txt", "nodes/n3/goroutines.txt", "stockade_shard_ready"} {
+	for _, want := range []string{"doctor.json", "inspect.json", "nodes/n3/metrics.txt", "nodes/n3/goroutines.txt", "stockade_shard_ready", "the log of stockade*"} {
 		if !strings.Contains(all, want) {
 			t.Errorf("it has no %s", want)
 		}

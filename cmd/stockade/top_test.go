@@ -41,10 +41,10 @@ func TestTop(t *testing.T) {
 			t.Errorf("%q is missing in\n%s", want, out.String())
 		}
 	}
-	m.SKU, m.Busy, m.Uncounted = nil, nil, "shard 1 has no leader"
+	m.SKU, m.Busy, m.Seconds, m.Uncounted = nil, nil, nil, "shard 1 has no leader"
 	out.Reset()
-	(&top{out: &out}).show(&m)
-	for _, want := range []string{"can't be counted: shard 1 has no leader.", "oversold –   stranded –"} {
+	(&top{out: &out, seconds: []api.Second{{At: 1}}}).show(&m)
+	for _, want := range []string{"can't be counted: shard 1 has no leader.", "oversold –   stranded –", "routers of their own"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing in\n%s", want, out.String())
 		}

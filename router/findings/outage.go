@@ -89,12 +89,16 @@ func advise(t *api.Trouble, v *api.Cluster, down []string, without []*api.Shard)
 	switch {
 	case slices.ContainsFunc(without, func(s *api.Shard) bool { return Spare(v, s) < 0 }):
 		t.Do = "Start them again; a node whose disk is lost is replaced. If they run, the network is cut, and others may sell."
+		return
 	case len(without) > 0:
 		t.Do = "Other nodes take over within two seconds."
 	case v.FailureTolerance == 0:
 		t.Do = "If one more fails, nobody can buy."
 	default:
 		t.Do = fmt.Sprintf("%d more may fail.", v.FailureTolerance)
+	}
+	if t.Command == startNode {
+		t.Do += " A node that runs already is cut off: look at its network."
 	}
 }
 
