@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"stockade/cmd/stockade/server"
+	"stockade/platform"
 	"stockade/router/api"
 )
 
@@ -39,6 +40,7 @@ func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "stockade" {
 		main()
 	}
+	platform.AllowLateWakeups(time.Millisecond) // it executes the program anew: else the first "dev" would, and forget the tests before it
 	code := 1
 	self, err := os.Executable()
 	dir, errDir := os.MkdirTemp("", "stockade-test-*")
