@@ -127,7 +127,7 @@ func clientPackages(t *testing.T) string {
 	return dir
 }
 
-// runGo makes calls with the Go client. It has no administration.
+// runGo makes calls with the Go client.
 func runGo(t *testing.T, calls []conformanceCall) (outcomes []outcome) {
 	id := ""
 	for _, call := range calls {
@@ -199,7 +199,7 @@ func goCall(t *testing.T, call *conformanceCall, id *string) (answer any, err er
 	case "extend":
 		r, err = c.Extend(t.Context(), with.ID, time.Duration(with.TTLSeconds)*time.Second)
 	case "change":
-		r, err = c.Change(t.Context(), with.Key, with.ID, 0, api.ChangeRequest{Lines: with.Lines})
+		r, err = c.Change(t.Context(), with.Key, with.ID, 0, api.ChangeRequest{Lines: with.Lines, BuyerID: with.BuyerID})
 	case "ship":
 		r, err = c.ShipAs(t.Context(), with.Key, with.ID, api.ShipRequest{Lines: with.Lines, HappenedAt: with.HappenedAt})
 	case "return":
@@ -211,11 +211,11 @@ func goCall(t *testing.T, call *conformanceCall, id *string) (answer any, err er
 		header, _ := client.SignWebhook(secret, []byte(with.Reference)) // else it is refused
 		return client.WebhookEvent(secret, header, []byte(with.Reference))
 	case "availability":
-		return c.Availability(t.Context(), with.SKU)
-	case "events":
+		return c.StrongAvailability(t.Context(), with.SKU)
+	case "events", "watch":
 		return subjects(t, c, with.After, with.SKU, call.Take)
 	default:
-		return nil, errMissing
+		return stockCall(t, call, with.SKU, text)
 	}
 	if r != nil {
 		*id = r.ID
@@ -223,12 +223,53 @@ func goCall(t *testing.T, call *conformanceCall, id *string) (answer any, err er
 	return r, err
 }
 
+// stockCall makes a call at the ops port.
+func stockCall(t *testing.T, call *conformanceCall, sku string, given []byte) (any, error) {
+	s, err := client.NewStock(client.Config{Nodes: call.Nodes})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	switch ctx := t.Context(); call.Call {
+	case "restock":
+		return s.Restock(ctx, "", sku, from[api.RestockRequest](t, given))
+	case "adjust":
+		return s.Adjust(ctx, "", sku, from[api.AdjustRequest](t, given))
+	case "count":
+		return s.Count(ctx, "", sku, from[api.CountRequest](t, given))
+	case "move":
+		return s.Move(ctx, "", sku, from[api.MoveRequest](t, given))
+	case "pause":
+		return s.Pause(ctx, "", sku)
+	case "resume":
+		return s.Resume(ctx, "", sku)
+	case "patch_sku":
+		settings := from[map[string]any](t, given)
+		delete(settings, "sku")
+		if _, err := s.Change(ctx, sku, settings); err != nil {
+			return nil, err
+		}
+		return s.SKU(ctx, sku)
+	}
+	return nil, errMissing
+}
+
+func from[T any](t *testing.T, text []byte) (value T) {
+	t.Helper()
+	if err := json.Unmarshal(text, &value); err != nil {
+		t.Fatal(err)
+	}
+	return value
+}
+
 // subjects are what the first events of a SKU are about. The Go client gets those of all.
 func subjects(t *testing.T, c *client.Client, after, sku string, most int) (all []string, err error) {
-	for e, err := range c.Events(t.Context(), after) {
+	for e, err := range c.Watch(t.Context(), after) {
 		switch {
 		case err != nil:
 			return nil, err
+		case e.Type == "":
+			return nil, errors.New("an event has no type")
 		case e.Data.SKU != nil && e.Data.SKU.SKU == sku:
 			all = append(all, sku)
 		case e.Data.Reservation != nil && e.Data.Reservation.Lines[0].SKU == sku:

@@ -17,7 +17,8 @@ const clientsDir = "../../router/client"
 // inClients are the parts of the clients in other languages that come from the API's description, each from
 // the template beside it. The template says what the words of a type are in that language.
 var inClients = map[string]words{
-	"typescript/api.ts": {
+	"typescript/stockade.cjs": nil,
+	"typescript/stockade.d.cts": {
 		"string": "string", "integer": "number", "number": "number", "boolean": "boolean", "null": "null",
 		"object": "Record<string, unknown>", "array": "(%s)[]", "array of one": "%s[]", "nothing": "void",
 	},
@@ -99,6 +100,28 @@ type request struct {
 	Answer                    *schema // nil: none
 }
 
+// Subject is what a request is about, which may be given first and without its name: the first field of its path.
+func (r request) Subject() *field {
+	if !strings.Contains(r.Path, "{") {
+		return nil
+	}
+	return &r.Fields[0]
+}
+
+// Rest are the fields but for the subject.
+func (r request) Rest() []field {
+	if r.Subject() == nil {
+		return r.Fields
+	}
+	return r.Fields[1:]
+}
+
+// NeedsMore reports whether a field is required beside the subject.
+func (r request) NeedsMore() bool { return len(r.Rest()) > 0 && r.Rest()[0].Required }
+
+// Bare reports whether a request can do without any field.
+func (r request) Bare() bool { return r.Method == "GET" && !r.Fields[0].Required }
+
 type field struct {
 	Name, Doc string
 	Required  bool
@@ -179,6 +202,9 @@ func (d *apiDoc) request(method, path string, text []byte) (op request, err erro
 				op.Answer, op.Stream = c.Schema, kind == "application/x-ndjson"
 			}
 		}
+	}
+	if op.Stream {
+		op.Summary = "As watch, and lines with nothing but a cursor: the first one, and when there is nothing new"
 	}
 	return op, nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"os"
 	"strings"
 	"time"
 
@@ -34,7 +35,8 @@ is stopped:
                  change, and stockade_preorders. They are made if there are none.
   https://…      each event in a request, signed as Standard Webhooks says with
                  the secrets in --secrets (whsec_…, one a line; two while they
-                 rotate). --state keeps how far it is.
+                 rotate). --state keeps how far it is. To make a secret:
+                 echo "whsec_$(head -c 32 /dev/urandom | base64)" >secrets
   FILE           lines are added to a file.
 
 It goes on where it was, also after it was killed. Several may run for one place
@@ -88,6 +90,9 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	w := &sink.Worker{Events: c.Events, First: e.after, Log: log}
 	switch {
 	case hook:
+		if _, err := os.Stat(e.secrets); err != nil { // later it may be away for a moment, while it is replaced
+			return usagef(cmd, "--secrets: %v", err)
+		}
 		w.Sink = &sink.Webhook{URL: e.to, State: e.state, Secrets: e.secrets, Log: log}
 	case strings.HasPrefix(e.to, "postgres://") || strings.HasPrefix(e.to, "postgresql://"):
 		w.Sink = &sink.Postgres{URL: e.to, Timeout: postgresTimeout, Owns: owns(c)}

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -26,7 +27,7 @@ import (
 //
 //	drop    the request is lost
 //	lose    it gets there, and the answer is lost
-//	reset   the same, and the proxy answers 503 in its own words, as Envoy does
+//	late N  the same, and the proxy answers with this status in its own words, as Envoy does with 503
 //	twice   it gets there twice
 //	cut     the answer ends after its first line
 //	kill    the leader of shard 0 is killed first, if that was not done yet
@@ -41,10 +42,11 @@ type faultyProxy struct {
 	mu     sync.Mutex
 	seen   int
 	faults []string
+	random []string // what happens when none is left
 }
 
 func newFaultyProxy(t *testing.T, nodes []*process, ops bool, faults []string) *faultyProxy {
-	p := &faultyProxy{t: t, nodes: nodes, ops: ops, faults: faults}
+	p := &faultyProxy{t: t, nodes: nodes, ops: ops, faults: faults, random: []string{""}}
 	p.Server = httptest.NewServer(p)
 	t.Cleanup(p.Close)
 	return p
@@ -57,12 +59,19 @@ func (p *faultyProxy) count() int {
 	return p.seen
 }
 
+// oneIn has one of n requests meet one of these faults from now on.
+func (p *faultyProxy) oneIn(n int, faults ...string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.random = append(make([]string, (n-1)*len(faults)), faults...)
+}
+
 func (p *faultyProxy) next() (fault string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.seen++
 	if len(p.faults) == 0 {
-		return ""
+		return p.random[rand.IntN(len(p.random))]
 	}
 	fault = p.faults[0]
 	if len(p.faults) < 2 || p.faults[1] != "again" {
@@ -86,9 +95,6 @@ func (p *faultyProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "lose":
 		p.pass(httptest.NewRecorder(), r)
 		panic(http.ErrAbortHandler)
-	case "reset":
-		p.pass(httptest.NewRecorder(), r)
-		http.Error(w, "upstream connect error", http.StatusServiceUnavailable)
 	case "twice":
 		p.pass(httptest.NewRecorder(), r)
 		r.Body = io.NopCloser(bytes.NewReader(body))
@@ -99,7 +105,11 @@ func (p *faultyProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.killLeader()
 		p.pass(w, r)
 	default:
-		refuse(w, fault)
+		fault, late := strings.CutPrefix(fault, "late ")
+		if late {
+			p.pass(httptest.NewRecorder(), r)
+		}
+		refuse(w, fault, late)
 	}
 }
 
@@ -146,14 +156,14 @@ func (p *faultyProxy) killLeader() {
 }
 
 // refuse answers with "STATUS" or "STATUS for SECONDS": nodes with a problem, and proxies in their own way.
-func refuse(w http.ResponseWriter, fault string) {
+func refuse(w http.ResponseWriter, fault string, byProxy bool) {
 	status, seconds, waits := strings.Cut(fault, " for ")
 	if waits {
 		w.Header().Set("Retry-After", seconds)
 	}
-	code := map[string]string{"429": "rate-limited", "503": "overloaded", "504": "outcome-unknown"}[status]
+	code := map[string]string{"401": "unauthorized", "429": "rate-limited", "503": "overloaded", "504": "outcome-unknown"}[status]
 	body := fmt.Sprintf(`{"code":%q,"status":%s,"title":"","detail":"a test","type":"","retryable":true}`, code, status)
-	if code == "" {
+	if code == "" || byProxy {
 		body = "<h1>a proxy</h1>"
 	}
 	var number int

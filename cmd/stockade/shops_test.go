@@ -1,8 +1,11 @@
 package main
 
 import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
 	"fmt"
-	"html"
+	"math/rand/v2"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
@@ -10,7 +13,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -19,65 +25,166 @@ import (
 	"stockade/router/api"
 )
 
-// TestPHPShop buys in the shop of the PHP client as people do, with a card that is declined, and gives back.
-func TestPHPShop(t *testing.T) {
+// TestShops buys in the sample shop of each client, through a proxy that loses answers and gives its own. What a buyer is told
+// must be true at that moment, and in the end the books must be equal. SHOP_ORDERS says how many orders there are.
+func TestShops(t *testing.T) {
 	nodes := sharedNodes(t)
 	needClients(t)
-	at := loopback() + "9:8080"
-	cmd := exec.Command("php", "-S", at, "-t", filepath.Join(clientsDir, "php/shop"))
-	cmd.Env = append(os.Environ(), "STOCKADE_URL=http://"+nodes[0].HTTP, "STOCKADE_OPS_URL=http://"+nodes[0].Ops, "SHOP_DATA="+t.TempDir())
-	startOther(t, cmd, at, "/")
-	cookies, err := cookiejar.New(nil)
+	orders, err := strconv.Atoi(cmp.Or(os.Getenv("SHOP_ORDERS"), "150"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	browser := &http.Client{Jar: cookies}
-	order := ""
-	for _, step := range []struct {
-		form, says                          string
-		available, reserved, soldNotShipped int64
-	}{
-		{"do=log in&name=ann", "", 5, 0, 0},
-		{"do=order", "Log in and put something into the cart first.", 5, 0, 0},
-		{"do=add&sku=mug", "", 5, 0, 0},
-		{"do=add&sku=mug", "", 5, 0, 0},
-		{"do=order", "Your order is held for five minutes.", 3, 2, 0},
-		{"do=pay&card=2", "Your card was declined. The order is still held: try another card.", 3, 2, 0},
-		{"do=pay&card=1", "Paid. Thank you!", 3, 0, 2},
-		{"do=refund", "You have your money back.", 5, 0, 0},
-		{"do=refund", "", 5, 0, 0},
-		{"do=add&sku=mug", "", 5, 0, 0},
-		{"do=order", "Your order is held for five minutes.", 4, 1, 0},
+	goShop := filepath.Join(t.TempDir(), "shop")
+	(&folder{t: t, dir: clientsDir}).run("go build -o "+goShop+" ./shop", nil)
+	for name, command := range map[string]string{
+		"go": goShop + " AT", "typescript": "node typescript/shop/shop.mjs AT", "python": "python3 -B python/shop/shop.py AT", "php": "php -q -S AT -t php/shop",
 	} {
-		form, err := url.ParseQuery(strings.ReplaceAll(step.form, " ", "+"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		form.Set("order", order)
-		r, err := http.NewRequest(http.MethodPost, "http://"+at+"/", strings.NewReader(form.Encode()))
-		if err != nil {
-			t.Fatal(err)
-		}
-		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-		page, err := send(browser, r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		said := regexp.MustCompile(`role="status">(.*?)</p>`).FindSubmatch(page.body)
-		if said == nil || html.UnescapeString(string(said[1])) != step.says {
-			t.Fatalf("%s: %s", step.form, page.body)
-		}
-		if ids := regexp.MustCompile(`name="order" value="(.*?)"`).FindAllSubmatch(page.body, -1); len(ids) > 0 {
-			order = string(ids[0][1])
-			if len(ids) > 1 && order == string(ids[1][1]) {
-				t.Errorf("%s: the page has the order %s twice", step.form, order)
+		t.Run(name, func(t *testing.T) {
+			at, proxy := loopback()+"9:8080", newFaultyProxy(t, nodes, false, nil)
+			words := strings.Fields(strings.Replace(command, "AT", at, 1))
+			cmd := exec.Command(words[0], words[1:]...)
+			cmd.Dir, cmd.Env = clientsDir, append(os.Environ(), "STOCKADE_URL="+proxy.URL, "STOCKADE_OPS_URL=http://"+nodes[0].Ops, "PYTHONPATH=python")
+			startOther(t, cmd, at, "/")
+			mugs := func() (s api.SKU) {
+				must(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/skus/mug?consistency=strong", "", nil).into(t, &s)
+				return s
+			}
+			must(t, http.StatusOK, http.MethodPost, nodes[0].Ops, "/v1/skus/mug/restock", "mugs-"+name, api.RestockRequest{Quantity: int64(orders)})
+			before := mugs()
+			proxy.oneIn(8, "drop", "lose", "twice", "504", "503 for 60", "late 503", "late 503 for 60", "late 429 for 60", "late 408")
+			s := &shopping{t: t, page: "http://" + at + "/", node: nodes[0].Ops, told: make(map[string]int64)}
+			var buyers sync.WaitGroup
+			var made atomic.Int64
+			for range 8 {
+				buyers.Go(func() {
+					transport := new(http.Transport)
+					defer transport.CloseIdleConnections()
+					for n := made.Add(1); n <= int64(orders) && !t.Failed(); n = made.Add(1) {
+						if err := s.buy(transport); err != nil {
+							t.Errorf("order %d: %v", n, err)
+						}
+					}
+				})
+			}
+			buyers.Wait()
+			after := mugs()
+			t.Logf("%d orders, %d requests; units by what buyers were told last: %v", orders, proxy.count(), s.told)
+			if held, sold := after.Reserved-before.Reserved, after.Committed-before.Committed; held != s.told["held"] || sold != s.told["paid"] {
+				t.Errorf("%d units are held, and %d sold", held, sold)
+			}
+			if s.told["refused"] == 0 || s.told["refunded"] == 0 || s.told["to wait"] == 0 {
+				t.Error("something did not happen")
+			}
+		})
+	}
+}
+
+// shopping is what the buyers of a shop do and are told.
+type shopping struct {
+	t          *testing.T
+	page, node string
+	mu         sync.Mutex
+	told       map[string]int64
+}
+
+var (
+	orderOnPage  = regexp.MustCompile(`name="order" value="(.*?)"`)
+	statusOnPage = regexp.MustCompile(`<b>(.*?)</b>`)
+	shopWords    = map[string]string{
+		"It is held for you.": "held", "Paid. Thank you!": "paid", "You have your money back.": "refunded", "That is not to be had. Nothing was paid.": "refused",
+	}
+)
+
+// buy is a new buyer who orders up to three mugs; most pay, some give them back, and some click twice.
+func (s *shopping) buy(transport *http.Transport) error {
+	cookies, _ := cookiejar.New(nil) // never fails
+	browser := &http.Client{Transport: transport, Jar: cookies}
+	page, err := s.ask(browser, nil)
+	key := orderOnPage.FindStringSubmatch(page)
+	if key == nil {
+		return fmt.Errorf("the page is %s: %w", page, err)
+	}
+	units, status := 1+rand.Int64N(3), ""
+	for _, do := range []string{"order", "pay", "refund"}[:[]int{1, 2, 2, 2, 3}[rand.IntN(5)]] {
+		form := url.Values{"do": {do}, "order": {key[1]}, "mug": {fmt.Sprint(units)}}
+		for status = ""; status == ""; {
+			page, err := s.ask(browser, form)
+			said := statusOnPage.FindAllStringSubmatch(page, -1)
+			if len(said) != 1 {
+				return fmt.Errorf("after %s the page is %s: %w", do, page, err)
+			}
+			if status = shopWords[said[0][1]]; status == "" {
+				s.note("to wait", units)
+			}
+			if rand.IntN(2) == 0 {
+				form = nil
 			}
 		}
-		var mug api.SKU
-		must(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/skus/mug?consistency=strong", "", nil).into(t, &mug)
-		if mug.Available != step.available || mug.Reserved != step.reserved || mug.Committed != step.soldNotShipped {
-			t.Errorf("%s: %d for sale, %d held, %d sold", step.form, mug.Available, mug.Reserved, mug.Committed)
+		at, _ := url.Parse(s.page) // it was asked for
+		if truth, err := s.truth(key[1], cookies.Cookies(at)[0].Value); err != nil || truth != status {
+			return fmt.Errorf("after %s it is told %s, and is %s: %w", do, status, truth, err)
 		}
+	}
+	s.note(status, units)
+	return nil
+}
+
+// ask posts a form, or without one loads the page.
+func (s *shopping) ask(browser *http.Client, form url.Values) (string, error) {
+	method := http.MethodPost
+	if form == nil {
+		method = http.MethodGet
+	}
+	r, err := http.NewRequestWithContext(s.t.Context(), method, s.page, strings.NewReader(form.Encode()))
+	if err != nil {
+		return "", err
+	}
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	a, err := send(browser, r)
+	return string(a.body), err
+}
+
+// truth asks the cluster what an order is.
+func (s *shopping) truth(key, cookie string) (string, error) {
+	var found api.ReservationPage
+	a, err := call(http.MethodGet, s.node, fmt.Sprintf("/v1/reservations?key=%s&buyer=%x", key, sha256.Sum256([]byte(cookie))), "", nil)
+	if err = cmp.Or(err, json.Unmarshal(a.body, &found)); err != nil || a.status != http.StatusOK {
+		return string(a.body), err
+	}
+	switch {
+	case len(found.Data) == 0:
+		return "refused", nil
+	case len(found.Data[0].Returned) > 0:
+		return "refunded", nil
+	}
+	return map[api.Status]string{api.StatusReserved: "held", api.StatusConfirmed: "paid"}[found.Data[0].Status], nil
+}
+
+func (s *shopping) note(what string, units int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.told[what] += units
+}
+
+// TestCancelledInPython: asyncio gives up a call that waits for a unit, and then the unit comes.
+func TestCancelledInPython(t *testing.T) {
+	node := sharedNodes(t)[0]
+	needClients(t)
+	must(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/given-up", "", map[string]any{"on_hand": 1})
+	(&folder{t: t, dir: filepath.Join(clientsDir, "python")}).run("python3 -B - "+node.HTTP, []byte(`
+import asyncio, sys, stockade
+async def main():
+    client = stockade.AsyncStockade([sys.argv[1]])
+    first = await client.reserve(sku="given-up", quantity=1)
+    try:
+        await asyncio.wait_for(client.reserve(sku="given-up", quantity=1, buyer_id="gives-up", wait_ms=20000), 0.5)
+    except asyncio.TimeoutError:
+        await client.cancel(first["id"])
+asyncio.run(main())`))
+	var found api.ReservationPage
+	must(t, http.StatusOK, http.MethodGet, node.Ops, "/v1/reservations?buyer=gives-up&ended=1", "", nil).into(t, &found)
+	if len(found.Data) != 1 || found.Data[0].Status != api.StatusCanceled {
+		t.Errorf("the buyer has %+v", found.Data)
 	}
 }
 
@@ -92,9 +199,6 @@ func TestPostgresShop(t *testing.T) {
 	needClients(t)
 	f := folder{t: t, dir: t.TempDir()}
 	if err := os.CopyFS(f.dir+"/client", os.DirFS(filepath.Join(clientsDir, "typescript"))); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(f.dir+"/package.json", []byte(readText(t, "../../package.json")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	f.run("cd client/worker && npm install", nil) // downloads, for as long as that takes; so npm start has all

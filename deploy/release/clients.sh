@@ -12,7 +12,6 @@ cp -r --parents LICENSE package.json composer.json router/client/typescript rout
 cd "$work"
 
 npm version --silent --no-git-tag-version --allow-same-version "$version" >/dev/null
-npm install --no-audit --no-fund >/dev/null # compiles it too
 mv "$(npm pack --silent)" "$out/stockade-npm-$version.tgz"
 
 sed -i "s/^version = .*/version = \"$version\"/" router/client/python/pyproject.toml

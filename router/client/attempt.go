@@ -37,6 +37,7 @@ type request struct {
 	body    []byte
 	timeout time.Duration // for the server
 	ifMatch int64         // the only revision to change; 0: any
+	create  bool          // only if it does not exist
 }
 
 // answer is the answer to a request. Without one, status is 0 and err has the
@@ -79,6 +80,9 @@ func (c *Client) exchange(ctx context.Context, n *node, r *request) (a answer) {
 	}
 	if r.ifMatch != 0 {
 		req.Header["If-Match"] = []string{strconv.Quote(strconv.FormatInt(r.ifMatch, 10))}
+	}
+	if r.create {
+		req.Header["If-None-Match"] = []string{"*"}
 	}
 	if c.authorization != nil {
 		req.Header["Authorization"] = c.authorization
@@ -136,6 +140,18 @@ type verdict struct {
 	err        error
 	node       *node
 	requestID  string
+	foreign    bool // a proxy has answered, which may have passed the request on whatever it says
+}
+
+// unsure reports whether the outcome of a call is unknown after this attempt.
+func (v *verdict) unsure(before bool) bool {
+	switch {
+	case v.kind == unknown || v.foreign:
+		return true
+	case v.kind == refused: // earlier attempts got the same, unless it is about the token
+		return before && (v.problem.Status == http.StatusUnauthorized || v.problem.Status == http.StatusForbidden)
+	}
+	return before
 }
 
 type kind uint8
@@ -172,9 +188,7 @@ func (a *answer) judge(n *node) verdict {
 		// This was not a node but something in between, such as a proxy: only
 		// the status is known.
 		p = api.Problem{Status: a.status, Code: "http-" + strconv.Itoa(a.status), Detail: fmt.Sprintf("%.200q", a.body)}
-		if v.kind == notDone { // it may have passed the request on before
-			v.kind = unknown
-		}
+		v.foreign = true
 	}
 	v.problem = &p
 	return v

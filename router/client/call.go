@@ -16,6 +16,7 @@ type call struct {
 	ctx      context.Context
 	end      context.CancelFunc
 
+	reads    bool // it changes nothing, so its outcome is never unknown
 	attempts int
 	hopeless int  // the last attempts that were
 	unsure   bool // an attempt has an unknown outcome
@@ -44,7 +45,7 @@ func (k *call) insist(attempt func(*call) verdict) error {
 		v := attempt(k)
 		k.attempts++
 		k.last = v
-		k.unsure = k.unsure || v.kind == unknown
+		k.unsure = !k.reads && v.unsure(k.unsure)
 		switch v.kind {
 		case done:
 			return nil
@@ -93,7 +94,7 @@ func (k *call) wait(v verdict) time.Duration {
 // fail returns the error of a failed call.
 func (k *call) fail(cause error) error {
 	e := &Error{
-		Op: k.op, Problem: k.last.problem, Unknown: k.unsure, Final: k.last.kind == refused, Key: k.key,
+		Op: k.op, Problem: k.last.problem, Unknown: k.unsure, Final: k.last.kind == refused && !k.unsure, Key: k.key,
 		Attempts: k.attempts, Took: time.Since(k.began), Err: cause, RequestID: k.last.requestID,
 	}
 	if k.last.node != nil {
@@ -102,7 +103,6 @@ func (k *call) fail(cause error) error {
 	if k.last.err != nil && e.Problem == nil {
 		e.Err = k.last.err
 	}
-	e.Unknown = e.Unknown && !e.Final
 	return e
 }
 

@@ -1,4 +1,4 @@
-// Package client is the Go client of Stockade's selling API.
+// Package client is the Go client of Stockade: Client sells, and Stock changes what there is to sell.
 //
 // Create one Client per process:
 //
@@ -17,7 +17,7 @@
 // Calls retry by the API's contract. A business refusal ends a call at once. If
 // nothing was done for now (a node's 429 or 503, no connection), the request is sent again
 // after the pause that the server asks for. If no node's certificate is trusted,
-// a call ends at once. If the outcome is unknown (504, a proxy's 503, a
+// a call ends at once. If the outcome is unknown (504, a proxy's own answer, a
 // broken connection), it is sent again with the same key until it has a final
 // answer. Retries end with the call's context, or after Config.Timeout if that
 // has no deadline. Their pauses grow and are random, and a budget limits their

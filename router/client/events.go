@@ -32,10 +32,21 @@ const (
 	refusedEvents = 64 << 10
 )
 
-// Events follows what happens in the cluster: from now on if after is "", else behind the event that
+// Watch follows what happens in the cluster: from now on if after is "", else behind the event that
 // came with that cursor. When its node fails it goes on at another one, and nothing is missing or comes
-// twice. An event without a type only tells a newer cursor. The last one comes with an error: that of
-// ctx, a final refusal such as EventsCompacted, or why no node could be read at the beginning.
+// twice. Each event has a type, but the last one, which comes with an error: that of ctx, a final refusal
+// such as EventsCompacted, or why no node could be read at the beginning.
+func (c *Client) Watch(ctx context.Context, after string) iter.Seq2[api.Event, error] {
+	return func(yield func(api.Event, error) bool) {
+		for e, err := range c.Events(ctx, after) {
+			if (e.Type != "" || err != nil) && !yield(e, err) {
+				return
+			}
+		}
+	}
+}
+
+// Events is Watch with the lines that have nothing but a cursor: the first one, and when there is nothing new.
 func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, error] {
 	return func(yield func(api.Event, error) bool) {
 		first := after

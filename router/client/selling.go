@@ -55,12 +55,12 @@ func (c *Client) JoinWaitlist(ctx context.Context, key string, r api.WaitlistReq
 	if err != nil {
 		return nil, err
 	}
-	return c.alone(ctx, "join waitlist", q)
+	return alone[api.Reservation](ctx, c, "join waitlist", q)
 }
 
-// alone sends a change of a reservation that no batch can have.
-func (c *Client) alone(ctx context.Context, op string, q *request) (*api.Reservation, error) {
-	k, changed := c.begin(ctx, op, q.key), new(api.Reservation)
+// alone sends a change that no batch can have.
+func alone[T any](ctx context.Context, c *Client, op string, q *request) (*T, error) {
+	k, changed := c.begin(ctx, op, q.key), new(T)
 	defer k.end()
 	err := k.insist(func(k *call) verdict {
 		q.timeout = k.left()
@@ -126,7 +126,7 @@ func (c *Client) CancelKey(ctx context.Context, key, buyerID string) (*api.Reser
 	if err != nil {
 		return nil, err
 	}
-	return c.alone(ctx, "cancel", q)
+	return alone[api.Reservation](ctx, c, "cancel", q)
 }
 
 // Extend moves the expiry of a reservation to ttl from now, in whole seconds.
@@ -249,7 +249,7 @@ func (c *Client) StrongAvailability(ctx context.Context, sku string) (*api.Avail
 	return a, c.get(ctx, "availability", availability(sku)+"?consistency=strong", a)
 }
 
-func availability(sku string) string { return "/v1/skus/" + api.SKUSegment(sku) + "/availability" }
+func availability(sku string) string { return skuPath(sku) + "/availability" }
 
 // PurchaseToken returns the key for one reservation of a SKU by a buyer, or by nobody in particular: for
 // a visitor who is let in. A SKU whose policy says so can only be reserved with such a key.
@@ -267,25 +267,23 @@ func (c *Client) PurchaseToken(ctx context.Context, sku, buyerID string) (*api.P
 // Refusal: SKUNotFound.
 func (c *Client) Admission(ctx context.Context, sku string) (*api.Admission, error) {
 	a := new(api.Admission)
-	return a, c.get(ctx, "admission", "/v1/skus/"+api.SKUSegment(sku)+"/admission", a)
+	return a, c.get(ctx, "admission", skuPath(sku)+"/admission", a)
 }
 
 func (c *Client) get(ctx context.Context, op, path string, into any) error {
 	return c.read(ctx, op, &request{method: http.MethodGet, path: path}, into)
 }
 
-// read reads a document. That changes nothing, so its outcome is never unknown.
+// read reads a document.
 func (c *Client) read(ctx context.Context, op string, r *request, into any) error {
 	k := c.begin(ctx, op, "")
 	defer k.end()
+	k.reads = true
 	return k.insist(func(k *call) verdict {
 		r.timeout = k.left()
 		v, body := k.once(r)
 		if v.kind == done {
 			v.take(body, into)
-		}
-		if v.kind == unknown {
-			v.kind = notDone
 		}
 		return v
 	})

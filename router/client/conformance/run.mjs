@@ -1,16 +1,19 @@
 // Makes the calls on standard input with the installed package, and prints what came of each.
 import { readFileSync } from 'node:fs'
-import { newWebhookSecret, Stockade, signWebhook, webhookEvent } from 'stockade'
+import { createRequire } from 'node:module'
+
+const { newWebhookSecret, Stockade, signWebhook, webhookEvent } = createRequire(import.meta.url)('stockade') // the README's samples import it
 
 async function make({ call, with: given, take }, client) {
   if (call === 'webhook_event') return webhookEvent(given.secret, given.headers, given.body)
   const secret = newWebhookSecret()
   if (call === 'sign_webhook') return webhookEvent(secret, await signWebhook(secret, given.reference), Buffer.from(given.reference))
-  const answer = client[call.replace(/_(.)/g, (_, letter) => letter.toUpperCase())](given)
+  const { id, ...rest } = given
+  const answer = client[call.replace(/_(.)/g, (_, letter) => letter.toUpperCase())](...(id ? [id, rest] : [given]))
   if (!take) return answer
   const subjects = []
   for await (const { data } of answer) {
-    if (data && subjects.push(data.reservation?.id ?? data.sku.sku) === take) return subjects
+    if (subjects.push(data.reservation?.id ?? data.sku.sku) === take) return subjects
   }
 }
 

@@ -21,9 +21,7 @@ function make(Stockade $client, string $call, array $given, int $take): mixed
     }
     $subjects = [];
     foreach ($answer as $event) {
-        if (isset($event['data'])) {
-            $subjects[] = $event['data']['reservation']['id'] ?? $event['data']['sku']['sku'];
-        }
+        $subjects[] = $event['data']['reservation']['id'] ?? $event['data']['sku']['sku'];
         if (count($subjects) === $take) {
             return $subjects;
         }

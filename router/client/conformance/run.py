@@ -18,7 +18,7 @@ def make(client, call, given, take):
     answer = getattr(client, call, None) or getattr(client, call + "_")
     if not take:
         return answer(**given)
-    return list(itertools.islice((subject(event) for event in answer(**given) if "data" in event), take))
+    return list(itertools.islice((subject(event) for event in answer(**given)), take))
 
 
 async def make_async(client, call, given, take):
@@ -29,8 +29,7 @@ async def make_async(client, call, given, take):
         return await answer
     subjects = []
     async for event in answer:
-        if "data" in event:
-            subjects.append(subject(event))
+        subjects.append(subject(event))
         if len(subjects) == take:
             return subjects
 

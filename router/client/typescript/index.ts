@@ -1,2 +1,3 @@
-export * from './api.ts'
-export { newKey, newWebhookSecret, type Options, StockadeError, signWebhook, webhookEvent } from './client.ts'
+// For Deno, which takes this file from a clone.
+// @ts-types="./stockade.d.cts"
+export * from './stockade.cjs'

@@ -1,7 +1,7 @@
 <?php
 
-// A small shop. Beside "stockade dev": php -S 127.0.0.1:8080 -t router/client/php/shop
-// Card 1 pays, card 2 is declined. Orders are in shop.db, in the folder for temporary files or in SHOP_DATA.
+// A small shop that tells no lie, whatever is lost on the way.
+// Beside "stockade dev": php -S 127.0.0.1:8080 -t router/client/php/shop
 
 declare(strict_types=1);
 
@@ -10,161 +10,100 @@ use Stockade\StockadeError;
 
 spl_autoload_register(fn (string $class) => require __DIR__ . '/../src/' . basename(strtr($class, '\\', '/')) . '.php');
 
-const PRODUCTS = ['mug' => ['Mug', 1200], 'tee' => ['T-shirt', 2500]]; // prices in cents
+const PRODUCTS = ['mug', 'tee'];
+const WORDS = [
+    'ordering' => 'We are looking for your order. Please reload the page.',
+    'held' => 'It is held for you.',
+    'paying' => 'We are finishing your payment. Please reload the page.',
+    'paid' => 'Paid. Thank you!',
+    'refunding' => 'We are taking it back. Please reload the page.',
+    'refunded' => 'You have your money back.',
+    'refused' => 'That is not to be had. Nothing was paid.',
+];
+/** What a buyer can do with an order, and what it is then. */
+const BUTTONS = ['held' => ['pay', 'paying'], 'paid' => ['refund', 'refunding']];
+
+/** Does the step that an order waits for. Without a clear answer it goes on waiting, and the same call is made again. */
+function advance(Stockade $stockade, string $buyer, string $key, array &$order): void
+{
+    try {
+        if ($order['status'] === 'ordering') {
+            $held = $stockade->reserve(lines: $order['lines'], buyer_id: $buyer, ttl_seconds: 1800, key: $key);
+            [$order['id'], $order['status']] = [$held['id'], 'held'];
+        } elseif ($order['status'] === 'paying') {
+            $stockade->confirm($order['id']); // take the money after this
+            $order['status'] = 'paid';
+        } elseif ($order['status'] === 'refunding') {
+            $stockade->return($order['id'], lines: $order['lines'], key: "refund-$key");
+            $order['status'] = 'refunded';
+        }
+    } catch (StockadeError $error) {
+        $refused = !$error->unknown && in_array($error->problem['status'] ?? 0, [400, 404, 409, 410], true);
+        if ($refused && $order['status'] !== 'refunding') {
+            $order['status'] = 'refused';
+        }
+    }
+}
+
+/** Notes what a form asks for. The page has made the order's key, so a second click orders nothing more. */
+function note(array &$orders, array $form): void
+{
+    [$key, $do] = [(string) ($form['order'] ?? ''), $form['do'] ?? ''];
+    $lines = array_map(fn (string $sku) => ['sku' => $sku, 'quantity' => (int) ($form[$sku] ?? 0)], PRODUCTS);
+    $lines = array_values(array_filter($lines, fn (array $line) => $line['quantity'] > 0));
+    [$button, $next] = BUTTONS[$orders[$key]['status'] ?? ''] ?? [null, null];
+    if ($do === 'order' && $lines && preg_match('/^[\w-]{36}$/D', $key)) {
+        $orders[$key] ??= ['lines' => $lines, 'status' => 'ordering'];
+    } elseif ($do === $button) {
+        $orders[$key]['status'] = $next;
+    }
+}
+
+/** How many units are for sale. A product that Stockade does not know gets five. */
+function left(Stockade $stockade, string $sku): string
+{
+    try {
+        return (string) $stockade->availability($sku)['available'];
+    } catch (StockadeError $error) {
+        if ($error->getCode() !== 'sku-not-found') {
+            return 'some';
+        }
+    }
+    $stock = new Stockade(getenv('STOCKADE_OPS_URL') ?: 'http://127.0.0.1:8401');
+    $stock->putSku($sku, on_hand: 5, if_none_match: '*', key: "shop-$sku");
+    return '5';
+}
 
 $stockade = new Stockade(getenv('STOCKADE_URL') ?: 'http://127.0.0.1:8400');
-$db = new PDO('sqlite:' . (getenv('SHOP_DATA') ?: sys_get_temp_dir()) . '/shop.db');
-if (!$db->query("SELECT 1 FROM sqlite_master WHERE name = 'orders'")->fetch()) {
-    $admin = new Stockade(getenv('STOCKADE_OPS_URL') ?: 'http://127.0.0.1:8401');
-    foreach (array_keys(PRODUCTS) as $sku) {
-        try {
-            $admin->putSku(sku: $sku, on_hand: 5, max_per_buyer: 3, if_none_match: '*');
-        } catch (StockadeError $error) {
-            $error->getCode() === 'precondition-failed' || throw $error; // it is there already
-        }
-    }
-    $db->exec('CREATE TABLE orders (id TEXT PRIMARY KEY, buyer TEXT, lines TEXT, status TEXT, reservation TEXT)');
-}
-session_set_cookie_params(['samesite' => 'Lax', 'httponly' => true]);
-session_start();
-
-/** Sets what is known of an order. */
-function note(string $id, string $status, ?string $reservation = null): void
-{
-    $GLOBALS['db']->prepare('UPDATE orders SET status = ?, reservation = coalesce(?, reservation) WHERE id = ?')
-        ->execute([$status, $reservation, $id]);
-}
-
-/** Holds what an order has. The order's number is the key: asked again, after a lost answer too, it holds nothing twice. */
-function hold(array $order): string
-{
-    try {
-        $held = $GLOBALS['stockade']->reserve(
-            lines: json_decode($order['lines'], true),
-            buyer_id: $order['buyer'],
-            ttl_seconds: 300,
-            key: $order['id'],
-        );
-        note($order['id'], $held['status_now'] ?? $held['status'], $held['id']);
-        return 'Your order is held for five minutes.';
-    } catch (StockadeError $error) {
-        if ($error->unknown) {
-            return 'We are looking for your order. Please reload the page.'; // it stays new, and is asked for again
-        }
-        note($order['id'], 'refused');
-        return $error->problem['detail'] ?? 'Please try again later.';
-    }
-}
-
-/** Takes the money if the order can be sold, and else nothing. */
-function pay(array $order, string $card): string
-{
-    if ($card !== '1') {
-        return 'Your card was declined. The order is still held: try another card.';
-    }
-    try {
-        $GLOBALS['stockade']->confirm(id: $order['reservation']);
-    } catch (StockadeError $error) {
-        return $error->unknown ? 'Please try again in a moment.' : 'Sold out meanwhile. Nothing was paid.';
-    }
-    note($order['id'], 'confirmed');
-    return 'Paid. Thank you!';
-}
-
-/** Gives units and money back. The key is the order's, so a second click gives nothing back twice. */
-function refund(array $order): string
-{
-    $GLOBALS['stockade']->return(id: $order['reservation'], lines: json_decode($order['lines'], true), key: "refund-$order[id]");
-    note($order['id'], 'refunded');
-    return 'You have your money back.';
-}
-
-/** Does what a form asks for, and says what came of it. */
-function act(array $form): string
-{
-    $buyer = $_SESSION['buyer'] ?? null;
-    $find = $GLOBALS['db']->prepare('SELECT * FROM orders WHERE id = ? AND buyer = ?');
-    $find->execute([$form['order'] ?? '', $buyer]);
-    $order = $find->fetch(PDO::FETCH_ASSOC);
-    switch ($form['do'] ?? '') {
-        case 'log in':
-            session_regenerate_id(true);
-            $_SESSION = ['buyer' => substr($form['name'], 0, 64) ?: null, 'cart' => $_SESSION['cart'] ?? []];
-            return '';
-        case 'add':
-            $_SESSION['cart'][$form['sku']] = ($_SESSION['cart'][$form['sku']] ?? 0) + 1;
-            return '';
-        case 'order':
-            $lines = [];
-            foreach (array_intersect_key($_SESSION['cart'] ?? [], PRODUCTS) as $sku => $quantity) {
-                $lines[] = compact('sku', 'quantity');
-            }
-            if (!$buyer || !$lines) {
-                return 'Log in and put something into the cart first.';
-            }
-            $order = ['id' => Stockade::newKey(), 'buyer' => $buyer, 'lines' => json_encode($lines)];
-            $GLOBALS['db']->prepare("INSERT INTO orders VALUES (?, ?, ?, 'new', NULL)")->execute(array_values($order));
-            $_SESSION['cart'] = [];
-            return hold($order);
-        case 'pay':
-            return $order && $order['status'] === 'reserved' ? pay($order, $form['card']) : '';
-        case 'refund':
-            return $order && $order['status'] === 'confirmed' ? refund($order) : '';
-    }
-    return '';
-}
-
+session_start(['name' => 'buyer', 'cookie_samesite' => 'Lax', 'cookie_httponly' => true]);
+$_SESSION['orders'] ??= []; // yours are in your database, before any call is made for them
 if ($_SERVER['REQUEST_METHOD'] === 'POST') {
-    $_SESSION['said'] = act($_POST);
+    note($_SESSION['orders'], $_POST);
     header('Location: /', response_code: 303);
     exit;
 }
-$said = $_SESSION['said'] ?? '';
-unset($_SESSION['said']);
-$orders = $db->prepare('SELECT * FROM orders WHERE buyer = ? ORDER BY id DESC');
-$orders->execute([$_SESSION['buyer'] ?? null]);
-$orders = $orders->fetchAll(PDO::FETCH_ASSOC);
-foreach ($orders as $order) {
-    if ($order['status'] === 'new') { // its answer was lost
-        $said = hold($order);
-    }
+foreach (array_keys($_SESSION['orders']) as $key) {
+    advance($stockade, hash('sha256', session_id()), $key, $_SESSION['orders'][$key]);
 }
-$html = fn (mixed $text): string => htmlspecialchars((string) $text);
 ?>
 <!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <title>Shop</title>
 <h1>Shop</h1>
-<p role="status"><?= $html($said) ?></p>
 <form method="post">
-  <label>Name <input name="name" value="<?= $html($_SESSION['buyer'] ?? '') ?>" required></label>
-  <button name="do" value="log in">Log in</button>
+<?php foreach (PRODUCTS as $sku) : ?>
+  <p><label><input type="number" name="<?= $sku ?>" value="0" min="0"> × <?= $sku ?>, <?= left($stockade, $sku) ?> left</label></p>
+<?php endforeach ?>
+  <input type="hidden" name="order" value="<?= Stockade::newKey() ?>"><button name="do" value="order">order</button>
 </form>
-<ul>
-<?php foreach (PRODUCTS as $sku => [$name, $cents]) : ?>
-  <li><form method="post">
-    <?= $name ?>, <?= $cents / 100 ?> €, <?= $stockade->availability(sku: $sku)['available'] ?> left
-    <input type="hidden" name="sku" value="<?= $sku ?>">
-    <button name="do" value="add">Add (<?= $_SESSION['cart'][$sku] ?? 0 ?> in the cart)</button>
-  </form></li>
-<?php endforeach ?>
-</ul>
-<form method="post"><button name="do" value="order">Order</button></form>
 <h2>Orders</h2>
-<ul>
-<?php foreach ($orders as $order) : ?>
-  <li><form method="post">
-    <?php foreach (json_decode($order['lines'], true) as $line) : ?>
-        <?= $line['quantity'] ?> × <?= PRODUCTS[$line['sku']][0] ?>,
-    <?php endforeach ?>
-    <?= $html($order['status']) ?>
-    <input type="hidden" name="order" value="<?= $html($order['id']) ?>">
-    <?php if ($order['status'] === 'reserved') : ?>
-      <label>Card <input name="card" size="4" required></label> <button name="do" value="pay">Pay</button>
-    <?php elseif ($order['status'] === 'confirmed') : ?>
-      <button name="do" value="refund">Give back</button>
+<?php foreach ($_SESSION['orders'] as $key => $order) : ?>
+<form method="post"><p>
+    <?= implode(', ', array_map(fn (array $line) => "$line[quantity] × $line[sku]", $order['lines'])) ?>:
+  <b><?= WORDS[$order['status']] ?></b><input type="hidden" name="order" value="<?= $key ?>">
+    <?php if ([$button] = BUTTONS[$order['status']] ?? null) : ?>
+  <button name="do" value="<?= $button ?>"><?= $button ?></button>
     <?php endif ?>
-  </form></li>
+</p></form>
 <?php endforeach ?>
-</ul>

@@ -114,14 +114,17 @@ abstract class Client
             if (intdiv($answer['status'], 100) === 2) {
                 return $answer['body'];
             }
+            // A proxy may have passed the request on, whatever it says.
+            $ours = is_string($answer['body']['code'] ?? null);
             $later = in_array($answer['status'], [429, 503], true);
-            // A proxy may have passed it on.
-            $nothingDone = $answer['unsent'] || $later && is_string($answer['body']['code'] ?? null);
             $refused = $answer['status'] > 0 && $answer['status'] < 500 && !$later;
-            $unknown = $unknown || !$nothingDone && $method !== 'GET';
+            $unknown = $unknown || $method !== 'GET' && !$answer['unsent'] && !($ours && ($later || $refused));
+            if ($ours && $refused && !in_array($answer['status'], [401, 403], true)) { // earlier attempts got the same
+                $unknown = false;
+            }
             $pause = $answer['retryAfter'] * random_int(100, 150) / 100 ?: self::backoff($attempt);
             if ($refused || microtime(true) + $pause > $end) {
-                throw self::error($answer, $unknown && !$refused, $given['key'] ?? null);
+                throw self::error($answer, $unknown, $given['key'] ?? null);
             }
             $this->next++;
             usleep((int) ($pause * 1e6));

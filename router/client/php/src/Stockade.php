@@ -831,7 +831,7 @@ class Stockade extends Client
     }
 
     /**
-     * What happens, as it happens.
+     * As watch, and lines with nothing but a cursor: the first one, and when there is nothing new.
      *
      * @param string|null $after Where to begin: behind the event that came with this cursor.
      * @param string|null $sku Only events of this SKU and of reservations that have it.
@@ -842,5 +842,21 @@ class Stockade extends Client
         ?string $sku = null,
     ): \Generator {
         return $this->follow('GET', '/v1/events', get_defined_vars());
+    }
+
+    /**
+     * What happens, as it happens. Each event has a type and data.
+     *
+     * @param string|null $after Where to begin: behind the event that came with this cursor. '0': with all that there is.
+     * @param string|null $sku Only events of this SKU and of reservations that have it.
+     * @return \Generator<int, array{cursor: string, id: string, type: string, timestamp: string, data: EventData}>
+     */
+    public function watch(?string $after = null, ?string $sku = null): \Generator
+    {
+        foreach ($this->events($after, $sku) as $event) {
+            if (isset($event['type'])) {
+                yield $event;
+            }
+        }
     }
 }

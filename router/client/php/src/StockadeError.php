@@ -9,7 +9,8 @@ final class StockadeError extends \RuntimeException
 {
     /**
      * @param array<string, mixed>|null $problem The last answer, with more about the reason.
-     * @param bool $unknown It may have been done: the same call with this key tells. If false, nothing was done.
+     * @param bool $unknown True: the request may have been carried out; repeat the call with this key to find out.
+     *                      False: this call has done nothing.
      * @param ?string $key The key that was sent.
      * @param ?string $requestId Of the last answer, as the log of its node has it.
      */

@@ -16,9 +16,9 @@ import ssl
 import threading
 import time
 import uuid
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
-from typing import TYPE_CHECKING, Any, AsyncIterator, Iterator, Mapping, NamedTuple, Optional, Union
+from typing import TYPE_CHECKING, Any, AsyncIterator, Iterator, Mapping, NamedTuple, Optional, Sequence, Union
 from urllib.parse import quote, urlencode, urlsplit
 
 if TYPE_CHECKING:
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 ATTEMPT = 2.0  # seconds that a node has for an attempt
 SLACK = 0.5  # and that its answer may be on its way
 SILENCE = 45.0  # a stream that brings nothing for so long is dead: nodes say something every 15 seconds
+HOLDS = ("/v1/reservations", "/v1/waitlist")  # where reservations are made
 HEADERS = {"key": "Idempotency-Key", "if_match": "If-Match", "if_none_match": "If-None-Match"}
 
 
@@ -41,7 +42,7 @@ class StockadeError(Exception):
         self.code = problem["code"] if problem else None
         """The reason, for programs; None if no node has answered."""
         self.unknown = unknown
-        """It may have been done: the same call with this key tells. If false, nothing was done."""
+        """True: the request may have been carried out; repeat the call with this key to find out. False: this call has done nothing."""
         self.key = key
         """The key that was sent."""
         self.request_id = request_id
@@ -62,18 +63,23 @@ class Request(NamedTuple):
     wait: float  # seconds that it may wait for units
 
 
-def compose(method: str, path: str, given: Mapping[str, Any]) -> Request:
+def compose(method: str, path: str, given: Mapping[str, Any], keyed: bool = False) -> Request:
     """Puts what a request was given where it belongs: into the path, headers, and the query or the body."""
     rest = {name.rstrip("_"): value for name, value in given.items()}
-    url = re.sub(r"{(\w+)}", lambda name: segment(name[1], str(rest.pop(name[1]))), path)
+    if keyed:
+        rest["key"] = rest.get("key") or new_key()
+    url = re.sub(r"{(\w+)}", lambda name: segment(name[1], rest.pop(name[1], None)), path)
     if method == "GET":
         return Request(method, f"{url}?{urlencode(rest)}", {}, None, 0)
     headers = {header: str(rest.pop(name)) for name, header in HEADERS.items() if name in rest}
     return Request(method, url, headers, json.dumps(rest).encode(), rest.get("wait_ms", 0) / 1000)
 
 
-def segment(name: str, value: str) -> str:
+def segment(name: str, given: object) -> str:
     """Writes a part of a path. Names of SKUs that proxies would change are in base64url."""
+    if given is None:
+        raise TypeError(f"{name} is missing")
+    value = str(given)
     if name == "sku" and not re.fullmatch(r"(?!\.+$)[A-Za-z0-9_.:-]+", value):
         return "~" + base64.urlsafe_b64encode(value.encode()).decode()
     if not value.strip("."):
@@ -107,14 +113,17 @@ class Connections(threading.local):
 
 
 class Client:
-    def __init__(self, node: str, *more: str, token: str = "", ca: Optional[str] = None, timeout: float = 10):
+    def __init__(self, node: Union[str, Sequence[str]], *more: str, token: str = "", ca: Optional[str] = None, timeout: float = 10):
         """
         node, more: one port of some nodes or of a load balancer, such as http://10.0.0.1:8400 or 10.0.0.1:8400
         token: the bearer token to send
         ca: the file of an authority of your own, ca.crt
         timeout: seconds for all attempts of a call, and what it may wait for units
         """
-        self._nodes = [urlsplit(one if "://" in one else f"http://{one}") for one in (node, *more)]
+        if not node:
+            raise ValueError("a node's address is missing")
+        nodes = (node, *more) if isinstance(node, str) else (*node, *more)
+        self._nodes = [urlsplit(one if "://" in one else f"http://{one}") for one in nodes]
         self._next = 0
         self._headers = {"Content-Type": "application/json"}
         if token:
@@ -124,21 +133,25 @@ class Client:
         self._timeout = timeout
         self._connections = Connections()
 
-    def _send(self, method: str, path: str, given: Mapping[str, Any]) -> Any:
-        request = compose(method, path, given)
+    def _send(self, method: str, path: str, given: Mapping[str, Any], keyed: bool = False) -> Any:
+        return self._insist(compose(method, path, given, keyed))
+
+    def _insist(self, request: Request) -> Any:
         end = time.monotonic() + self._timeout + request.wait
         unknown = False
         for attempt in itertools.count():
             answer = self._exchange(request, max(0.001, min(end - time.monotonic(), ATTEMPT + request.wait, 30)))
             if answer.status // 100 == 2:
                 return json.loads(answer.text) if answer.text else None
+            ours = isinstance(answer.error().code, str)  # a proxy may have passed the request on, whatever it says
             later = answer.status in (429, 503)
-            nothing_done = later and isinstance(answer.error().code, str) or answer.unsent  # a proxy may have passed it on
             refused = 0 < answer.status < 500 and not later
-            unknown = unknown or not nothing_done and method != "GET"
+            unknown = unknown or request.method != "GET" and not answer.unsent and not (ours and (later or refused))
+            if ours and refused and answer.status not in (401, 403):  # earlier attempts got the same
+                unknown = False
             pause = answer.retry_after * random.uniform(1, 1.5) or backoff(attempt)
             if refused or time.monotonic() + pause > end:
-                raise answer.error(unknown and not refused, request.headers.get("Idempotency-Key")) from answer.cause
+                raise answer.error(unknown, request.headers.get("Idempotency-Key")) from answer.cause
             self._next += 1
             time.sleep(pause)
 
@@ -225,12 +238,26 @@ class Stream:
 class AsyncClient(Client):
     """Makes its calls in threads, at most so many at the same time."""
 
-    def __init__(self, node: str, *more: str, token: str = "", ca: Optional[str] = None, timeout: float = 10, threads: int = 100):
+    def __init__(self, node: Union[str, Sequence[str]], *more: str, token: str = "", ca: Optional[str] = None, timeout: float = 10, threads: int = 100):
         super().__init__(node, *more, token=token, ca=ca, timeout=timeout)
         self._threads = ThreadPoolExecutor(threads, "stockade")
 
-    async def _send(self, method: str, path: str, given: Mapping[str, Any]) -> Any:
-        return await asyncio.get_running_loop().run_in_executor(self._threads, super()._send, method, path, given)
+    async def _send(self, method: str, path: str, given: Mapping[str, Any], keyed: bool = False) -> Any:
+        request = compose(method, path, given, keyed)
+        call = self._threads.submit(self._insist, request)
+        try:
+            return await asyncio.wrap_future(call)
+        except asyncio.CancelledError:
+            # A thread that runs can't be cancelled, and only it knows the key of what it may get.
+            if path in HOLDS and keyed and not given.get("key") and not call.cancel():
+                self._threads.submit(self._give_back, call, request.headers["Idempotency-Key"], given.get("buyer_id"))
+            raise
+
+    def _give_back(self, call: Future[Any], key: str, buyer: Optional[str]) -> None:
+        """Cancels the reservation that a call makes. If that fails, it ends with its time."""
+        error = call.exception()
+        if not isinstance(error, StockadeError) or error.unknown:
+            self._insist(compose("POST", "/v1/reservations/cancel", {"idempotency_key": key, **({"buyer_id": buyer} if buyer else {})}))
 
     async def _follow(self, method: str, path: str, given: Mapping[str, Any]) -> AsyncIterator[Any]:
         stream = Stream()

@@ -2,7 +2,7 @@
 // sold. Beside "stockade dev": DATABASE_URL=postgres://localhost/shop npm start
 import { setTimeout } from 'node:timers/promises'
 import pg from 'pg'
-import { type Event, newKey, Stockade, StockadeError } from '../index.ts' // yours comes from 'stockade'
+import { type Event, newKey, Stockade, StockadeError } from '../stockade.cjs' // yours comes from 'stockade'
 
 const selling = new Stockade(process.env.STOCKADE_URL ?? 'http://127.0.0.1:8400')
 const stock = new Stockade(process.env.STOCKADE_OPS_URL ?? 'http://127.0.0.1:8401')

@@ -1,5 +1,4 @@
 // Made from the API's description: go test ./cmd/stockade -run TestOpenAPIClients -update
-import { Client, newKey } from './client.ts'
 
 export interface Admission {
   sku: string
@@ -1123,210 +1122,237 @@ export interface EventsRequest {
   sku?: string | undefined
 }
 
+type EventType = NonNullable<Event['type']>
+type OfReceipt = 'reservation.shipped_late' | 'reservation.ready' | 'reservation.exchanged'
+type Told<Type, Data> = { id: string; type: Type; timestamp: string; data: EventData & Data }
+
+/** Something that has happened. Its type says what its data has. */
+export type TypedEvent =
+  | Told<Exclude<Extract<EventType, `reservation.${string}`>, OfReceipt | 'reservation.returned_late'>, { reservation: Reservation }>
+  | Told<'reservation.returned_late', { reservation: LateReturn }>
+  | Told<OfReceipt, Required<Pick<EventData, 'receipt'>>>
+  | Told<Extract<EventType, `sku.${string}`>, { sku: SKUSummary }>
+  | Told<'buyer.erased', { buyer_id: string }>
+
+export interface Options {
+  /** The bearer token to send. */
+  token?: string | undefined
+  /** Milliseconds for all attempts of a call: 10,000 unless said otherwise, and what it may wait for units. */
+  timeout?: number | undefined
+}
+
 /** The API. Requests about reservations go to the data port, most others about SKUs to the ops port. */
-export class Stockade extends Client {
+export class Stockade {
+  /** @param nodes one port of some nodes or of a load balancer, such as http://10.0.0.1:8400 or 10.0.0.1:8400 */
+  constructor(nodes: string | string[], options?: Options)
+
   /** Find what somebody holds and has bought, or what was sold ahead. */
-  findReservations(request: FindReservationsRequest = {}): Promise<ReservationPage> {
-    return this.send('GET', '/v1/reservations', request)
-  }
+  findReservations(request?: FindReservationsRequest): Promise<ReservationPage>
 
   /** Reserve units. */
-  reserve(request: ReserveRequest): Promise<Reservation> {
-    return this.send('POST', '/v1/reservations', { ...request, key: request.key ?? newKey() })
-  }
+  reserve(request: ReserveRequest): Promise<Reservation>
 
   /** Forget who a buyer is. */
-  eraseBuyer(request: EraseBuyerRequest): Promise<ErasedBuyer> {
-    return this.send('POST', '/v1/buyers/erase', request)
-  }
+  eraseBuyer(request: EraseBuyerRequest): Promise<ErasedBuyer>
 
   /** Wait for units of a SKU. */
-  joinWaitlist(request: JoinWaitlistRequest): Promise<Reservation> {
-    return this.send('POST', '/v1/waitlist', { ...request, key: request.key ?? newKey() })
-  }
+  joinWaitlist(request: JoinWaitlistRequest): Promise<Reservation>
 
   /** Read a reservation. */
-  getReservation(request: GetReservationRequest): Promise<Reservation> {
-    return this.send('GET', '/v1/reservations/{id}', request)
-  }
+  getReservation(id: string, request?: Omit<GetReservationRequest, 'id'>): Promise<Reservation>
+  /** Read a reservation. */
+  getReservation(request: GetReservationRequest): Promise<Reservation>
 
   /** Confirm a reservation: its units are sold. */
-  confirm(request: ConfirmRequest): Promise<Reservation> {
-    return this.send('POST', '/v1/reservations/{id}/confirm', { ...request, key: request.key ?? newKey() })
-  }
+  confirm(id: string, request?: Omit<ConfirmRequest, 'id'>): Promise<Reservation>
+  /** Confirm a reservation: its units are sold. */
+  confirm(request: ConfirmRequest): Promise<Reservation>
 
   /** Cancel the reservation that was made with a key. */
-  cancelKey(request: CancelKeyRequest): Promise<Reservation> {
-    return this.send('POST', '/v1/reservations/cancel', request)
-  }
+  cancelKey(request: CancelKeyRequest): Promise<Reservation>
 
   /** Cancel a reservation. */
-  cancel(request: CancelRequest): Promise<Reservation> {
-    return this.send('POST', '/v1/reservations/{id}/cancel', { ...request, key: request.key ?? newKey() })
-  }
+  cancel(id: string, request?: Omit<CancelRequest, 'id'>): Promise<Reservation>
+  /** Cancel a reservation. */
+  cancel(request: CancelRequest): Promise<Reservation>
 
   /** Extend a reservation. */
-  extend(request: ExtendRequest): Promise<Reservation> {
-    return this.send('POST', '/v1/reservations/{id}/extend', { ...request, key: request.key ?? newKey() })
-  }
+  extend(id: string, request: Omit<ExtendRequest, 'id'>): Promise<Reservation>
+  /** Extend a reservation. */
+  extend(request: ExtendRequest): Promise<Reservation>
 
   /** Change an open reservation. */
-  change(request: ChangeRequest): Promise<Reservation> {
-    return this.send('POST', '/v1/reservations/{id}/change', { ...request, key: request.key ?? newKey() })
-  }
+  change(id: string, request?: Omit<ChangeRequest, 'id'>): Promise<Reservation>
+  /** Change an open reservation. */
+  change(request: ChangeRequest): Promise<Reservation>
 
   /** Exchange units of a confirmed reservation. */
-  exchange(request: ExchangeRequest): Promise<Reservation> {
-    return this.send('POST', '/v1/reservations/{id}/exchange', { ...request, key: request.key ?? newKey() })
-  }
+  exchange(id: string, request?: Omit<ExchangeRequest, 'id'>): Promise<Reservation>
+  /** Exchange units of a confirmed reservation. */
+  exchange(request: ExchangeRequest): Promise<Reservation>
 
   /** Return units of a confirmed reservation. */
-  return(request: ReturnRequest): Promise<Reservation | LateReturn> {
-    return this.send('POST', '/v1/reservations/{id}/return', { ...request, key: request.key ?? newKey() })
-  }
+  return(id: string, request?: Omit<ReturnRequest, 'id'>): Promise<Reservation | LateReturn>
+  /** Return units of a confirmed reservation. */
+  return(request: ReturnRequest): Promise<Reservation | LateReturn>
 
   /** Tell that sold units have left the house. */
-  ship(request: ShipRequest): Promise<Reservation | LateReturn> {
-    return this.send('POST', '/v1/reservations/{id}/ship', { ...request, key: request.key ?? newKey() })
-  }
+  ship(id: string, request?: Omit<ShipRequest, 'id'>): Promise<Reservation | LateReturn>
+  /** Tell that sold units have left the house. */
+  ship(request: ShipRequest): Promise<Reservation | LateReturn>
 
   /** Whether a SKU can be bought, and how many units. */
-  availability(request: AvailabilityRequest): Promise<Availability> {
-    return this.send('GET', '/v1/skus/{sku}/availability', request)
-  }
+  availability(sku: string, request?: Omit<AvailabilityRequest, 'sku'>): Promise<Availability>
+  /** Whether a SKU can be bought, and how many units. */
+  availability(request: AvailabilityRequest): Promise<Availability>
 
   /** Whether the SKUs with a prefix can be bought, and how many units of each. */
-  listAvailability(request: ListAvailabilityRequest = {}): Promise<AvailabilityPage> {
-    return this.send('GET', '/v1/availability', request)
-  }
+  listAvailability(request?: ListAvailabilityRequest): Promise<AvailabilityPage>
 
   /** Whether many SKUs can be bought, and how many units of each. */
-  availabilities(request: AvailabilitiesRequest): Promise<AvailabilityList> {
-    return this.send('POST', '/v1/availability', request)
-  }
+  availabilities(request: AvailabilitiesRequest): Promise<AvailabilityList>
 
   /** Make a purchase token. */
-  createPurchaseToken(request: CreatePurchaseTokenRequest): Promise<PurchaseToken> {
-    return this.send('POST', '/v1/tokens', request)
-  }
+  createPurchaseToken(request: CreatePurchaseTokenRequest): Promise<PurchaseToken>
 
   /** How many visitors a waiting room may let in. */
-  admission(request: AdmissionRequest): Promise<Admission> {
-    return this.send('GET', '/v1/skus/{sku}/admission', request)
-  }
+  admission(sku: string, request?: Omit<AdmissionRequest, 'sku'>): Promise<Admission>
+  /** How many visitors a waiting room may let in. */
+  admission(request: AdmissionRequest): Promise<Admission>
 
   /** List SKUs. */
-  listSkus(request: ListSkusRequest = {}): Promise<SKUPage> {
-    return this.send('GET', '/v1/skus', request)
-  }
+  listSkus(request?: ListSkusRequest): Promise<SKUPage>
 
   /** Do one thing with many SKUs. */
-  changeSkus(request: ChangeSkusRequest): Promise<BulkResult> {
-    return this.send('POST', '/v1/bulk', { ...request, key: request.key ?? newKey() })
-  }
+  changeSkus(request: ChangeSkusRequest): Promise<BulkResult>
 
   /** Take back a change of many SKUs. */
-  undoChange(request: UndoChangeRequest): Promise<BulkResult> {
-    return this.send('POST', '/v1/bulk/undo', { ...request, key: request.key ?? newKey() })
-  }
+  undoChange(request: UndoChangeRequest): Promise<BulkResult>
 
   /** List the open reservations of a SKU. */
-  listReservations(request: ListReservationsRequest): Promise<ReservationPage> {
-    return this.send('GET', '/v1/skus/{sku}/reservations', request)
-  }
+  listReservations(sku: string, request?: Omit<ListReservationsRequest, 'sku'>): Promise<ReservationPage>
+  /** List the open reservations of a SKU. */
+  listReservations(request: ListReservationsRequest): Promise<ReservationPage>
 
   /** Give back what a buyer holds. */
-  release(request: ReleaseRequest): Promise<Reservation> {
-    return this.send('POST', '/v1/skus/{sku}/reservations/{id}/release', { ...request, key: request.key ?? newKey() })
-  }
+  release(sku: string, request: Omit<ReleaseRequest, 'sku'>): Promise<Reservation>
+  /** Give back what a buyer holds. */
+  release(request: ReleaseRequest): Promise<Reservation>
 
   /** Read a SKU. */
-  getSku(request: GetSkuRequest): Promise<SKU> {
-    return this.send('GET', '/v1/skus/{sku}', request)
-  }
+  getSku(sku: string, request?: Omit<GetSkuRequest, 'sku'>): Promise<SKU>
+  /** Read a SKU. */
+  getSku(request: GetSkuRequest): Promise<SKU>
 
   /** Create a SKU or replace its policy. */
-  putSku(request: PutSkuRequest): Promise<SKU | SKUVersion> {
-    return this.send('PUT', '/v1/skus/{sku}', { ...request, key: request.key ?? newKey() })
-  }
+  putSku(sku: string, request?: Omit<PutSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /** Create a SKU or replace its policy. */
+  putSku(request: PutSkuRequest): Promise<SKU | SKUVersion>
 
   /** Change a part of a SKU's policy. */
-  patchSku(request: PatchSkuRequest): Promise<SKU | SKUVersion> {
-    return this.send('PATCH', '/v1/skus/{sku}', request)
-  }
+  patchSku(sku: string, request?: Omit<PatchSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /** Change a part of a SKU's policy. */
+  patchSku(request: PatchSkuRequest): Promise<SKU | SKUVersion>
 
   /** Delete a SKU. */
-  deleteSku(request: DeleteSkuRequest): Promise<void> {
-    return this.send('DELETE', '/v1/skus/{sku}', request)
-  }
+  deleteSku(sku: string, request?: Omit<DeleteSkuRequest, 'sku'>): Promise<void>
+  /** Delete a SKU. */
+  deleteSku(request: DeleteSkuRequest): Promise<void>
 
   /** Add units. */
-  restock(request: RestockRequest): Promise<SKU | SKUVersion> {
-    return this.send('POST', '/v1/skus/{sku}/restock', { ...request, key: request.key ?? newKey() })
-  }
+  restock(sku: string, request: Omit<RestockRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /** Add units. */
+  restock(request: RestockRequest): Promise<SKU | SKUVersion>
 
   /** Correct the count. */
-  adjust(request: AdjustRequest): Promise<SKU | SKUVersion> {
-    return this.send('POST', '/v1/skus/{sku}/adjust', { ...request, key: request.key ?? newKey() })
-  }
+  adjust(sku: string, request: Omit<AdjustRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /** Correct the count. */
+  adjust(request: AdjustRequest): Promise<SKU | SKUVersion>
 
   /** Put units aside for another SKU. */
-  move(request: MoveRequest): Promise<SKU | SKUVersion> {
-    return this.send('POST', '/v1/skus/{sku}/move', { ...request, key: request.key ?? newKey() })
-  }
+  move(sku: string, request: Omit<MoveRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /** Put units aside for another SKU. */
+  move(request: MoveRequest): Promise<SKU | SKUVersion>
 
   /** Bring in a count. */
-  count(request: CountRequest): Promise<SKU | SKUVersion> {
-    return this.send('POST', '/v1/skus/{sku}/count', { ...request, key: request.key ?? newKey() })
-  }
+  count(sku: string, request: Omit<CountRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /** Bring in a count. */
+  count(request: CountRequest): Promise<SKU | SKUVersion>
 
   /** Tell that everything sold before a time has left the house. */
-  shipSku(request: ShipSkuRequest): Promise<SKU | SKUVersion> {
-    return this.send('POST', '/v1/skus/{sku}/ship', request)
-  }
+  shipSku(sku: string, request: Omit<ShipSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /** Tell that everything sold before a time has left the house. */
+  shipSku(request: ShipSkuRequest): Promise<SKU | SKUVersion>
 
   /** Pause the sale. */
-  pause(request: PauseRequest): Promise<SKU | SKUVersion> {
-    return this.send('POST', '/v1/skus/{sku}/pause', { ...request, key: request.key ?? newKey() })
-  }
+  pause(sku: string, request?: Omit<PauseRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /** Pause the sale. */
+  pause(request: PauseRequest): Promise<SKU | SKUVersion>
 
   /** Resume the sale. */
-  resume(request: ResumeRequest): Promise<SKU | SKUVersion> {
-    return this.send('POST', '/v1/skus/{sku}/resume', { ...request, key: request.key ?? newKey() })
-  }
+  resume(sku: string, request?: Omit<ResumeRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /** Resume the sale. */
+  resume(request: ResumeRequest): Promise<SKU | SKUVersion>
 
   /** Read what a buyer's limit counts. */
-  getBuyer(request: GetBuyerRequest): Promise<Buyer> {
-    return this.send('GET', '/v1/skus/{sku}/buyers/{buyer}', request)
-  }
+  getBuyer(sku: string, request: Omit<GetBuyerRequest, 'sku'>): Promise<Buyer>
+  /** Read what a buyer's limit counts. */
+  getBuyer(request: GetBuyerRequest): Promise<Buyer>
 
   /** Reset what a buyer's limit counts. */
-  resetBuyer(request: ResetBuyerRequest): Promise<void> {
-    return this.send('DELETE', '/v1/skus/{sku}/buyers/{buyer}', request)
-  }
+  resetBuyer(sku: string, request: Omit<ResetBuyerRequest, 'sku'>): Promise<void>
+  /** Reset what a buyer's limit counts. */
+  resetBuyer(request: ResetBuyerRequest): Promise<void>
 
   /** Tell what has become of a SKU over time. */
-  getHistory(request: GetHistoryRequest): Promise<History> {
-    return this.send('GET', '/v1/skus/{sku}/history', request)
-  }
+  getHistory(sku: string, request?: Omit<GetHistoryRequest, 'sku'>): Promise<History>
+  /** Tell what has become of a SKU over time. */
+  getHistory(request: GetHistoryRequest): Promise<History>
 
   /** List who has changed what. */
-  listNotes(request: ListNotesRequest = {}): Promise<Notes> {
-    return this.send('GET', '/v1/diary', request)
-  }
+  listNotes(request?: ListNotesRequest): Promise<Notes>
 
   /** What became of all SKUs within a time. */
-  listSales(request: ListSalesRequest = {}): Promise<SalesPage> {
-    return this.send('GET', '/v1/sales', request)
-  }
+  listSales(request?: ListSalesRequest): Promise<SalesPage>
 
   /** Read many SKUs. */
-  getSkus(request: GetSkusRequest): Promise<SKUList> {
-    return this.send('POST', '/v1/stock', request)
-  }
+  getSkus(request: GetSkusRequest): Promise<SKUList>
 
-  /** What happens, as it happens. */
-  events(request: EventsRequest = {}): AsyncGenerator<Event> {
-    return this.follow('GET', '/v1/events', request)
-  }
+  /** As watch, and lines with nothing but a cursor: the first one, and when there is nothing new. */
+  events(request?: EventsRequest): AsyncGenerator<Event>
+
+  /** What happens, as it happens. Each event has a type and data. */
+  watch(request?: EventsRequest): AsyncGenerator<TypedEvent & { cursor: string }>
 }
+
+/** Why a call failed. */
+export class StockadeError extends Error {
+  /** The reason, for programs; undefined if no node has answered. */
+  code?: ProblemCode
+  /** The last answer, with more about the reason. */
+  problem?: Problem
+  /** True: the request may have been carried out; repeat the call with this key to find out. False: this call has done nothing. */
+  unknown: boolean
+  /** The key that was sent. */
+  key?: string
+  /** Of the last answer, as the log of its node has it. */
+  requestId?: string | undefined
+}
+
+/** A new key (UUIDv7). What was done is known by its key for 60 days unless the cluster says otherwise, what came to nothing for 15 minutes. */
+export function newKey(): string
+
+/**
+ * The event that a webhook got; an error if it is not signed with the secret, or older than five minutes.
+ *
+ * @param secret as in the file of secrets: whsec_…
+ * @param headers of the request
+ * @param body as it came, before anybody has parsed it
+ */
+export function webhookEvent(secret: string, headers: Headers | Record<string, string | string[] | undefined>, body: string | Uint8Array): Promise<Event & TypedEvent>
+
+/** A secret, for the file of `stockade events --secrets` and for webhookEvent. */
+export function newWebhookSecret(): string
+
+/** The headers with which a body would be posted now, for your tests. */
+export function signWebhook(secret: string, body: string): Promise<Record<string, string>>
