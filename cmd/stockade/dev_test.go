@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -228,9 +229,9 @@ func TestDev(t *testing.T) {
 		t.Errorf("the banner's commands print %s", out)
 	}
 	checkCommandLine(t, r.addrs.Ops)
-	out := shell(t, pasted(t, "docs/api.md", "", r.addrs))
+	out := shell(t, slices.Concat(pasted(t, "docs/api.md", "", r.addrs), pasted(t, "docs/rush.md", "", r.addrs), pasted(t, "docs/administration.md", "", r.addrs)))
 	if strings.Contains(out, "/problems/") || strings.Count(out, `"status":"reserved"`) != 6 || !strings.Contains(out, `"backordered":[{"sku":"lamp","quantity":2}]`) {
-		t.Errorf("the commands of docs/api.md print %s", out)
+		t.Errorf("the commands of the pages about the API print %s", out)
 	}
 	out = shell(t, pasted(t, "docs/checkout.md", "", r.addrs))
 	if strings.Contains(out, "/problems/") || !strings.Contains(out, `"shipped":[{"sku":"demo","quantity":2}],"returned":[{"sku":"demo","quantity":2}]`) ||
