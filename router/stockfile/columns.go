@@ -9,23 +9,31 @@ import (
 	"stockade/router/api"
 )
 
-// column is one that means something.
+// column is one of the file. Without a field it means nothing, and its cells are not kept.
 type column struct {
 	field, heading string
 	at             int // its cells' place in a row
 	rank           int // see meaning
 	typed          bool
+	numeric        bool // it means nothing, and has numbers
+	example        string
+	cells          []string // by record
 }
 
 // rankChosen is that of a column that a parameter names.
 const rankChosen = 9
 
-func (c column) units() bool {
-	return slices.Contains([]string{fieldAvailable, fieldOnHand, fieldStock, fieldCounted, fieldWas}, c.field)
+func (c *column) units() bool { return isUnits(c.field) }
+
+func isUnits(field string) bool {
+	return slices.Contains([]string{fieldAvailable, fieldOnHand, fieldStock, fieldCounted, fieldWas}, field)
 }
 
+// name is the heading, or else the place.
+func (c *column) name() string { return cmp.Or(c.heading, place(c.at)) }
+
 // apiName is the field of the API that a column is for.
-func (c column) apiName() string {
+func (c *column) apiName() string {
 	if c.units() || c.field == fieldReserved || c.field == fieldUnsellable {
 		return fieldOnHand
 	}
@@ -33,10 +41,10 @@ func (c column) apiName() string {
 }
 
 // fault says what is wrong with a cell.
-func (c column) fault(detail string) api.FieldError {
+func (c *column) fault(detail string) api.FieldError {
 	e := api.FieldAt("/"+c.apiName(), detail)
 	if !c.typed {
-		e.Column = c.heading
+		e.Column = c.name()
 	}
 	return e
 }
@@ -61,10 +69,10 @@ func (t *table) means(heading string, at int) (field string, rank int) {
 		field, rank = fieldStock, 3
 	}
 	counts := func(field string) bool {
-		return field == fieldOnHand || field == fieldStock || t.Delivery && column{field: field}.units()
+		return field == fieldOnHand || field == fieldStock || t.Delivery && isUnits(field)
 	}
 	for _, chosen := range Columns(t.Chosen["columns"]) {
-		if chosen[1] == "#"+strconv.Itoa(at+1) || plain(heading) != "" && plain(chosen[1]) == plain(heading) && !isFigure(heading) {
+		if chosen[1] == place(at) || plain(heading) != "" && plain(chosen[1]) == plain(heading) && !isFigure(heading) {
 			field, rank = chosen[0], rankChosen
 			break
 		}
@@ -104,151 +112,171 @@ func (t *table) headingIn(head [][]string) (line, score int) {
 	return line, score
 }
 
-// begin finds the headings in the first rows, and what they mean.
-func (t *table) begin(head [][]string) error {
+// findHeadings finds them in the first rows, and what they mean.
+func (t *table) findHeadings(head [][]string) error {
 	line, _ := t.headingIn(head)
-	if t.heading = 1; !t.typed {
-		t.heading, _ = strconv.Atoi(t.settle(api.ImportPart{Parameter: "heading", Value: strconv.Itoa(line), Reason: "no other line looks more like headings"}).Value)
-	}
+	t.heading, _ = strconv.Atoi(t.settle(api.ImportPart{Parameter: "heading", Value: strconv.Itoa(line), Reason: "no other line looks more like headings"}).Value)
 	if t.heading > len(head) || len(head) == 0 {
 		return errorf("has no rows")
 	}
-	if t.headings = make([]string, len(head[0])); t.heading > 0 {
-		t.headings = slices.Clone(head[t.heading-1])
+	headings := make([]string, len(head[0]))
+	if t.heading > 0 {
+		headings = head[t.heading-1]
 	}
-	t.width = len(t.headings)
-	t.findColumns(nil)
-	if sku := t.column(fieldSKU); t.heading > 0 && t.heading < len(head) && sku >= 0 && !t.typed { // a second row, such as places below "Stock"
-		below := append(slices.Clone(head[t.heading]), make([]string, t.width)...)
-		words := slices.DeleteFunc(slices.Clone(below), func(cell string) bool { return plain(cell) == "" })
-		if c := t.columns[sku]; (below[c.at] == "" || below[c.at] == c.heading) && !slices.ContainsFunc(words, isFigure) && (len(words) > 1 || t.units >= 0 && plain(below[t.units]) != "") {
-			t.heading, t.width = t.heading+1, max(t.width, len(head[t.heading]))
-			t.headings = append(t.headings, make([]string, t.width-len(t.headings))...)
-			t.findColumns(below)
+	t.findColumns(headings, nil)
+	if t.heading > 0 && t.heading < len(head) && t.continues(head[t.heading]) {
+		t.findColumns(headings, head[t.heading])
+		t.heading++
+	}
+	return t.begin(head[t.heading:])
+}
+
+// continues reports whether a row is a second one of headings, such as places below "Stock".
+func (t *table) continues(row []string) bool {
+	sku, units := t.column(fieldSKU), t.unitsAt()
+	words := slices.DeleteFunc(slices.Clone(row), func(cell string) bool { return plain(cell) == "" })
+	return sku != nil && (cellAt(row, sku.at) == "" || cellAt(row, sku.at) == sku.heading) &&
+		!slices.ContainsFunc(words, isFigure) && (len(words) > 1 || plain(cellAt(row, units)) != "")
+}
+
+// findColumns takes the best column for each field. Headings stand for all cells below them, up to the next one.
+func (t *table) findColumns(headings, below []string) {
+	t.all = make([]*column, max(len(headings), len(below)))
+	best, above := make(map[string]int), ""
+	for at := range t.all {
+		above = cmp.Or(cellAt(headings, at), above)
+		names := []string{cellAt(headings, at)}
+		if second := cellAt(below, at); second != "" && second != above {
+			names = []string{above + " " + second, second, above}
+		}
+		c := &column{heading: short(names[0], 100), at: at, typed: t.typed}
+		for i := 0; i < len(names) && c.field == ""; i++ {
+			c.field, c.rank = t.means(names[i], at)
+		}
+		t.all[at], best[c.field] = c, max(best[c.field], c.rank)
+	}
+	t.columns = slices.Clone(t.all)
+	t.drop(func(c *column) bool { return c.rank < best[c.field] && !c.several() })
+	for _, c := range t.columns { // the German word for a stock and for a warehouse
+		if plain(c.heading) == "lager" && c.rank != rankChosen && slices.ContainsFunc(t.columns, func(o *column) bool { return o != c && o.units() }) {
+			c.field = fieldPlace
 		}
 	}
-	t.numeric = make([]bool, t.width)
-	for at, heading := range t.headings {
-		c := api.ImportColumn{Heading: heading}
-		for _, cells := range head[t.heading:] {
-			if at < len(cells) {
-				c.Example = cmp.Or(c.Example, short(cells[at], 40))
-			}
+}
+
+// begin takes examples from the first rows below the headings, and asks for the columns without which no row can be read.
+func (t *table) begin(first [][]string) error {
+	var names []string
+	for _, c := range t.all {
+		for _, cells := range first {
+			c.example = cmp.Or(c.example, short(cellAt(cells, c.at), 40))
 		}
-		t.Reading.Columns = append(t.Reading.Columns, c)
+		names = append(names, cmp.Or(c.heading, c.example))
 	}
-	if t.keep(func(int) bool { return true }); len(t.columns) > mostMeant {
+	if len(t.columns) > mostMeant {
 		return errorf("has more than %d columns that mean something: leave some out", mostMeant)
 	}
 	for _, chosen := range Columns(t.Chosen["columns"]) {
-		if n := len(slices.DeleteFunc(slices.Clone(t.headings), func(h string) bool { return plain(h) != plain(chosen[1]) })); n > 1 && plain(chosen[1]) != "" {
-			return t.askColumns("has the column "+quoted(chosen[1])+" twice", chosen[0]+"=#NUMBER")
-		} else if n == 0 && chosen[1] != "" && !slices.ContainsFunc(t.columns, func(c column) bool { return chosen[1] == "#"+strconv.Itoa(c.at+1) }) {
-			return t.askColumns("has no column "+quoted(chosen[1])+", only "+short(strings.Join(t.headings, ", "), 300), chosen[0]+"=HEADING")
+		field, heading := chosen[0], chosen[1]
+		switch n := t.named(heading); {
+		case n > 1 && plain(heading) != "":
+			return t.askColumns("has the column "+quoted(heading)+" twice", field+"=#NUMBER")
+		case n == 0 && heading != "" && !slices.ContainsFunc(t.columns, func(c *column) bool { return heading == place(c.at) }):
+			return t.askColumns("has no column "+quoted(heading)+", only "+short(strings.Join(names, ", "), 300), field+"=HEADING")
 		}
 	}
-	if t.column(fieldSKU) < 0 && !t.typed {
-		return t.askColumns("has no column that is known to have SKUs, only "+quoted(strings.Join(head[max(t.heading, 1)-1], ", ")), "sku=HEADING,on_hand=HEADING")
+	if t.column(fieldSKU) == nil {
+		return t.askColumns("has no column that is known to have SKUs, only "+quoted(strings.Join(names, ", ")), "sku=HEADING,on_hand=HEADING")
 	}
 	return nil
 }
 
-// findColumns takes the best column for each field. Headings stand for all cells below them, up to the next one.
-func (t *table) findColumns(below []string) {
-	t.columns, t.units = nil, -1
-	best, above := make(map[string]int), ""
-	for at, heading := range t.headings {
-		above = cmp.Or(heading, above)
-		names := []string{heading}
-		if below != nil && below[at] != "" && below[at] != above {
-			t.headings[at] = above + " " + below[at]
-			names = []string{t.headings[at], below[at], above}
-		}
-		t.headings[at] = short(t.headings[at], 100)
-		for _, name := range names {
-			if field, rank := t.means(name, at); field != "" {
-				t.columns = append(t.columns, column{field: field, heading: cmp.Or(t.headings[at], "#"+strconv.Itoa(at+1)), at: at, rank: rank, typed: t.typed})
-				best[field] = max(best[field], rank)
-				break
-			}
-		}
+// named counts the columns that have a heading.
+func (t *table) named(heading string) int {
+	return len(slices.DeleteFunc(slices.Clone(t.all), func(c *column) bool { return plain(c.heading) != plain(heading) }))
+}
+
+// place names a column whatever its heading is.
+func place(at int) string { return "#" + strconv.Itoa(at+1) }
+
+// cellAt gives a cell of a row that may be too short for it.
+func cellAt(cells []string, at int) string {
+	if at < 0 || at >= len(cells) {
+		return ""
 	}
-	t.columns = slices.DeleteFunc(t.columns, func(c column) bool { return c.rank < best[c.field] && !c.several() })
-	for i, c := range t.columns { // the German word for a stock and for a warehouse
-		if plain(c.heading) == "lager" && c.rank != rankChosen && slices.ContainsFunc(t.columns, func(o column) bool { return o.at != c.at && o.units() }) {
-			t.columns[i].field = fieldPlace
-		}
-	}
-	if i := slices.IndexFunc(t.columns, column.units); i >= 0 {
-		t.units = t.columns[i].at
-	}
+	return cells[at]
 }
 
 // several reports whether other columns for the same field are no doubt.
-func (c column) several() bool {
+func (c *column) several() bool {
 	return slices.Contains([]string{fieldPlace, fieldCondition, fieldReserved, fieldUnsellable}, c.field) || c.units() && c.rank == rankChosen
 }
 
-// column gives the first for a field; -1: there is none.
-func (t *table) column(field string) int {
-	return slices.IndexFunc(t.columns, func(c column) bool { return c.field == field })
+// column gives the first for a field; nil: there is none.
+func (t *table) column(field string) *column {
+	if i := slices.IndexFunc(t.columns, func(c *column) bool { return c.field == field }); i >= 0 {
+		return t.columns[i]
+	}
+	return nil
 }
 
-// some reports whether a column has such a cell.
-func (t *table) some(column int, is func(cell string) bool) bool {
-	return slices.ContainsFunc(t.records, func(r record) bool { return r.cells[column] != "" && is(r.cells[column]) })
+// unitsAt is the place of the first column with units; -1: there is none.
+func (t *table) unitsAt() int { return slices.IndexFunc(t.all, (*column).units) }
+
+// some reports whether the column has such a cell that is not empty.
+func (c *column) some(is func(cell string) bool) bool {
+	return slices.ContainsFunc(c.cells, func(cell string) bool { return cell != "" && is(cell) })
 }
 
-// keep leaves the other columns out, as those that mean nothing.
-func (t *table) keep(which func(column int) bool) {
-	for i := len(t.columns) - 1; i >= 0; i-- {
-		c := &t.Reading.Columns[t.columns[i].at]
-		if c.Field = t.columns[i].field; t.columns[i].rank != rankChosen && !which(i) {
-			c.Field, t.columns = "", slices.Delete(t.columns, i, i+1)
-			for j := range t.records {
-				t.records[j].cells = slices.Delete(t.records[j].cells, i, i+1)
-			}
+// drop leaves columns out, as those that mean nothing, unless they were chosen.
+func (t *table) drop(which func(*column) bool) {
+	for _, c := range t.columns {
+		if c.rank != rankChosen && which(c) {
+			c.field = ""
 		}
 	}
+	t.columns = slices.DeleteFunc(t.columns, func(c *column) bool { return c.field == "" })
+}
+
+// ticks reports whether a column of units has nothing but yes and no.
+func (c *column) ticks() bool {
+	tick := func(cell string) bool { _, wrong := flag(cell); return wrong == "" }
+	return c.units() && c.some(tick) && !c.some(func(cell string) bool { return !tick(cell) })
 }
 
 // settleColumns leaves out the columns that only seemed to mean something, and asks where two may mean the same.
 func (t *table) settleColumns() error {
-	tick := func(cell string) bool { _, wrong := flag(cell); return wrong == "" }
-	ticks := func(i int) bool { // such as "available" beside "stock"
-		return t.columns[i].units() && t.some(i, tick) && !t.some(i, func(cell string) bool { return !tick(cell) })
-	}
-	t.keep(func(i int) bool { return !ticks(i) || t.columns[i].rank > 2 })
-	available, other := t.column(fieldAvailable), max(t.column(fieldOnHand), t.column(fieldStock))
-	if available >= 0 && other >= 0 && ticks(available) && !ticks(other) && t.columns[available].rank != rankChosen && !t.own {
+	t.drop(func(c *column) bool { return c.rank <= 2 && c.ticks() }) // such as "In stock?"
+	available, other := t.column(fieldAvailable), cmp.Or(t.column(fieldOnHand), t.column(fieldStock))
+	if available != nil && other != nil && available.ticks() && !other.ticks() && available.rank != rankChosen && !t.own {
 		yes := 0 // rows in which 1 stands for more; it is no flag, or no right one, where 0 does
-		for _, r := range t.records {
-			if n := figure(r.cells[other], "point"); n != "0" && n != "1" && n != "" {
-				yes += either(figure(r.cells[available], "point") == "1", 1, -len(t.records))
+		for i, cell := range other.cells {
+			if n := figure(cell, "point"); n != "0" && n != "1" && n != "" {
+				yes += either(figure(available.cells[i], "point") == "1", 1, -len(t.records))
 			}
 		}
-		if c := t.columns[available]; yes > 1 && t.column(fieldReserved) < 0 || !t.some(available, isFigure) {
-			t.keep(func(i int) bool { return i != available })
-		} else if t.column(fieldReserved) < 0 {
-			return t.askColumns("has only 0 and 1 in the column "+quoted(c.heading)+", which may be units or yes and no", "available="+c.heading, "available=")
+		if yes > 1 && t.column(fieldReserved) == nil || !available.some(isFigure) {
+			t.drop(func(c *column) bool { return c == available })
+		} else if t.column(fieldReserved) == nil {
+			return t.askColumns("has only 0 and 1 in the column "+quoted(available.heading)+", which may be units or yes and no", "available="+available.heading, "available=")
 		}
 	}
 	available = t.column(fieldAvailable)
-	t.keep(func(i int) bool {
-		switch c := t.columns[i]; c.field {
+	t.drop(func(c *column) bool {
+		switch c.field {
 		case fieldCondition:
-			return t.some(i, func(cell string) bool { return unsellable(cell) || !isFigure(cell) && cell != t.records[0].cells[i] }) || t.Chosen["skip"] != ""
+			return !c.some(func(cell string) bool { return unsellable(cell) || !isFigure(cell) && cell != c.cells[0] }) && t.Chosen["skip"] == ""
 		case "sale_starts_at":
-			return c.rank > 1 || t.some(i, func(cell string) bool { return strings.Contains(cell, ":") })
+			return c.rank == 1 && !c.some(func(cell string) bool { return strings.Contains(cell, ":") })
 		case fieldReserved, fieldUnsellable:
-			return other >= 0 && (available < 0 || c.field == fieldUnsellable) && t.some(i, isFigure)
+			return other == nil || available != nil && c.field == fieldReserved || !c.some(isFigure)
 		}
-		return t.columns[i].field != fieldName || t.column(fieldName) == i
+		return c.field == fieldName && c != t.column(fieldName)
 	})
 	for _, c := range t.columns {
 		var same []string
 		for _, o := range t.columns {
-			if !o.several() && (o.field == c.field || available < 0 && c.field == fieldOnHand && o.field == fieldStock) {
+			if !o.several() && (o.field == c.field || available == nil && c.field == fieldOnHand && o.field == fieldStock) {
 				same = append(same, t.choice(o))
 			}
 		}
@@ -264,11 +292,8 @@ func (t *table) settleColumns() error {
 }
 
 // choice is how the parameter names a column.
-func (t *table) choice(c column) string {
-	if slices.ContainsFunc(t.columns, func(o column) bool { return o.at != c.at && plain(o.heading) == plain(c.heading) }) {
-		c.heading = "#" + strconv.Itoa(c.at+1)
-	}
-	return strings.Replace(c.field, fieldStock, fieldOnHand, 1) + "=" + c.heading
+func (t *table) choice(c *column) string {
+	return strings.Replace(c.field, fieldStock, fieldOnHand, 1) + "=" + either(t.named(c.heading) > 1, place(c.at), c.name())
 }
 
 // askColumns ends the reading with a question. Each answer comes with the first cells that it would take.
@@ -278,7 +303,7 @@ func (t *table) askColumns(reason string, answers ...string) error {
 		var cells []string
 		for _, c := range t.columns {
 			if strings.Contains(answer+",", t.choice(c)+",") {
-				cells = append(cells, t.Reading.Columns[c.at].Example)
+				cells = append(cells, c.example)
 			}
 		}
 		if len(answers) > 1 {

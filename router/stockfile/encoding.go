@@ -101,19 +101,19 @@ func ascii(text string) bool {
 
 // settleEncoding decodes the cells. It asks if a SKU would read differently, unless the SKUs that exist tell. Without a column of them
 // it asks about a heading.
-func (t *table) settleEncoding(sku int) (asked bool) {
+func (t *table) settleEncoding(sku *column) (asked bool) {
 	if t.bytes.known {
 		return false
 	}
 	name, reason, sure := t.encoding()
+	raws := []string{t.bytes.first}
+	if sku != nil {
+		raws = sku.cells
+	}
 	var doubted []string
-	for i := 0; i < max(len(t.records), 1) && len(doubted) < 5 && !sure; i++ {
-		raw := t.bytes.first
-		if sku >= 0 {
-			raw = t.records[i].cells[sku]
-		}
-		if western := decode(codePages[0][0], raw); !ascii(shared.ReplaceAllString(western, "")) || western != decode(name, raw) {
-			doubted = append(doubted, raw)
+	for i := 0; i < len(raws) && len(doubted) < 5 && !sure; i++ {
+		if western := decode(codePages[0][0], raws[i]); !ascii(shared.ReplaceAllString(western, "")) || western != decode(name, raws[i]) {
+			doubted = append(doubted, raws[i])
 		}
 	}
 	p := api.ImportPart{Parameter: "encoding", Value: name, Reason: reason, Asked: doubted != nil}
@@ -134,10 +134,10 @@ func (t *table) settleEncoding(sku int) (asked bool) {
 	} else if p.Asked {
 		p.Value, p.Reason = cmp.Or(append(p.Options, option(name, ""))[0].Value, name), "it is not UTF-8, and reads differently in each encoding"
 	}
-	for i := 0; i < len(t.records) && t.bytes.bad > 0; i++ {
-		for j, raw := range t.records[i].cells {
+	for _, c := range t.columns {
+		for i, raw := range c.cells {
 			if !ascii(raw) {
-				t.records[i].cells[j] = decode(p.Value, raw)
+				c.cells[i] = decode(p.Value, raw)
 			}
 		}
 	}

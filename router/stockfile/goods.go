@@ -15,19 +15,6 @@ import (
 
 const theSum = "the sum of the others"
 
-// labels are the places and conditions of a row.
-func (t *table) labels(r *record) (all []string) {
-	for i, text := range r.cells {
-		if f := t.columns[i].field; text != "" && (f == fieldPlace || f == fieldCondition) {
-			all = append(all, text)
-		}
-	}
-	if r.hidden {
-		all = append(all, "hidden")
-	}
-	return all
-}
-
 // skip leaves out the rows whose place or condition is no stock, and those that a workbook hides.
 func (t *table) skip(rows []Row) {
 	const most = 100
@@ -35,7 +22,7 @@ func (t *table) skip(rows []Row) {
 	p := api.ImportPart{Parameter: "skip", Reason: "rows of places and conditions that are no stock are left out"}
 	units, out, listed := make(map[string]int64), make(map[string]bool), []string{}
 	for i := range rows {
-		for _, label := range t.labels(rows[i].from) {
+		for _, label := range rows[i].from.labels {
 			if _, known := units[label]; !known {
 				usual := label == "hidden" || unsellable(label) || slices.Contains(totals, plain(label))
 				out[label] = usual && !slices.Contains(chosen, "none") || slices.ContainsFunc(chosen, func(s string) bool { return trim(s) == strings.ToLower(label) })
@@ -64,17 +51,13 @@ func (t *table) findSums(rows []Row) {
 	if t.typed || len(rows) < 2 {
 		return
 	}
-	for i := range rows {
-		r := &rows[i]
-		r.from.sum = r.SKU == "" || slices.ContainsFunc(strings.Fields(r.SKU), func(word string) bool { return slices.Contains(totals, plain(word)) })
-	}
 	sums := t.sumPlaces(rows)
 	findRuns(rows, slices.All(rows), sums)
 	findRuns(rows, slices.Backward(rows), sums)
 	p := api.ImportPart{Parameter: "sums", Reason: "a row may add others up", Asked: true}
 	for i := range rows {
 		r := &rows[i]
-		switch named := r.from.sum; {
+		switch named := calledSum(r.SKU); {
 		case r.Units == nil || r.Skipped != "" || !sums[i] && (!named || r.SKU == ""):
 		case sums[i] && named:
 			r.Skipped = theSum
@@ -93,6 +76,11 @@ func (t *table) findSums(rows []Row) {
 	}
 }
 
+// calledSum reports whether a row has no SKU, or a word for sums in it.
+func calledSum(sku string) bool {
+	return sku == "" || slices.ContainsFunc(strings.Fields(sku), func(word string) bool { return slices.Contains(totals, plain(word)) })
+}
+
 // findRuns marks the rows that have as many units as all before them, or as those since the last such row.
 func findRuns(rows []Row, order func(func(int, Row) bool), sums map[int]bool) {
 	var run, all int64
@@ -102,7 +90,7 @@ func findRuns(rows []Row, order func(func(int, Row) bool), sums map[int]bool) {
 		if r.Units == nil || r.Skipped == theSum {
 			continue
 		}
-		named, shape := r.from.sum, shapeOf(r.SKU)
+		named, shape := calledSum(r.SKU), shapeOf(r.SKU)
 		worded := !strings.ContainsAny(r.SKU, "0123456789") || strings.Contains(r.SKU, " ")
 		unlike := worded && *r.Units > 0 && (n > 1 || n == 0 && *r.Units == all) && (shapes&shape == 0 || r.from.filled < min(fewest, 4))
 		if (n > 0 && *r.Units == run || *r.Units == all && shapes != 0) && (named || unlike) || sums[i] {
@@ -128,9 +116,9 @@ func shapeOf(name string) uint64 {
 func (t *table) sumPlaces(rows []Row) map[int]bool {
 	sums, place := make(map[int]bool), t.column(fieldPlace)
 	all, n, is := make(map[string]int64), make(map[string]int), make(map[string]int) // is, by place: 1 it may be a sum, -1 it is none
-	for pass := 0; pass < 3 && place >= 0; pass++ {
+	for pass := 0; pass < 3 && place != nil; pass++ {
 		for i := range rows {
-			switch r, name := &rows[i], rows[i].from.cells[place]; {
+			switch r, name := &rows[i], place.cells[i]; {
 			case r.Units == nil || r.Skipped == theSum:
 			case pass == 0:
 				all[r.SKU], n[r.SKU] = all[r.SKU]+*r.Units, n[r.SKU]+1
@@ -177,12 +165,12 @@ func (t *table) merge(rows []Row) ([]Row, error) {
 		}
 	}
 	place := t.column(fieldPlace)
-	places := place >= 0 && t.some(place, func(string) bool { return true })
+	places := place != nil && place.some(func(string) bool { return true })
 	if several || places {
 		t.settle(p)
 	}
 	if places && how == "" {
-		return nil, errorf("has a row for each place (column %q). If it has all places of its SKUs they can be added up: choose with locations=all", t.columns[place].heading)
+		return nil, errorf("has a row for each place (column %q). If it has all places of its SKUs they can be added up: choose with locations=all", place.name())
 	}
 	return slices.DeleteFunc(rows, func(r Row) bool { return r.Lines == nil }), nil
 }

@@ -31,7 +31,7 @@ func (t *table) readJSON(text string) error {
 		}
 		return errorf("is no valid JSON in line %d: it ends too early", 1+strings.Count(trimmed, "\n"))
 	} else if err != nil {
-		number := -1
+		number := 0
 		for line := range strings.SplitSeq(text, "\n") {
 			if number++; len(items) > MaxRows && !t.Large {
 				return errTooLong
@@ -41,10 +41,16 @@ func (t *table) readJSON(text string) error {
 				some = []item{{record: record{wrong: []api.FieldError{wrongJSON(err)}}}}
 			}
 			for _, it := range some {
-				it.line, items = number+1, append(items, it)
+				it.line = number
+				items = append(items, it)
 			}
 		}
 	}
+	return t.addItems(items)
+}
+
+// addItems makes a table of objects, with a column for each name.
+func (t *table) addItems(items []item) error {
 	var names []string
 	places := make(map[string]int)
 	for _, it := range items {
@@ -54,29 +60,32 @@ func (t *table) readJSON(text string) error {
 			}
 		}
 	}
-	cells := func(it item) []string {
-		row := make([]string, len(names))
-		for _, m := range it.members {
-			if at, known := places[strings.ToLower(m[0])]; known {
-				row[at] = m[1]
-			}
-		}
-		return row
-	}
 	t.typed, t.own = true, slices.Contains(names, fieldOnHand) || slices.Contains(names, fieldBooked)
-	err = t.begin(t.head(func(yield func([]string) bool) {
-		_ = yield(slices.Clone(names)) && len(items) > 0 && yield(cells(items[0]))
-	}))
-	for i := 0; i < len(items) && err == nil; i++ {
-		it := &items[i]
-		for _, m := range it.members { // in the API's own form an unknown name is a mistake
-			if at, known := places[strings.ToLower(m[0])]; t.own && (!known || t.Reading.Columns[at].Field == "") && t.Chosen["columns"] == "" {
-				it.wrong = append(it.wrong, api.FieldAt(string(jsontext.Pointer("").AppendToken(m[0])), "is unknown: leave it out"))
+	t.findColumns(names, nil)
+	if t.column(fieldSKU) == nil { // each object lacks it
+		t.columns = append(t.columns, &column{field: fieldSKU, at: -1, typed: true})
+	}
+	rows := func(yield func(record, []string) bool) {
+		for _, it := range items {
+			cells := make([]string, len(names))
+			for _, m := range it.members {
+				at, known := places[strings.ToLower(m[0])]
+				if known {
+					cells[at] = m[1]
+				}
+				if t.own && (!known || t.all[at].field == "") && t.Chosen["columns"] == "" { // in the API's own form that is a mistake
+					it.wrong = append(it.wrong, api.FieldAt(string(jsontext.Pointer("").AppendToken(m[0])), "is unknown: leave it out"))
+				}
+			}
+			if !yield(it.record, cells) {
+				return
 			}
 		}
-		err = t.add(it.record, cells(*it))
 	}
-	return err
+	if err := t.begin(t.head(rows)); err != nil {
+		return err
+	}
+	return t.addAll(rows)
 }
 
 // wrongJSON says where a line is no valid JSON.
@@ -103,7 +112,7 @@ func (t *table) items(text string) (all []item, err error) {
 		}
 		begin := int(d.InputOffset()) - len(value)
 		line, seen = line+strings.Count(text[seen:begin], "\n"), begin
-		found := t.within(text[begin:begin+len(value)], 0)
+		found := t.listed(text[begin : begin+len(value)])
 		for i := range found {
 			if found[i].line = line; len(found) > 1 || value[0] == '[' {
 				found[i].line = len(all) + i + 1
@@ -113,34 +122,41 @@ func (t *table) items(text string) (all []item, err error) {
 	}
 }
 
-// within finds the objects that have a SKU. At the top, and in a list there, every value is meant to be one.
+// listed gives the items of a value at the top. There, and in a list there, every value is meant to be one or to have some.
+func (t *table) listed(top string) (all []item) {
+	values := [][2]string{{"", top}}
+	if top[0] == '[' {
+		values = partsOf(top, either(t.Large, len(top), MaxRows+1))
+	}
+	for _, v := range values {
+		if found := t.within(v[1], 0); found != nil {
+			all = append(all, found...)
+		} else if v[1][0] == '{' {
+			all = append(all, item{members: flat("", v[1], 0)})
+		} else {
+			all = append(all, item{record: record{wrong: []api.FieldError{api.FieldAt("", "must be an object")}}})
+		}
+	}
+	return all
+}
+
+// within finds the outermost objects that have a SKU. One with only a "reference" may be the order whose lines they are.
 func (t *table) within(value string, depth int) (found []item) {
-	own, parts := item{}, partsOf(value, either(t.Large, len(value), MaxRows+1))
+	parts, best := partsOf(value, either(t.Large, len(value), MaxRows+1)), 0
 	for _, p := range parts {
 		if field, rank := t.means(p[0], -2); field == fieldSKU && !strings.ContainsAny(p[1][:1], "{[tf") {
-			if own.members = flat("", parts, 0); rank > 1 {
-				return []item{own}
-			}
+			best = max(best, rank)
 		}
 	}
 	for _, p := range parts {
-		if len(found) > MaxRows && !t.Large {
-			break
-		} else if depth == 0 && value[0] == '[' {
-			found = append(found, t.within(p[1], -1)...)
-		} else if depth < mostDepth && kinds[p[0]] != isObject {
-			found = append(found, t.within(p[1], max(depth, 0)+1)...)
+		if best <= 1 && depth < mostDepth && kinds[p[0]] != isObject && (len(found) <= MaxRows || t.Large) {
+			found = append(found, t.within(p[1], depth+1)...)
 		}
 	}
-	switch {
-	case found != nil || own.members == nil && depth > 0 || depth == 0 && value[0] == '[':
-		return found
-	case value[0] != '{':
-		own.wrong = []api.FieldError{api.FieldAt("", "must be an object")}
-	default:
-		own.members = flat("", parts, 0)
+	if best > 0 && found == nil {
+		return []item{{members: flat("", value, 0)}}
 	}
-	return []item{own}
+	return found
 }
 
 // partsOf gives the names and values in an object, or the values in an array, so many at most. The JSON is valid.
@@ -162,11 +178,11 @@ func partsOf(value string, most int) (parts [][2]string) {
 }
 
 // flat makes cells of the members of an object; null is an empty one. Those of an object in it are named outer.inner.
-func flat(outer string, parts [][2]string, depth int) (members [][2]string) {
-	for _, p := range parts {
+func flat(outer, object string, depth int) (members [][2]string) {
+	for _, p := range partsOf(object, mostFields) {
 		switch value := p[1]; {
 		case value[0] == '{' && kinds[p[0]] != isObject && depth < mostDepth:
-			members = append(members, flat(outer+p[0]+".", partsOf(value, mostFields), depth+1)...)
+			members = append(members, flat(outer+p[0]+".", value, depth+1)...)
 			continue
 		case value == "null":
 			p[1] = ""

@@ -48,9 +48,8 @@ func isFigure(text string) bool { return figure(text, "point") != "" || figure(t
 func (t *table) settleDecimal() {
 	var point, comma, small, leftover bool
 	doubted := ""
-	for i, c := range t.columns {
-		for j := 0; kinds[c.field] == isNumber && j < len(t.records); j++ {
-			text := t.records[j].cells[i]
+	for _, c := range t.columns {
+		for _, text := range either(kinds[c.field] == isNumber, c.cells, nil) {
 			with, other := figure(text, "point"), figure(text, "comma")
 			point, comma = point || other == "" && with != "", comma || with == "" && other != ""
 			small = small || with == other && with != "" && with != "0" && len(with) < 4 && c.units()

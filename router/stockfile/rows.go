@@ -35,12 +35,12 @@ func (t *table) makeRows() error {
 		return errorf("has no rows below its headings")
 	}
 	garbled := t.settleEncoding(t.column(fieldSKU))
-	t.own = t.own || t.column(fieldBooked) >= 0
-	for j, sku := 0, t.column(fieldSKU); j < len(t.records); j++ {
-		r := &t.records[j]
-		r.literal = t.own || t.typed || clean(r.cells[sku]) != trim(r.cells[sku])
-		for i := range r.cells {
-			r.cells[i] = either(t.typed, trim, clean)(r.cells[i])
+	t.own = t.own || t.column(fieldBooked) != nil
+	for _, c := range t.columns {
+		for i, cell := range c.cells {
+			if c.cells[i] = either(t.typed, trim, clean)(cell); c.field == fieldSKU {
+				t.records[i].literal = t.own || c.cells[i] != trim(cell)
+			}
 		}
 	}
 	t.misfits()
@@ -49,12 +49,9 @@ func (t *table) makeRows() error {
 	}
 	t.settleDecimal()
 	t.settleDates()
-	if t.column(fieldSKU) < 0 { // each object lacks it
-		t.columns = append(t.columns, column{field: fieldSKU, typed: true})
-	}
 	rows := make([]Row, len(t.records))
 	for i := range rows {
-		if rows[i] = t.convert(&t.records[i]); garbled && !ascii(rows[i].SKU) {
+		if rows[i] = t.convert(i); garbled && !ascii(rows[i].SKU) {
 			rows[i].Errors = []api.FieldError{rows[i].fault("is " + quoted(rows[i].SKU) + ", or something else in another encoding: choose with encoding=NAME")}
 		}
 	}
@@ -81,18 +78,21 @@ func (r *Row) fault(wrong string) api.FieldError {
 func (r *Row) refuse(wrong string) { r.Errors = append(r.Errors, r.fault(wrong)) }
 
 // convert reads the cells of a record.
-func (t *table) convert(r *record) Row {
+func (t *table) convert(i int) Row {
+	r := &t.records[i]
 	row := Row{Lines: []int{r.line}, from: r, columns: t.columns}
 	units := make(map[string]*int64, 4)
 	var fields []string
-	for i, text := range r.cells {
-		c := t.columns[i]
+	for _, c := range t.columns {
+		text := c.cells[i]
 		value, wrong := t.value(c, text)
 		switch {
 		case c.field == fieldSKU && text != "":
 			row.SKU = norm.NFC.String(visible(strings.TrimPrefix(text, stored)))
 			wrong = cmp.Or(wrong, either(t.typed, "", doubt(text, r.literal)))
-		case text == "" || wrong != "" || c.field == fieldPlace || c.field == fieldCondition:
+		case text == "" || wrong != "":
+		case c.field == fieldPlace || c.field == fieldCondition:
+			r.labels = append(r.labels, text)
 		case c.field == fieldName:
 			row.Name = short(visible(text), longestName)
 		case c.field == "metadata":
@@ -125,7 +125,7 @@ func (t *table) convert(r *record) Row {
 }
 
 // value gives a cell as JSON, or says what is wrong with it.
-func (t *table) value(c column, text string) (value, wrong string) {
+func (t *table) value(c *column, text string) (value, wrong string) {
 	switch kind := kinds[c.field]; {
 	case text == "":
 	case text == uncalculated:

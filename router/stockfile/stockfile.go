@@ -59,7 +59,7 @@ type Row struct {
 	metadata string
 	was      *int64 // in the house before the count
 	withheld int64  // of Units, as safety stock
-	columns  []column
+	columns  []*column
 }
 
 // Error says why nothing of a file can be read. It goes on after the words "the file".
@@ -81,6 +81,9 @@ func Read(r io.Reader, o Options) (*File, error) {
 	}
 	if err == nil {
 		err = t.makeRows()
+	}
+	for _, c := range t.all {
+		t.Reading.Columns = append(t.Reading.Columns, api.ImportColumn{Heading: c.heading, Field: c.field, Example: c.example})
 	}
 	return &t.File, err
 }
@@ -110,7 +113,7 @@ func option(value, result string) api.ImportOption {
 func (r *Row) Named(errs []api.FieldError) []api.FieldError {
 	for i := range errs {
 		field, _, _ := strings.Cut(strings.TrimPrefix(*errs[i].Pointer, "/"), "/")
-		if j := slices.IndexFunc(r.columns, func(c column) bool { return c.apiName() == field }); j >= 0 {
+		if j := slices.IndexFunc(r.columns, func(c *column) bool { return c.apiName() == field }); j >= 0 {
 			errs[i].Column = r.columns[j].fault("").Column
 		}
 	}
@@ -149,7 +152,7 @@ func (r *Row) Finished(b []byte, counts bool) []byte {
 
 // WithoutUnits says that there can be no new SKU, and no delivery.
 func (r *Row) WithoutUnits() api.FieldError {
-	if i := slices.IndexFunc(r.columns, column.units); i >= 0 {
+	if i := slices.IndexFunc(r.columns, (*column).units); i >= 0 {
 		return r.columns[i].fault("has no number, but needs one")
 	}
 	return r.Lacks(fieldOnHand, "is missing: if a column has the units, choose with columns=on_hand=HEADING")
@@ -157,14 +160,14 @@ func (r *Row) WithoutUnits() api.FieldError {
 
 // Lacks says something of a field for which the file has no column.
 func (r *Row) Lacks(field, detail string) api.FieldError {
-	return column{field: field, heading: field, typed: r.columns[0].typed}.fault(detail)
+	return (&column{field: field, heading: field, typed: r.columns[0].typed}).fault(detail)
 }
 
 // Uncounted says why the numbers of a row are no count; nil: they are one, or it has none.
 func (r *Row) Uncounted() *api.FieldError {
-	i := slices.IndexFunc(r.columns, column.units)
-	if i < 0 || slices.ContainsFunc(r.columns, func(c column) bool { return c.field == fieldOnHand || c.field == fieldCounted }) {
+	i := slices.IndexFunc(r.columns, (*column).units)
+	if i < 0 || slices.ContainsFunc(r.columns, func(c *column) bool { return c.field == fieldOnHand || c.field == fieldCounted }) {
 		return nil
 	}
-	return new(r.columns[i].fault("may be what is for sale, and not all that is in the house: if it is a count, choose with columns=on_hand=" + r.columns[i].heading))
+	return new(r.columns[i].fault("may be what is for sale, and not all that is in the house: if it is a count, choose with columns=on_hand=" + r.columns[i].name()))
 }

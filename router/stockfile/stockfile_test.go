@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -219,6 +220,21 @@ func TestJSON(t *testing.T) {
 	})
 }
 
+// TestLinesOfJSON: a line that is broken does not change the numbers of the others.
+func TestLinesOfJSON(t *testing.T) {
+	f, err := read("{\"sku\":\"A\",\"on_hand\":5}\n{\"sku\n\n{\"sku\":\"B\",\"on_hand\":6}\n", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var lines []int
+	for _, r := range f.Rows {
+		lines = append(lines, r.Lines...)
+	}
+	if !slices.Equal(lines, []int{1, 2, 4}) {
+		t.Error(lines)
+	}
+}
+
 // TestCodePages: a SKU is read as it was written, or asked about.
 func TestCodePages(t *testing.T) {
 	in := func(name, sku string) string {
@@ -365,8 +381,8 @@ func TestLarge(t *testing.T) {
 	}
 }
 
-// aSKU makes names as shops have them.
-var aSKU = rapid.StringMatching(`[A-Za-zäöüÉß0-9][A-Za-z0-9äöü ._:/#|();"-]{0,20}[A-Za-z0-9)]`)
+// aSKU makes names as shops have them, but for those that are refused as no SKUs, such as 100.0.
+var aSKU = rapid.StringMatching(`[A-Za-zäöüÉß0-9][A-Za-z0-9äöü ._:/#|();"-]{0,20}[A-Za-z0-9)]`).Filter(func(sku string) bool { return doubt(sku, false) == "" })
 
 // TestAnyDialect writes tables in the ways that people's programs do, and gets them back.
 func TestAnyDialect(t *testing.T) {

@@ -22,30 +22,28 @@ type table struct {
 	separator string // "": it is no text, so that each cell has its place
 	typed     bool   // it comes from JSON, where nobody adds totals
 	own       bool   // Stockade has written it, or there it has the names of the API
-	hidden    bool   // the row that is being added
 
-	heading, width int // the last line of the headings, and their cells
-	units          int // the place of the first column with units; -1: there is none
-	headings       []string
-	numeric        []bool // by place: the column means nothing, and has numbers
-	columns        []column
-	records        []record
+	heading int       // the last line of the headings; 0: there is none
+	all     []*column // by place; nil until the headings are known
+	columns []*column // those that mean something, with their cells
+	records []record
 
 	decimal, dates api.ImportPart
 	zone           *time.Location
 }
 
-// record is a row of the file.
+// record is what is known of a row of the file, beside its cells.
 type record struct {
 	line          int
-	cells         []string // by column
 	width, filled int      // of all its cells; width is negative if it has more than there are headings, and they are not empty
 	others        uint64   // stands for all cells but those with units
-	hidden        bool
-	sum           bool // it has no SKU, or a word for sums in it
-	literal       bool // its SKU is marked as a text
+	labels        []string // its places and conditions, and whether a workbook hides it
+	literal       bool     // its SKU is marked as a text
 	wrong         []api.FieldError
 }
+
+// source gives the rows of a text, of a sheet or of JSON, each with all its cells.
+type source = iter.Seq2[record, []string]
 
 // headingWithin is how many rows may be above the one with the headings: titles, dates, notes.
 const headingWithin = 50
@@ -54,11 +52,11 @@ const headingWithin = 50
 const mostColumns, mostMeant = 2000, 64
 
 // head gives the first rows, to find the headings in.
-func (t *table) head(rows iter.Seq[[]string]) (head [][]string) {
+func (t *table) head(rows source) (head [][]string) {
 	name, _, _ := t.encoding()
 	t.bytes.first = ""
 	chosen, _ := strconv.Atoi(t.Chosen["heading"])
-	for cells := range rows {
+	for _, cells := range rows {
 		cells = cells[:min(len(cells), mostColumns)]
 		for i := range cells {
 			t.bytes.first = cmp.Or(t.bytes.first, either(ascii(cells[i]), "", cells[i]))
@@ -71,18 +69,17 @@ func (t *table) head(rows iter.Seq[[]string]) (head [][]string) {
 	return head
 }
 
-// addAll adds the rows below the headings, unless there is an error already.
-func (t *table) addAll(rows iter.Seq[[]string], err error) error {
-	line := 0
-	for cells := range rows {
-		if line++; err == nil && line > t.heading {
-			err = t.add(record{line: line}, cells)
+// addAll adds the rows below the headings.
+func (t *table) addAll(rows source) error {
+	for r, cells := range rows {
+		if r.line <= t.heading {
+			continue
 		}
-		if err != nil {
-			break
+		if err := t.add(r, cells); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 var errTooLong = errorf("has more than %d rows: stockade sku import sends such a file in parts", MaxRows)
@@ -91,39 +88,36 @@ var seed = maphash.MakeSeed()
 
 // add keeps a row, unless it has nothing, or the headings once more as on each page of a report.
 func (t *table) add(r record, cells []string) error {
-	r.cells, r.width, r.hidden = make([]string, len(t.columns)), len(cells), t.hidden
-	headings, next := 0, 0
+	r.width = len(cells)
 	for at, cell := range cells {
-		var c *column
-		if next < len(t.columns) && t.columns[next].at == at {
-			c, r.cells[next] = &t.columns[next], strings.Clone(t.columns[next].pick(cell))
-			if next++; t.heading > 0 && strings.TrimSpace(cell) == c.heading {
-				headings++
-			}
-		}
-		switch {
-		case strings.TrimSpace(cell) == "":
+		if strings.TrimSpace(cell) == "" {
 			continue
-		case at >= t.width:
-			r.width = -len(cells)
-		case c == nil:
-			t.numeric[at] = t.numeric[at] || len(cell) < 20 && isFigure(cell)
 		}
-		if r.filled++; c == nil || !c.units() {
+		if r.filled++; at >= len(t.all) {
+			r.width = -len(cells)
+		} else if c := t.all[at]; c.field == "" {
+			c.numeric = c.numeric || len(cell) < 20 && isFigure(cell)
+		}
+		if at >= len(t.all) || !t.all[at].units() {
 			r.others += maphash.String(seed, cell) * uint64(2*at+1)
 		}
 	}
-	ruler := !slices.ContainsFunc(r.cells, func(cell string) bool { return strings.Trim(cell, "-=+_ ") != "" })
-	if r.wrong == nil && (ruler && !t.typed || headings == len(t.columns)) {
+	written := func(c *column) bool { return strings.Trim(c.pick(cells), "-=+_ ") != "" } // and no ruler
+	noHeading := func(c *column) bool { return c.heading == "" || strings.TrimSpace(c.pick(cells)) != c.heading }
+	switch {
+	case t.typed:
+	case !slices.ContainsFunc(t.columns, written) || !slices.ContainsFunc(t.columns, noHeading):
 		return nil
-	}
-	if sku := t.column(fieldSKU); headings > 0 && !t.typed && strings.TrimSpace(r.cells[sku]) == t.columns[sku].heading && !slices.ContainsFunc(cells, isFigure) {
+	case !noHeading(t.column(fieldSKU)) && !slices.ContainsFunc(cells, isFigure):
 		return errorf("has a second table from line %d on, with other headings: save each as a file of its own", r.line)
 	}
 	if len(t.records) == MaxRows && !t.Large {
 		return errTooLong
 	}
 	t.records = append(t.records, r)
+	for _, c := range t.columns {
+		c.cells = append(c.cells, strings.Clone(c.pick(cells)))
+	}
 	return nil
 }
 
@@ -131,19 +125,20 @@ func (t *table) add(r record, cells []string) error {
 // too many or left out, and only if no other number can have slipped into the place of the units.
 func (t *table) misfits() {
 	alike := !slices.ContainsFunc(t.records, func(r record) bool { return r.width != t.records[0].width })
+	width, units := len(t.all), t.unitsAt()
+	numbers := func(from, to int) bool {
+		return slices.ContainsFunc(t.all[min(max(from, 0), width):min(max(to, 0), width)], func(c *column) bool { return c.numeric })
+	}
 	for i := range t.records {
 		r := &t.records[i]
-		more := r.width - t.width
-		numbers := func(from, to int) bool {
-			return slices.Contains(t.numeric[min(max(from, 0), t.width):min(max(to, 0), t.width)], true)
-		}
-		before, after := t.separator == "comma" && numbers(t.units-1, t.units), numbers(t.units+1, t.units+1+max(more, -more))
+		more := r.width - width
+		before, after := t.separator == "comma" && numbers(units-1, units), numbers(units+1, units+1+max(more, -more))
 		switch {
 		case t.separator == "" || more == 0:
 		case more > 0 && (!before && !after || alike && before != after):
-		case more < 0 && r.width > max(t.units, 0) && !after:
+		case more < 0 && r.width > max(units, 0) && !after:
 		default:
-			r.wrong = []api.FieldError{api.FieldAt("", "has "+strconv.Itoa(max(r.width, -r.width))+either(r.width == 1, " cell", " cells")+", but there are "+strconv.Itoa(t.width)+
+			r.wrong = []api.FieldError{api.FieldAt("", "has "+strconv.Itoa(max(r.width, -r.width))+either(r.width == 1, " cell", " cells")+", but there are "+strconv.Itoa(width)+
 				" headings: put a text that has the separator into quotes, and leave no cell out")}
 		}
 	}
@@ -154,9 +149,9 @@ const stored = "\x00"
 
 func shown(cell string) string { text, _, _ := strings.Cut(cell, stored); return text }
 
-// pick gives the text of a cell that counts in the column. What is stored begins with the zero.
-func (c *column) pick(cell string) string {
-	text, value, both := strings.Cut(cell, stored)
+// pick gives the column's cell of a row, by the text that counts there. What is stored begins with the zero.
+func (c *column) pick(cells []string) string {
+	text, value, both := strings.Cut(cellAt(cells, c.at), stored)
 	if both && (kinds[c.field] != isText || c.field == fieldSKU && !c.typed && !isFigure(value)) {
 		return stored + value
 	}

@@ -2,9 +2,9 @@ package stockfile
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"io"
-	"iter"
 	"regexp"
 	"slices"
 	"strings"
@@ -86,11 +86,11 @@ func (t *table) readText(in *bufio.Reader) error {
 		}
 	}
 	t.separator = t.settle(p).Value
-	err := t.begin(t.head(x.with(t.separator).rows(t)))
-	if x.separator = x.with(t.separator).separator; err != nil && t.settleEncoding(-1) {
-		return errorf("has headings that are not UTF-8, and read differently in each encoding: choose with encoding=NAME")
+	x.separator = cmp.Or(separators[t.separator], t.separator)
+	if err := t.findHeadings(t.head(x.with(t.separator).rows(t))); err != nil {
+		return either(t.settleEncoding(nil), errorf("has headings that are not UTF-8, and read differently in each encoding: choose with encoding=NAME"), err)
 	}
-	return errors.Join(t.addAll(x.rows(t), err), x.err)
+	return errors.Join(t.addAll(x.rows(t)), x.err)
 }
 
 // ErrOneLine is a text without line ends.
@@ -101,24 +101,21 @@ var bracketed = regexp.MustCompile(`^\[\pL`)
 
 // with is what was read so far, with a separator.
 func (x *text) with(name string) *text {
-	if s, named := separators[name]; named {
-		name = s
-	}
-	return &text{ahead: x.ahead, separator: name, quote: x.quote}
+	return &text{ahead: x.ahead, separator: cmp.Or(separators[name], name), quote: x.quote}
 }
 
 // rows are those that a spreadsheet would show: one for each record, whatever is in its cells.
-func (x *text) rows(t *table) iter.Seq[[]string] {
-	return func(yield func([]string) bool) {
+func (x *text) rows(t *table) source {
+	return func(yield func(record, []string) bool) {
 		for line := 1; x.ahead != ""; line++ {
 			cells, rest := x.split(x.ahead, false)
-			if t.width > 0 && line > t.heading {
+			if len(t.all) > 0 && line > t.heading {
 				cells, rest = x.fitted(t, cells, rest)
 			}
 			if x.ahead = rest; x.in != nil && len(rest) < longestRow {
 				x.fill(&t.bytes)
 			}
-			if !yield(cells) {
+			if !yield(record{line: line}, cells) {
 				return
 			}
 		}
@@ -131,13 +128,13 @@ func (x *text) fitted(t *table, cells []string, rest string) ([]string, string) 
 	first, _, several := strings.Cut(row, "\n")
 	if several && !slices.ContainsFunc(strings.Split(row, "\n"), func(line string) bool { // each line is a row of its own
 		own, _ := x.split(line, false)
-		return line != "" && (len(own) != t.width || t.units < 0 || !isFigure(own[t.units]))
+		return line != "" && (len(own) != len(t.all) || !isFigure(cellAt(own, t.unitsAt())))
 	}) {
 		cells, _ = x.split(first, false)
 		return cells, x.ahead[len(first)+1:]
 	}
-	if len(cells) != t.width && strings.IndexByte(row, x.quote) >= 0 {
-		if loose, _ := x.split(row, true); len(loose) == t.width {
+	if len(cells) != len(t.all) && strings.IndexByte(row, x.quote) >= 0 {
+		if loose, _ := x.split(row, true); len(loose) == len(t.all) {
 			return loose, rest
 		}
 	}

@@ -54,9 +54,9 @@ var (
 func (t *table) settleDates() {
 	var dayFirst, monthFirst bool
 	var doubted []string
-	for i, c := range t.columns {
-		for j := 0; kinds[c.field] == isTime && j < len(t.records); j++ {
-			if m := dated.FindStringSubmatch(t.records[j].cells[i]); m != nil && len(m[1]) < 4 && m[2] != "." {
+	for _, c := range t.columns {
+		for _, text := range either(kinds[c.field] == isTime, c.cells, nil) {
+			if m := dated.FindStringSubmatch(text); m != nil && len(m[1]) < 4 && m[2] != "." {
 				first, _ := strconv.Atoi(m[1])
 				second, _ := strconv.Atoi(m[3])
 				if dayFirst, monthFirst = dayFirst || first > 12, monthFirst || second > 12; doubted == nil || first != second {

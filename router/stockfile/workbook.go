@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"io"
-	"iter"
 	"regexp"
 	"slices"
 	"strconv"
@@ -55,7 +54,10 @@ func (t *table) readWorkbook(in io.Reader) error {
 			continue
 		}
 		s := &table{Options: t.Options, bytes: evidence{known: true}}
-		wrong := s.addAll(book.rows(name, s), s.begin(s.head(book.rows(name, s))))
+		wrong := s.findHeadings(s.head(book.rows(name, s)))
+		if wrong == nil {
+			wrong = s.addAll(book.rows(name, s))
+		}
 		goods := s.goods()
 		p.Options[len(p.Options)-1].Result = strconv.Itoa(len(goods)) + " SKUs with units"
 		for sku := range goods {
@@ -80,10 +82,10 @@ func (t *table) readWorkbook(in io.Reader) error {
 
 // goods are the SKUs of a sheet that have a number of units.
 func (t *table) goods() map[string]bool {
-	all, sku, units := make(map[string]bool), t.column(fieldSKU), slices.IndexFunc(t.columns, column.units)
-	for _, r := range t.records {
-		if units >= 0 && (isFigure(r.cells[units]) || r.cells[units] == uncalculated) {
-			all[r.cells[sku]] = true
+	all, units := make(map[string]bool), slices.IndexFunc(t.columns, (*column).units)
+	for i := 0; i < len(t.records) && units >= 0; i++ {
+		if cell := t.columns[units].cells[i]; isFigure(cell) || cell == uncalculated {
+			all[t.column(fieldSKU).cells[i]] = true
 		}
 	}
 	return all
@@ -116,8 +118,8 @@ func prepared(file *excelize.File) *workbook {
 }
 
 // rows reads a sheet twice at the same time: as it is stored, for numbers are exact there, and as it is shown.
-func (b *workbook) rows(sheet string, t *table) iter.Seq[[]string] {
-	return func(yield func([]string) bool) {
+func (b *workbook) rows(sheet string, t *table) source {
+	return func(yield func(record, []string) bool) {
 		values, err := b.Rows(sheet)
 		looks, failed := b.Rows(sheet)
 		if b.err = errors.Join(b.err, err, failed); b.err != nil {
@@ -126,11 +128,12 @@ func (b *workbook) rows(sheet string, t *table) iter.Seq[[]string] {
 		defer func() { b.err = errors.Join(b.err, values.Error(), values.Close(), looks.Close()) }()
 		hidden, merged := make(map[int]bool), b.merged(sheet, t)
 		for line := 1; values.Next() && looks.Next(); line++ {
-			t.hidden = values.GetRowOpts().Hidden
+			r := record{line: line, labels: either(values.GetRowOpts().Hidden, []string{"hidden"}, nil)}
 			cells, err := values.Columns(excelize.Options{RawCellValue: true})
 			texts, failed := looks.Columns()
-			for i, text := range append(texts, make([]string, len(cells))...)[:len(cells)] {
-				if _, known := hidden[i]; !known && b.hides && t.width == 0 {
+			for i := range cells {
+				text := cellAt(texts, i)
+				if _, known := hidden[i]; !known && b.hides && len(t.all) == 0 {
 					letters, _ := excelize.ColumnNumberToName(i + 1)
 					visible, err := b.GetColVisible(sheet, letters)
 					hidden[i] = err == nil && !visible
@@ -139,10 +142,10 @@ func (b *workbook) rows(sheet string, t *table) iter.Seq[[]string] {
 					cells[i] = text + " (hidden)"
 				}
 			}
-			if sku, ok := merged[line]; ok && t.columns[t.column(fieldSKU)].at < len(cells) {
-				cells[t.columns[t.column(fieldSKU)].at] = sku
+			if sku, ok := merged[line]; ok && t.column(fieldSKU).at < len(cells) {
+				cells[t.column(fieldSKU).at] = sku
 			}
-			if b.err = errors.Join(b.err, err, failed); b.err != nil || !yield(cells) {
+			if b.err = errors.Join(b.err, err, failed); b.err != nil || !yield(r, cells) {
 				return
 			}
 		}
@@ -152,14 +155,14 @@ func (b *workbook) rows(sheet string, t *table) iter.Seq[[]string] {
 // merged gives, by line, the SKUs whose cells span several rows.
 func (b *workbook) merged(sheet string, t *table) map[int]string {
 	all, sku := make(map[int]string), t.column(fieldSKU)
-	if !b.merges || sku < 0 {
+	if !b.merges || sku == nil {
 		return nil
 	}
 	spans, _ := b.GetMergeCells(sheet) // an error comes again
 	for _, span := range spans {
 		column, from, _ := excelize.CellNameToCoordinates(span.GetStartAxis())
 		_, to, _ := excelize.CellNameToCoordinates(span.GetEndAxis())
-		for line := from + 1; line <= min(to, from+mostColumns) && column-1 == t.columns[sku].at; line++ {
+		for line := from + 1; line <= min(to, from+mostColumns) && column-1 == sku.at; line++ {
 			all[line] = span.GetCellValue()
 		}
 	}
