@@ -262,6 +262,7 @@ func (t *table) settleColumns() error {
 		}
 	}
 	available = t.column(fieldAvailable)
+	gross := other != nil && meanings[plain(other.heading)] != fieldAvailable // else it lacks such units already, whatever it was chosen for
 	t.drop(func(c *column) bool {
 		switch c.field {
 		case fieldCondition:
@@ -269,7 +270,7 @@ func (t *table) settleColumns() error {
 		case "sale_starts_at":
 			return c.rank == 1 && !c.some(func(cell string) bool { return strings.Contains(cell, ":") })
 		case fieldReserved, fieldUnsellable:
-			return other == nil || available != nil && c.field == fieldReserved || !c.some(isFigure)
+			return !gross || available != nil && c.field == fieldReserved || !c.some(isFigure)
 		}
 		return c.field == fieldName && c != t.column(fieldName)
 	})

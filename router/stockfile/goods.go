@@ -76,9 +76,10 @@ func (t *table) findSums(rows []Row) {
 	}
 }
 
-// calledSum reports whether a row has no SKU, or a word for sums in it.
+// calledSum reports whether a row has no SKU, a word for sums in it, or that of another result instead.
 func calledSum(sku string) bool {
-	return sku == "" || slices.ContainsFunc(strings.Fields(sku), func(word string) bool { return slices.Contains(totals, plain(word)) })
+	return sku == "" || slices.Contains(averages, plain(sku)) ||
+		slices.ContainsFunc(strings.Fields(sku), func(word string) bool { return slices.Contains(totals, plain(word)) })
 }
 
 // findRuns marks the rows that have as many units as all before them, or as those since the last such row.
@@ -153,8 +154,11 @@ func (t *table) merge(rows []Row) ([]Row, error) {
 		}
 		numbered := slices.DeleteFunc(slices.Clone(all), func(r *Row) bool { return r.Units == nil })
 		wrong := twice(numbered, how, t.Chosen["rows"] != "")
-		if len(numbered) > 1 && !several {
+		if len(numbered) > 1 && !several || wrong != "" && !p.Asked { // the question shows a SKU that it is about
 			several, p.Options = true, results(numbered)
+		}
+		if wrong != "" {
+			p.Value, p.Reason, p.Asked = "", "a SKU has several rows", true
 		}
 		for _, r := range all {
 			if wrong != "" {
@@ -184,14 +188,14 @@ func results(rows []*Row) []api.ImportOption {
 	return []api.ImportOption{option("add", rows[0].SKU+" has "+strconv.FormatInt(all, 10)), option("first", rows[0].SKU+" has "+strconv.FormatInt(*rows[0].Units, 10))}
 }
 
-// twice says why the rows of a SKU can't become one; "": they can. Places are added up only if something tells their rows apart.
+// twice says why the rows of a SKU can't become one; "": they can. Places are added up only if none is there twice.
 func twice(rows []*Row, how string, chosen bool) string {
 	var lines []string
-	others := make(map[uint64]bool)
+	labels := make(map[string]bool)
 	for _, r := range rows {
-		lines, others[r.from.others] = append(lines, strconv.Itoa(r.Lines[0])), true
+		lines, labels[strings.Join(r.from.labels, "\n")] = append(lines, strconv.Itoa(r.Lines[0])), true
 	}
-	if len(rows) < 2 || chosen || how != "" && len(others) == len(rows) {
+	if len(rows) < 2 || chosen || how != "" && len(labels) == len(rows) {
 		return ""
 	}
 	return "is " + quoted(rows[0].SKU) + " in several rows (" + short(strings.Join(lines, ", "), 60) + "): choose with rows=add or rows=first"

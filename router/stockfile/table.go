@@ -2,7 +2,6 @@ package stockfile
 
 import (
 	"cmp"
-	"hash/maphash"
 	"iter"
 	"slices"
 	"strconv"
@@ -36,7 +35,6 @@ type table struct {
 type record struct {
 	line          int
 	width, filled int      // of all its cells; width is negative if it has more than there are headings, and they are not empty
-	others        uint64   // stands for all cells but those with units
 	labels        []string // its places and conditions, and whether a workbook hides it
 	literal       bool     // its SKU is marked as a text
 	wrong         []api.FieldError
@@ -84,8 +82,6 @@ func (t *table) addAll(rows source) error {
 
 var errTooLong = errorf("has more than %d rows: stockade sku import sends such a file in parts", MaxRows)
 
-var seed = maphash.MakeSeed()
-
 // add keeps a row, unless it has nothing, or the headings once more as on each page of a report.
 func (t *table) add(r record, cells []string) error {
 	r.width = len(cells)
@@ -97,9 +93,6 @@ func (t *table) add(r record, cells []string) error {
 			r.width = -len(cells)
 		} else if c := t.all[at]; c.field == "" {
 			c.numeric = c.numeric || len(cell) < 20 && isFigure(cell)
-		}
-		if at >= len(t.all) || !t.all[at].units() {
-			r.others += maphash.String(seed, cell) * uint64(2*at+1)
 		}
 	}
 	written := func(c *column) bool { return strings.Trim(c.pick(cells), "-=+_ ") != "" } // and no ruler

@@ -102,7 +102,8 @@ var (
 	negated = regexp.MustCompile(`(?i)^(not?|nicht|non)[ _-][^s]`)
 
 	// totals name a row that adds others up.
-	totals = strings.Fields("total totals subtotal grandtotal sum summe zwischensumme gesamt gesamtsumme insgesamt somme soustotal totale totaal totalgeneral totalt razem suma celkem toplam итого 合計 合计")
+	totals   = strings.Fields("total totals subtotal grandtotal sum summe zwischensumme gesamt gesamtsumme insgesamt somme soustotal totale totaal totalgeneral totalt razem suma celkem toplam итого 合計 合计")
+	averages = strings.Fields("average durchschnitt mittelwert moyenne promedio")
 )
 
 func unsellable(label string) bool { return noStock.MatchString(label) && !negated.MatchString(label) }
