@@ -42,6 +42,9 @@ func TestEveryWorkload(t *testing.T) {
 
 func runOnce(t *testing.T, cfg *Config) *Result {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("runs by the real clock, and needs a processor: make check")
+	}
 	r, err := Run(t.Context(), *cfg, "test", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -85,7 +88,7 @@ func TestStallIsCharged(t *testing.T) {
 	// The first request waits from 5 ms on. Some 119 became due behind it, and half of
 	// these waited for more than 300 ms.
 	o := r.Operations[0].Outcomes[0]
-	slow := 0.0
+	slow := 1.0
 	for _, p := range o.Curve {
 		if p.Ms <= 300 {
 			slow = 1 - p.Percentile/100
@@ -145,7 +148,7 @@ func TestDeadlinesCountFromWhenRequestsAreDue(t *testing.T) {
 func TestInterruptedRun(t *testing.T) {
 	f := newFakeCluster(t, "")
 	cfg := f.config("hot")
-	cfg.Arrivals, cfg.Rate, cfg.Duration = Constant, 100, time.Hour
+	cfg.Arrivals, cfg.Rate, cfg.Duration, cfg.Timeout = Constant, 100, time.Hour, 30*time.Second
 	ctx, stop := context.WithCancel(t.Context())
 	r, err := Run(ctx, cfg, "test", func(l Live) {
 		if l.Phase == "run" {

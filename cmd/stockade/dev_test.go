@@ -219,6 +219,9 @@ func inOrder(t *testing.T, out string, steps ...string) {
 // TestDev starts dev, pastes the commands of its banner, looks at the stock with the command line, and
 // stops it.
 func TestDev(t *testing.T) {
+	if testing.Short() {
+		t.Skip("doctor wants answers in time, by the real clock: make check")
+	}
 	t.Setenv("TMPDIR", t.TempDir()) // without directories of other runs
 	r := startArgs(t, onFreePorts("dev")...)
 	banner := regexp.MustCompile(`(?m)^  (?:id=|curl ).*$`).FindAllString(r.stdout.String(), -1)
