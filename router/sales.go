@@ -67,8 +67,13 @@ func (r *cluster) SetReturnsFor(ctx context.Context, span time.Duration, look bo
 	if err := r.ChangeCluster(ctx, formation.Change{Op: formation.SetReturns, Returns: keep}); err != nil {
 		return s, err
 	}
-	return s, InParallel(r.selling(), r.selling(), func(shard int) error { // leaders never lower it by themselves
+	// Leaders never lower it by themselves, and one that has not heard of the change raises it again.
+	err = InParallel(r.shards, r.shards, func(shard int) error {
 		_, err := r.propose(ctx, allocator.ShardID(shard), &allocator.KeepReceipts{For: min(keep, allocator.MaxReturnsFor-1)})
 		return err
 	})
+	if err != nil || r.look(ctx).ReturnsForSeconds != s.Seconds {
+		return s, &UnknownOutcome{Reason: shardrpc.ReasonDeadline}
+	}
+	return s, nil
 }

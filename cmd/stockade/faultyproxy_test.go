@@ -163,8 +163,10 @@ func refuse(w http.ResponseWriter, fault string, byProxy bool) {
 	}
 	code := map[string]string{"401": "unauthorized", "429": "rate-limited", "503": "overloaded", "504": "outcome-unknown"}[status]
 	body := fmt.Sprintf(`{"code":%q,"status":%s,"title":"","detail":"a test","type":"","retryable":true}`, code, status)
-	if code == "" || byProxy {
+	if code == "" {
 		body = "<h1>a proxy</h1>"
+	} else if byProxy {
+		body = `{"code":"ServiceUnavailable","message":"a gateway"}`
 	}
 	var number int
 	if _, err := fmt.Sscan(status, &number); err != nil {

@@ -42,6 +42,7 @@ func TestHarmIsTold(t *testing.T) {
 	does(exitOK, "returned for 60 days", "cluster", "status")
 	does(exitOK, "returned for 90 days", "cluster", "set", "returns-for", "90d")
 	does(exitOK, "", "cluster", "set", "returns-for", "30d", "--yes")
+	does(exitOK, "", "cluster", "split", "--yes")
 	does(exitOK, "returned for 30 days", "cluster", "status")
 
 	token = strings.TrimSpace(does(exitOK, "stk_", "token", "make", "boss", "--role", "admin"))

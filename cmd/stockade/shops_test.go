@@ -51,7 +51,7 @@ func TestShops(t *testing.T) {
 			}
 			must(t, http.StatusOK, http.MethodPost, nodes[0].Ops, "/v1/skus/mug/restock", "mugs-"+name, api.RestockRequest{Quantity: int64(orders)})
 			before := mugs()
-			proxy.oneIn(8, "drop", "lose", "twice", "504", "503 for 60", "late 503", "late 503 for 60", "late 429 for 60", "late 408")
+			proxy.oneIn(8, "drop", "lose", "twice", "504", "503 for 60", "late 503", "late 503 for 60", "late 429 for 60", "late 403")
 			s := &shopping{t: t, page: "http://" + at + "/", node: nodes[0].Ops, told: make(map[string]int64)}
 			var buyers sync.WaitGroup
 			var made atomic.Int64
@@ -91,7 +91,7 @@ var (
 	orderOnPage  = regexp.MustCompile(`name="order" value="(.*?)"`)
 	statusOnPage = regexp.MustCompile(`<b>(.*?)</b>`)
 	shopWords    = map[string]string{
-		"It is held for you.": "held", "Paid. Thank you!": "paid", "You have your money back.": "refunded", "That is not to be had. Nothing was paid.": "refused",
+		"It is held for you.": "held", "Paid. Thank you!": "paid", "You have your money back.": "refunded", "It is not to be had. Nothing was paid.": "refused",
 	}
 )
 

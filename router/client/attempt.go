@@ -184,7 +184,7 @@ func (a *answer) judge(n *node) verdict {
 	}
 	v.kind = kindOf(a.status)
 	var p api.Problem
-	if err := json.Unmarshal(a.body, &p); err != nil || p.Code == "" {
+	if err := json.Unmarshal(a.body, &p); err != nil || p.Code == "" || p.Status != a.status {
 		// This was not a node but something in between, such as a proxy: only
 		// the status is known.
 		p = api.Problem{Status: a.status, Code: "http-" + strconv.Itoa(a.status), Detail: fmt.Sprintf("%.200q", a.body)}
@@ -197,7 +197,7 @@ func (a *answer) judge(n *node) verdict {
 // kindOf classifies a status other than success.
 func kindOf(status int) kind {
 	switch {
-	case status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable:
+	case status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable:
 		return notDone
 	case status >= 500:
 		return unknown

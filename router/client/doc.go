@@ -17,9 +17,10 @@
 // Calls retry by the API's contract. A business refusal ends a call at once. If
 // nothing was done for now (a node's 429 or 503, no connection), the request is sent again
 // after the pause that the server asks for. If no node's certificate is trusted,
-// a call ends at once. If the outcome is unknown (504, a proxy's own answer, a
+// a call ends at once. If the outcome is unknown (504, a proxy's 503, a
 // broken connection), it is sent again with the same key until it has a final
-// answer. Retries end with the call's context, or after Config.Timeout if that
+// answer. A proxy's own refusal, such as 403, ends a call, whose outcome is unknown.
+// Retries end with the call's context, or after Config.Timeout if that
 // has no deadline. Their pauses grow and are random, and a budget limits their
 // load.
 //

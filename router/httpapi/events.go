@@ -280,7 +280,7 @@ func (w *eventWriter) appendLate(b []byte, e *events.Event) []byte {
 		returned := allocator.Reservation{ID: e.Reservation.ID, Status: e.Reservation.Status, Lines: e.Reservation.Lines}
 		b, comma = appendReservation(append(b, `"reservation":`...), w.ids, &returned), ","
 	}
-	if len(all.Shipped)+len(all.Returned) > 0 || all.ReadyAt != 0 || e.Kind == allocator.EventExchanged {
+	if len(all.Shipped)+len(all.Returned) > 0 || onlyReceipt(e.Kind) {
 		b = appendDocument(append(append(b, comma...), `"receipt":`...), &api.Receipt{
 			ID: all.ID, Lines: all.Lines, Shipped: all.Shipped, Returned: all.Returned, Backordered: all.Backordered, ReadyAt: all.ReadyAt,
 		})

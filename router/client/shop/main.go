@@ -32,7 +32,8 @@ var (
 		"paid":      "Paid. Thank you!",
 		"refunding": "We are taking it back. Please reload the page.",
 		"refunded":  "You have your money back.",
-		"refused":   "That is not to be had. Nothing was paid.",
+		"kept":      "It is too late to give it back.",
+		"refused":   "It is not to be had. Nothing was paid.",
 	}
 	// buttons are what a buyer can do with an order, and what it is then.
 	buttons = map[string][2]string{"held": {"pay", "paying"}, "paid": {"refund", "refunding"}}
@@ -66,22 +67,29 @@ type shop struct {
 func (s *shop) advance(ctx context.Context, buyerID string, o *order) {
 	var r *api.Reservation
 	var err error
-	switch o.Status {
-	case "ordering":
+	refused := "refused"
+	if o.Status == "ordering" {
 		if r, err = s.stockade.Reserve(ctx, o.Key, api.ReserveRequest{Lines: o.Lines, BuyerID: buyerID, TTLSeconds: 1800}); err == nil {
 			o.ID, o.Status = r.ID, "held"
+		}
+	}
+	switch o.Status {
+	case "held":
+		if r, err = s.stockade.Reservation(ctx, o.ID); err == nil && r.Status != api.StatusReserved { // its time is over
+			o.Status = refused
 		}
 	case "paying":
 		if _, err = s.stockade.Confirm(ctx, o.ID); err == nil { // take the money after this
 			o.Status = "paid"
 		}
 	case "refunding":
-		if _, err := s.stockade.Return(ctx, "refund-"+o.Key, o.ID, o.Lines...); err == nil {
+		refused = "kept"
+		if _, err = s.stockade.Return(ctx, "refund-"+o.Key, o.ID, o.Lines...); err == nil {
 			o.Status = "refunded"
 		}
 	}
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Final && slices.Contains([]int{400, 404, 409, 410}, e.Problem.Status) {
-		o.Status = "refused"
+		o.Status = refused
 	}
 }
 

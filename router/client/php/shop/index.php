@@ -18,7 +18,8 @@ const WORDS = [
     'paid' => 'Paid. Thank you!',
     'refunding' => 'We are taking it back. Please reload the page.',
     'refunded' => 'You have your money back.',
-    'refused' => 'That is not to be had. Nothing was paid.',
+    'kept' => 'It is too late to give it back.',
+    'refused' => 'It is not to be had. Nothing was paid.',
 ];
 /** What a buyer can do with an order, and what it is then. */
 const BUTTONS = ['held' => ['pay', 'paying'], 'paid' => ['refund', 'refunding']];
@@ -30,6 +31,11 @@ function advance(Stockade $stockade, string $buyer, string $key, array &$order):
         if ($order['status'] === 'ordering') {
             $held = $stockade->reserve(lines: $order['lines'], buyer_id: $buyer, ttl_seconds: 1800, key: $key);
             [$order['id'], $order['status']] = [$held['id'], 'held'];
+        }
+        if ($order['status'] === 'held') {
+            if ($stockade->getReservation($order['id'])['status'] !== 'reserved') { // its time is over
+                $order['status'] = 'refused';
+            }
         } elseif ($order['status'] === 'paying') {
             $stockade->confirm($order['id']); // take the money after this
             $order['status'] = 'paid';
@@ -38,9 +44,8 @@ function advance(Stockade $stockade, string $buyer, string $key, array &$order):
             $order['status'] = 'refunded';
         }
     } catch (StockadeError $error) {
-        $refused = !$error->unknown && in_array($error->problem['status'] ?? 0, [400, 404, 409, 410], true);
-        if ($refused && $order['status'] !== 'refunding') {
-            $order['status'] = 'refused';
+        if (!$error->unknown && in_array($error->problem['status'] ?? 0, [400, 404, 409, 410], true)) {
+            $order['status'] = $order['status'] === 'refunding' ? 'kept' : 'refused';
         }
     }
 }

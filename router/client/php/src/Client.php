@@ -115,11 +115,13 @@ abstract class Client
                 return $answer['body'];
             }
             // A proxy may have passed the request on, whatever it says.
-            $ours = is_string($answer['body']['code'] ?? null);
-            $later = in_array($answer['status'], [429, 503], true);
+            $ours = self::problem($answer) !== null;
+            $later = in_array($answer['status'], [408, 429, 503], true);
             $refused = $answer['status'] > 0 && $answer['status'] < 500 && !$later;
             $unknown = $unknown || $method !== 'GET' && !$answer['unsent'] && !($ours && ($later || $refused));
-            if ($ours && $refused && !in_array($answer['status'], [401, 403], true)) { // earlier attempts got the same
+            // Earlier attempts got the same refusal, unless it is about the token, or one has made the reason for it.
+            $same = !in_array($answer['status'], [401, 403], true) && !in_array($method, ['PATCH', 'DELETE'], true);
+            if ($ours && $refused && $same) {
                 $unknown = false;
             }
             $pause = $answer['retryAfter'] * random_int(100, 150) / 100 ?: self::backoff($attempt);
@@ -286,12 +288,25 @@ abstract class Client
     /** @param array{status: int, text: string, body: mixed, ...} $answer */
     private static function error(array $answer, bool $unknown, ?string $key): StockadeError
     {
-        $problem = isset($answer['body']['code']) ? $answer['body'] : null;
+        $problem = self::problem($answer);
         $reason = ($answer['status'] ? "status $answer[status]: " : '') . substr($answer['text'], 0, 200);
         if ($problem) {
             $reason = "$problem[code]: $problem[detail]";
         }
         return new StockadeError($reason, $problem, $unknown, $key, $answer['id'] ?? null);
+    }
+
+    /**
+     * The body of an answer, if it is a problem of Stockade's.
+     *
+     * @param array{status: int, body: mixed, ...} $answer
+     * @return array<string, mixed>|null
+     */
+    private static function problem(array $answer): ?array
+    {
+        $body = $answer['body'];
+        $ours = is_string($body['code'] ?? null) && is_string($body['detail'] ?? null);
+        return $ours && ($body['status'] ?? 0) === $answer['status'] ? $body : null;
     }
 
     private static function backoff(int $attempt): float

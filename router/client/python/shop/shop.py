@@ -7,6 +7,7 @@ import secrets
 import sys
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from threading import Lock
 from urllib.parse import parse_qsl
 
 from stockade import CartLine, Stockade, StockadeError, new_key
@@ -19,7 +20,8 @@ WORDS = {
     "paid": "Paid. Thank you!",
     "refunding": "We are taking it back. Please reload the page.",
     "refunded": "You have your money back.",
-    "refused": "That is not to be had. Nothing was paid.",
+    "kept": "It is too late to give it back.",
+    "refused": "It is not to be had. Nothing was paid.",
 }
 BUTTONS = {"held": ("pay", "paying"), "paid": ("refund", "refunding")}  # what a buyer can do with an order, and what it is then
 
@@ -32,7 +34,8 @@ class Order:
 
 
 stockade = Stockade(os.environ.get("STOCKADE_URL", "http://127.0.0.1:8400"))
-buyers: dict[str, dict[str, Order]] = {}  # yours are in your database, before any call is made for them
+# The orders of each buyer; yours are in your database, before any call is made for them. Without the lock a late answer would set one back.
+buyers: dict[str, tuple[dict[str, Order], Lock]] = {}
 
 
 def advance(buyer: str, key: str, order: Order) -> None:
@@ -42,6 +45,9 @@ def advance(buyer: str, key: str, order: Order) -> None:
             lines: list[CartLine] = [{"sku": sku, "quantity": n} for sku, n in order.units.items()]
             order.id = stockade.reserve(lines=lines, buyer_id=buyer, ttl_seconds=1800, key=key)["id"]
             order.status = "held"
+        if order.status == "held":
+            if stockade.get_reservation(order.id)["status"] != "reserved":  # its time is over
+                order.status = "refused"
         elif order.status == "paying":
             stockade.confirm(order.id)  # take the money after this
             order.status = "paid"
@@ -49,9 +55,8 @@ def advance(buyer: str, key: str, order: Order) -> None:
             stockade.return_(order.id, lines=[{"sku": sku, "quantity": n} for sku, n in order.units.items()], key=f"refund-{key}")
             order.status = "refunded"
     except StockadeError as error:
-        refused = not error.unknown and error.problem and error.problem["status"] in (400, 404, 409, 410)
-        if refused and order.status != "refunding":
-            order.status = "refused"
+        if not error.unknown and error.problem and error.problem["status"] in (400, 404, 409, 410):
+            order.status = "kept" if order.status == "refunding" else "refused"
 
 
 def note(orders: dict[str, Order], form: dict[str, str]) -> None:
@@ -76,7 +81,7 @@ def page(orders: dict[str, Order]) -> str:
     for sku in PRODUCTS:
         html += f'<p><label><input type="number" name="{sku}" value="0" min="0"> × {sku}, {left(sku)} left</label></p>'
     html += f'<input type="hidden" name="order" value="{new_key()}"><button name="do" value="order">order</button></form><h2>Orders</h2>'
-    for key, order in list(orders.items()):
+    for key, order in orders.items():
         html += '<form method="post"><p>' + ", ".join(f"{n} × {sku}" for sku, n in order.units.items())
         html += f': <b>{WORDS[order.status]}</b><input type="hidden" name="order" value="{key}">'
         if button := BUTTONS.get(order.status):
@@ -91,20 +96,22 @@ class Shop(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         cookie = self.cookie()
-        for key, order in list(buyers[cookie].items()):
-            advance(hashlib.sha256(cookie.encode()).hexdigest(), key, order)
-        self.answer(200, cookie, ("Content-Type", "text/html"), page(buyers[cookie]).encode())
+        orders, lock = buyers.setdefault(cookie, ({}, Lock()))
+        with lock:
+            for key, order in orders.items():
+                advance(hashlib.sha256(cookie.encode()).hexdigest(), key, order)
+            self.answer(200, cookie, ("Content-Type", "text/html"), page(orders).encode())
 
     def do_POST(self) -> None:
         cookie = self.cookie()
-        note(buyers[cookie], dict(parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode())))
+        orders, lock = buyers.setdefault(cookie, ({}, Lock()))
+        with lock:
+            note(orders, dict(parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode())))
         self.answer(303, cookie, ("Location", "/"))
 
     def cookie(self) -> str:
         found = re.search(r"\bbuyer=(\w+)", self.headers.get("Cookie", ""), re.ASCII)
-        cookie = found[1] if found else secrets.token_hex()
-        buyers.setdefault(cookie, {})
-        return cookie
+        return found[1] if found else secrets.token_hex()
 
     def answer(self, status: int, cookie: str, header: tuple[str, str], body: bytes = b"") -> None:
         self.send_response_only(status)

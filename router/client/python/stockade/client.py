@@ -17,6 +17,8 @@ import threading
 import time
 import uuid
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
+from functools import partial
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from typing import TYPE_CHECKING, Any, AsyncIterator, Iterator, Mapping, NamedTuple, Optional, Sequence, Union
 from urllib.parse import quote, urlencode, urlsplit
@@ -100,9 +102,11 @@ class Answer(NamedTuple):
         reason = f"status {self.status}: {self.text[:200]!r}" if self.status else f"no answer from {self.node}: {self.cause!r}"
         try:
             problem = json.loads(self.text)
-            return StockadeError(f"{problem['code']}: {problem['detail']}", problem, unknown, key, self.request_id)
+            if problem["status"] == self.status:
+                return StockadeError(problem["code"] + ": " + problem["detail"], problem, unknown, key, self.request_id)
         except (ValueError, LookupError, TypeError):  # it comes from a proxy, or there is none
-            return StockadeError(reason, None, unknown, key)
+            pass
+        return StockadeError(reason, None, unknown, key)
 
 
 class Connections(threading.local):
@@ -143,11 +147,12 @@ class Client:
             answer = self._exchange(request, max(0.001, min(end - time.monotonic(), ATTEMPT + request.wait, 30)))
             if answer.status // 100 == 2:
                 return json.loads(answer.text) if answer.text else None
-            ours = isinstance(answer.error().code, str)  # a proxy may have passed the request on, whatever it says
-            later = answer.status in (429, 503)
+            ours = answer.error().problem is not None  # a proxy may have passed the request on, whatever it says
+            later = answer.status in (408, 429, 503)
             refused = 0 < answer.status < 500 and not later
             unknown = unknown or request.method != "GET" and not answer.unsent and not (ours and (later or refused))
-            if ours and refused and answer.status not in (401, 403):  # earlier attempts got the same
+            # Earlier attempts got the same refusal, unless it is about the token, or one of them has made the reason for it.
+            if ours and refused and answer.status not in (401, 403) and request.method not in ("PATCH", "DELETE"):
                 unknown = False
             pause = answer.retry_after * random.uniform(1, 1.5) or backoff(attempt)
             if refused or time.monotonic() + pause > end:
@@ -250,14 +255,19 @@ class AsyncClient(Client):
         except asyncio.CancelledError:
             # A thread that runs can't be cancelled, and only it knows the key of what it may get.
             if path in HOLDS and keyed and not given.get("key") and not call.cancel():
-                self._threads.submit(self._give_back, call, request.headers["Idempotency-Key"], given.get("buyer_id"))
+                give_back = partial(self._give_back, request.headers["Idempotency-Key"], given.get("buyer_id"))
+                if call.done():  # a callback would run here, in the event loop
+                    self._threads.submit(give_back, call)
+                else:
+                    call.add_done_callback(give_back)
             raise
 
-    def _give_back(self, call: Future[Any], key: str, buyer: Optional[str]) -> None:
-        """Cancels the reservation that a call makes. If that fails, it ends with its time."""
+    def _give_back(self, key: str, buyer: Optional[str], call: Future[Any]) -> None:
+        """Cancels the reservation that a call has made. If that fails, it ends with its time."""
         error = call.exception()
         if not isinstance(error, StockadeError) or error.unknown:
-            self._insist(compose("POST", "/v1/reservations/cancel", {"idempotency_key": key, **({"buyer_id": buyer} if buyer else {})}))
+            with suppress(StockadeError):
+                self._insist(compose("POST", "/v1/reservations/cancel", {"idempotency_key": key, **({"buyer_id": buyer} if buyer else {})}))
 
     async def _follow(self, method: str, path: str, given: Mapping[str, Any]) -> AsyncIterator[Any]:
         stream = Stream()

@@ -12,14 +12,15 @@ const words = {
   paid: 'Paid. Thank you!',
   refunding: 'We are taking it back. Please reload the page.',
   refunded: 'You have your money back.',
-  refused: 'That is not to be had. Nothing was paid.',
+  kept: 'It is too late to give it back.',
+  refused: 'It is not to be had. Nothing was paid.',
 }
 /** @typedef {{ lines: { sku: string, quantity: number }[], status: keyof typeof words, id: string }} Order */
 /** @type {Record<string, [string, Order['status']]>} what a buyer can do with an order, and what it is then */
 const buttons = { held: ['pay', 'paying'], paid: ['refund', 'refunding'] }
 
 const stockade = new Stockade(process.env.STOCKADE_URL ?? 'http://127.0.0.1:8400')
-/** @type {Map<string, Map<string, Order>>} yours are in your database, before any call is made for them */
+/** @type {Map<string, { orders: Map<string, Order>, turn: Promise<unknown> }>} yours are in your database, before any call is made for them */
 const buyers = new Map()
 
 /**
@@ -32,6 +33,9 @@ const advance = async (buyer, key, order) => {
     if (order.status === 'ordering') {
       order.id = (await stockade.reserve({ lines: order.lines, buyer_id: buyer, ttl_seconds: 1800, key })).id
       order.status = 'held'
+    }
+    if (order.status === 'held') {
+      if ((await stockade.getReservation(order.id)).status !== 'reserved') order.status = 'refused' // its time is over
     } else if (order.status === 'paying') {
       await stockade.confirm(order.id) // take the money after this
       order.status = 'paid'
@@ -42,7 +46,7 @@ const advance = async (buyer, key, order) => {
   } catch (error) {
     if (!(error instanceof StockadeError)) throw error
     const refused = !error.unknown && [400, 404, 409, 410].includes(error.problem?.status ?? 0)
-    if (refused && order.status !== 'refunding') order.status = 'refused'
+    if (refused) order.status = order.status === 'refunding' ? 'kept' : 'refused'
   }
 }
 
@@ -83,16 +87,18 @@ for (const sku of products) {
   })
 }
 const [host, port] = (process.argv[2] ?? '127.0.0.1:8080').split(':')
-createServer(async (request, response) => {
+createServer((request, response) => {
   const cookie = request.headers.cookie?.match(/\bbuyer=([\w-]+)/)?.[1] ?? randomUUID()
-  const orders = buyers.get(cookie) ?? new Map()
-  buyers.set(cookie, orders)
+  const buyer = buyers.get(cookie) ?? { orders: new Map(), turn: Promise.resolve() }
+  buyers.set(cookie, buyer)
   response.setHeader('Set-Cookie', `buyer=${cookie}; HttpOnly; SameSite=Lax`)
-  if (request.method === 'POST') {
-    note(orders, new URLSearchParams(await text(request).catch(() => '')))
-    response.writeHead(303, { Location: '/' }).end()
-    return
-  }
-  for (const [key, order] of orders) await advance(createHash('sha256').update(cookie).digest('hex'), key, order)
-  response.writeHead(200, { 'Content-Type': 'text/html' }).end(await page(orders))
+  // One request of a buyer at a time: else a late answer would set an order back.
+  buyer.turn = buyer.turn.then(async () => {
+    if (request.method === 'POST') {
+      note(buyer.orders, new URLSearchParams(await text(request).catch(() => '')))
+      return response.writeHead(303, { Location: '/' }).end()
+    }
+    for (const [key, order] of buyer.orders) await advance(createHash('sha256').update(cookie).digest('hex'), key, order)
+    return response.writeHead(200, { 'Content-Type': 'text/html' }).end(await page(buyer.orders))
+  })
 }).listen(Number(port), host, () => console.log(`http://${host}:${port}`))
