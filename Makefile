@@ -24,7 +24,8 @@ KILLS   ?= 50
 BENCH    ?= .
 BENCHPKG ?= ./allocator
 
-# How often make bench and bench-peers measure each figure, and for how many seconds.
+# How often make bench, bench-peers and growth measure each figure, and for how many seconds. BEFORE may name another
+# build of the program, which bench PART=hot and growth measure in turns with this one.
 ROUNDS  ?= 5
 SECONDS ?= 3
 
@@ -35,7 +36,7 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 CC ?= cc
 
 .DEFAULT_GOAL := help
-.PHONY: help test check cc deps lint systems model sim chaos soak alerts failover members console manifests test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers rebalance-table build release fmt clean
+.PHONY: help test check cc deps lint systems model sim chaos soak alerts failover members console manifests test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers growth rebalance-table build release fmt clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -158,10 +159,15 @@ fuzz: ## run every fuzz target for FUZZTIME (default 30s)
 	  $(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) "$$(dirname $$file)" || exit 1; \
 	done
 
-PEERS = bench/peers/install.sh && cd bench/peers && TARGETS_ROUNDS=$(ROUNDS) TARGETS_SECONDS=$(SECONDS) $(GO) test -timeout 3h -count 1 -v .
+PEERS = cd bench/peers && TARGETS_ROUNDS=$(ROUNDS) TARGETS_SECONDS=$(SECONDS) TARGETS_BEFORE=$(abspath $(BEFORE)) $(GO) test -timeout 3h -count 1 -v .
 
-bench: ## the figures of docs/performance.md and their targets, beside Redis, PostgreSQL and etcd, which it installs (a quarter of an hour; ROUNDS=2: five minutes); PART=single for one part
+bench: ## the figures of docs/performance.md and their targets, beside Redis, Valkey, PostgreSQL and etcd, which it installs (some four minutes a round); PART=hot for one part
+	@bench/peers/install.sh $(if $(filter hot,$(PART)),redis valkey)
 	@$(PEERS) -run '^TestTargets$$/$(PART)'
+
+growth: ROUNDS = 3
+growth: ## what 3, 6 and 9 machines sell, each a cgroup with a tenth of a processor, and the picture docs/growth.svg (ten minutes; needs root)
+	@export GROWTH_PICTURE=$(abspath docs/growth.svg) && $(PEERS) -run '^TestGrowth$$'
 
 bench-go: ## run the Go benchmarks that match BENCH in BENCHPKG (default: all of ./allocator)
 	@$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem $(BENCHPKG)
@@ -170,6 +176,7 @@ bench-http: ## reservations, refusals or floods (MODE, see bench/http.sh) beside
 	@bench/http.sh
 
 bench-peers: ## what else reserves stock (PostgreSQL, Redis, etcd): clients that die, then rates; installs the servers
+	@bench/peers/install.sh redis etcd postgresql
 	@$(PEERS) -run '^(TestCrash|TestRates)$$'
 
 rebalance-table: ## simulate the planner of transfers, and write the tables of its DESIGN.md

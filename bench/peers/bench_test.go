@@ -2,6 +2,8 @@ package peers
 
 import (
 	"bufio"
+	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -17,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// redis starts Redis for as long as f measures it.
+// redis starts Redis or Valkey for as long as f measures it.
 func (b *bench) redis(which server, f func(addr string)) {
 	b.Helper()
 	s := servers(b, which)
@@ -28,37 +30,82 @@ func (b *bench) redis(which server, f func(addr string)) {
 	f(s.RedisAddr)
 }
 
-// cluster is three nodes of Stockade, each a process.
+// cluster is nodes of Stockade, each a process.
 type cluster struct {
 	*bench
 	*Servers
-	addr string   // of one selling port
-	ops  []string // URLs
+	addr  string   // of the selling port of the first node
+	addrs []string // of those of all
+	ops   []string // URLs
 }
 
-// stockade starts a cluster with default settings except for args while f
-// measures it. It sells from all six shards, unless args say otherwise.
+// stockade starts three nodes with default settings except for args while f measures them.
 func (b *bench) stockade(f func(*cluster), args ...string) {
 	b.Helper()
-	c := &cluster{bench: b, Servers: servers(b, 0)}
+	c := b.cluster(b.builds[0], 3, args...)
 	defer c.Close()
-	ports, err := freePorts(9)
+	c.settle()
+	f(c)
+}
+
+// cluster starts nodes, and waits until they are ready.
+func (b *bench) cluster(of build, nodes int, args ...string) *cluster {
+	b.Helper()
+	c := &cluster{bench: b, Servers: servers(b, 0)}
+	ports, err := freePorts(3 * nodes)
 	b.must(err)
+	var members, ready []string
 	for i := range ports {
 		ports[i] = "127.0.0.1:" + ports[i]
 	}
-	var ready []string
-	for i, name := range []string{"a", "b", "c"} {
-		b.must(c.start(name, exec.Command(filepath.Join(b.programs, "stockade"), append([]string{"node", "--id", name, "--data-dir", filepath.Join(c.dir, "data-"+name),
-			"--initial-cluster", "a=" + ports[0] + ",b=" + ports[1] + ",c=" + ports[2], "--http", ports[3+i], "--ops", ports[6+i], "--stop-timeout", "1s"}, args...)...)))
-		c.ops = append(c.ops, "http://"+ports[6+i])
+	for i := range nodes {
+		members = append(members, nodeName(i)+"="+ports[i])
+	}
+	c.addr, c.addrs = ports[nodes], ports[nodes:2*nodes]
+	for i, ops := range ports[2*nodes:] {
+		name := nodeName(i)
+		b.must(c.start(name, exec.Command(of.program, append([]string{"node", "--id", name, "--data-dir", filepath.Join(c.dir, "data-"+name),
+			"--initial-cluster", strings.Join(members, ","), "--http", c.addrs[i], "--ops", ops, "--stop-timeout", "1s"}, args...)...)))
+		c.ops = append(c.ops, "http://"+ops)
 		ready = append(ready, c.ops[i]+"/readyz")
 	}
 	b.must(c.await(b.Context(), healthy(ready...)))
-	c.addr = ports[3]
 	c.create("demo", 1_000_000_000)
 	c.create("gone", 1)
-	f(c)
+	return c
+}
+
+func nodeName(i int) string { return string(rune('a' + i)) }
+
+// settle waits until the shards are led where they stay: after the first elections most are handed over once. Of three nodes the
+// last leads the first shard then.
+func (c *cluster) settle() {
+	c.Helper()
+	c.must(c.await(c.Context(), func(ctx context.Context) error {
+		var open struct{ Operations []struct{ Kind, Node string } }
+		err := c.get(ctx, "/v1/cluster/operations", &open)
+		if err == nil && len(open.Operations) > 0 {
+			err = fmt.Errorf("the cluster is not done with %v", open.Operations)
+		}
+		return err
+	}))
+}
+
+// get reads a document from the ops port of the first node.
+func (c *cluster) get(ctx context.Context, path string, into any) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.ops[0]+path, http.NoBody)
+	if err != nil {
+		return err
+	}
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", path, res.Status)
+	}
+	return json.NewDecoder(res.Body).Decode(into)
 }
 
 func (c *cluster) create(sku string, units int) {
@@ -94,18 +141,23 @@ func (c *cluster) metric(name string) (sum float64) {
 // processor is the nodes' processor time.
 func (c *cluster) processor() (sum time.Duration) {
 	c.Helper()
-	for _, p := range c.processes {
-		var t unix.Timespec
-		c.must(unix.ClockGettime(int32(^p.cmd.Process.Pid<<3|2), &t)) // clock_getcpuclockid(3)
-		sum += time.Duration(t.Nano())
+	for node := range c.processes {
+		sum += c.processorOf(node)
 	}
 	return sum
+}
+
+func (c *cluster) processorOf(node int) time.Duration {
+	c.Helper()
+	var t unix.Timespec
+	c.must(unix.ClockGettime(int32(^c.processes[node].cmd.Process.Pid<<3|2), &t)) // clock_getcpuclockid(3)
+	return time.Duration(t.Nano())
 }
 
 // warmUp sends requests for a second without measuring.
 func (c *cluster) warmUp(p protocol) {
 	c.Helper()
-	_, _, err := p.load(c.addr, 64, time.Second)
+	_, err := p.load(64, time.Second, c.addr)
 	c.must(err)
 }
 

@@ -23,9 +23,9 @@ func (b *bench) catalogue() {
 		c.warmUp(reserve)
 		alone := make(map[string]time.Duration)
 		for name, p := range map[string]protocol{"hot": reserve, "catalogue": any1} {
-			var err error
-			_, alone[name], err = p.load(c.addr, 1, each)
+			sale, err := p.load(1, each, c.addr)
 			b.must(err)
+			alone[name] = sale.p50()
 		}
 		b.note(atMost(2.2), alone["catalogue"].Seconds()/alone["hot"].Seconds(), "latency of one client, six shards: catalogue ÷ hot SKU")
 		for _, n := range connections {

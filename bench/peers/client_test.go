@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -18,9 +19,22 @@ type client struct {
 	conns []conn
 
 	next int64 // number of the next reservation
-	made int
-	took []time.Duration
+	tally
 }
+
+// tally is what came of a load.
+type tally struct {
+	made    int // successful reservations
+	unknown int // requests whose answer says that their outcome is not known
+	lasted  time.Duration
+	took    []time.Duration // by each request, sorted
+}
+
+// rate is the successful reservations per second.
+func (t tally) rate() float64 { return float64(t.made) / t.lasted.Seconds() }
+
+// p50 is the median latency of a request.
+func (t tally) p50() time.Duration { return t.took[len(t.took)/2] }
 
 // conn is a connection with a request in flight.
 type conn struct {
@@ -29,14 +43,14 @@ type conn struct {
 	sent   time.Time
 }
 
-// load keeps the connections busy for a while. It returns the successful reservations per
-// second, and the median latency of a request.
-func (p protocol) load(addr string, connections int, d time.Duration) (rate float64, p50 time.Duration, err error) {
+// load keeps so many connections to each address busy for a while.
+func (p protocol) load(each int, d time.Duration, addrs ...string) (tally, error) {
+	connections := each * len(addrs)
 	began := time.Now()
 	c := &client{protocol: p, conns: make([]conn, connections), next: began.UnixNano()}
 	defer c.close()
-	if err := c.dial(addr); err != nil {
-		return 0, 0, err
+	if err := c.dial(addrs); err != nil {
+		return tally{}, err
 	}
 	events := make([]syscall.EpollEvent, connections)
 	for busy := connections; busy > 0; {
@@ -45,41 +59,42 @@ func (p protocol) load(addr string, connections int, d time.Duration) (rate floa
 			continue
 		}
 		if err != nil || n == 0 {
-			return 0, 0, fmt.Errorf("%d connections without an answer: %w", busy, err)
+			return tally{}, fmt.Errorf("%d connections without an answer: %w", busy, err)
 		}
 		for _, e := range events[:n] {
 			conn := &c.conns[e.Fd]
 			done, err := c.receive(conn)
 			switch {
 			case err != nil:
-				return 0, 0, err
+				return tally{}, err
 			case done && time.Since(began) >= d:
 				busy--
 			case done:
 				err = c.send(conn)
 			}
 			if err != nil {
-				return 0, 0, err
+				return tally{}, err
 			}
 		}
 	}
 	if c.made == 0 {
-		return 0, 0, fmt.Errorf("%w: %s", errAnswer, c.conns[0].answer)
+		return tally{}, fmt.Errorf("%w: %s", errAnswer, c.conns[0].answer)
 	}
+	c.lasted = time.Since(began)
 	slices.Sort(c.took)
-	return float64(c.made) / time.Since(began).Seconds(), c.took[len(c.took)/2], nil
+	return c.tally, nil
 }
 
 // dial opens the connections, and sends a request over each.
-func (c *client) dial(addr string) (err error) {
-	to, err := netip.ParseAddrPort(addr)
-	if err != nil {
-		return err
-	}
+func (c *client) dial(addrs []string) (err error) {
 	if c.poll, err = syscall.EpollCreate1(syscall.EPOLL_CLOEXEC); err != nil {
 		return err
 	}
 	for i := range c.conns {
+		to, err := netip.ParseAddrPort(addrs[i%len(addrs)])
+		if err != nil {
+			return err
+		}
 		fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 		if err != nil {
 			return err
@@ -131,6 +146,9 @@ func (c *client) receive(from *conn) (done bool, err error) {
 	done, made := c.reply(from.answer)
 	if done {
 		c.made += made
+		if made == 0 && bytes.HasPrefix(from.answer, []byte("HTTP/1.1 504")) {
+			c.unknown++
+		}
 		c.took = append(c.took, time.Since(from.sent))
 	}
 	return done, nil

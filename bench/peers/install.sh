@@ -1,11 +1,27 @@
 #!/bin/sh
-# Installs servers from Debian's packages, unless they are there, without starting any service: tests
-# and benchmarks start their own. Names (redis, etcd, postgresql) choose some; else all.
+# Installs servers, unless they are there, without starting any service: tests and benchmarks start their own.
+# Names (redis, valkey, etcd, postgresql) choose some; else all.
 set -eu
-wanted=" ${*:-redis etcd postgresql} "
-need=
+wanted=" ${*:-redis valkey etcd postgresql} "
 wants() { case "$wanted" in *" $1 "*) ;; *) return 1 ;; esac; }
-! wants redis || command -v redis-server >/dev/null || need="$need redis-server"
+
+# Debian's Redis is years behind, so these two come from conda-forge, each into a folder of its own in bin.
+bin=$(cd "$(dirname "$0")/../.." && pwd)/bin
+for server in redis=8.8 valkey=9.1; do
+  name=${server%=*} version=${server#*=}
+  wants "$name" || continue
+  "$bin/$name/bin/$name-server" --version 2>/dev/null | grep -qF "v=$version." && continue
+  command -v micromamba >/dev/null || {
+    echo "$name $version comes from conda-forge, which takes micromamba: one program that needs no root." >&2
+    echo "Install it as \"Micromamba Installation\" in the documentation of Mamba says (with Homebrew: brew install micromamba)," >&2
+    echo "and run this again. Or put your own $name-server $version into $bin/$name/bin." >&2
+    exit 1
+  }
+  echo "installing $name $version into $bin/$name"
+  micromamba create --quiet --yes --prefix "$bin/$name" --override-channels --channel conda-forge "$name-server=$version" >/dev/null
+done
+
+need=
 ! wants etcd || command -v etcd >/dev/null || need="$need etcd-server"
 ! wants postgresql || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || need="$need postgresql"
 [ -z "$need" ] && exit 0

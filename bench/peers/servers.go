@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -26,6 +27,7 @@ type server uint8
 const (
 	postgres server = 1 << iota
 	redisServer
+	valkey // in the place of Redis
 	etcd
 	replicated // enough of each server to lose no acknowledged order if one fails
 )
@@ -64,7 +66,7 @@ func StartServers(ctx context.Context, which server) (*Servers, error) {
 	for _, kind := range []struct {
 		is    server
 		start func(context.Context, bool) error
-	}{{postgres, s.startPostgres}, {redisServer, s.startRedis}, {etcd, s.startEtcd}} {
+	}{{postgres, s.startPostgres}, {redisServer, s.startRedis}, {valkey, s.startValkey}, {etcd, s.startEtcd}} {
 		if which&kind.is != 0 && err == nil {
 			err = kind.start(ctx, which&replicated != 0)
 		}
@@ -92,16 +94,28 @@ func (s *Servers) Close() {
 	_ = os.RemoveAll(s.dir) // a temporary directory
 }
 
-// freePorts returns free ports as texts.
-func freePorts(n int) ([]string, error) {
-	ports := make([]string, n)
-	for i := range ports {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+// Ports are below those that Linux gives to outgoing connections: a load leaves thousands of these behind.
+const firstPort, portPairs = 24000, 500
+
+var pairsTried atomic.Int32
+
+// freePorts returns free ports as texts. The port above each is free too, for a node gossips there.
+func freePorts(n int) (ports []string, err error) {
+	free := func(port int) error {
+		l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
 		if err != nil {
-			return nil, err
+			return err
 		}
-		defer l.Close() // kept open until all ports are found, so that they differ
-		ports[i] = strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
+		return l.Close()
+	}
+	for tries := 0; len(ports) < n; tries++ {
+		if tries == portPairs {
+			return nil, fmt.Errorf("too few ports from %d on are free: %w", firstPort, err)
+		}
+		port := firstPort + 2*int(pairsTried.Add(1)%portPairs)
+		if err = errors.Join(free(port), free(port+1)); err == nil {
+			ports = append(ports, strconv.Itoa(port))
+		}
 	}
 	return ports, nil
 }
@@ -177,9 +191,18 @@ func healthy(urls ...string) func(context.Context) error {
 	}
 }
 
-// startRedis starts Redis, which syncs its file before each answer. Replicas do so before
-// they acknowledge a write.
 func (s *Servers) startRedis(ctx context.Context, replicas bool) error {
+	return s.startLikeRedis(ctx, "redis", replicas)
+}
+
+func (s *Servers) startValkey(ctx context.Context, replicas bool) error {
+	return s.startLikeRedis(ctx, "valkey", replicas)
+}
+
+// startLikeRedis starts Redis or Valkey from where install.sh puts them. It syncs its file before each answer. Replicas do so
+// before they acknowledge a write.
+func (s *Servers) startLikeRedis(ctx context.Context, name string, replicas bool) error {
+	program := filepath.Join("..", "..", "bin", name, "bin", name+"-server")
 	ports, err := freePorts(3)
 	if err != nil {
 		return err
@@ -191,13 +214,14 @@ func (s *Servers) startRedis(ctx context.Context, replicas bool) error {
 	primary := redis.NewClient(&redis.Options{Addr: s.RedisAddr})
 	defer primary.Close()
 	for i, port := range ports {
-		dir := filepath.Join(s.dir, "redis"+port)
+		dir := filepath.Join(s.dir, name+port)
 		args := []string{"--port", port, "--bind", "127.0.0.1", "--dir", dir, "--appendonly", "yes", "--appendfsync", "always",
-			"--auto-aof-rewrite-percentage", "0", "--save", "", "--repl-diskless-sync-delay", "0"}
+			"--auto-aof-rewrite-percentage", "0", "--save", "", "--repl-diskless-sync-delay", "0",
+			"--tcp-backlog", "4096"} // a load opens 1,024 connections at once
 		if i > 0 {
 			args = append(args, "--replicaof", "127.0.0.1 "+ports[0])
 		}
-		if err := errors.Join(os.Mkdir(dir, 0o755), s.start("redis"+port, exec.Command("redis-server", args...))); err != nil {
+		if err := errors.Join(os.Mkdir(dir, 0o755), s.start(name+port, exec.Command(program, args...))); err != nil {
 			return err
 		}
 		if err := s.await(ctx, func(ctx context.Context) error {

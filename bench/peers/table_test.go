@@ -12,7 +12,20 @@ type table struct{ rows []*row }
 type row struct {
 	name   string
 	target target
-	values []float64 // one a round
+	values sample
+}
+
+// sample has a value from each round.
+type sample []float64
+
+func (s sample) median() float64 {
+	v := slices.Sorted(slices.Values(s))
+	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
+}
+
+// String shows the median, the least and the most.
+func (s sample) String() string {
+	return fmt.Sprintf("%s (%s..%s)", figure(s.median()), figure(slices.Min(s)), figure(slices.Max(s)))
 }
 
 // target is the target of a figure; the zero value is none.
@@ -40,9 +53,8 @@ func (t *table) note(target target, v float64, format string, args ...any) {
 func (t *table) String() string {
 	var with, without strings.Builder
 	for _, r := range t.rows {
-		v := slices.Sorted(slices.Values(r.values))
-		median := (v[(len(v)-1)/2] + v[len(v)/2]) / 2
-		figures := fmt.Sprintf("| %s | %s (%s..%s) |", r.name, figure(median), figure(v[0]), figure(v[len(v)-1]))
+		median := r.values.median()
+		figures := fmt.Sprintf("| %s | %s |", r.name, r.values)
 		if r.target == none {
 			fmt.Fprintln(&without, figures, "|")
 			continue

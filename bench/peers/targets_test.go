@@ -35,47 +35,68 @@ func setting(name string, otherwise int) int {
 // valid on an otherwise idle machine. Each server runs only while it is measured, since
 // clusters take processor time even when idle.
 func TestTargets(t *testing.T) {
-	b := &bench{T: t, table: &table{}, programs: t.TempDir()}
-	out, err := exec.Command("go", "build", "-C", "../..", "-o", b.programs, "./cmd/stockade", "./bench/baseline").CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	b := newBench(t)
 	for _, part := range []struct {
 		name    string
 		measure func(*bench)
 	}{
+		{"hot", (*bench).hot},
 		{"shards", (*bench).shards},
-		{"single", (*bench).single},
+		{"unreplicated", (*bench).unreplicated},
 		{"catalogue", (*bench).catalogue},
 		{"refusals", (*bench).refusals},
 		{"batches", (*bench).batches},
-		{"latency", (*bench).latency},
 		{"overload", (*bench).overload},
 	} {
 		t.Run(part.name, func(t *testing.T) {
-			for range rounds {
-				part.measure(&bench{t, b.table, b.programs})
+			for round := range rounds {
+				t.Logf("round %d of %d", round+1, rounds)
+				part.measure(&bench{t, b.table, b.programs, b.builds})
 			}
 		})
 	}
 	t.Run("databases", func(t *testing.T) {
 		(&bench{T: t, table: b.table}).rates(connections[:1], "pg-skip-locked", "pg-skip-locked-standby", "etcd-txn-three")
 	})
-	t.Logf("%d rounds, %v a figure\n%s", rounds, each, b.table)
+	fmt.Printf("\n%d rounds, %v a figure\n\n%s\n", rounds, each, b.table)
 }
 
 // TestRates measures all peers with clients in Go.
 func TestRates(t *testing.T) {
 	b := &bench{T: t, table: &table{}}
 	b.rates(connections)
-	t.Logf("%d rounds, %v a figure\n%s", rounds, each, b.table)
+	fmt.Printf("\n%d rounds, %v a figure\n\n%s\n", rounds, each, b.table)
 }
 
 // bench measures parts of the table.
 type bench struct {
 	*testing.T
 	*table
-	programs string // their folder
+	programs string  // their folder
+	builds   []build // this one first
+}
+
+// build is a program of Stockade.
+type build struct {
+	program string
+	label   string // begins the names of its figures
+}
+
+// newBench builds the programs. TARGETS_BEFORE may name another build, which is measured beside this one.
+func newBench(t *testing.T) *bench {
+	b := &bench{T: t, table: &table{}, programs: t.TempDir()}
+	out, err := exec.Command("go", "build", "-C", "../..", "-o", b.programs, "./cmd/stockade", "./bench/baseline").CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	b.builds = []build{{program: filepath.Join(b.programs, "stockade")}}
+	if before := os.Getenv("TARGETS_BEFORE"); before != "" {
+		if _, err := exec.LookPath(before); err != nil {
+			t.Fatalf("BEFORE must be a build of stockade: %v", err)
+		}
+		b.builds = append(b.builds, build{before, "before: "})
+	}
+	return b
 }
 
 func (b *bench) must(err error) {
@@ -92,9 +113,9 @@ type load func(time.Duration) float64
 func (b *bench) load(p protocol, addr string, connections int) load {
 	return func(d time.Duration) float64 {
 		b.Helper()
-		rate, _, err := p.load(addr, connections, d)
+		sale, err := p.load(connections, d, addr)
 		b.must(err)
-		return rate
+		return sale.rate()
 	}
 }
 
@@ -137,33 +158,24 @@ func (b *bench) shards() {
 // sixShards have units move between them, as in a cluster that outgrew one machine.
 var sixShards = []string{"--in-use", "6"}
 
-// besideRedis starts a cluster, and Redis with the same promise and without replicas.
-func (b *bench) besideRedis(f func(c *cluster, promises, alone string)) {
-	b.stockade(func(c *cluster) {
-		b.redis(redisServer|replicated, func(promises string) {
-			b.redis(redisServer, func(alone string) { f(c, promises, alone) })
-		})
+// besidePeers starts Redis and Valkey, with replicas or without, for as long as f measures them.
+func (b *bench) besidePeers(replicas server, f func(redis, valkey string)) {
+	b.redis(redisServer|replicas, func(first string) {
+		b.redis(valkey|replicas, func(second string) { f(first, second) })
 	})
 }
 
-// single compares single reservations with Redis.
-func (b *bench) single() {
-	b.besideRedis(func(c *cluster, promises, alone string) {
+// unreplicated compares single reservations with Redis and Valkey without replicas.
+func (b *bench) unreplicated() {
+	b.stockade(func(c *cluster) {
 		b.note(none, c.atRest(), "idle, ms/s")
 		c.warmUp(reserve)
-		for i, n := range []int{64, 256, 1024} {
-			var used time.Duration
-			sell := b.load(reserve, c.addr, n)
-			rates := b.inTurns(func(d time.Duration) float64 {
-				before := c.processor()
-				defer func() { used += c.processor() - before }()
-				return sell(d)
-			}, b.load(scripts(1, true), promises, n), b.load(scripts(1, false), alone, n))
-			b.note(none, rates[0], "single reservations/s, %d connections", n)
-			b.note(none, used.Seconds()*1e6/(rates[0]*each.Seconds()), "processor time for a reservation, %d connections, µs", n)
-			b.note([]target{atLeast(1.6), atLeast(2), atLeast(3)}[i], rates[0]/rates[1], "single reservations ÷ Redis with the same promise, %d connections", n)
-			b.note([]target{atLeast(1), atLeast(1.3), none}[i], rates[0]/rates[2], "single reservations ÷ Redis unreplicated, %d connections", n)
-		}
+		b.besidePeers(0, func(redis, valkey string) {
+			for i, n := range []int{64, 256, 1024} {
+				rates := b.inTurns(b.load(reserve, c.addr, n), b.load(scripts(1, false), redis, n), b.load(scripts(1, false), valkey, n))
+				b.note([]target{atLeast(1), atLeast(1.3), none}[i], rates[0]/max(rates[1], rates[2]), "hot SKU ÷ the faster peer unreplicated, %d connections", n)
+			}
+		})
 	})
 }
 
@@ -186,25 +198,23 @@ func (b *bench) refusals() {
 	})
 }
 
-// batches compares batches with Redis's pipelines, both with 2,000 reservations in flight.
+// batches compares batches with the pipelines of Redis and Valkey, all with 2,000 reservations in flight.
 func (b *bench) batches() {
-	b.besideRedis(func(c *cluster, promises, alone string) {
-		c.warmUp(batch)
-		rates := b.inTurns(b.load(batch, c.addr, 4), b.load(scripts(32, false), alone, 64), b.load(scripts(32, true), promises, 64))
-		b.note(none, rates[0], "reservations/s in batches of 500, 4 connections")
-		b.note(atLeast(5), rates[0]/rates[1], "batches ÷ Redis pipelined by 32")
-		b.note(none, rates[0]/rates[2], "batches ÷ Redis pipelined by 32, with the same promise")
-	})
-}
-
-// latency compares one request at a time with its unavoidable parts.
-func (b *bench) latency() {
 	b.stockade(func(c *cluster) {
-		c.warmUp(reserve)
-		_, p50, err := reserve.load(c.addr, 1, each)
-		b.must(err)
-		b.note(atMost(1.6), p50.Seconds()/(b.sync()+b.roundTrip()).Seconds(), "idle p50 ÷ (one sync + a round trip)")
-		b.note(none, p50.Seconds()*1000, "idle p50, ms")
+		c.warmUp(batch)
+		ratio := func(replicas server) (rate, ratio float64) {
+			b.besidePeers(replicas, func(redis, valkey string) {
+				pipeline := scripts(32, replicas != 0)
+				rates := b.inTurns(b.load(batch, c.addr, 4), b.load(pipeline, redis, 64), b.load(pipeline, valkey, 64))
+				rate, ratio = rates[0], rates[0]/max(rates[1], rates[2])
+			})
+			return rate, ratio
+		}
+		rate, alone := ratio(0)
+		_, promises := ratio(replicated)
+		b.note(none, rate, "reservations/s in batches of 500, 4 connections")
+		b.note(atLeast(5), alone, "batches ÷ the faster peer unreplicated, pipelined by 32")
+		b.note(none, promises, "batches ÷ the faster peer with the same promise, pipelined by 32")
 	})
 }
 
@@ -212,7 +222,7 @@ func (b *bench) latency() {
 func (b *bench) overload() {
 	b.stockade(func(c *cluster) {
 		accepted := func(args ...string) float64 {
-			out, err := exec.CommandContext(b.Context(), filepath.Join(b.programs, "stockade"), append([]string{"bench", "hot", "--json", "--quiet",
+			out, err := exec.CommandContext(b.Context(), b.builds[0].program, append([]string{"bench", "hot", "--json", "--quiet",
 				"--ops-url", c.ops[0], "--warmup", "1s", "--repeat", "0"}, args...)...).Output()
 			b.must(err)
 			var sale struct{ Rates struct{ Accepted float64 } }

@@ -1,0 +1,64 @@
+package peers
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A machine has quota of processor time in each period, and stands still for the rest. The period is short, for each step of a
+// reservation may have to wait for the next one.
+const (
+	period = 20 * time.Millisecond
+	quota  = period / 10
+)
+
+// cgroup is the folder of a control group that stands for a machine.
+type cgroup struct {
+	dir string
+	v1  bool
+}
+
+// newCgroup makes a control group without a limit.
+func newCgroup(name string) (cgroup, error) {
+	const root = "/sys/fs/cgroup"
+	name = fmt.Sprintf("stockade-growth-%d-%s", os.Getpid(), name)
+	g := cgroup{dir: filepath.Join(root, name)}
+	if _, err := os.Stat(root + "/cpu/cpu.cfs_quota_us"); err == nil {
+		g = cgroup{dir: filepath.Join(root, "cpu", name), v1: true}
+	} else if on, _ := os.ReadFile(root + "/cgroup.subtree_control"); !slices.Contains(strings.Fields(string(on)), "cpu") {
+		return g, errors.New("control groups can't limit processor time here: neither is " + root + "/cpu there, nor cpu in cgroup.subtree_control")
+	}
+	if err := os.Mkdir(g.dir, 0o755); err != nil {
+		return g, fmt.Errorf("make a control group, which takes root: %w", err)
+	}
+	return g, nil
+}
+
+// add moves a process with all its threads into the group.
+func (g cgroup) add(pid int) error { return g.write("cgroup.procs", strconv.Itoa(pid)) }
+
+// limit gives the group its quota, or takes the limit away.
+func (g cgroup) limit(on bool) error {
+	switch {
+	case g.v1 && on:
+		return errors.Join(g.write("cpu.cfs_period_us", fmt.Sprint(period.Microseconds())), g.write("cpu.cfs_quota_us", fmt.Sprint(quota.Microseconds())))
+	case g.v1:
+		return g.write("cpu.cfs_quota_us", "-1")
+	case on:
+		return g.write("cpu.max", fmt.Sprint(quota.Microseconds(), period.Microseconds()))
+	}
+	return g.write("cpu.max", "max")
+}
+
+func (g cgroup) write(file, text string) error {
+	return os.WriteFile(filepath.Join(g.dir, file), []byte(text), 0)
+}
+
+// remove removes the group, whose processes must have ended.
+func (g cgroup) remove() error { return os.Remove(g.dir) }
