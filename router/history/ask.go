@@ -65,7 +65,7 @@ func decode(b []byte, into any) error {
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(text, into)
+	return unmarshal(text, into)
 }
 
 // Answer answers a question of another process, as shardrpc.Node has it.
@@ -79,7 +79,7 @@ func (s *Store) Answer(ctx context.Context, asked []byte) ([]byte, error) {
 	switch {
 	case err != nil:
 	case q.Keep != nil:
-		err = s.Keep(q.Keep, nil)
+		err = s.hear(q.Keep)
 	case q.Rows != nil:
 		if !q.Rows.Kept {
 			s.counts.Load().settle(ctx)

@@ -3,8 +3,6 @@ package history
 import (
 	"context"
 	"log/slog"
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -111,15 +109,15 @@ func (r *Recorder) Answered(sku, code string, at time.Time) {
 	defer r.mu.Unlock()
 	k := answer{sku, code, second(at.Unix(), len(r.answers)/int(tellEvery/time.Second))}
 	if k != r.last || r.count == nil {
+		k.sku = strings.Clone(sku) // it may be a part of the request's buffer
 		n := r.answers[k]
 		if n == nil {
 			if len(r.answers) >= maxAnswers {
 				return
 			}
 			n = new(int64)
-			r.answers[answer{strings.Clone(sku), code, k.at}] = n
+			r.answers[k] = n
 		}
-		k.sku = strings.Clone(sku) // it may be a part of the request's buffer
 		r.last, r.count = k, n
 	}
 	*r.count++
@@ -211,11 +209,15 @@ func (r *Recorder) take() *Memo {
 	answers, notes, uses := r.answers, r.notes, r.uses
 	r.answers, r.notes, r.uses, r.count = make(map[answer]*int64), nil, nil, nil
 	r.mu.Unlock()
-	rows := make(map[place]*Row)
+	series := make([]Series, 0, len(answers))
 	for a, n := range answers {
-		rowAt(rows, place{Key{a.sku, r.cfg.Self}, a.at}).add(&Row{Answers: map[string]int64{a.code: *n}})
+		series = append(series, Series{Key{a.sku, r.cfg.Self}, []Row{{At: a.at, Answers: answersOf(a.code, *n)}}})
 	}
-	return &Memo{Rows: seriesOf(rows), Notes: notes, Uses: uses}
+	series = joined(series)
+	for i := range series {
+		series[i].Rows = reduce(series[i].Rows, time.Second) // a row has all codes of its second
+	}
+	return &Memo{Rows: series, Notes: notes, Uses: uses}
 }
 
 // rowAt gives the row of a place, a new one if there is none.
@@ -228,17 +230,14 @@ func rowAt(rows map[place]*Row, at place) *Row {
 	return row
 }
 
-// seriesOf gives rows by what they are about, in the order of the file, which takes them much faster so.
-func seriesOf(rows map[place]*Row) (all []Series) {
-	series := make(map[Key][]Row)
+// seriesOf gives rows by what they are about.
+func seriesOf(rows map[place]*Row) []Series {
+	series := make([]Series, 0, len(rows))
 	for at, row := range rows {
 		row.At = at.at
-		series[at.Key] = append(series[at.Key], *row)
+		series = append(series, Series{at.Key, []Row{*row}})
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(series), Key.compare) {
-		all = append(all, Series{k, series[k]})
-	}
-	return all
+	return joined(series)
 }
 
 // tell has all nodes keep a memo, in parts if it is long. One that is away has a gap, which the others fill.

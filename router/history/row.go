@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"stockade/allocator"
@@ -13,13 +14,59 @@ import (
 
 // Row is what has become of a SKU within a second or more, as one source knows it.
 type Row struct {
-	At      int64            `json:"t"` // its begin, in Unix time
-	Held    int64            `json:"h,omitempty"`
-	Sold    int64            `json:"s,omitempty"`
-	Freed   int64            `json:"f,omitempty"`
-	Came    int64            `json:"c,omitempty"` // by deliveries and corrections; only the anchor knows it
-	Answers map[string]int64 `json:"a,omitempty"` // by problem code, "ok" for reservations
-	Stock   *Stock           `json:"n,omitempty"` // of one shard, in the end
+	At      int64   `json:"t"` // its begin, in Unix time
+	Held    int64   `json:"h,omitempty"`
+	Sold    int64   `json:"s,omitempty"`
+	Freed   int64   `json:"f,omitempty"`
+	Came    int64   `json:"c,omitempty"` // by deliveries and corrections; only the anchor knows it
+	Answers Answers `json:"a,omitempty"` // by problem code, "ok" for reservations
+	Stock   *Stock  `json:"n,omitempty"` // of one shard, in the end
+}
+
+// Answers are numbers of answers by code. Rows share them, so they are never changed.
+type Answers map[string]int64
+
+// fewSales are the answers of nearly all rows of a catalogue, by their number: a map for each row would cost more than the rest of it.
+var fewSales = func() (all [10]Answers) {
+	for n := range all {
+		all[n] = Answers{sold: int64(n)}
+	}
+	return all
+}()
+
+// sold is the code of a reservation.
+const sold = "ok"
+
+func answersOf(code string, n int64) Answers {
+	if code == sold && n >= 0 && n < int64(len(fewSales)) {
+		return fewSales[n]
+	}
+	return Answers{code: n}
+}
+
+// onlySales gives the number of reservations, if there are no other answers.
+func (a Answers) onlySales() (n int64, ok bool) {
+	n, ok = a[sold]
+	return n, ok && len(a) == 1
+}
+
+func (a Answers) plus(more Answers) Answers {
+	if len(more) == 0 {
+		return a
+	}
+	if len(a) == 0 {
+		return more
+	}
+	if n, ok := a.onlySales(); ok {
+		if m, ok := more.onlySales(); ok {
+			return answersOf(sold, n+m)
+		}
+	}
+	sum := maps.Clone(a)
+	for code, n := range more {
+		sum[code] += n
+	}
+	return sum
 }
 
 // Stock is what a shard had of a SKU.
@@ -33,7 +80,10 @@ type Stock struct {
 type Key struct{ SKU, Source string }
 
 func (k Key) compare(other Key) int {
-	return cmp.Or(cmp.Compare(k.SKU, other.SKU), cmp.Compare(k.Source, other.Source))
+	if c := strings.Compare(k.SKU, other.SKU); c != 0 {
+		return c
+	}
+	return strings.Compare(k.Source, other.Source)
 }
 
 // Note is something that somebody has done, or that has happened to a node.
@@ -80,17 +130,7 @@ func (r *Row) add(o *Row) {
 		now.follow(o)
 		r.Stock = &now
 	}
-	if len(o.Answers) == 0 {
-		return
-	}
-	sum := maps.Clone(r.Answers)
-	if sum == nil {
-		sum = make(map[string]int64, len(o.Answers))
-	}
-	for code, n := range o.Answers {
-		sum[code] += n
-	}
-	r.Answers = sum
+	r.Answers = r.Answers.plus(o.Answers)
 }
 
 // asked reports whether a buyer has done something.
@@ -107,10 +147,14 @@ func (r *Row) weight() (sum int64) {
 	return sum + 2*(r.Held+r.Sold+r.Freed+max(r.Came, -r.Came))
 }
 
-// reduce adds up the rows of the same step, and sorts them.
-func reduce(rows []Row, step time.Duration) []Row {
+func sortRows(rows []Row) {
 	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(a.At, b.At) })
-	var sums []Row
+}
+
+// reduce adds up the rows of the same step, and sorts them, in place.
+func reduce(rows []Row, step time.Duration) []Row {
+	sortRows(rows)
+	sums := rows[:0]
 	for i := range rows {
 		r := rows[i]
 		r.At -= r.At % int64(step/time.Second)

@@ -50,6 +50,7 @@ type Store struct {
 	most int64 // bytes that may be in use
 
 	counts atomic.Pointer[Recorder] // has what is not kept yet; nil: nobody
+	heard  heard
 
 	writing sync.Mutex
 	db      atomic.Pointer[bbolt.DB] // changed only with writing
@@ -83,7 +84,7 @@ func (s *Store) Close() error {
 	if s == nil {
 		return nil
 	}
-	return s.db.Load().Close()
+	return errors.Join(s.keepHeard(), s.db.Load().Close())
 }
 
 // damaged reports whether an error says that the file can't be read.
@@ -116,6 +117,12 @@ func (s *Store) view(read func(*bbolt.Tx) error) error {
 	return err
 }
 
+// viewRows reads the file with all rows that were told. If these can't be written, as on a full disk, the others are still read.
+func (s *Store) viewRows(read func(*bbolt.Tx) error) error {
+	s.catchUp()
+	return s.view(read)
+}
+
 // update changes the file.
 func (s *Store) update(change func(*bbolt.Tx) error) error {
 	s.writing.Lock()
@@ -141,8 +148,9 @@ func hourBucket(kind byte, at int64) []byte {
 	return binary.BigEndian.AppendUint32([]byte{kind}, uint32(at/3600))
 }
 
-func rowKey(k Key, minute int64) []byte {
-	return append(append([]byte(k.SKU+"\x00"+k.Source), 0), byte(minute%60))
+func appendRowKey(b []byte, k Key, minute int64) []byte {
+	b = append(append(b, k.SKU...), 0)
+	return append(append(b, k.Source...), 0, byte(minute%60))
 }
 
 // Keep adds rows and notes, and how far the shards' events are counted with them.
@@ -151,20 +159,8 @@ func (s *Store) Keep(m *Memo, places map[string]events.Position) error {
 		return nil
 	}
 	return s.update(func(tx *bbolt.Tx) error {
-		for _, series := range m.Rows {
-			byMinute := make(map[int64][]Row)
-			for _, r := range series.Rows {
-				byMinute[r.At/60] = append(byMinute[r.At/60], r)
-			}
-			for minute, rows := range byMinute {
-				b, err := tx.CreateBucketIfNotExists(hourBucket(inSeconds, minute*60))
-				if err == nil {
-					err = addRows(b, rowKey(series.Key, minute), rows, time.Second)
-				}
-				if err != nil {
-					return err
-				}
-			}
+		if err := keepRows(tx, m.Rows); err != nil {
+			return err
 		}
 		for _, n := range m.Notes {
 			b, err := tx.CreateBucketIfNotExists(hourBucket(inNotes, n.At/1000))
@@ -178,6 +174,35 @@ func (s *Store) Keep(m *Memo, places map[string]events.Position) error {
 		}
 		return errors.Join(keepUses(tx, m.Uses), keepPlaces(tx, places))
 	})
+}
+
+// keepRows adds rows to the seconds. It sorts those of each series.
+func keepRows(tx *bbolt.Tx, all []Series) error {
+	var c *bbolt.Cursor
+	var hour int64
+	var key []byte
+	for _, series := range all {
+		sortRows(series.Rows)
+		for rows := series.Rows; len(rows) > 0; {
+			minute, n := rows[0].At/60, 1
+			for n < len(rows) && rows[n].At/60 == minute {
+				n++
+			}
+			if c == nil || hour != minute/60 {
+				b, err := tx.CreateBucketIfNotExists(hourBucket(inSeconds, minute*60))
+				if err != nil {
+					return err
+				}
+				c, hour = b.Cursor(), minute/60
+			}
+			key = appendRowKey(key[:0], series.Key, minute)
+			if err := addRows(c, key, rows[:n], time.Second); err != nil {
+				return err
+			}
+			rows = rows[n:]
+		}
+	}
+	return nil
 }
 
 func keepPlaces(tx *bbolt.Tx, places map[string]events.Position) error {
@@ -204,26 +229,25 @@ func (s *Store) Place(shard string) (at events.Position) {
 	return at
 }
 
-// addRows adds rows to those of a key.
-func addRows(b *bbolt.Bucket, key []byte, rows []Row, step time.Duration) error {
-	all, err := decodeRows(b.Get(key))
-	if err != nil {
-		return err
+// addRows adds rows to those of a key. It looks for them with a cursor of the bucket, since Get would make one each time.
+func addRows(c *bbolt.Cursor, key []byte, rows []Row, step time.Duration) error {
+	var rowRoom [2]Row
+	var textRoom [256]byte
+	all := append(rowRoom[:0], rows...)
+	if k, value := c.Seek(key); bytes.Equal(k, key) {
+		earlier, err := decodeRows(value)
+		if err != nil {
+			return err
+		}
+		all = slices.Concat(earlier, rows)
 	}
-	text, err := json.Marshal(reduce(append(all, rows...), step))
-	if err != nil {
-		return err
-	}
-	return b.Put(key, s2.Encode(nil, text))
+	return c.Bucket().Put(key, s2.Encode(nil, appendRows(textRoom[:0], reduce(all, step))))
 }
 
 func decodeRows(value []byte) (rows []Row, err error) {
-	if value == nil {
-		return nil, nil
-	}
 	text, err := s2.Decode(nil, value)
 	if err == nil {
-		err = json.Unmarshal(text, &rows)
+		err = unmarshal(text, &rows)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", bbolterrors.ErrInvalid, err)
@@ -233,7 +257,7 @@ func decodeRows(value []byte) (rows []Row, err error) {
 
 // Rows gives the rows of a SKU by source.
 func (s *Store) Rows(span *Span) (found map[string][]Row, err error) {
-	err = s.view(func(tx *bbolt.Tx) (err error) {
+	err = s.viewRows(func(tx *bbolt.Tx) (err error) {
 		found, err = rowsIn(tx, span)
 		return err
 	})
@@ -376,7 +400,7 @@ func toMinutes(tx *bbolt.Tx, name []byte) error {
 		if err != nil {
 			return err
 		}
-		return addRows(to, append(bytes.Clone(k[:len(k)-1]), 0), rows, time.Minute)
+		return addRows(to.Cursor(), append(bytes.Clone(k[:len(k)-1]), 0), rows, time.Minute)
 	})
 	if err != nil {
 		return err

@@ -24,7 +24,7 @@ const totalSteps = 24
 // Totals gives rows by SKU and source.
 func (s *Store) Totals(asked *Totals) (found map[string]map[string][]Row, err error) {
 	found = make(map[string]map[string][]Row)
-	err = s.view(func(tx *bbolt.Tx) error {
+	err = s.viewRows(func(tx *bbolt.Tx) error {
 		for _, sku := range skusIn(tx, asked) {
 			if found[sku], err = rowsIn(tx, &Span{SKU: sku, From: asked.From, To: asked.To, Step: asked.Step}); err != nil {
 				return err
