@@ -161,7 +161,7 @@ fuzz: ## run every fuzz target for FUZZTIME (default 30s)
 
 PEERS = cd bench/peers && TARGETS_ROUNDS=$(ROUNDS) TARGETS_SECONDS=$(SECONDS) TARGETS_BEFORE=$(abspath $(BEFORE)) $(GO) test -timeout 3h -count 1 -v .
 
-bench: ## the figures of docs/performance.md and their targets, beside Redis, Valkey, PostgreSQL and etcd, which it installs (some four minutes a round); PART=hot for one part
+bench: ## the figures of docs/performance.md and their targets, beside Redis, Valkey, PostgreSQL and etcd, which it installs (half an hour); PART=hot for one part
 	@bench/peers/install.sh $(if $(filter hot,$(PART)),redis valkey)
 	@$(PEERS) -run '^TestTargets$$/$(PART)'
 

@@ -23,16 +23,10 @@ type demand struct {
 	protocol
 	prefix string // of the SKUs that it takes
 	units  int    // of a reservation
+	buyers int    // connections to each machine: enough to keep it busy, and so few that they are served before their deadline
 }
 
-var demands = []demand{{"hot SKU", reserve, "demo", 1}, {"catalogue", any1, "c-", 1}, {"carts of three", any3, "c-", 3}}
-
-const (
-	// buyers is the number of connections to each machine.
-	buyers = 128
-	// slowPace is the time between the reservations of a cluster that has next to nothing to do.
-	slowPace = 100 * time.Millisecond
-)
+var demands = []demand{{"hot SKU", reserve, "demo", 1, 128}, {"catalogue", any1, "c-", 1, 96}, {"carts of three", any3, "c-", 3, 48}}
 
 // layout is a cluster that is measured.
 type layout struct {
@@ -54,11 +48,12 @@ type trial struct {
 	demand string
 }
 
-// yield is what came of a trial in each round. All but sales are parts of the processor time that the machines have.
+// yield is what came of a trial in each round. All behind refused are parts of the processor time that the machines have.
 type yield struct {
 	sales         sample // a second
+	refused       sample // part of the requests
 	used, busiest sample // by all machines on average, and by one
-	fixed         sample // by the same cluster at slowPace
+	idle, polling sample // by the same cluster without requests: before any, and right after a rush
 	history       sample // to write the history of the sales afterwards
 }
 
@@ -110,9 +105,11 @@ func (g growth) measure(b *bench, l layout) {
 	m.confine()
 	m.createCatalogue()
 	m.settle()
+	m.writeHistory()
+	idle := m.rest()
 	m.sell(demands[0], time.Second/2) // to warm up
 	m.writeHistory()
-	fixed, _ := m.limited(m.trickle)
+	polling := m.rest()
 	for _, d := range demands {
 		var sale tally
 		m.writeHistory()
@@ -121,22 +118,25 @@ func (g growth) measure(b *bench, l layout) {
 		m.writeHistory()
 		history := partOfQuota(m.processor()-before, sale.lasted) / float64(l.nodes)
 		m.checkBooks(d.prefix)
-		fmt.Printf("  %-15s %6.0f a second, median %v, %.0f %% of the quota; the books are right\n", d.name, sale.rate(), sale.p50().Round(time.Millisecond), 100*used)
+		fmt.Printf("  %-15s %6.0f a second, median %v, %.0f %% of the quota; the books are right\n",
+			d.name, sale.rate(), sale.p50().Round(time.Millisecond), 100*used)
 		y := g[trial{l, d.name}]
 		if y == nil {
 			y = new(yield)
 			g[trial{l, d.name}] = y
 		}
-		y.sales, y.used, y.busiest = append(y.sales, sale.rate()), append(y.used, used), append(y.busiest, busiest)
-		y.fixed, y.history = append(y.fixed, fixed), append(y.history, history)
+		y.sales, y.refused = append(y.sales, sale.rate()), append(y.refused, 1-float64(sale.made)/float64(len(sale.took)))
+		y.used, y.busiest = append(y.used, used), append(y.busiest, busiest)
+		y.idle, y.polling, y.history = append(y.idle, idle), append(y.polling, polling), append(y.history, history)
 	}
 }
 
 // table shows the yields of a build in Markdown. A ratio is of two figures of the same round.
 func (g growth) table(of build) string {
 	var text strings.Builder
-	fmt.Fprintf(&text, "| load | sold by | machines | reservations a second | ÷ %d machines | without the fixed pace | quota used; by the busiest | fixed pace | history |\n", sizes[0])
-	text.WriteString("|---|---|---|---|---|---|---|---|---|\n")
+	fmt.Fprintf(&text, "| load | sold by | machines | reservations a second | ÷ %d machines | without the idle part |", sizes[0])
+	text.WriteString(" not sold | quota used: all; the busiest | idle; after a rush | history |\n")
+	text.WriteString("|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, d := range demands {
 		for _, sharded := range []bool{false, true} {
 			few := g[trial{layout{of, sizes[0], sharded}, d.name}]
@@ -146,14 +146,15 @@ func (g growth) table(of build) string {
 				var gross, net sample
 				for i := range y.sales {
 					gross = append(gross, y.sales[i]/few.sales[i])
-					net = append(net, gross[i]*(1-few.fixed[i])/(1-y.fixed[i]))
+					net = append(net, gross[i]*(1-few.idle[i])/(1-y.idle[i]))
 				}
 				ratios := fmt.Sprintf("%s | %s", gross, figure(net.median()))
 				if y == few {
 					ratios = "|"
 				}
-				fmt.Fprintf(&text, "| %s | %s | %d | %s | %s | %.0f %%; %.0f %% | %.0f %% | %.0f %% |\n", d.name, l.shards(), nodes, y.sales, ratios,
-					100*y.used.median(), 100*y.busiest.median(), 100*y.fixed.median(), 100*y.history.median())
+				fmt.Fprintf(&text, "| %s | %s | %d | %s | %s | %.0f %% | %.0f %%; %.0f %% | %.0f %%; %.0f %% | %.0f %% |\n",
+					d.name, l.shards(), nodes, y.sales, ratios, 100*y.refused.median(), 100*y.used.median(), 100*y.busiest.median(),
+					100*y.idle.median(), 100*y.polling.median(), 100*y.history.median())
 			}
 		}
 	}
@@ -212,28 +213,19 @@ func partOfQuota(used, within time.Duration) float64 {
 	return used.Seconds() / (within.Seconds() * quota.Seconds() / period.Seconds())
 }
 
-// sell puts a load on all nodes.
+// sell puts a load on all nodes, and notes it for the books.
 func (m *machines) sell(d demand, long time.Duration) tally {
-	return m.ask(d, buyers, long, m.addrs...)
-}
-
-// trickle makes a reservation now and then, at one node after the other.
-func (m *machines) trickle() {
-	tick := time.NewTicker(slowPace)
-	defer tick.Stop()
-	for i := range int(2 * time.Second / slowPace) {
-		m.ask(demands[0], 1, 0, m.addrs[i%len(m.addrs)])
-		<-tick.C
-	}
-}
-
-// ask makes reservations, and notes them for the books.
-func (m *machines) ask(d demand, connections int, long time.Duration, addrs ...string) tally {
-	sale, err := d.load(connections, long, addrs...)
+	sale, err := d.load(d.buyers, long, m.addrs...)
 	m.must(err)
 	p := m.promised[d.prefix]
 	m.promised[d.prefix] = promises{p.sure + sale.made*d.units, p.unknown + sale.unknown*d.units}
 	return sale
+}
+
+// rest is the part of their quota that the machines use in a second without requests.
+func (m *machines) rest() float64 {
+	used, _ := m.limited(func() { <-time.After(time.Second) })
+	return used
 }
 
 // writeHistory has all nodes write what they have counted, as they do for whoever asks for it. By themselves they do so ten to

@@ -150,10 +150,14 @@ func (s *Servers) await(ctx context.Context, ready func(context.Context) error) 
 	defer cancel()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
+	var why error
 	for {
 		err := ready(ctx)
 		if err == nil {
 			return nil
+		}
+		if why == nil || ctx.Err() == nil { // an attempt that the deadline cuts off says nothing
+			why = err
 		}
 		for _, p := range s.processes {
 			select {
@@ -165,7 +169,7 @@ func (s *Servers) await(ctx context.Context, ready func(context.Context) error) 
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%v is not ready: %w", s.processes[len(s.processes)-1].cmd, err)
+			return fmt.Errorf("waited for %s in vain: %w", filepath.Base(s.processes[len(s.processes)-1].cmd.Path), why)
 		case <-tick.C:
 		}
 	}
