@@ -67,7 +67,8 @@ func TestGrowth(t *testing.T) {
 	if picture == "" {
 		t.Skip("make growth runs it")
 	}
-	stopped, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM) // the control groups must still be removed
+	// The control groups must be removed, also when nobody reads the output any more.
+	stopped, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
 	defer stop()
 	b, all, began := newBench(t), make(growth), time.Now()
 	var layouts []layout
