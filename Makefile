@@ -44,15 +44,16 @@ help: ## list the targets
 # What is compiled for tests is vetted by lint.
 TEST = $(GO) test -vet=off
 
-# -short leaves out tests that start processes or simulate for long; check runs them. More packages are tested at a time
+# -short leaves out tests that start processes, go by the real clock or simulate for long; check runs them. More packages are tested at a time
 # than there are processors, since virtual time takes one, and some wait.
 test: cc ## what to run before a change, with the race detector (three minutes, more with empty caches)
-	@CGO_ENABLED=1 $(TEST) -race -short -p $$((2 * $$(getconf _NPROCESSORS_ONLN))) ./...
+	@CGO_ENABLED=1 $(TEST) -race -short -timeout 30m -p $$((2 * $$(getconf _NPROCESSORS_ONLN))) ./...
 
 check: test deps lint manifests test-packages test-containers ## everything CI runs: the tests, linter, models, simulators, real processes, containers and deployment files
 	@cd shard/model && sha256sum --quiet --check checked 2>/dev/null || $(MAKE) -C ../.. --no-print-directory model
 	@$(MAKE) --no-print-directory sim SEEDS=1500 MOMENTS=40 CLUSTERS=4 TIMEOUT=8m
 	@$(TEST) -timeout 15m ./allocator ./cmd/stockade
+	@$(TEST) ./bench
 	@$(MAKE) --no-print-directory console
 	@$(MAKE) --no-print-directory systems
 
@@ -76,10 +77,11 @@ cc: ## install a C compiler, which the race detector needs, if there is none
 deps: cc ## install what else check needs (curl, spin, strace, Prometheus, HAProxy, systemd, PostgreSQL, PgBouncer, Chromium, Node.js, PHP, pip), if it is missing
 	@bench/peers/install.sh postgresql
 	$(call install,chromium:chromium curl:curl spin:spin strace:strace promtool:prometheus haproxy:haproxy pgbouncer:pgbouncer systemd-analyze:systemd \
-	  $(PACKERS) php:php-cli+php-curl+php-zip+php-sqlite3 composer:composer phpcs:php-codesniffer)
+	  $(PACKERS) php:php-cli+php-curl+php-zip composer:composer phpcs:php-codesniffer)
 
 lint: deps ## golangci-lint with .golangci.yml, and the linters of the clients' languages; the first run builds the linter (about two minutes)
 	@npx --yes @biomejs/biome@2.6.9 lint --error-on-warnings router/client
+	@cd router/client/typescript && npm install --silent --no-audit --no-fund --prefix worker && worker/node_modules/.bin/tsc
 	@npx --yes pyright@1.1.414 -p router/client/python
 	@phpcs --standard=PSR12 -n router/client/php
 	@$(LINT) run ./...

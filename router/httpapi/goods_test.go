@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
@@ -432,5 +433,15 @@ func TestOldNumbers(t *testing.T) {
 	for _, what := range []string{"/ship", "/return"} {
 		h.do("POST", at+what, `{"lines":[{"sku":"mug","quantity":1}]}`, key).problem(http.StatusUnprocessableEntity, "idempotency-key-expired")
 		h.do("POST", at+what, "", key).reservation(http.StatusOK)
+	}
+}
+
+// TestParcelOfAForgottenSaleIsNamed: nothing is known of what was shipped in all, but its event says which order it is.
+func TestParcelOfAForgottenSaleIsNamed(t *testing.T) {
+	e := &events.Event{}
+	e.Kind, e.Reservation.Lines = allocator.EventShippedLate, []allocator.Line{{SKU: "demo", Quantity: 1}}
+	w := &eventWriter{call: &call{app: &app{ids: someMark}}}
+	if text := string(w.eventText(1, 0, e)); !strings.Contains(text, `"receipt":{"id":"r-`) {
+		t.Error(text)
 	}
 }

@@ -58,11 +58,12 @@ class Client {
       headers.set('X-Timeout-Ms', `${time}`)
       const answer = await this.#exchange(url, time, { method, headers, ...(body && { body }) })
       if ('body' in answer) return /** @type {never} */ (answer.body)
-      const ours = typeof failure(answer).code === 'string' // a proxy may have passed the request on, whatever it says
-      const later = answer.status === 429 || answer.status === 503
+      const ours = Boolean(failure(answer).problem) // a proxy may have passed the request on, whatever it says
+      const later = [408, 429, 503].includes(answer.status)
       const refused = answer.status > 0 && answer.status < 500 && !later
       unknown ||= method !== 'GET' && !unsent(answer.cause) && !(ours && (later || refused))
-      if (ours && refused && answer.status !== 401 && answer.status !== 403) unknown = false // earlier attempts got the same
+      // Earlier attempts got the same refusal, unless it is about the token, or one of them has made the reason for it.
+      if (ours && refused && ![401, 403].includes(answer.status) && !['PATCH', 'DELETE'].includes(method)) unknown = false
       const pause = answer.retryAfter ? answer.retryAfter * (1000 + Math.random() * 500) : backoff(attempt)
       if (refused || Date.now() + pause > end) throw failure(answer, { unknown, key: headers.get('Idempotency-Key') ?? undefined })
       this.#next++
@@ -410,11 +411,12 @@ const failure = ({ status, text = '', node, cause, requestId }, fields = {}) => 
   /** @type {api.Problem | undefined} */
   let problem
   try {
-    problem = JSON.parse(text)
+    const said = JSON.parse(text)
+    if (said.status === status && typeof said.code === 'string' && typeof said.detail === 'string') problem = said
   } catch {
     // It comes from a proxy, or there is none.
   }
-  const reason = problem?.code ? `${problem.code}: ${problem.detail}` : status ? `status ${status}: ${text.slice(0, 200)}` : `no answer from ${node}: ${why(cause)}`
+  const reason = problem ? `${problem.code}: ${problem.detail}` : status ? `status ${status}: ${text.slice(0, 200)}` : `no answer from ${node}: ${why(cause)}`
   const again = fields.unknown && fields.key ? `; it may have been done: repeat it with the key ${fields.key}` : ''
   return Object.assign(new StockadeError(reason + again, { cause }), { code: problem?.code, problem, requestId, ...fields })
 }
