@@ -114,7 +114,7 @@ func (d *demo) buy(ctx context.Context, sku string) {
 func (c *cluster) startDemo(ctx context.Context) error {
 	var nodes []string
 	for i := range c.nodes {
-		nodes = append(nodes, c.nodes[i].running.Addresses.HTTP)
+		nodes = append(nodes, local(c.nodes[i].running.Addresses.HTTP))
 	}
 	shop, err := client.New(client.Config{Nodes: nodes})
 	if err != nil {

@@ -58,6 +58,10 @@ func Run(ctx context.Context, s settings.Values, version string, out, log io.Wri
 		return err
 	}
 	defer dir.close()
+	var advice string
+	if inImage {
+		s, advice = forImage(s)
+	}
 	if !s.Given("peer") {
 		if s, err = besideHTTP(s); err != nil {
 			return err
@@ -81,7 +85,7 @@ func Run(ctx context.Context, s settings.Values, version string, out, log io.Wri
 				return err
 			}
 		}
-		return c.banner(out, version)
+		return c.banner(out, version, advice)
 	})
 }
 
@@ -126,7 +130,7 @@ func (c *cluster) start(ctx context.Context) error {
 	if err := c.startNodes(ctx); err != nil {
 		return err
 	}
-	c.admin = admin.New("http://"+c.nodes[0].running.Addresses.Ops, http.DefaultClient)
+	c.admin = admin.New("http://"+local(c.nodes[0].running.Addresses.Ops), http.DefaultClient)
 	for i := range c.nodes[1:] {
 		c.nodes[i+1].running.Meet(c.nodes[0].running.Addresses.Gossip)
 	}
@@ -247,12 +251,13 @@ func (c *cluster) create(ctx context.Context, sku string, units int64) error {
 }
 
 // banner prints the addresses and commands to paste.
-func (c *cluster) banner(w io.Writer, version string) error {
+func (c *cluster) banner(w io.Writer, version, advice string) error {
 	found, _, err := formation.Inspect(c.nodeDir(0))
 	if err != nil {
 		return err
 	}
 	first := c.nodes[0].running.Addresses
+	first.HTTP, first.Ops = local(first.HTTP), local(first.Ops)
 	where := c.dir.path
 	if c.dir.temporary {
 		where += " (removed at the end)"
@@ -273,9 +278,9 @@ func (c *cluster) banner(w io.Writer, version string) error {
 
 To try it, paste these in %s: reserve a unit, buy it, and see how many are left.
 
-%s%s
+%s%s%s
 Ctrl-C stops it.
-`, version, count(len(c.nodes), "node"), count(found.Cluster.Used(), "shard"), where, first.Ops, first.HTTP, first.Ops, shell, create, curlLines(first.HTTP, sku))
+`, version, count(len(c.nodes), "node"), count(found.Cluster.Used(), "shard"), where, first.Ops, first.HTTP, first.Ops, shell, create, curlLines(first.HTTP, sku), advice)
 	return err
 }
 

@@ -1,0 +1,43 @@
+package dev
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"stockade/cmd/stockade/settings"
+)
+
+// TestForImage: only --insecure opens the ports, and never one beside an address that was chosen.
+func TestForImage(t *testing.T) {
+	for _, tc := range []struct{ flags, http, ops, advice string }{
+		{"--insecure", ":8400", ":8401", ""},
+		{"--demo", "127.0.0.1:8400", "127.0.0.1:8401", imageAdvice},
+		{"--insecure --http 192.0.2.7:8400", "192.0.2.7:8400", "127.0.0.1:8401", ""},
+		{"--insecure --ops 127.0.0.1:9001", "127.0.0.1:8400", "127.0.0.1:9001", ""},
+	} {
+		cmd := new(cobra.Command)
+		settings.AddFlags(cmd, settings.ForDev)
+		if err := cmd.ParseFlags(strings.Fields(tc.flags)); err != nil {
+			t.Fatal(err)
+		}
+		s, err := settings.Load(cmd.Flags(), settings.ForDev)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s, advice := forImage(s); s.Text("http") != tc.http || s.Text("ops") != tc.ops || advice != tc.advice {
+			t.Errorf("%s: it listens on %s and %s, and says %q", tc.flags, s.Text("http"), s.Text("ops"), advice)
+		}
+	}
+}
+
+func TestLocal(t *testing.T) {
+	for listens, want := range map[string]string{
+		"[::]:8401": "127.0.0.1:8401", "0.0.0.0:8401": "127.0.0.1:8401", "[::1]:8401": "[::1]:8401", "192.0.2.7:8401": "192.0.2.7:8401",
+	} {
+		if got := local(listens); got != want {
+			t.Errorf("%s is reached at %s, want %s", listens, got, want)
+		}
+	}
+}
