@@ -1,0 +1,61 @@
+package main
+
+import (
+	"crypto/x509"
+	"net"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"testing"
+
+	mozilla "golang.org/x/crypto/x509roots/fallback/bundle"
+)
+
+// TestBareGossipAddress: Kubernetes gives a pod's address without a port, and one of IPv6 without brackets. A router
+// that joins gets ready only if it reaches the node at what that has told.
+func TestBareGossipAddress(t *testing.T) {
+	for _, ip := range []string{"127.0.0.1", "::1"} {
+		t.Run(ip, func(t *testing.T) {
+			l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", net.JoinHostPort(ip, "0"))
+			if err != nil {
+				t.Skipf("this machine lacks the address: %v", err)
+			}
+			peer, free := l.Addr().String(), net.JoinHostPort(ip, "0")
+			_ = l.Close()
+			ports := []string{"--http", free, "--ops", free, "--gossip", free, "--gossip-advertise", ip, "--timer-slack", "0"}
+			node := startArgs(t, append([]string{"node", "--id", "a", "--initial-cluster", "a=" + peer, "--shards", "1", "--data-dir", t.TempDir()}, ports...)...)
+			if host, port, err := net.SplitHostPort(node.addrs.Gossip); err != nil || host != ip || port == "0" {
+				t.Fatalf("the node tells %s", node.addrs.Gossip)
+			}
+			startArgs(t, append([]string{"router", "--join", node.addrs.Gossip}, ports...)...)
+		})
+	}
+}
+
+// TestPublicAuthorities: where the system has none, as in the image, the program trusts those of Mozilla. A process
+// reads its system's once, so the test starts another.
+func TestPublicAuthorities(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("other systems always have authorities")
+	}
+	if os.Getenv("SSL_CERT_FILE") != os.DevNull {
+		again := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestPublicAuthorities$", "-test.v")
+		again.Env = append(os.Environ(), "SSL_CERT_FILE="+os.DevNull, "SSL_CERT_DIR="+t.TempDir())
+		if out, err := again.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS") {
+			t.Errorf("%v: %s", err, out)
+		}
+		return
+	}
+	for root := range mozilla.Roots() { // this package only lists them
+		cert, err := x509.ParseCertificate(root.Certificate)
+		if err != nil || cert.Subject.CommonName != "ISRG Root X1" { // of Let's Encrypt
+			continue
+		}
+		if _, err := cert.Verify(x509.VerifyOptions{CurrentTime: cert.NotBefore}); err != nil {
+			t.Error(err)
+		}
+		return
+	}
+	t.Error("the authority is no longer in the list: choose another one")
+}
