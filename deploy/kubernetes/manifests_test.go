@@ -21,9 +21,15 @@ import (
 
 var update = flag.Bool("update", false, "make stockade.yaml from the chart")
 
-// render is what the chart gives in the namespace stockade, with some settings. The chart uses nothing of Helm's own, so
-// that a plain template will do.
+// render is the manifests that the chart gives with some settings.
 func render(t *testing.T, settings map[string]any) []byte {
+	t.Helper()
+	values := defaults(t)
+	values["settings"] = settings
+	return execute(t, "stockade.yaml", values)
+}
+
+func defaults(t *testing.T) map[string]any {
 	t.Helper()
 	text, err := os.ReadFile("chart/values.yaml")
 	if err != nil {
@@ -33,13 +39,19 @@ func render(t *testing.T, settings map[string]any) []byte {
 	if err := yaml.Unmarshal(text, &values); err != nil {
 		t.Fatal(err)
 	}
-	values["settings"] = settings
-	chart, err := template.ParseFiles("chart/templates/stockade.yaml")
+	return values
+}
+
+// execute is what a template gives in the namespace stockade. The chart uses nothing of Helm's own, so that a plain
+// template will do.
+func execute(t *testing.T, name string, values map[string]any) []byte {
+	t.Helper()
+	chart, err := template.ParseFiles("chart/templates/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var made bytes.Buffer
-	given := map[string]any{"Release": map[string]any{"Namespace": "stockade"}, "Values": values}
+	given := map[string]any{"Release": map[string]any{"Namespace": "stockade"}, "Chart": map[string]any{"AppVersion": "0.1.0"}, "Values": values}
 	if err := chart.Option("missingkey=error").Execute(&made, given); err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,48 @@
+package kubernetes
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+	"k8s.io/apimachinery/pkg/util/yaml"
+)
+
+// TestValues holds changes of values.yaml against the schema, with the library that Helm does it with.
+func TestValues(t *testing.T) {
+	schema, err := jsonschema.NewCompiler().Compile("chart/values.schema.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for change, valid := range map[string]bool{
+		"{}": true,
+		"{nodes: 5, routers: 0, memory: 1.5Gi, storage: 100G, global: {a: b}}":                   true,
+		"settings: {STOCKADE_IN_USE: 3, STOCKADE_INSECURE: true, GOMEMLIMIT: 3GiB, no_proxy: a}": true,
+
+		"nodez: 5": false, "nodes: 2": false, "memory: 4GB": false, "memory: 4": false, "image: {tag: a}": false,
+		"settings: {log-level: debug}": false, "settings: {STOCKADE_JOIN: [a, b]}": false,
+	} {
+		values := defaults(t)
+		if err := yaml.Unmarshal([]byte(change), &values); err != nil {
+			t.Fatal(err)
+		}
+		if err := schema.Validate(values); valid != (err == nil) {
+			t.Errorf("%s: %v", change, err)
+		}
+	}
+}
+
+// TestNotes: they make each secret that pods need, by the commands that stockade.yaml has too. test.sh runs them.
+func TestNotes(t *testing.T) {
+	notes, manifests := string(execute(t, "NOTES.txt", defaults(t))), string(render(t, nil))
+	for line := range strings.Lines(notes) {
+		if strings.HasPrefix(line, "  ") && !strings.Contains(manifests, "# "+line) {
+			t.Errorf("stockade.yaml lacks %s", line)
+		}
+	}
+	for _, after := range strings.Split(manifests, "secretName: ")[1:] {
+		if secret, _, _ := strings.Cut(after, ","); !strings.Contains(notes, "create secret generic "+secret+" ") {
+			t.Errorf("the notes do not make the secret %s", secret)
+		}
+	}
+}
