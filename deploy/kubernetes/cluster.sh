@@ -1,7 +1,7 @@
 #!/bin/sh
 # cluster.sh DIR COMMAND… starts a Kubernetes of three machines with the image of the release in DIR, runs the command
-# there, and removes all that it started. The command has kubectl, and reaches pods and Services by their names: try
-# "cluster.sh dist sh". Processes, networks and mounts are in namespaces, which end with it. Needs root.
+# there, and removes all that it started. The command has kubectl and helm, and reaches pods and Services by their names:
+# try "cluster.sh dist sh". Processes, networks and mounts are in namespaces, which end with it. Needs root.
 set -eu
 self=$(realpath "$0")
 programs=${XDG_CACHE_HOME:-$HOME/.cache}/stockade-kubernetes
@@ -27,10 +27,11 @@ within() {
 # install_programs brings Kubernetes's own, unless they are there. Newer kubelets refuse version 1 of cgroups.
 install_programs() {
   PATH=$programs/bin:$PATH
-  for tool in etcd coredns kubectl kubelet kube-apiserver kube-controller-manager kube-proxy kube-scheduler; do
+  for tool in etcd coredns helm kubectl kubelet kube-apiserver kube-controller-manager kube-proxy kube-scheduler; do
     command -v $tool >/dev/null && continue
     command -v micromamba >/dev/null || { echo "install $tool first, or micromamba, which brings it" >&2; exit 1; }
-    micromamba create -y -q -p "$programs" -c conda-forge etcd coredns kubernetes-client=1.34 kubernetes-node=1.34 kubernetes-server=1.34 >/dev/null
+    micromamba create -y -q -p "$programs" -c conda-forge etcd coredns kubernetes-helm \
+      kubernetes-client=1.34 kubernetes-node=1.34 kubernetes-server=1.34 >/dev/null
   done
 }
 
@@ -200,7 +201,7 @@ inside() {
 clean() {
   status=$?
   trap - EXIT
-  [ -z "$first" ] || pkill -KILL -P $first || true
+  [ -z "$first" ] || pkill -KILL -P "$first" || true
   wait
   [ $status = 0 ] || tail -n 1 "$dir"/*.log >&2
   for cgroups in $(findmnt -nt cgroup,cgroup2 -o TARGET); do

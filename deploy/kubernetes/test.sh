@@ -1,6 +1,6 @@
 #!/bin/sh
-# test.sh DIR installs the release in DIR as stockade.yaml says, and sells while all its pods are replaced. It is for the
-# Kubernetes of cluster.sh.
+# test.sh DIR installs the chart of the release in DIR, does what its notes say, and sells while all its pods are replaced.
+# It is for the Kubernetes of cluster.sh.
 set -eu
 release=$(realpath "$1")
 manifests=$(realpath "$(dirname "$0")/stockade.yaml")
@@ -24,13 +24,18 @@ ready() {
 }
 
 version=$(basename "$release"/stockade-image-*.tar .tar | sed 's/stockade-image-//')
-install "$release/stockade-$version-linux-$(go env GOARCH)" stockade
+tar -xf "$release/stockade-$version-linux-$(go env GOARCH).tar.gz" --strip-components 1
 PATH=$work:$PATH
 
-# The commands in its comment come before it is applied, but for the last one, which makes a token.
-sed -n 's/^#   //p' "$manifests" >steps
+chart=$release/stockade-chart-$version.tgz
+helm lint --strict --quiet "$chart"
+helm template "$chart" --set nodez=5 2>&1 | grep -q nodez || fail "Helm takes a misspelt value"
+helm install stockade "$chart" -n stockade --create-namespace --set "image=localhost/stockade:$version" >notes
+kubectl apply --dry-run=server -f "$manifests" >/dev/null 2>applied || fail "stockade.yaml is refused: $(cat applied)"
+
+# The last command of the notes makes a token.
+sed -n 's/^  //p' notes >steps
 sed '$d' steps | sh -eu >/dev/null
-sed "s,image: stockade:.*,image: localhost/stockade:$version," "$manifests" | kubectl apply -f - >/dev/null
 ready
 token=$(tail -n 1 steps | sh -eu)
 
@@ -44,7 +49,8 @@ kubectl -n stockade rollout restart statefulset/stockade deployment/stockade-rou
 ready
 wait $! || fail "the units do not add up: $(cat sale)"
 cat sale
-grep -q ' reserve  accepted ' sale && ! grep -E '^ +(reserve|repeat) ' sale | grep -qv ' accepted ' || fail "requests failed during the rolling restart"
+grep -q ' reserve  accepted ' sale || fail "nothing was sold"
+! grep -E '^ +(reserve|repeat) ' sale | grep -qv ' accepted ' || fail "requests failed during the rolling restart"
 
 kubectl -n stockade create job --from=cronjob/stockade-backup backup >/dev/null
 kubectl -n stockade wait --for condition=Complete job/backup --timeout 1m >/dev/null || fail "no backup was made"

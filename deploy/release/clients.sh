@@ -19,4 +19,4 @@ cp LICENSE router/client/python
 $python -m pip wheel --quiet --no-deps --no-build-isolation --wheel-dir "$out" router/client/python
 
 sed -i "s/^{/{\n    \"version\": \"$version\",/" composer.json
-tar -czf "$out/stockade-php-$version.tar.gz" LICENSE composer.json router/client/php
+tar --exclude '*.tmpl' -czf "$out/stockade-php-$version.tar.gz" LICENSE composer.json router/client/php

@@ -2,6 +2,7 @@
 # release.sh DIR makes all that is installed of Stockade: programs, packages for Linux, an image, a chart, and the
 # clients. VERSION names it, and PLATFORMS are those to build for; one of them must be this machine's.
 set -eu
+umask 022 # archives and packages keep the modes of their files
 rm -rf "$1"
 mkdir -p "$1"
 out=$(cd "$1" && pwd)
@@ -10,20 +11,46 @@ export VERSION="${VERSION#v}"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
+# pack FILE FOLDER makes an archive of a folder of $work. Unpacked by root, it must not belong to the user who made it.
+pack() { tar --owner 0 --group 0 --numeric-owner -czf "$out/$1" -C "$work" "$2"; }
+
+# A folder for each platform, with its program.
 names="-X main.version=$VERSION -X main.commit=$(git rev-parse --short=12 HEAD)"
+folders=
 for platform in $PLATFORMS; do
+  folder=stockade-$VERSION-${platform%/*}-${platform#*/}
+  folders="$folders $folder"
   GOOS=${platform%/*} GOARCH=${platform#*/} CGO_ENABLED=0 go -C ../.. build -trimpath -ldflags "-s -w $names" \
-    -o "$out/stockade-$VERSION-$(echo "$platform" | tr / -)" ./cmd/stockade
+    -o "$work/$folder/stockade" ./cmd/stockade
+  go -C "$work" version -m "$folder/stockade" >>"$out/stockade-$VERSION-modules.txt"
 done
-go version -m "$out"/* >"$out/stockade-$VERSION-modules.txt"
+
+own=$work/stockade-$VERSION-$(go env GOHOSTOS)-$(go env GOHOSTARCH)/stockade
+mkdir -p "$work/licenses" "$work/man/man1"
+cp ../../LICENSE "$work/licenses"
+# shellcheck disable=SC2086 # a word for each
+./notices.sh $PLATFORMS >"$work/licenses/THIRD-PARTY-NOTICES.txt"
+go -C ../.. run ./deploy/manpages "$own" "$work/man/man1" "$VERSION" "$(git log -1 --format=%cs)"
+for folder in $folders; do
+  cp -r "$work"/licenses/* "$work/man" "$work/$folder"
+  pack "$folder.tar.gz" "$folder"
+done
 
 # Packages have the program in /usr/bin.
-own=$out/stockade-$VERSION-$(go env GOHOSTOS)-$(go env GOHOSTARCH)
 mkdir -p "$work/systemd" "$work/image/out/data"
 for unit in ../systemd/*.service ../systemd/*.timer; do
   sed 's,/usr/local/bin/,/usr/bin/,' "$unit" >"$work/systemd/$(basename "$unit")"
 done
 for shell in bash fish zsh; do "$own" completion $shell >"$work/$shell"; done
+gzip -9n "$work"/man/man1/*
+gzip -9n >"$work/changelog.gz" <<END
+stockade ($VERSION) unstable; urgency=medium
+
+  * Commit $(git rev-parse --short=12 HEAD). CHANGELOG.md beside this file has the changes.
+
+ -- $(sed -n 's/^maintainer: //p' nfpm.yaml)  $(git log -1 --format=%cD)
+END
+cp -r "$work/licenses" "$work/image/out"
 sed -e '/^FROM scratch/,$!d' -e '/^HEALTHCHECK/d' -e 's/--from=build //' ../container/Containerfile >"$work/image/Containerfile"
 image=localhost/stockade:$VERSION
 built=
@@ -31,19 +58,22 @@ podman manifest rm "$image" >/dev/null 2>&1 || true
 for platform in $PLATFORMS; do
   [ "${platform%/*}" = linux ] || continue
   export FILES="$work" ARCH="${platform#*/}"
-  install "$out/stockade-$VERSION-linux-$ARCH" "$work/image/out/stockade"
+  install "$work/stockade-$VERSION-linux-$ARCH/stockade" "$work/image/out/stockade"
   for kind in deb rpm; do go tool nfpm package --packager $kind --target "$out/" >/dev/null; done
-  built="$built $(podman build --quiet --platform "$platform" --manifest "$image" "$work/image")"
+  built="$built $(podman build --quiet --identity-label=false --platform "$platform" --manifest "$image" \
+    --build-arg VERSION="$VERSION" --build-arg REVISION="$(git rev-parse HEAD)" "$work/image")"
 done
 podman manifest push --quiet --all "$image" "oci-archive:$out/stockade-image-$VERSION.tar:$image" >/dev/null
 podman manifest rm "$image" >/dev/null
+# shellcheck disable=SC2086 # a word for each
 podman rmi $built >/dev/null
 
 cp -r ../kubernetes/chart "$work/stockade"
-sed -i "s/^version: .*/version: $VERSION/" "$work/stockade/Chart.yaml"
+sed -i -e "s/^version: .*/version: $VERSION/" -e "s/^appVersion: .*/appVersion: \"$VERSION\"/" "$work/stockade/Chart.yaml"
 sed -i "s/^image: .*/image: stockade:$VERSION/" "$work/stockade/values.yaml"
-tar -czf "$out/stockade-chart-$VERSION.tgz" -C "$work" stockade
+pack "stockade-chart-$VERSION.tgz" stockade
 
 ./clients.sh "$out"
-cd "$out"
-sha256sum -- * >SHA256SUMS
+(cd "$out" && sha256sum -- * >SHA256SUMS)
+echo "Stockade $VERSION is in $out:"
+./list.sh "$out"

@@ -1,9 +1,50 @@
 #!/bin/sh
-# test.sh DIR installs the packages of a release, each in a copy of this system that ends with it, and sells with the
-# settings that they bring. Needs root.
+# test.sh DIR looks into the files of a release. Then it installs its packages, each in a copy of this system that ends
+# with it, sells with the settings that they bring, and upgrades and removes them. Needs root.
 set -eu
+fail() { echo "$1" >&2; exit 1; }
 
-if [ "${2-}" != "" ]; then # this is the copy's maker, in name spaces of its own
+# installed KIND runs in the copy, whose systemctl only notes what it is told. deploy/systemd/test.sh has a real one.
+installed() {
+  if [ $$ != 1 ] || [ ! -f /package ]; then fail "this would damage a system that is no copy"; fi
+  case $1 in
+  deb) add="dpkg --no-triggers -i" again="dpkg --no-triggers -i" remove="dpkg --no-triggers -r" notices=doc ;;
+  rpm) add="rpm -i --force-debian --nodeps" again="rpm -U --force --force-debian --nodeps" remove="rpm -e --force-debian" notices=licenses ;;
+  esac
+  mkdir -p /run/systemd/system
+  rm -f /etc/dpkg/dpkg.cfg.d/* # images for containers leave out documents
+  printf '#!/bin/sh\necho "$*" >>/told\n' >/usr/local/bin/systemctl
+  install /usr/local/bin/systemctl /usr/bin/systemctl
+
+  $add /package >/said
+  grep -q 'systemctl enable --now stockade@node' /said || fail "the first install does not say how to start"
+  for file in lib/systemd/system/stockade@.service share/man/man1/stockade-sku-put.1.gz share/$notices/stockade/THIRD-PARTY-NOTICES.txt; do
+    [ -s "/usr/$file" ] || fail "/usr/$file is missing"
+  done
+  # shellcheck disable=SC2016 # it is Perl, as needrestart reads it
+  perl -e 'our %nrconf; do "/etc/needrestart/conf.d/stockade.conf"; my $rules = $nrconf{override_rc};
+    sub spared { grep { $_[0] =~ /$_/ && !$rules->{$_} } keys %$rules }
+    exit !(spared(q(stockade@node.service)) && spared(q(stockade@router.service)) && !spared("ssh.service"))' ||
+    fail "needrestart is not told to leave nodes and routers alone"
+
+  install -d -o stockade /var/lib/stockade
+  setpriv --reuid stockade --regid stockade --clear-groups \
+    stockade node --config /etc/stockade/node.yaml --data-dir /var/lib/stockade >/log 2>&1 &
+  stockade health --wait 60s >/dev/null || fail "$(cat /log)"
+  stockade bench hot --rate 100 --duration 1s --warmup 0s --quiet | grep "^proof: [1-9]"
+  kill $!
+  wait $!
+
+  $again /package >/said
+  grep -q 'nothing was restarted' /said || fail "an upgrade does not say what is left to do"
+  ! grep -v daemon-reload /told || fail "an install or an upgrade starts or stops something"
+  $remove stockade >/dev/null
+  grep -q '^stop stockade@\*' /told || fail "removing the package leaves the node running"
+}
+
+# copy PACKAGE makes the copy, in name spaces of its own.
+copy() {
+  [ $$ = 1 ] || fail "this needs name spaces of its own"
   dir=$(mktemp -d)
   mount -t tmpfs tmpfs "$dir"
   cd "$dir"
@@ -13,21 +54,55 @@ if [ "${2-}" != "" ]; then # this is the copy's maker, in name spaces of its own
   mount --rbind /dev root/dev
   ip link set lo up
   cp "$1" root/package
-  exec chroot root sh -eu -c '
-    $0 /package >/dev/null
-    install -d -o stockade /var/lib/stockade
-    cat /usr/lib/systemd/system/stockade@.service >/dev/null
-    setpriv --reuid stockade --regid stockade --clear-groups \
-      stockade node --config /etc/stockade/node.yaml --data-dir /var/lib/stockade >/log 2>&1 &
-    stockade health --wait 60s >/dev/null || { cat /log; exit 1; }
-    stockade bench hot --rate 100 --duration 1s --warmup 0s --quiet | grep "^proof: [1-9]"
-    kill $!
-    wait $!
-  ' "$2"
-fi
+  cp "$self" root/test.sh
+  exec chroot root /test.sh --installed "${1##*.}"
+}
 
-for how in "dpkg -i:deb" "rpm -i --force-debian --nodeps:rpm"; do
-  package=$(find "$(realpath "$1")" -name "*.${how#*:}" | grep -E "$(uname -m)|$(dpkg --print-architecture)")
-  echo "${how%:*} $(basename "$package")"
-  unshare --mount --net --pid --fork "$0" "$package" "${how%:*}"
-done
+# contents looks into what is not installed.
+contents() {
+  work=$(mktemp -d)
+  trap 'rm -rf "$work"' EXIT
+  sha256sum --quiet --check SHA256SUMS
+  tar -xf stockade-*-linux-"$(go env GOARCH)".tar.gz -C "$work" --strip-components 1
+  modules=$(go version -m "$work/stockade" | awk '$1 == "dep" { last++ } $1 == "dep" || $1 == "=>" { all[last] = $2 "@" $3 }
+    END { for (i in all) print all[i] }')
+  for want in ${modules:?} 'Mozilla Public License' '--- NOTICE' 'SIL Open Font License'; do
+    grep -qF -e "$want" "$work/THIRD-PARTY-NOTICES.txt" || fail "the notices lack $want"
+  done
+  cmp "$work/LICENSE" "${self%/*}/../../LICENSE"
+  grep -qF -e '\-\-on\-hand' "$work/man/man1/stockade-sku-put.1" || fail "the manual lacks the flags of a command"
+  ! grep -E '(^|[[:space:]=])/' stockade-*-modules.txt || fail "the list of modules has a path of this machine"
+  ! tar -tf stockade-php-* | grep '\.tmpl$' || fail "the archive for PHP has a template"
+  version=$("$work/stockade" version | sed 's/^stockade \([^+]*\)+.*/\1/')
+  tar -xOf stockade-chart-* stockade/Chart.yaml | grep -qx "appVersion: \"$version\"" || fail "the chart is not of $version"
+}
+
+# versions: installers take the package of a later commit for a later one, before and after a tag.
+versions() {
+  git init -q "$work/history"
+  cp "${self%/*}/version.sh" "$work/history"
+  before=0.1.0
+  for tag in '' '' v0.2.0 ''; do
+    git -C "$work/history" -c user.name=test -c user.email=test@localhost -c commit.gpgSign=false commit -q --allow-empty -m next
+    [ -z "$tag" ] || git -C "$work/history" -c tag.gpgSign=false tag "$tag"
+    now=$("$work/history/version.sh")
+    dpkg --compare-versions "$now" gt "$before" || fail "version $now follows $before"
+    before=$now
+  done
+}
+
+self=$(realpath "$0")
+case $1 in
+--installed) installed "$2" ;;
+--copy) copy "$2" ;;
+*)
+  cd "$1"
+  contents
+  versions
+  for kind in deb rpm; do
+    package=$(find . -name "*.$kind" | grep -E "$(uname -m)|$(dpkg --print-architecture)")
+    basename "$package"
+    unshare --mount --net --pid --fork "$self" --copy "$(realpath "$package")"
+  done
+  ;;
+esac

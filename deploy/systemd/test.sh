@@ -1,6 +1,7 @@
 #!/bin/sh
-# Runs stockade@node under a systemd of its own, in a container: it must be started until it succeeds, read its
-# settings again, and stop in time. The first run makes a Debian of 300 MB in DIR, which later runs use again.
+# Makes a release, and runs its package under a systemd of its own, in a container. The node must be started until it
+# succeeds, read its settings again, outlive an upgrade, stop in time, and end with its package. The first run makes a
+# Debian of 400 MB in DIR, which later runs use again.
 set -eu
 cd "$(dirname "$0")"
 
@@ -12,45 +13,83 @@ for tool in podman runc debootstrap; do command -v $tool >/dev/null || need="$ne
 [ -e /usr/lib/podman/netavark ] || need="$need netavark aardvark-dns"
 [ -z "$need" ] || { echo "install these first (Debian: apt-get install$need)" >&2; exit 1; }
 
-if [ ! -e "$dir/done" ]; then
+packages=systemd,systemd-sysv,dbus,procps,needrestart
+if [ "$(cat "$dir/done" 2>/dev/null)" != $packages ]; then
   rm -rf "$dir"
   mkdir -p "$dir"
-  debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,procps bookworm "$dir/root" >"$dir/log" || { tail "$dir/log" >&2; exit 1; }
-  chroot "$dir/root" useradd -r stockade
-  touch "$dir/done"
+  debootstrap --variant=minbase --include=$packages bookworm "$dir/root" >"$dir/log" || { tail "$dir/log" >&2; exit 1; }
+  echo $packages >"$dir/done"
 fi
-root=$dir/root
-rm -rf "$root/var/lib/stockade" "$root/var/lib/private"
-go build -ldflags '-linkmode external -extldflags -static' -o "$root/usr/local/bin/stockade" ../../cmd/stockade 2>/dev/null
-cp stockade@.service "$root/etc/systemd/system/"
-mkdir -p "$root/etc/stockade"
-echo '{id: a, initial-cluster: "a=127.0.0.1:8402", http: "shop.test:8400", insecure: true}' >"$root/etc/stockade/node.yaml"
+make -s -C ../.. release PLATFORMS="linux/$(go env GOARCH)" >/dev/null
 
 on() { podman exec "$name" "$@"; }
+show() { on systemctl show -P "$1" stockade@node; }
+logged() { on journalctl -u stockade@node -o cat | grep -q "$1"; }
 fail() { echo "$1" >&2; on journalctl -u stockade@node -n 20 -o cat >&2; exit 1; }
-trap 'podman rm -f "$name" >/dev/null' EXIT
+
+# soon COMMAND… repeats it until it succeeds.
+soon() {
+  for _ in $(seq 90); do
+    if "$@" >/dev/null 2>&1; then return; fi
+    sleep 1
+  done
+  fail "this does not succeed: $*"
+}
+
+# configure MORE writes the node's settings.
+configure() {
+  echo "{id: a, initial-cluster: 'a=127.0.0.1:8402', http: 'shop.test:8400', certs: /etc/stockade/certs/a$1}" |
+    podman exec -i "$name" tee /etc/stockade/node.yaml >/dev/null
+}
+
+# with_apt ARGUMENT… has needrestart restart by itself, as on Ubuntu.
+with_apt() { on env NEEDRESTART_MODE=a DEBIAN_FRONTEND=noninteractive apt-get -qq -y "$@" 2>&1 || fail "apt-get $* fails"; }
+
+trap 'podman rm -f -t 0 "$name" >/dev/null' EXIT
 trap 'exit 1' INT TERM
-# runc and the limits are for machines that are containers themselves.
-podman --runtime runc run -d --name "$name" --systemd=always --network none --ulimit nofile=4096:4096 --ulimit nproc=4096:4096 --rootfs "$root" /sbin/init >/dev/null
-until on systemctl is-system-running --wait >/dev/null 2>&1; do sleep 1; done
+# runc and the limits are for machines that are containers themselves. With :O what is changed ends with the container.
+podman --runtime runc run -d --name "$name" --systemd=always --network none --ulimit nofile=4096:4096 --ulimit nproc=4096:4096 \
+  --volume "$(realpath ../../dist/*.deb):/stockade.deb:ro" --rootfs "$dir/root:O" /sbin/init >/dev/null
+soon on systemctl is-system-running --wait
+with_apt install /stockade.deb >/dev/null
+
+# Certificates that root has made are root's.
+configure ''
+on stockade certs make /etc/stockade/certs a=127.0.0.1,shop.test >/dev/null
+on systemctl start --no-block stockade@node
+soon logged 'belongs to root.*chown -R stockade'
+on chown -R stockade /etc/stockade/certs
 
 # More failures than systemd forgives by default, and then the name is known.
-on systemctl start --no-block stockade@node
-until [ "$(on systemctl show -P NRestarts stockade@node)" -gt 6 ]; do
-  [ "$(on systemctl show -P ActiveState stockade@node)" != failed ] || fail "systemd has given up"
+until [ "$(show NRestarts)" -gt 6 ]; do
+  [ "$(show ActiveState)" != failed ] || fail "systemd has given up"
   sleep 1
 done
 on sh -c 'echo 127.0.0.1 shop.test >>/etc/hosts'
-on stockade health --wait 60s || fail "the node does not start"
+soon on systemctl is-active stockade@node
+on stockade health --wait 60s --certs /etc/stockade/certs/a >/dev/null || fail "the node does not start"
+pid=$(show MainPID)
 
-pid=$(on systemctl show -P MainPID stockade@node)
-echo '{id: a, initial-cluster: "a=127.0.0.1:8402", http: "shop.test:8400", insecure: true, log-level: debug}' >"$root/etc/stockade/node.yaml"
+configure ', log-level: debug'
 on systemctl reload stockade@node
-until on journalctl -u stockade@node -o cat | grep -q '"log_level":"debug"'; do
-  [ "$(on systemctl show -P MainPID stockade@node)" = "$pid" ] || fail "the reload has ended the node"
-  sleep 1
-done
+soon logged '"log_level":"debug"'
+[ "$(show MainPID)" = "$pid" ] || fail "the reload has ended the node"
+echo "started after 7 failures, and reloaded"
+
+# The same version once more runs the scripts of an upgrade, and replaces the program.
+with_apt install --reinstall /stockade.deb
+[ "$(show MainPID)" = "$pid" ] || fail "an upgrade has ended the node"
+on mv /etc/needrestart/conf.d/stockade.conf /
+with_apt install --reinstall /stockade.deb
+[ "$(show MainPID)" != "$pid" ] || fail "needrestart leaves the node alone without being told: the test shows nothing"
+on mv /stockade.conf /etc/needrestart/conf.d
+echo "needrestart restarts the node only without the package's file"
 
 on systemctl stop stockade@node
-[ "$(on systemctl show -P Result stockade@node)" = success ] || fail "the node did not stop in time"
-echo "started after 7 failures, reloaded and stopped"
+[ "$(show Result)" = success ] || fail "the node did not stop in time"
+on systemctl start stockade@node stockade-backup.timer
+with_apt purge stockade >/dev/null
+! on pgrep -x stockade || fail "the node runs without its package"
+[ "$(on systemctl show -P ActiveState stockade-backup.timer)" = inactive ] || fail "the timer runs without its package"
+on test -d /var/lib/stockade/journal || fail "the data went with the package"
+echo "stopped in time, and with its package"

@@ -1,0 +1,50 @@
+// Command manpages writes a manual page for each command of a built stockade, from its help. So the pages are those of
+// that program, which needs no code for them.
+//
+//	go run ./deploy/manpages PROGRAM DIR VERSION DATE
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+func main() {
+	if len(os.Args) != 5 {
+		fmt.Fprintln(os.Stderr, "usage: manpages PROGRAM DIR VERSION DATE")
+		os.Exit(2)
+	}
+	m := manual{program: os.Args[1], dir: os.Args[2], version: os.Args[3], date: os.Args[4]}
+	if err := m.write([]string{"stockade"}, "Reservations of stock that never oversell"); err != nil {
+		fmt.Fprintln(os.Stderr, "manpages:", err)
+		os.Exit(1)
+	}
+}
+
+type manual struct{ program, dir, version, date string }
+
+// write makes the page of a command, and those of all below it.
+func (m manual) write(path []string, summary string) error {
+	help, err := exec.CommandContext(context.Background(), m.program, slices.Concat(path[1:], []string{"--help"})...).Output()
+	if err != nil {
+		return fmt.Errorf("ask %s for its help: %w", strings.Join(path, " "), err)
+	}
+	c, err := parse(path, summary, string(help))
+	if err != nil {
+		return fmt.Errorf("read the help of %s: %w", strings.Join(path, " "), err)
+	}
+	if err := os.WriteFile(filepath.Join(m.dir, pageName(path)+".1"), []byte(c.page(m.version, m.date)), 0o644); err != nil {
+		return err
+	}
+	for _, sub := range c.commands {
+		if err := m.write(slices.Concat(path, []string{sub.name}), sub.text); err != nil {
+			return err
+		}
+	}
+	return nil
+}

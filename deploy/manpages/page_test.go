@@ -1,0 +1,86 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+const help = `Change stock.
+.csv files are read too.
+
+Usage:
+  stockade sku [flags]
+
+Examples:
+  stockade sku put 'a b' \
+    --on-hand 1
+
+  stockade sku list
+
+Use:
+  availability Show whether a SKU can be bought
+  help         Help about any command
+
+Flags:
+  -h, --help        help for sku
+      --certs DIR   directory with certificates
+
+Global Flags:
+      --json   print JSON
+
+Use "stockade sku [command] --help" for more information about a command.
+`
+
+const page = `.TH STOCKADE-SKU 1 2026-01-02 "Stockade 0.2.0"
+.nh
+.ad l
+.SH NAME
+stockade\-sku \- Stock
+.SH SYNOPSIS
+.nf
+stockade sku [flags]
+.fi
+.SH DESCRIPTION
+Change stock.
+\&.csv files are read too.
+.SH COMMANDS
+.TP
+\fBstockade\-sku\-availability\fR(1)
+Show whether a SKU can be bought
+.SH OPTIONS
+.TP
+\fB\-h, \-\-help\fR
+help for sku
+.TP
+\fB\-\-certs DIR\fR
+directory with certificates
+.TP
+\fB\-\-json\fR
+print JSON
+.SH EXAMPLES
+.nf
+stockade sku put \(aqa b\(aq \e
+  \-\-on\-hand 1
+
+stockade sku list
+.fi
+.SH SEE ALSO
+\fBstockade\fR(1),
+\fI/usr/share/doc/stockade/operations.md\fR
+`
+
+func TestPage(t *testing.T) {
+	c, err := parse([]string{"stockade", "sku"}, "Stock", help)
+	if got := c.page("0.2.0", "2026-01-02"); err != nil || got != page {
+		t.Errorf("%v:\n%s", err, got)
+	}
+}
+
+// TestOtherHelp: a help of another form ends the release, and makes no wrong page.
+func TestOtherHelp(t *testing.T) {
+	for _, other := range []string{strings.Replace(help, "Usage:", "Call:", 1), strings.Replace(help, "DIR   ", "DIR\n      ", 1)} {
+		if _, err := parse([]string{"stockade"}, "", other); err == nil {
+			t.Errorf("it takes %s", other)
+		}
+	}
+}
