@@ -43,15 +43,16 @@ configure() {
 }
 
 # with_apt ARGUMENT… has needrestart restart by itself, as on Ubuntu.
-with_apt() { on env NEEDRESTART_MODE=a DEBIAN_FRONTEND=noninteractive apt-get -qq -y "$@" 2>&1 || fail "apt-get $* fails"; }
+with_apt() { said=$(on env NEEDRESTART_MODE=a DEBIAN_FRONTEND=noninteractive apt-get -qq -y "$@" 2>&1) || fail "$said"; }
 
 trap 'podman rm -f -t 0 "$name" >/dev/null' EXIT
 trap 'exit 1' INT TERM
 # runc and the limits are for machines that are containers themselves. With :O what is changed ends with the container.
+# needrestart looks at the programs of other users, which takes SYS_PTRACE.
 podman --runtime runc run -d --name "$name" --systemd=always --network none --ulimit nofile=4096:4096 --ulimit nproc=4096:4096 \
-  --volume "$(realpath ../../dist/*.deb):/stockade.deb:ro" --rootfs "$dir/root:O" /sbin/init >/dev/null
+  --cap-add SYS_PTRACE --volume "$(realpath ../../dist/*.deb):/stockade.deb:ro" --rootfs "$dir/root:O" /sbin/init >/dev/null
 soon on systemctl is-system-running --wait
-with_apt install /stockade.deb >/dev/null
+with_apt install /stockade.deb
 
 # Certificates that root has made are root's.
 configure ''
@@ -79,6 +80,7 @@ echo "started after 7 failures, and reloaded"
 # The same version once more runs the scripts of an upgrade, and replaces the program.
 with_apt install --reinstall /stockade.deb
 [ "$(show MainPID)" = "$pid" ] || fail "an upgrade has ended the node"
+echo "$said" | grep -A 1 deferred | grep -q stockade@node || fail "needrestart has not put the node off: $said"
 on mv /etc/needrestart/conf.d/stockade.conf /
 with_apt install --reinstall /stockade.deb
 [ "$(show MainPID)" != "$pid" ] || fail "needrestart leaves the node alone without being told: the test shows nothing"
@@ -88,7 +90,7 @@ echo "needrestart restarts the node only without the package's file"
 on systemctl stop stockade@node
 [ "$(show Result)" = success ] || fail "the node did not stop in time"
 on systemctl start stockade@node stockade-backup.timer
-with_apt purge stockade >/dev/null
+with_apt purge stockade
 ! on pgrep -x stockade || fail "the node runs without its package"
 [ "$(on systemctl show -P ActiveState stockade-backup.timer)" = inactive ] || fail "the timer runs without its package"
 on test -d /var/lib/stockade/journal || fail "the data went with the package"
