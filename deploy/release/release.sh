@@ -60,7 +60,7 @@ for platform in $PLATFORMS; do
   export FILES="$work" ARCH="${platform#*/}"
   install "$work/stockade-$VERSION-linux-$ARCH/stockade" "$work/image/out/stockade"
   for kind in deb rpm; do go tool nfpm package --packager $kind --target "$out/" >/dev/null; done
-  built="$built $(podman build --quiet --identity-label=false --platform "$platform" --manifest "$image" \
+  built="$built $(podman build --quiet --layers=false --identity-label=false --platform "$platform" --manifest "$image" \
     --build-arg VERSION="$VERSION" --build-arg REVISION="$(git rev-parse HEAD)" "$work/image")"
 done
 podman manifest push --quiet --all "$image" "oci-archive:$out/stockade-image-$VERSION.tar:$image" >/dev/null
