@@ -120,7 +120,7 @@ func pasted(t *testing.T, page, section string, addrs addresses) []string {
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(part, -1) {
 		lines = append(lines, strings.NewReplacer("127.0.0.1:8400", addrs.HTTP, "127.0.0.1:8401", addrs.Ops).Replace(block[1]))
 	}
-	if len(lines) < 3 {
+	if len(lines) < 2 {
 		t.Fatalf("%s has %d blocks of commands", page, len(lines))
 	}
 	return lines

@@ -32,7 +32,7 @@ func TestFromGit(t *testing.T) {
 	served := serveRepository(t)
 	for _, of := range []struct{ name, before, file, text, run string }{
 		{"Go", "go mod init shop", "main.go", block("go"), "go run ."},
-		{"TypeScript", "true", "shop.mjs", block("ts"), "node shop.mjs"},
+		{"TypeScript", "true", "shop.mjs", block("js"), "node shop.mjs"},
 		{"Python", "/usr/bin/python3 -m venv --system-site-packages own && . own/bin/activate", "shop.py", block("python"), "own/bin/python shop.py"},
 		{"PHP", "composer init --quiet --name shop/shop && composer config repositories.packagist.org false", "shop.php", block("php"), "php shop.php"},
 	} {
@@ -43,7 +43,7 @@ func TestFromGit(t *testing.T) {
 				t.Fatal(err)
 			}
 			f.run(of.before+"\n"+install[of.name], nil)
-			if said := string(f.run(of.run, nil)); !strings.HasPrefix(said, "reserved") {
+			if said := string(f.run(of.run, nil)); !strings.HasPrefix(said, "confirmed") {
 				t.Errorf("it prints %s", said)
 			}
 		})

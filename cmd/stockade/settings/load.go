@@ -137,7 +137,8 @@ func envSource() source {
 		},
 	}
 	for _, variable := range os.Environ() {
-		if name, text, _ := strings.Cut(variable, "="); strings.HasPrefix(name, envPrefix) {
+		// STOCKADE_URL is what shops call the address of their cluster, often in the same shell.
+		if name, text, _ := strings.Cut(variable, "="); strings.HasPrefix(name, envPrefix) && name != "STOCKADE_URL" {
 			src.values[strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, envPrefix)), "_", "-")] = text
 		}
 	}

@@ -1,6 +1,8 @@
 // Shop is a small shop that tells no lie, whatever is lost on the way. Beside "stockade dev":
 //
 //	go run ./router/client/shop [127.0.0.1:8080]
+//
+// STOCKADE_URL and STOCKADE_OPS_URL name another cluster.
 package main
 
 import (
@@ -93,8 +95,8 @@ func (s *shop) advance(ctx context.Context, buyerID string, o *order) {
 	}
 }
 
-// note notes what a form asks for. The page has made the order's key, so a second click orders nothing more.
-func (b *buyer) note(form *http.Request) {
+// act notes what a form asks for. The page has made the order's key, so a second click orders nothing more.
+func (b *buyer) act(form *http.Request) {
 	key, do := form.FormValue("order"), form.FormValue("do")
 	for _, o := range b.orders {
 		if o.Key == key {
@@ -127,7 +129,7 @@ func (s *shop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if r.Method == http.MethodPost {
-		b.note(r)
+		b.act(r)
 		http.Redirect(w, r, "/", http.StatusSeeOther)
 		return
 	}

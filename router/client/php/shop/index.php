@@ -2,6 +2,7 @@
 
 // A small shop that tells no lie, whatever is lost on the way.
 // Beside "stockade dev": php -S 127.0.0.1:8080 -t router/client/php/shop
+// STOCKADE_URL and STOCKADE_OPS_URL name another cluster.
 
 declare(strict_types=1);
 
@@ -51,7 +52,7 @@ function advance(Stockade $stockade, string $buyer, string $key, array &$order):
 }
 
 /** Notes what a form asks for. The page has made the order's key, so a second click orders nothing more. */
-function note(array &$orders, array $form): void
+function act(array &$orders, array $form): void
 {
     [$key, $do] = [(string) ($form['order'] ?? ''), $form['do'] ?? ''];
     $lines = array_map(fn (string $sku) => ['sku' => $sku, 'quantity' => (int) ($form[$sku] ?? 0)], PRODUCTS);
@@ -83,7 +84,7 @@ $stockade = new Stockade(getenv('STOCKADE_URL') ?: 'http://127.0.0.1:8400');
 session_start(['name' => 'buyer', 'cookie_samesite' => 'Lax', 'cookie_httponly' => true]);
 $_SESSION['orders'] ??= []; // yours are in your database, before any call is made for them
 if ($_SERVER['REQUEST_METHOD'] === 'POST') {
-    note($_SESSION['orders'], $_POST);
+    act($_SESSION['orders'], $_POST);
     header('Location: /', response_code: 303);
     exit;
 }

@@ -1,4 +1,7 @@
-"""A small shop that tells no lie, whatever is lost on the way. Beside "stockade dev": python shop.py [127.0.0.1:8080]"""
+"""A small shop that tells no lie, whatever is lost on the way. Beside "stockade dev": python shop.py [127.0.0.1:8080]
+
+STOCKADE_URL and STOCKADE_OPS_URL name another cluster.
+"""
 
 import hashlib
 import os
@@ -59,7 +62,7 @@ def advance(buyer: str, key: str, order: Order) -> None:
             order.status = "kept" if order.status == "refunding" else "refused"
 
 
-def note(orders: dict[str, Order], form: dict[str, str]) -> None:
+def act(orders: dict[str, Order], form: dict[str, str]) -> None:
     """Notes what a form asks for. The page has made the order's key, so a second click orders nothing more."""
     key = form.get("order", "")
     units = {sku: int(form[sku]) for sku in PRODUCTS if re.fullmatch(r"[1-9]\d{0,8}", form.get(sku, ""))}
@@ -106,7 +109,7 @@ class Shop(BaseHTTPRequestHandler):
         cookie = self.cookie()
         orders, lock = buyers.setdefault(cookie, ({}, Lock()))
         with lock:
-            note(orders, dict(parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode())))
+            act(orders, dict(parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode())))
         self.answer(303, cookie, ("Location", "/"))
 
     def cookie(self) -> str:

@@ -1,4 +1,5 @@
 // A small shop that tells no lie, whatever is lost on the way. Beside "stockade dev": node shop.mjs [127.0.0.1:8080]
+// STOCKADE_URL and STOCKADE_OPS_URL name another cluster.
 import { createHash, randomUUID } from 'node:crypto'
 import { createServer } from 'node:http'
 import { text } from 'node:stream/consumers'
@@ -55,7 +56,7 @@ const advance = async (buyer, key, order) => {
  *
  * @type {(orders: Map<string, Order>, form: URLSearchParams) => void}
  */
-const note = (orders, form) => {
+const act = (orders, form) => {
   const key = form.get('order') ?? ''
   const lines = products.map((sku) => ({ sku, quantity: Number(form.get(sku)) })).filter((line) => line.quantity > 0)
   const order = orders.get(key)
@@ -95,7 +96,7 @@ createServer((request, response) => {
   // One request of a buyer at a time: else a late answer would set an order back.
   buyer.turn = buyer.turn.then(async () => {
     if (request.method === 'POST') {
-      note(buyer.orders, new URLSearchParams(await text(request).catch(() => '')))
+      act(buyer.orders, new URLSearchParams(await text(request).catch(() => '')))
       return response.writeHead(303, { Location: '/' }).end()
     }
     for (const [key, order] of buyer.orders) await advance(createHash('sha256').update(cookie).digest('hex'), key, order)
