@@ -195,7 +195,10 @@ groups:
           description: "{{ $labels.instance }} runs, but can't sell from {{ $value }} of the shards that others sell from."
           runbook: docs/runbooks/StockadeCutOff.md
       - alert: StockadeNoneMayFail
-        expr: max by (cluster) (stockade_failure_tolerance) == 0
+        # All say so, or one that is not cut off itself: a cut between two nodes is seen only by these.
+        expr: |
+          max by (cluster) (stockade_failure_tolerance) == 0
+          or min by (cluster) (stockade_failure_tolerance and on (cluster, instance) min by (cluster, instance) (stockade_shard_reachable) == 1) == 0
         for: 5m
         labels: {severity: warning}
         annotations:

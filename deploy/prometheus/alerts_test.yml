@@ -523,9 +523,22 @@ tests:
         exp_alerts:
           - exp_labels: {"cluster": "prod", "severity": "warning"}
             exp_annotations: {"summary": "One more failure stops sales", "description": "For five minutes no node of the cluster could fail without stopping a shard.", "runbook": "docs/runbooks/StockadeNoneMayFail.md"}
+  - name: StockadeNoneMayFail fires for a cut between two nodes
+    interval: 15s
+    input_series:
+      - {series: "stockade_failure_tolerance{instance=\"n1\"}", values: "0x40"}
+      - {series: "stockade_shard_reachable{instance=\"n1\",shard=\"0\"}", values: "1x40"}
+      - {series: "stockade_failure_tolerance{instance=\"n3\"}", values: "1x40"}
+    alert_rule_test:
+      - alertname: StockadeNoneMayFail
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {"severity": "warning"}
+            exp_annotations: {"summary": "One more failure stops sales", "description": "For five minutes no node of the cluster could fail without stopping a shard.", "runbook": "docs/runbooks/StockadeNoneMayFail.md"}
   - name: StockadeNoneMayFail is quiet
     interval: 15s
     input_series:
+      - {series: "stockade_shard_reachable{instance=\"cut off\",shard=\"0\"}", values: "1x10 0x40"}
       - {series: "stockade_failure_tolerance{instance=\"n1\"}", values: "1x10 0x12 1x20"}
       - {series: "stockade_failure_tolerance{instance=\"cut off\"}", values: "1x10 0x40"}
     alert_rule_test:

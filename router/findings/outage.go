@@ -79,7 +79,7 @@ func advise(t *api.Trouble, v *api.Cluster, down []string, without []*api.Shard)
 	}
 	if len(down) == 0 {
 		t.Check, t.Nodes, t.Command = shards, without[0].Voters, "journalctl -u stockade@node -n 100"
-		t.Do = "A new one is elected within two seconds. If it lasts, the nodes' logs say why."
+		t.Do = "A new one is elected within two seconds. If it lasts, look at the nodes' logs, and whether a sync of their disks takes more than 0.2 s."
 		return
 	}
 	t.Check, t.Nodes, t.Command = nodes, down, startNode
@@ -91,7 +91,7 @@ func advise(t *api.Trouble, v *api.Cluster, down []string, without []*api.Shard)
 		t.Do = "Start them again; a node whose disk is lost is replaced. If they run, the network is cut, and others may sell."
 		return
 	case len(without) > 0:
-		t.Do = "Other nodes take over within two seconds."
+		t.Do = "Other nodes take over within two seconds, if they reach each other."
 	case v.FailureTolerance == 0:
 		t.Do = "If one more fails, nobody can buy."
 	default:

@@ -233,7 +233,7 @@ func (h *Webhook) post(ctx context.Context, l *lane) error {
 		}
 		h.pace.failed(sent, no.busy(), no.pause)
 		now := time.Now()
-		if l.refused.IsZero() {
+		if l.refused.IsZero() || no.busy() && h.pace.stopped() { // an outage is not held against an event
 			l.refused = now
 		}
 		age := now.Sub(l.refused)

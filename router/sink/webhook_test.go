@@ -238,21 +238,23 @@ func TestReceiverIsDown(t *testing.T) {
 }
 
 // TestReceiverRestarts: many requests that fail at the same moment are one failure, so a receiver that was
-// away for a second has everything soon after.
+// away for a second has everything soon after. After a longer time no event waits for longer than all do.
 func TestReceiverRestarts(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		const n = 100
-		r, down := newReceiver(t), time.Now().Add(time.Second)
-		r.answer = func(_ *api.Event, w http.ResponseWriter) {
-			if time.Now().Before(down) {
-				w.WriteHeader(http.StatusBadGateway)
+	for away, within := range map[time.Duration]time.Duration{time.Second: 3 * time.Second, time.Hour: 2 * longestPause} {
+		bubble.Test(t, func(t *testing.T) {
+			const n = 100
+			r, down := newReceiver(t), time.Now().Add(away)
+			r.answer = func(_ *api.Event, w http.ResponseWriter) {
+				if time.Now().Before(down) {
+					w.WriteHeader(http.StatusBadGateway)
+				}
 			}
-		}
-		flow(t, many(n), r.hook())
-		if len(r.got) != n || time.Since(down) > 3*time.Second {
-			t.Errorf("%d events came, %s after it worked again", len(r.got), time.Since(down))
-		}
-	})
+			flow(t, many(n), r.hook())
+			if len(r.got) != n || time.Since(down) > within {
+				t.Errorf("%d events came, %s after it worked again", len(r.got), time.Since(down))
+			}
+		})
+	}
 }
 
 // TestReceiverWantsAPause: nothing is sent before the time that the receiver names, in either form.

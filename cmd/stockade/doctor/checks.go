@@ -321,7 +321,7 @@ func checkDisks(x *examination) (found []Finding) {
 			}
 			if slow > 10+all/100 { // a few may be slow while a node starts
 				found = append(found, newFinding(levelWarning, "Each sale waits for such writes: look who else writes to that disk",
-					"%d of %d writes to the log of node %s took longer than %v s", slow, all, n.ID, findings.SlowWrite).helped("StockadeSlowSync", "iostat -x 1", n.ID))
+					"%d of %d writes to the log of node %s took longer than %v s since its start", slow, all, n.ID, findings.SlowWrite).helped("StockadeSlowSync", "iostat -x 1", n.ID))
 			}
 		}
 	}
