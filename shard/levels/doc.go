@@ -3,7 +3,7 @@
 //
 // A Table keeps the levels of the SKUs that its process is interested in: it polls every node for
 // what has changed in the shards that the node leads. That of a node also answers
-// the polls of others. Leaders refuse, pull and move units by levels; routers refuse and choose a
+// the polls of others. Leaders refuse and pull units by levels; routers refuse and choose a
 // home shard. Only the log decides a sale.
 //
 // DESIGN.md says why levels can be trusted: each answer proves up to which moment it is complete.

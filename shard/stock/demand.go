@@ -8,7 +8,6 @@ import (
 
 	"stockade/allocator"
 	"stockade/shard/stock/line"
-	"stockade/shard/stock/rebalance"
 )
 
 // maxKnown bounds the SKUs that are remembered to have a bucket here: 10 MB with the longest names.
@@ -18,6 +17,9 @@ const maxKnown = 65_536
 // busyRate is the rate, in units a second, from which on a SKU counts as asked for lately: one that sold
 // some a second is forgotten after half a minute.
 const busyRate = 0.1
+
+// hotRate is the rate, in units a second, from which on a pull asks for more than is lacking.
+const hotRate = 10
 
 // demand counts the units that are asked for here, whether they can be served or not, of each SKU that
 // has a bucket here. It is safe for concurrent use.
@@ -34,7 +36,7 @@ type asked struct {
 	thin  atomic.Bool // there were few here lately: who asks for some is looked at before the log
 
 	mu      sync.Mutex
-	meter   rebalance.Meter
+	meter   meter
 	metered int64 // the part of units that the meter has
 }
 
@@ -96,14 +98,22 @@ func (d *demand) asked(sku allocator.SKU) int64 {
 	return 0
 }
 
-// hot lists the SKUs that are asked for at a rate or more, once at least as many units were asked for as that rate brings in a
-// second. So the first order of a SKU is no demand yet: a catalogue has such orders all the time.
-func (d *demand) hot(rate float64) (all []allocator.SKU) {
+// soon is how many units of a SKU will be asked for in the next second. The first orders of a SKU are no demand yet: a catalogue has
+// such orders all the time, and its small stocks are to stay together.
+func (d *demand) soon(sku allocator.SKU) allocator.Quantity {
+	if rate := d.rate(sku); rate >= hotRate && d.asked(sku) >= hotRate {
+		return allocator.Quantity(rate)
+	}
+	return 0
+}
+
+// busy lists the SKUs that were asked for lately.
+func (d *demand) busy() (all []allocator.SKU) {
 	now := time.Since(d.began)
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	for sku, a := range d.skus {
-		if float64(a.units.Load()) >= rate && a.rate(now) >= rate {
+		if a.rate(now) >= busyRate {
 			all = append(all, sku)
 		}
 	}
@@ -116,8 +126,8 @@ func (a *asked) rate(now time.Duration) float64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if units := a.units.Load(); units != a.metered {
-		a.meter.Add(allocator.Quantity(units-a.metered), at)
+		a.meter.add(allocator.Quantity(units-a.metered), at)
 		a.metered = units
 	}
-	return a.meter.Rate(at)
+	return a.meter.rate(at)
 }

@@ -8,13 +8,12 @@
 //     (admission.go). Whether a SKU without a bucket here exists its anchor tells (anchors.go);
 //   - who comes up short waits in line (lines.go) while units are pulled from other shards
 //     (puller.go);
-//   - units move ahead of need: a deposit is spread (spread.go), and a SKU's anchor moves units to
-//     where they sell (leveller.go); small rests go back there (homing.go);
+//   - small rests that nobody asks for go back to their SKU's anchor (homing.go);
 //   - what is to go to other shards is delivered until they have it (courier.go);
 //   - events tell when a SKU runs low, runs out, and is back (supply.go);
 //   - what was put aside for another SKU goes back when it is time (loans.go).
 //
-// The packages below decide, and are pure: line about requests, rebalance about how many units move,
-// delivery about what to send again. This one does it. Nothing here sells anything: the log decides
-// every sale. DESIGN.md says when a request may be refused, and what a refusal settles.
+// The packages below decide, and are pure: line about requests and how many units move for them, delivery about what to send
+// again. This one does it. Nothing here sells anything: the log decides every sale. DESIGN.md says when a request may be refused,
+// and what a refusal settles.
 package stock

@@ -13,7 +13,6 @@ type Metrics struct {
 	pulls         prometheus.Histogram
 	refused       prometheus.Counter
 	falseRefusals prometheus.Counter
-	levelled      prometheus.Counter
 	homed         prometheus.Counter
 }
 
@@ -45,17 +44,17 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Name: "stockade_shard_false_refusals_total",
 			Help: "Pictures of all shards that would have justified a refusal although units were missing in them. They were not used. Must be 0.",
 		}),
-		levelled: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "stockade_shard_level_moves_total",
-			Help: "Moves of units ahead of need that a SKU's anchor asked for.",
-		}),
 		homed: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_home_moves_total",
 			Help: "Moves of small rests of units back to their SKU's anchor.",
 		}),
 	}
 	if reg != nil {
-		reg.MustRegister(m.parked, m.waited, m.pulls, m.refused, m.falseRefusals, m.levelled, m.homed)
+		reg.MustRegister(m.parked, m.waited, m.pulls, m.refused, m.falseRefusals, m.homed)
+		reg.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{ // released: dashboards may name it
+			Name: "stockade_shard_level_moves_total",
+			Help: "Always 0: units move only when a shard lacks them.",
+		}))
 	}
 	return m
 }

@@ -102,7 +102,7 @@ func TestUnreachableStockIsNotRefused(t *testing.T) {
 	inBubble(t, 2, 1, func(t *testing.T, c *simCluster) {
 		anchor := allocator.Anchor("far", 2)
 		home := c.shards[1-anchor]
-		c.create(t, "far", 1) // too few to spread
+		c.create(t, "far", 1)
 		c.shards[anchor].setDown(true)
 		_, r := home.do(t, reserve(1, "far", 1), time.Second)
 		if r.Outcome != shardrpc.NotApplied || r.Reason != shardrpc.ReasonStockUnreachable || r.Shard != anchor {

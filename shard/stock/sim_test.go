@@ -302,7 +302,7 @@ func (s *simShard) do(t *testing.T, cmd allocator.Command, timeout time.Duration
 	return res, r
 }
 
-// create makes a SKU on its anchor, which spreads its units.
+// create makes a SKU on its anchor.
 func (c *simCluster) create(t *testing.T, sku allocator.SKU, units allocator.Quantity) {
 	t.Helper()
 	anchor := c.shards[allocator.Anchor(sku, len(c.shards))]

@@ -116,6 +116,26 @@ func TestGive(t *testing.T) {
 	}
 }
 
+// TestGiveMoreThanIsLacking has a shard that lacks 4 units ask for a quantity.
+func TestGiveMoreThanIsLacking(t *testing.T) {
+	for _, tt := range []struct {
+		name             string
+		have, asks, want allocator.Quantity
+	}{
+		{"a small stock stays together", 1000, 4, 4},
+		{"what sells soon goes along", 1000, 104, 104},
+		{"half of the rest stays", 104, 5000, 54},
+		{"a part of a large stock goes along unasked", 32_004, 4, 1004},
+		{"the last units", 3, 5000, 3},
+		{"claims count whatever the quantity", 10, 0, 4},
+	} {
+		d := NewDesk(0, 2, levelsOf{"a": {Known: true, Available: tt.have}})
+		if got, _ := d.Give(Asked{SKU: "a", By: 1, Claims: []Claim{{Parked: 1, Units: 4}}, Quantity: tt.asks}); got != tt.want {
+			t.Errorf("%s: %d units, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
 // levelsOf is a Local.
 type levelsOf map[allocator.SKU]allocator.BucketReport
 

@@ -34,7 +34,7 @@ func anything(r *rand.Rand) plan {
 	p.cancel, p.confirm, p.resend, p.drop = r.Float64()/2, r.Float64(), r.Float64()/2, r.Float64()
 	p.restarts = r.IntN(6)
 	p.insist, p.overtake, p.rival = r.Float64()/2, r.Float64()/4, r.Float64()/4
-	if r.IntN(4) == 0 { // enough that units are moved ahead of need
+	if r.IntN(4) == 0 { // enough that pulls bring more than is lacking
 		p.stock, p.quantity, p.demand = between(0, 150), 60, 2000
 	}
 	if r.IntN(3) > 0 {
@@ -98,11 +98,11 @@ func TestProtocol(t *testing.T) {
 type totals struct {
 	steps, reservations, confirms, expiries int
 	early                                   int // refusals before the log
-	levelled                                int // moves ahead of need
+	ample                                   int // pulls that brought more than was lacking
 	restarts, drops, repeats, insists       int
 	unknown                                 int // confirmations and cancellations without an answer
 	overtaken                               int // attempts that came after the refusal of a later one
-	restocks, spreads                       int // deposits, and moves that give others their part
+	restocks                                int
 	ups, downs                              int // corrections of the count
 	extensions, parts, returns              int
 	pauses                                  int // that all shards went by
@@ -113,9 +113,9 @@ type totals struct {
 
 func (t *totals) all() []*int {
 	return []*int{
-		&t.steps, &t.reservations, &t.confirms, &t.expiries, &t.early, &t.levelled,
+		&t.steps, &t.reservations, &t.confirms, &t.expiries, &t.early, &t.ample,
 		&t.restarts, &t.drops, &t.repeats, &t.insists, &t.unknown, &t.overtaken,
-		&t.restocks, &t.spreads, &t.ups, &t.downs, &t.extensions, &t.parts, &t.returns,
+		&t.restocks, &t.ups, &t.downs, &t.extensions, &t.parts, &t.returns,
 		&t.pauses, &t.paused, &t.limited, &t.reused, &t.fetched, &t.lacking,
 		&t.splits, &t.moved,
 	}

@@ -5,12 +5,11 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/shard/stock/rebalance"
 )
 
 // pulls is what a line has asked other shards for, and what it still has to ask for.
 type pulls struct {
-	offers []rebalance.Bucket // what the others have by the picture, less what they were asked for
+	offers []offer // what the others have by the picture, less what they were asked for
 	asked  map[allocator.ShardID]allocator.Quantity
 	round  int       // of asking
 	opened bool      // since the picture the anchor was asked to open the bucket
@@ -70,7 +69,7 @@ func (l *pulls) offer(home allocator.ShardID, p *picture) {
 	l.offers = l.offers[:0]
 	for i := range p.cut {
 		if r := &p.cut[i]; r.Shard != home {
-			l.offers = append(l.offers, rebalance.Bucket{Shard: r.Shard, Available: max(0, r.Available-l.asked[r.Shard]), Rate: r.Rate})
+			l.offers = append(l.offers, offer{Shard: r.Shard, Available: max(0, r.Available-l.asked[r.Shard]), Rate: r.Rate})
 		}
 	}
 }
@@ -159,25 +158,25 @@ func (q *queue) claim(here *allocator.BucketReport, due allocator.Quantity, now 
 		return here.Known
 	}
 	l.anchor = claim{received: here.With(anchor).Received}
-	q.ask(rebalance.Ask{Giver: anchor, Quantity: sumOf(l.lack)}, slices.Clone(l.lack), !here.Known)
+	q.ask(ask{Giver: anchor, Quantity: sumOf(l.lack)}, slices.Clone(l.lack), !here.Known)
 	return true
 }
 
 // pull asks the shards that have what the line lacks. It reports whether there is any.
 func (q *queue) pull() bool {
 	l := &q.pulls
-	free := slices.DeleteFunc(slices.Clone(l.offers), func(b rebalance.Bucket) bool {
+	free := slices.DeleteFunc(slices.Clone(l.offers), func(b offer) bool {
 		_, asked := l.asked[b.Shard]
 		return asked
 	})
-	asks := rebalance.Asks(q.desk.home, sumOf(l.lack), free, l.round)
+	all := asks(q.desk.home, sumOf(l.lack), free, l.round)
 	l.round++
 	var claims []Claim
-	for _, a := range asks {
+	for _, a := range all {
 		claims, l.lack = cutClaims(l.lack, a.Quantity)
 		q.ask(a, claims, false)
 	}
-	return len(asks) > 0
+	return len(all) > 0
 }
 
 // open asks the anchor for a bucket without units, when no shard has units that would open one. It asks
@@ -188,12 +187,12 @@ func (q *queue) open() bool {
 		return false
 	}
 	q.pulls.opened = true
-	q.ask(rebalance.Ask{Giver: anchor}, nil, true)
+	q.ask(ask{Giver: anchor}, nil, true)
 	return true
 }
 
 // ask makes one pull, which may open the bucket here. A giver has one pull at a time.
-func (q *queue) ask(a rebalance.Ask, claims []Claim, open bool) {
+func (q *queue) ask(a ask, claims []Claim, open bool) {
 	q.pulls.asked[a.Giver] = a.Quantity
 	for i := range q.pulls.offers {
 		if o := &q.pulls.offers[i]; o.Shard == a.Giver {

@@ -1,4 +1,4 @@
-package rebalance
+package line
 
 import (
 	"cmp"
@@ -8,13 +8,23 @@ import (
 	"stockade/allocator"
 )
 
-// Ask is what a home shard asks of one giver.
-type Ask struct {
-	Giver    allocator.ShardID
-	Quantity allocator.Quantity // at least 1
+// askLag is the age of a level when the ask based on it is decided, in seconds: 10 to 20 ms of coalescing, and the way.
+const askLag = 0.02
+
+// offer is what another shard has of a SKU, and how many units a second are asked for there.
+type offer struct {
+	Shard     allocator.ShardID
+	Available allocator.Quantity
+	Rate      float64
 }
 
-// Asks decides which shards a home that lacks need units asks, and for how many: a
+// ask is what a home shard asks of one giver.
+type ask struct {
+	Giver    allocator.ShardID
+	Quantity allocator.Quantity
+}
+
+// asks decides which shards a home that lacks need units asks, and for how many: a
 // shard with many units first, then the next, until the need is met. The quantities
 // add up to the need, or to all there is elsewhere if that is less. None is more than
 // its giver has by its level. It is empty when nobody has any.
@@ -24,38 +34,33 @@ type Ask struct {
 // of magnitude. Givers of the same power of two come in an order that differs by home
 // and turn. Otherwise all homes that are short at the end of a sale would ask the same
 // giver, and all but one in vain. The caller increases turn with each round.
-func Asks(home allocator.ShardID, need allocator.Quantity, buckets []Bucket, turn int) []Ask {
-	return tuned.asks(home, need, buckets, turn)
-}
-
-func (t *tuning) asks(home allocator.ShardID, need allocator.Quantity, buckets []Bucket, turn int) []Ask {
+func asks(home allocator.ShardID, need allocator.Quantity, offers []offer, turn int) (all []ask) {
 	if need <= 0 {
 		return nil
 	}
-	givers := make([]giver, 0, len(buckets))
-	for _, b := range buckets {
+	givers := make([]giver, 0, len(offers))
+	for _, b := range offers {
 		if b.Shard != home && b.Available > 0 {
-			givers = append(givers, giver{b, bits.Len64(uint64(t.expected(b))), lot(home, turn, b.Shard)})
+			givers = append(givers, giver{b, bits.Len64(uint64(b.expected())), lot(home, turn, b.Shard)})
 		}
 	}
 	slices.SortFunc(givers, func(a, b giver) int {
 		return cmp.Or(cmp.Compare(b.size, a.size), cmp.Compare(a.lot, b.lot), cmp.Compare(a.Shard, b.Shard))
 	})
-	var asks []Ask
 	for _, g := range givers {
 		if need <= 0 {
 			break
 		}
 		part := min(need, g.Available)
-		asks = append(asks, Ask{g.Shard, part})
+		all = append(all, ask{g.Shard, part})
 		need -= part
 	}
-	return asks
+	return all
 }
 
-// giver is a bucket that could be asked.
+// giver is a shard that could be asked.
 type giver struct {
-	Bucket
+	offer
 	size int    // the order of magnitude of what is expected to be left
 	lot  uint64 // decides among equals
 }
@@ -70,8 +75,8 @@ func lot(home allocator.ShardID, turn int, giver allocator.ShardID) uint64 {
 	return x ^ x>>31
 }
 
-// expected is how much of the bucket is left by the time it is asked.
-func (t *tuning) expected(b Bucket) allocator.Quantity {
-	gone := min(max(b.Rate, 0)*t.askLag, float64(b.Available))
+// expected is how much is left by the time the shard is asked.
+func (b offer) expected() allocator.Quantity {
+	gone := min(max(b.Rate, 0)*askLag, float64(b.Available))
 	return b.Available - allocator.Quantity(gone)
 }
