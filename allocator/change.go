@@ -177,12 +177,12 @@ func (s *data) countsAll(buyer *Buyer) bool {
 // refuseLine explains the refusal of a line, and lists all units that are missing if a transfer could bring them.
 func (s *State) refuseLine(code Code, c *changePlan, l *changeLine) {
 	s.refuseReserve(code, &c.terms, &l.planned)
-	why := &s.answer.refusal
+	why := &s.answer
 	switch {
 	case l.bound:
-		why.requested, why.available = l.wants, 0
+		why.Requested, why.Available = l.wants, 0
 	case code == CodeBuyerLimitExceeded && l.Quantity == 0: // another buyer gets it
-		why.requested, why.available = l.wants, max(0, why.limit-s.againstLimit(&l.planned, &c.terms.Buyer))
+		why.Requested, why.Available = l.wants, max(0, why.Limit-s.againstLimit(&l.planned, &c.terms.Buyer))
 	}
 	if code == CodeSKUUnknown || code == CodeInsufficientStock {
 		for i := range c.lines {

@@ -26,144 +26,59 @@ const (
 	hasThrough
 )
 
-// answer is a result whose texts point into other memory, so that applying a
-// command allocates nothing. Parts whose flag is not set are undefined.
-type answer struct {
-	code        Code
-	flags       uint8
-	at          Millis
-	reservation reservationView
-	encoded     []byte // all parts, encoded earlier; replaces the fields below
-	refusal     refusalView
-	shortages   []shortageView
-	version     uint64
-	granted     Quantity
-	through     uint64
-	stock       SKUStock
-}
+// resultHead is the length of the version, the code, the flags and the time.
+const resultHead = 1 + 1 + 1 + 8
 
-// reservationView is a Reservation.
-type reservationView struct {
-	id        ReservationID
-	status    Status
-	lines     []Line
-	buyerID   string
-	reference string
-	created   Millis
-	expires   Millis
-	ended     Millis
-	now       Status // only set in a repeated answer to a Reserve
-	shipped   []Line
-	returned  []Line
-	revision  uint64
+// AppendTo appends the encoded result to b. It encodes results beyond a
+// command's limits (lines, lengths of texts) too, but they can't be decoded.
+func (r Result) AppendTo(b []byte) []byte { return AppendResult(b, &r) }
 
-	backordered []Line
-	ready       Millis
-}
-
-// refusalView is the part of a result that explains a refusal.
-type refusalView struct {
-	sku       SKU
-	limit     Quantity
-	requested Quantity
-	available Quantity
-}
-
-// shortageView is a Shortage.
-type shortageView struct {
-	sku       SKU
-	requested Quantity
-	available Quantity
-	known     bool
-}
-
-// reset makes a the OK answer without parts.
-func (a *answer) reset(at Millis) {
-	a.code, a.flags, a.at, a.encoded, a.shortages, a.stock = CodeOK, 0, at, nil, a.shortages[:0], SKUStock{}
-}
-
-func (a *answer) explain(why refusalView) {
-	a.flags |= hasRefusal
-	a.refusal = why
-}
-
-func (a *answer) short(s shortageView) {
-	a.flags |= hasShortages
-	a.shortages = append(a.shortages, s)
-}
-
-// The setters below set a part and its flag.
-func (a *answer) setVersion(v uint64) {
-	a.flags &^= hasVersion
-	if a.version = v; v != 0 {
-		a.flags |= hasVersion
+// AppendResult is Result.AppendTo without a copy of the result, which is large.
+func AppendResult(b []byte, r *Result) []byte {
+	b = binary.LittleEndian.AppendUint64(append(b, resultVersion, codeBytes[r.Code], 0), uint64(r.At))
+	at, flags := len(b)-resultHead+2, byte(0)
+	if r.Replayed {
+		flags |= hasReplayed
 	}
-}
-
-func (a *answer) setGranted(q Quantity) {
-	if a.granted = q; q != 0 {
-		a.flags |= hasGranted
+	if r.Created {
+		flags |= hasCreated
 	}
-}
-
-func (a *answer) setThrough(seq uint64) {
-	a.flags &^= hasThrough
-	if a.through = seq; seq != 0 {
-		a.flags |= hasThrough
+	if r.Reservation.Status != 0 || !r.Reservation.empty() {
+		b, flags = r.Reservation.appendTo(b), flags|hasReservation
 	}
-}
-
-// appendTo appends the encoded answer to b.
-func (a *answer) appendTo(b []byte) []byte {
-	b = append(b, resultVersion, codeBytes[a.code], a.flags)
-	b = binary.LittleEndian.AppendUint64(b, uint64(a.at))
-	if len(a.encoded) != 0 {
-		return append(b, a.encoded...)
+	if r.SKU != "" || r.Limit|r.Requested|r.Available != 0 {
+		b, flags = appendText(b, r.SKU), flags|hasRefusal
+		b = appendQuantity(appendQuantity(appendQuantity(b, r.Limit), r.Requested), r.Available)
 	}
-	return a.appendParts(b)
-}
-
-func (a *answer) appendParts(b []byte) []byte {
-	if a.flags&hasReservation != 0 {
-		b = a.reservation.appendTo(b)
+	if len(r.Shortages) > 0 {
+		b, flags = appendShortages(b, r.Shortages), flags|hasShortages
 	}
-	if a.flags&(hasRefusal|hasShortages) != 0 {
-		b = a.appendRefusal(b)
+	if r.Version != 0 {
+		b, flags = binary.AppendUvarint(b, r.Version), flags|hasVersion
 	}
-	if a.flags&hasVersion != 0 {
-		b = binary.AppendUvarint(b, a.version)
+	if r.Granted != 0 {
+		b, flags = appendQuantity(b, r.Granted), flags|hasGranted
 	}
-	if a.flags&hasGranted != 0 {
-		b = appendQuantity(b, a.granted)
+	if r.Through != 0 {
+		b, flags = binary.AppendUvarint(b, r.Through), flags|hasThrough
 	}
-	if a.flags&hasThrough != 0 {
-		b = binary.AppendUvarint(b, a.through)
+	if r.Stock != (SKUStock{}) { // the flags are all in use
+		b = appendQuantity(b, r.Stock.OnHand)
+		b = binary.AppendVarint(b, int64(r.Stock.Booked))
+		b = appendQuantity(b, r.Stock.Short)
 	}
-	if a.stock != (SKUStock{}) { // the flags are all in use
-		b = appendQuantity(b, a.stock.OnHand)
-		b = binary.AppendVarint(b, int64(a.stock.Booked))
-		b = appendQuantity(b, a.stock.Short)
-	}
+	b[at] = flags
 	return b
 }
 
-func (a *answer) appendRefusal(b []byte) []byte {
-	if a.flags&hasRefusal != 0 {
-		b = appendText(b, a.refusal.sku)
-		b = appendQuantity(b, a.refusal.limit)
-		b = appendQuantity(b, a.refusal.requested)
-		b = appendQuantity(b, a.refusal.available)
-	}
-	if a.flags&hasShortages == 0 {
-		return b
-	}
-	b = binary.AppendUvarint(b, uint64(len(a.shortages)))
-	for i := range a.shortages {
-		s := &a.shortages[i]
-		b = appendText(b, s.sku)
-		b = appendQuantity(b, s.requested)
-		b = appendQuantity(b, s.available)
-		b = appendBits(b, s.known)
+func appendShortages(b []byte, all []Shortage) []byte {
+	b = binary.AppendUvarint(b, uint64(len(all)))
+	for i := range all {
+		s := &all[i]
+		b = appendText(b, s.SKU)
+		b = appendQuantity(b, s.Requested)
+		b = appendQuantity(b, s.Available)
+		b = appendBits(b, s.Known)
 	}
 	return b
 }
@@ -179,31 +94,31 @@ const hasRevision = 8
 
 // appendTo appends a reservation. Large numbers have a fixed size, which is
 // faster to encode and hardly longer. Both statuses share a byte.
-func (v *reservationView) appendTo(b []byte) []byte {
-	statuses := byte(v.status | v.now<<4)
-	if len(v.shipped)+len(v.returned)+len(v.backordered) > 0 || v.ready != 0 {
+func (v *Reservation) appendTo(b []byte) []byte {
+	statuses := byte(v.Status | v.StatusNow<<4)
+	if len(v.Shipped)+len(v.Returned)+len(v.Backordered) > 0 || v.Ready != 0 {
 		statuses |= statusMoved
 	}
-	if v.revision != 0 {
+	if v.Revision != 0 {
 		statuses |= hasRevision
 	}
 	b = append(b, statuses)
-	b = binary.LittleEndian.AppendUint64(b, uint64(v.id.Shard)<<48|v.id.Seq&MaxSeq)
-	b = binary.LittleEndian.AppendUint64(b, uint64(v.created))
-	b = binary.LittleEndian.AppendUint64(b, uint64(v.expires))
-	b = appendMillis(b, v.ended)
-	b = appendText(b, v.buyerID)
-	b = appendText(b, v.reference)
-	b = appendLines(b, v.lines)
+	b = binary.LittleEndian.AppendUint64(b, uint64(v.ID.Shard)<<48|v.ID.Seq&MaxSeq)
+	b = binary.LittleEndian.AppendUint64(b, uint64(v.Created))
+	b = binary.LittleEndian.AppendUint64(b, uint64(v.Expires))
+	b = appendMillis(b, v.Ended)
+	b = appendText(b, v.BuyerID)
+	b = appendText(b, v.Reference)
+	b = appendLines(b, v.Lines)
 	if statuses&statusMoved != 0 {
-		if b = appendLines(appendLines(b, v.shipped), v.returned); v.ready != 0 {
-			b = appendMillis(append(b, noLines), v.ready)
+		if b = appendLines(appendLines(b, v.Shipped), v.Returned); v.Ready != 0 {
+			b = appendMillis(append(b, noLines), v.Ready)
 		} else {
-			b = appendLines(b, v.backordered)
+			b = appendLines(b, v.Backordered)
 		}
 	}
-	if v.revision != 0 {
-		b = binary.AppendUvarint(b, v.revision)
+	if v.Revision != 0 {
+		b = binary.AppendUvarint(b, v.Revision)
 	}
 	return b
 }
@@ -217,45 +132,9 @@ func appendLines(b []byte, lines []Line) []byte {
 	return b
 }
 
-// AppendTo appends the encoded result to b. It encodes results beyond a
-// command's limits (lines, lengths of texts) too, but they can't be decoded.
-func (r Result) AppendTo(b []byte) []byte {
-	a := answer{code: r.Code, at: r.At}
-	if r.Replayed {
-		a.flags |= hasReplayed
-	}
-	if r.Created {
-		a.flags |= hasCreated
-	}
-	if !r.Reservation.empty() {
-		a.flags |= hasReservation
-		a.reservation = r.Reservation.view()
-	}
-	if r.SKU != "" || r.Limit != 0 || r.Requested != 0 || r.Available != 0 {
-		a.explain(refusalView{sku: r.SKU, limit: r.Limit, requested: r.Requested, available: r.Available})
-	}
-	for _, s := range r.Shortages {
-		a.short(shortageView{s.SKU, s.Requested, s.Available, s.Known})
-	}
-	a.setVersion(r.Version)
-	a.setGranted(r.Granted)
-	a.setThrough(r.Through)
-	a.stock = r.Stock
-	return a.appendTo(b)
-}
-
 func (r *Reservation) empty() bool {
 	return r.ID == ReservationID{} && r.Status == 0 && r.StatusNow == 0 && r.Created == 0 && r.Expires == 0 && r.Ended == 0 && r.Revision == 0 && r.Ready == 0 &&
 		len(r.Lines)+len(r.BuyerID)+len(r.Reference)+len(r.Shipped)+len(r.Returned)+len(r.Backordered) == 0
-}
-
-func (r *Reservation) view() reservationView {
-	v := reservationView{
-		id: r.ID, status: r.Status, buyerID: r.BuyerID, reference: r.Reference,
-		created: r.Created, expires: r.Expires, ended: r.Ended, now: r.StatusNow, revision: r.Revision,
-		lines: r.Lines, shipped: r.Shipped, returned: r.Returned, backordered: r.Backordered, ready: r.Ready,
-	}
-	return v
 }
 
 // DecodeResult decodes b into r, and overwrites all of r. It is strict, and

@@ -68,8 +68,8 @@ func (s *data) AfterCount(sku SKU, c Counted) Quantity {
 // showCounted adds to the answer what there is of a SKU.
 func (s *State) showCounted(no uint32) {
 	b := s.stock.at(no)
-	s.answer.setVersion(b.policy.Version)
-	s.answer.stock = s.stockOf(b)
+	s.answer.Version = b.policy.Version
+	s.answer.Stock = s.stockOf(b)
 }
 
 // counts is by how much a count at some time corrects what is booked. It refuses what can't be.
@@ -80,8 +80,9 @@ func (s *State) counts(no uint32, v *Count, at Millis) (change Quantity, ok bool
 		booked = s.bookedAt(no, at)
 	case s.facts != 0:
 		if most := s.mostBooked(no); booked > most {
-			s.answer.code = CodeBookedTooHigh
-			s.answer.explain(refusalView{sku: v.SKU, limit: most, requested: booked})
+			s.answer.Code = CodeBookedTooHigh
+			s.explain(v.SKU, booked, 0)
+			s.answer.Limit = most
 			return 0, false
 		}
 	}
@@ -92,7 +93,7 @@ func (s *State) counts(no uint32, v *Count, at Millis) (change Quantity, ok bool
 	}
 	owed, available := b.short-b.policy.BackorderLimit-change, b.accounts[accountAvailable]
 	if owed > available && v.Left.SKU != v.SKU { // other shards may have them
-		s.belowReserved(shortageView{sku: v.SKU, requested: owed, available: available, known: true})
+		s.belowReserved(Shortage{SKU: v.SKU, Requested: owed, Available: available, Known: true})
 		return 0, false
 	}
 	return change, true

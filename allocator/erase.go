@@ -18,18 +18,17 @@ func (s *State) eraseBuyer(v *EraseBuyer) {
 	}
 	pages, holds := s.pagesOf(v)
 	if holds {
-		s.answer.code = CodeBuyerHolds
+		s.answer.Code = CodeBuyerHolds
 		return
 	}
 	erased := s.eraseReceipts(v)
 	for _, slot := range pages {
 		erased += s.eraseFrom(slot, v)
 	}
-	s.answer.setGranted(erased)
-	s.answer.setThrough(v.Parts)
+	s.answer.Granted = erased
+	s.answer.Through = v.Parts
 	if v.Part == v.Parts-1 {
-		s.answer.flags |= hasReservation
-		s.answer.reservation = reservationView{buyerID: v.BuyerID}
+		s.answer.Reservation = Reservation{BuyerID: v.BuyerID}
 		s.event = EventBuyerErased
 	}
 }
@@ -82,10 +81,10 @@ func (s *State) eraseFrom(slot uint32, v *EraseBuyer) (erased Quantity) {
 		r := &p.records[i]
 		text := old[r.text : int(r.text)+r.textLen()]
 		switch {
-		case r.kind != KindReserve && r.flags&hasReservation != 0: // it is an answer
-			text = withoutBuyer(nil, text, v.BuyerID)
+		case r.kind != KindReserve:
+			text = Kept{Flags: r.flags, Parts: text}.Without(v.BuyerID).Parts
 			r.ttl = uint32(len(text))
-		case r.kind == KindReserve && r.flags&recordHasBuyer != 0 && Buyer(text[:len(Buyer{})]) == v.Buyer:
+		case r.flags&recordHasBuyer != 0 && Buyer(text[:len(Buyer{})]) == v.Buyer:
 			text = text[len(Buyer{})+int(r.buyer):]
 			r.buyer, r.flags = 0, r.flags&^recordHasBuyer
 			erased++
@@ -123,14 +122,13 @@ func ErasedBuyers(events []byte) iter.Seq[string] {
 
 // EventsWithout appends encoded events to b, without the id of a buyer. Only those keep it that say that he is erased.
 func EventsWithout(b, events []byte, buyerID string) []byte {
-	const head = 1 + 1 + 1 + 8 // of a Result: version, code, flags, time
 	for kind, event := range eachEvent(events) {
 		start := len(b) + eventHeader
 		b = append(b, byte(kind), 0, 0, 0, 0)
 		if kind == EventBuyerErased || kind.OfSKU() {
 			b = append(b, event...)
 		} else {
-			b = withoutBuyer(append(b, event[:head]...), event[head:], buyerID)
+			b = withoutBuyer(append(b, event[:resultHead]...), event[resultHead:], buyerID)
 		}
 		binary.LittleEndian.PutUint32(b[start-4:], uint32(len(b)-start))
 	}

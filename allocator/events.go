@@ -108,7 +108,7 @@ func (s *State) tell(kind EventKind, result []byte) {
 
 // tellOf adds an event with a reservation as it is now.
 func (s *State) tellOf(kind EventKind, h handle) {
-	s.answer.reset(s.clock.now)
+	s.newAnswer()
 	s.show(h)
 	s.tellAnswer(kind)
 }
@@ -117,17 +117,17 @@ func (s *State) tellOf(kind EventKind, h handle) {
 func (s *State) tellAnswer(kind EventKind) {
 	s.events = append(s.events, byte(kind), 0, 0, 0, 0)
 	start := len(s.events)
-	s.events = s.answer.appendTo(s.events)
+	s.events = AppendResult(s.events, &s.answer)
 	binary.LittleEndian.PutUint32(s.events[start-4:], uint32(len(s.events)-start))
 }
 
 // tellLate adds the event of the sale in the answer, of which there is no record, with the lines that were
 // returned or shipped now.
 func (s *State) tellLate(kind EventKind, id ReservationID, lines []Line) {
-	now := &s.answer.reservation
-	a := answer{flags: hasReservation, at: s.clock.now}
-	a.reservation = reservationView{id: id, status: StatusConfirmed, lines: lines, shipped: now.shipped, returned: now.returned, backordered: now.backordered, ready: now.ready}
-	s.tell(kind, a.appendTo(nil))
+	now := &s.answer.Reservation
+	a := Result{At: s.clock.now}
+	a.Reservation = Reservation{ID: id, Status: StatusConfirmed, Lines: lines, Shipped: now.Shipped, Returned: now.Returned, Backordered: now.Backordered, Ready: now.Ready}
+	s.tell(kind, a.AppendTo(nil))
 }
 
 // tellSKU adds the event of a SKU as it is now.

@@ -12,7 +12,7 @@ import (
 // exchange carries out an Exchange. Refusals are recorded as those of a change.
 func (s *State) exchange(v *Exchange) (final bool) {
 	if s.droppedRecord(v.ID) && s.receipts.dropped(v.ID.Seq) {
-		s.answer.code = CodeReturnPeriodOver
+		s.answer.Code = CodeReturnPeriodOver
 		return false
 	}
 	t, final := s.findSale(v.ID, true)
@@ -26,7 +26,7 @@ func (s *State) exchange(v *Exchange) (final bool) {
 	c := s.planExchange(t, v)
 	if code, worst := s.judgeExchange(&c); code != CodeOK {
 		s.showSale(t)
-		s.answer.code = code
+		s.answer.Code = code
 		s.refuseLine(code, &c, &c.lines[worst])
 		return s.finalize(v.Left) && !v.Choice && code != CodeSKUComposed
 	}
@@ -40,7 +40,7 @@ func (s *State) exchange(v *Exchange) (final bool) {
 // chooseGivenUp notes what an exchange returns of each line.
 func (s *State) chooseGivenUp(t *sale, asked []Line) bool {
 	if !t.inHouse() {
-		s.answer.code = CodeReservationShipped
+		s.answer.Code = CodeReservationShipped
 		return false
 	}
 	return len(asked) == 0 || s.chooseBack(t, &Return{Lines: asked, From: FromUnshipped})

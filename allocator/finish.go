@@ -15,9 +15,9 @@ func (s *State) lookup(id ReservationID) (h handle, p *page, r *record, ok bool)
 	if ok {
 		return h, p, r, true
 	}
-	s.answer.code = CodeReservationNotFound
+	s.answer.Code = CodeReservationNotFound
 	if t := s.soldBefore(id); t != nil {
-		s.answer.code = CodeReservationConfirmed
+		s.answer.Code = CodeReservationConfirmed
 		s.showSale(t)
 	}
 	return h, p, r, false
@@ -34,21 +34,20 @@ func (s *State) soldBefore(id ReservationID) *sale {
 // show adds the current state of a reservation to the answer.
 func (s *State) show(h handle) {
 	p, r := s.records.at(h)
-	s.answer.flags |= hasReservation
-	v := &s.answer.reservation
-	*v = reservationView{
-		id: ReservationID{s.cfg.Shard, p.seq(h.at)}, status: r.status, lines: s.linesOf(p, r),
-		created: p.created(r), expires: Millis(p.expires[h.at] &^ endedBit), ended: r.ended, revision: p.revision(r),
+	v := &s.answer.Reservation
+	*v = Reservation{
+		ID: ReservationID{s.cfg.Shard, p.seq(h.at)}, Status: r.status, Lines: s.linesOf(p, r),
+		Created: p.created(r), Expires: Millis(p.expires[h.at] &^ endedBit), Ended: r.ended, Revision: p.revision(r),
 	}
-	v.buyerID, v.reference = p.textsOf(r)
-	s.showMoves(p.moves, uint8(h.at), v.lines)
+	v.BuyerID, v.Reference = p.textsOf(r)
+	s.showMoves(p.moves, uint8(h.at), v.Lines)
 	if s.facts == 0 || r.status != StatusConfirmed {
 		return
 	}
-	v.shipped = s.movedLines[0][:0]
-	for i, line := range v.lines {
+	v.Shipped = s.movedLines[0][:0]
+	for i, line := range v.Lines {
 		l := p.line(r, i)
-		v.shipped = line.addTo(v.shipped, s.stock.shipped(l.bucket, l.units, r.ended, p.moves.of(uint8(h.at), i)))
+		v.Shipped = line.addTo(v.Shipped, s.stock.shipped(l.bucket, l.units, r.ended, p.moves.of(uint8(h.at), i)))
 	}
 }
 
@@ -63,13 +62,13 @@ func (s *State) linesOf(p *page, r *record) []Line {
 }
 
 func (s *State) refuse(code Code, h handle) {
-	s.answer.code = code
+	s.answer.Code = code
 	s.show(h)
 }
 
 // replayed answers a command that was done before.
 func (s *State) replayed(h handle) {
-	s.answer.flags |= hasReplayed
+	s.answer.Replayed = true
 	s.show(h)
 }
 
@@ -114,8 +113,8 @@ func (s *State) choose(has, asked []Line) ([]planned, bool) {
 
 // exceeds refuses a line for more than a reservation has.
 func (s *State) exceeds(asked Line, has Quantity) {
-	s.answer.code = CodeLinesExceedReservation
-	s.answer.explain(refusalView{sku: asked.SKU, requested: asked.Quantity, available: has})
+	s.answer.Code = CodeLinesExceedReservation
+	s.explain(asked.SKU, asked.Quantity, has)
 }
 
 // lineOf finds the line of a SKU, or -1.
@@ -196,11 +195,11 @@ func (s *State) confirmAgain(t *sale, v *Confirm) {
 	others = others || v.IfMatch != 0 && v.IfMatch != max(1, t.revision)
 	switch {
 	case !left:
-		s.answer.code = CodeReservationCanceled
+		s.answer.Code = CodeReservationCanceled
 	case others || named < len(asked):
-		s.answer.code = CodeReservationConfirmed
+		s.answer.Code = CodeReservationConfirmed
 	default:
-		s.answer.flags |= hasReplayed
+		s.answer.Replayed = true
 	}
 }
 
@@ -258,14 +257,14 @@ func (s *State) retake(h handle, lines []planned, left Left) {
 		}
 	}
 	if !allowed || paused != nil {
-		s.answer.flags &^= hasShortages
+		s.answer.Shortages = s.answer.Shortages[:0]
 	}
 	if allowed && paused != nil { // the same may be sent again
 		s.refuse(CodeSKUPaused, h)
-		s.answer.explain(refusalView{sku: paused.SKU})
+		s.answer.SKU = paused.SKU
 		return
 	}
-	if !allowed || s.answer.flags&hasShortages != 0 {
+	if !allowed || len(s.answer.Shortages) > 0 {
 		s.refuse(CodeReservationExpired, h)
 		if s.finalize(left) {
 			s.records.edit(h.slot).records[h.at].flags |= recordRefused
@@ -298,7 +297,7 @@ func (s *State) cancel(id ReservationID) {
 	case r.status == StatusExpired && s.facts != 0: // else a late payment could still sell it
 		s.end(h, StatusCanceled)
 		s.records.endedBy[StatusCanceled]-- // it ended before
-		s.answer.flags |= hasReplayed
+		s.answer.Replayed = true
 	case r.status == StatusCanceled, r.status == StatusExpired:
 		s.replayed(h)
 	case r.status == StatusWaiting:
@@ -337,7 +336,8 @@ func (s *State) extend(v *Extend) {
 		b := s.stock.at(l.bucket)
 		if limit := b.policy.maxExtension(); l.units != 0 && v.TTL > limit {
 			s.refuse(CodeTTLLimitExceeded, h)
-			s.answer.explain(refusalView{sku: b.sku(), limit: Quantity(limit), requested: Quantity(v.TTL)})
+			s.explain(b.sku(), Quantity(v.TTL), 0)
+			s.answer.Limit = Quantity(limit)
 			return
 		}
 	}

@@ -1,5 +1,7 @@
 package allocator
 
+import "slices"
+
 // Keyed operations (Return, Ship, PutSKU, Restock, Adjust, Count, MoveStock) leave a finished record. So a retry
 // gets the first answer again, and another body under the same key is refused, as for
 // reservations. What was done leaves a receipt when the record is dropped: see receipts.go.
@@ -24,14 +26,14 @@ func (s *State) once(k keyed, do func() (final bool)) error {
 		return nil
 	}
 	if s.forgotten(k.kind, k.keyTime) {
-		s.answer.code = CodeKeyExpired
+		s.answer.Code = CodeKeyExpired
 		return nil
 	}
 	if k.repeat {
 		s.refuseSKU(CodePreconditionFailed, k.sku)
 		return nil
 	}
-	if !do() || s.facts != 0 && k.kind.tellsFact() && s.answer.code != CodeOK {
+	if !do() || s.facts != 0 && k.kind.tellsFact() && s.answer.Code != CodeOK {
 		return nil
 	}
 	return s.recordKeyed(&k)
@@ -41,19 +43,15 @@ func (s *State) once(k keyed, do func() (final bool)) error {
 // Left for the SKU; then it removes the shortages. A full outbox is never final.
 func (s *State) finalize(left Left) bool {
 	a := &s.answer
-	if a.flags&hasShortages != 0 {
-		for _, short := range a.shortages {
-			if short.sku == left.SKU {
-				ahead := Quantity(0) // units that may be sold before they are there; see lacks
-				if a.code == CodeBelowReserved {
-					ahead = short.requested - a.refusal.requested
-				}
-				a.flags &^= hasShortages
-				a.explain(refusalView{sku: left.SKU, requested: short.requested - ahead, available: max(0, left.Units-ahead)})
-			}
+	if at := slices.IndexFunc(a.Shortages, func(short Shortage) bool { return short.SKU == left.SKU }); at >= 0 {
+		requested, ahead := a.Shortages[at].Requested, Quantity(0) // ahead: units that may be sold before they are there; see lacks
+		if a.Code == CodeBelowReserved {
+			ahead = requested - a.Requested
 		}
+		a.Shortages = a.Shortages[:0]
+		s.explain(left.SKU, requested-ahead, max(0, left.Units-ahead))
 	}
-	return a.flags&hasShortages == 0 && a.code != CodeOutboxFull
+	return len(a.Shortages) == 0 && a.Code != CodeOutboxFull
 }
 
 // repeatKeyed answers a known key, and reports whether it was known.
@@ -74,10 +72,10 @@ func (s *State) repeatKeyed(k *keyed) bool {
 		return false
 	}
 	if r.kind != k.kind || r.body != k.body {
-		s.answer.code = CodeKeyReused
+		s.answer.Code = CodeKeyReused
 		return true
 	}
-	s.answer.code, s.answer.flags, s.answer.encoded = decodeCode(r.ref), r.flags|hasReplayed, p.textOf(r)
+	s.repeats, s.repeating = p.answerOf(r), true
 	return true
 }
 
@@ -90,11 +88,11 @@ func (s *State) repeatDone(k *keyed, h handle) bool {
 		s.disownDone(h)
 		return false
 	case d.kind == k.kind && d.body == k.body:
-		s.answer.flags |= hasReplayed
+		s.answer.Replayed = true
 		s.showDone(k)
 		return true
 	}
-	s.answer.code = CodeKeyReused
+	s.answer.Code = CodeKeyReused
 	return true
 }
 
@@ -123,7 +121,7 @@ func (s *State) showDone(k *keyed) {
 		if no, ok := s.stock.find(k.sku); ok && k.kind == KindCount {
 			s.showCounted(no)
 		} else if ok {
-			s.answer.setVersion(s.stock.at(no).policy.Version)
+			s.answer.Version = s.stock.at(no).policy.Version
 		}
 		return
 	}
@@ -132,14 +130,12 @@ func (s *State) showDone(k *keyed) {
 	} else if h, _, _, ok := s.lookup(k.id); ok {
 		s.show(h)
 	} else { // its receipt went before that of what was done later
-		s.answer.code, s.answer.flags = CodeOK, s.answer.flags|hasReservation
-		s.answer.reservation = reservationView{id: k.id, status: StatusConfirmed}
+		s.answer.Code = CodeOK
+		s.answer.Reservation = Reservation{ID: k.id, Status: StatusConfirmed}
 	}
 }
 
-// recordKeyed stores the current answer under its key. It uses fields of the record that
-// keyed operations don't need: ref for the code, ttl for the length of the encoded parts, and the first line's
-// bucket for that of the SKU that was changed, plus one.
+// recordKeyed stores the current answer under its key.
 func (s *State) recordKeyed(k *keyed) error {
 	if k.key == (Key{}) {
 		return nil
@@ -148,16 +144,14 @@ func (s *State) recordKeyed(k *keyed) error {
 		return err
 	}
 	_, place, _ := s.find(&k.key)
-	h, p, r := s.records.add(&place, &k.key, k.body, s.clock.now)
-	before := len(p.text)
-	p.text = s.answer.appendParts(p.text)
-	r.kind, r.flags, r.ref, r.ttl = k.kind, s.answer.flags, codeBytes[s.answer.code], uint32(len(p.text)-before)
-	s.records.text += int64(r.ttl)
+	h, _, r := s.records.add(&place, &k.key, k.body, s.clock.now)
+	r.kind = k.kind
 	if s.receipts.keep != 0 && k.sku != "" {
 		if no, ok := s.stock.find(k.sku); ok {
 			r.first.bucket = no + 1
 		}
 	}
-	s.records.closed(h, p, s.clock.now)
+	s.encoded = AppendResult(s.encoded[:0], &s.answer)
+	s.records.closed(h, Keep(s.encoded), s.clock.now)
 	return nil
 }

@@ -36,10 +36,10 @@ func (s *State) forgetSold(p *page) (left *receiptPage) {
 func (s *State) returnLate(v *Return) (final bool) {
 	switch {
 	case s.receipts.dropped(v.ID.Seq):
-		s.answer.code = CodeReturnPeriodOver
+		s.answer.Code = CodeReturnPeriodOver
 		return false
 	case len(v.Lines) == 0 || v.Unkeyed:
-		s.answer.code = CodeReservationNotFound
+		s.answer.Code = CodeReservationNotFound
 		return false
 	case s.receipts.keep != 0 && v.ID.Seq > s.receipts.from:
 		s.exceeds(v.Lines[0], 0)
@@ -75,8 +75,7 @@ func (s *State) returnForgotten(v *Return) (final bool) {
 		s.purchases.returnLate(&v.Buyer, l.bucket, l.Quantity)
 		s.reportGone(l.bucket, v.At)
 	}
-	s.answer.flags |= hasReservation
-	s.answer.reservation = reservationView{id: v.ID, status: StatusConfirmed}
+	s.answer.Reservation = Reservation{ID: v.ID, Status: StatusConfirmed}
 	s.tellLate(EventReturnedLate, v.ID, v.Lines)
 	return true
 }
@@ -85,7 +84,7 @@ func (s *State) returnForgotten(v *Return) (final bool) {
 // said can't be known any more, and there is only a check that as many were sold and have not left.
 func (s *State) shipForgotten(v *Ship) (final bool) {
 	if s.facts == 0 || len(v.Lines) == 0 {
-		s.answer.code = CodeReturnPeriodOver
+		s.answer.Code = CodeReturnPeriodOver
 		return false
 	}
 	for _, asked := range v.Lines {
@@ -105,8 +104,7 @@ func (s *State) shipForgotten(v *Ship) (final bool) {
 		s.stock.leave(no, accountCommitted, l.Quantity)
 		s.reportGone(no, v.At)
 	}
-	s.answer.flags |= hasReservation
-	s.answer.reservation = reservationView{id: v.ID, status: StatusConfirmed}
+	s.answer.Reservation = Reservation{ID: v.ID, Status: StatusConfirmed}
 	s.tellLate(EventShippedLate, v.ID, v.Lines)
 	return true
 }
@@ -115,7 +113,7 @@ func (s *State) shipForgotten(v *Ship) (final bool) {
 // to.
 func (s *State) countBuyer(v *CountBuyer) {
 	if s.moved(&Key{}, &v.Buyer) {
-		s.answer.code = CodeMoved
+		s.answer.Code = CodeMoved
 		return
 	}
 	buckets, counted := s.stock.groups[v.Group], Quantity(0)
@@ -128,7 +126,7 @@ func (s *State) countBuyer(v *CountBuyer) {
 			s.purchases.reset(slot)
 		}
 	}
-	s.answer.setGranted(counted)
+	s.answer.Granted = counted
 }
 
 // deriveForgotten recomputes the forgotten units after a restore: all sold units

@@ -115,7 +115,7 @@ func (s *State) tellReady() {
 	for _, id := range s.ready {
 		t, _ := s.findSale(id, true)
 		if t.inHouse() && t.lacks() < 0 { // an exchange may have taken others that it lacks
-			s.answer.reset(s.clock.now)
+			s.newAnswer()
 			s.showSale(t)
 			s.tellAnswer(EventReady)
 		}

@@ -301,7 +301,7 @@ func (s *State) leaveReceipts(p *page) *receiptPage {
 	for i := range p.count {
 		if r := &p.records[i]; r.sold() {
 			sold, lines = sold+1, lines+int(r.lines)
-		} else if s.staysDone(r) {
+		} else if s.staysDone(p, r) {
 			others++
 		}
 	}
@@ -315,7 +315,7 @@ func (s *State) leaveReceipts(p *page) *receiptPage {
 	for i := range p.count {
 		if r := &p.records[i]; r.sold() {
 			s.leaveReceipt(left, p, i)
-		} else if s.staysDone(r) {
+		} else if s.staysDone(p, r) {
 			left.done = append(left.done, done{key: r.key, body: r.body, bucket: r.first.bucket, place: uint8(i), kind: r.kind})
 			left.lastEnded = max(left.lastEnded, r.ended)
 		}
@@ -326,8 +326,8 @@ func (s *State) leaveReceipts(p *page) *receiptPage {
 
 // staysDone reports whether a record is of a keyed operation that leaves a receipt. Changes of carts don't: a late one is refused
 // for its age. Nor do refusals.
-func (s *data) staysDone(r *record) bool {
-	return s.facts != 0 && r.kind != KindReserve && r.kind != KindChange && decodeCode(r.ref) == CodeOK
+func (s *data) staysDone(p *page, r *record) bool {
+	return s.facts != 0 && r.kind != KindReserve && r.kind != KindChange && p.answerOf(r).OK()
 }
 
 // leaveReceipt makes the receipt of a sale.

@@ -53,7 +53,7 @@ func (r *record) reset() {
 func (r *record) sold() bool { return r.kind == KindReserve && r.status == StatusConfirmed }
 
 // textLen is how many bytes of the page's text belong to the record. For a keyed
-// operation they are its answer, see recordKeyed.
+// operation they are its answer, see closed.
 func (r *record) textLen() int {
 	if r.kind != KindReserve {
 		return int(r.ttl)
@@ -130,6 +130,9 @@ func (p *page) textOf(r *record) []byte {
 	return p.text[r.text : int(r.text)+r.textLen()]
 }
 
+// answerOf returns the answer of a keyed operation.
+func (p *page) answerOf(r *record) Kept { return Kept{Code: r.ref, Flags: r.flags, Parts: p.textOf(r)} }
+
 // buyerOf returns the buyer of a reservation; zero: there was none.
 func (p *page) buyerOf(r *record) (b Buyer) {
 	if r.flags&recordHasBuyer != 0 {
@@ -185,7 +188,7 @@ func (s *data) soundRecord(p *page, r *record) bool {
 	switch r.kind {
 	case KindReserve:
 	case KindChange, KindExchange, KindReturn, KindPutSKU, KindRestock, KindAdjust, KindShip, KindCount, KindMoveStock:
-		return r.status == 0 && decodeCode(r.ref) < codeEnd && int(r.first.bucket) <= s.stock.buckets.n
+		return r.status == 0 && p.answerOf(r).Valid() && int(r.first.bucket) <= s.stock.buckets.n
 	default:
 		return false
 	}

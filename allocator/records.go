@@ -298,10 +298,14 @@ func (t *records) opened(h handle, p *page, expires Millis) {
 	}
 }
 
-// closed completes a new record that is finished from the start.
-func (t *records) closed(h handle, p *page, now Millis) {
+// closed completes the new record of a keyed operation, which is finished from the start. Its answer is in fields that it does not
+// need otherwise: ref for the code, ttl for the length of the parts.
+func (t *records) closed(h handle, answer Kept, now Millis) {
+	p, r := t.at(h)
+	r.flags, r.ref, r.ttl = answer.Flags, answer.Code, uint32(len(answer.Parts))
+	t.write(p, shared(answer.Parts))
 	p.expires[h.at] = uint64(now) | endedBit
-	p.records[h.at].ended = now
+	r.ended = now
 	p.lastEnded = now
 	t.settlePage(h.slot)
 }

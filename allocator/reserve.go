@@ -32,11 +32,11 @@ func (s *State) reserve(v *Reserve, holds Millis) error {
 		return nil
 	}
 	if s.moved(&v.Key, &v.Buyer) {
-		s.answer.code = CodeMoved
+		s.answer.Code = CodeMoved
 		return nil
 	}
 	if s.forgotten(KindReserve, v.KeyTime) {
-		s.answer.code = CodeKeyExpired
+		s.answer.Code = CodeKeyExpired
 		return nil
 	}
 	lines := s.plan[:len(v.Lines)]
@@ -66,25 +66,25 @@ func (s *State) repeatReserve(v *Reserve, h handle, waits bool) {
 	}
 	p, r := s.records.at(h)
 	if r.kind != KindReserve || r.body != v.Body || waits != (r.flags&recordWaited != 0) {
-		s.answer.code = CodeKeyReused
+		s.answer.Code = CodeKeyReused
 		return
 	}
-	s.answer.flags |= hasReplayed
+	s.answer.Replayed = true
 	if r.flags&(recordChanged|recordChosen|recordWaited) != 0 { // then it is shown as it is now, but for the status
 		s.show(h)
-		s.answer.reservation.status, s.answer.reservation.ended = StatusReserved, 0
+		s.answer.Reservation.Status, s.answer.Reservation.Ended = StatusReserved, 0
 		switch {
 		case r.flags&recordWaited != 0:
-			s.answer.reservation.status = StatusWaiting
+			s.answer.Reservation.Status = StatusWaiting
 		case r.flags&recordChanged == 0:
-			s.answer.reservation.expires = p.created(r) + Millis(r.ttl)
+			s.answer.Reservation.Expires = p.created(r) + Millis(r.ttl)
 		}
 	} else {
 		s.answerReserved(v, p.seq(h.at), p.created(r), Millis(r.ttl))
 		s.showMoves(p.moves, uint8(h.at), v.Lines)
-		s.answer.reservation.shipped, s.answer.reservation.returned = nil, nil
+		s.answer.Reservation.Shipped, s.answer.Reservation.Returned = nil, nil
 	}
-	s.answer.reservation.now = r.status
+	s.answer.Reservation.StatusNow = r.status
 }
 
 // repeatSold is repeatReserve for a sale that has only a receipt.
@@ -92,31 +92,29 @@ func (s *State) repeatSold(v *Reserve, h handle, waits bool) {
 	id := ReservationID{s.cfg.Shard, (s.records.left[h.slot]-1)*pageRecords + uint64(h.at) + 1}
 	page, at, ok := s.receipts.find(id.Seq)
 	if !ok || s.receipts.pages[page].receipts[at].body != v.Body {
-		s.answer.code = CodeKeyReused
+		s.answer.Code = CodeKeyReused
 		return
 	}
 	t := s.saleOfReceipt(id)
 	s.showSale(t)
-	s.answer.flags |= hasReplayed
-	r := &s.answer.reservation
-	r.status, r.now, r.ended, r.reference = StatusReserved, StatusConfirmed, 0, v.Reference
+	s.answer.Replayed = true
+	r := &s.answer.Reservation
+	r.Status, r.StatusNow, r.Ended, r.Reference = StatusReserved, StatusConfirmed, 0, v.Reference
 	if t.buyer == v.Buyer { // else it is somebody's whose name is not kept
-		r.buyerID = v.BuyerID
+		r.BuyerID = v.BuyerID
 	}
 	if waits {
-		r.status = StatusWaiting
+		r.Status = StatusWaiting
 	}
 }
 
 // answerReserved sets the answer for a new reservation.
 func (s *State) answerReserved(v *Reserve, seq uint64, created, ttl Millis) {
-	s.answer.flags |= hasReservation
-	r := &s.answer.reservation
-	r.id = ReservationID{s.cfg.Shard, seq}
-	r.status = StatusReserved
-	r.lines, r.buyerID, r.reference = v.Lines, v.BuyerID, v.Reference
-	r.created, r.expires, r.ended = created, created+ttl, 0
-	r.now, r.shipped, r.returned, r.backordered, r.revision, r.ready = 0, nil, nil, nil, 0, 0
+	r := &s.answer.Reservation
+	r.ID = ReservationID{s.cfg.Shard, seq}
+	r.Status = StatusReserved
+	r.Lines, r.BuyerID, r.Reference = v.Lines, v.BuyerID, v.Reference
+	r.Created, r.Expires = created, created+ttl
 }
 
 // judgeAll returns the refusal with the highest precedence over all lines, and
@@ -197,22 +195,22 @@ func (s *State) refuseReserve(code Code, t *Reserve, p *planned) {
 	if !p.known {
 		return
 	}
-	why := &s.answer.refusal
+	why := &s.answer
 	b := s.stock.at(p.bucket)
 	switch code {
 	case CodeQuantityLimitExceeded:
-		why.limit, why.requested = b.policy.MaxPerReservation, p.has+p.Quantity
+		why.Limit, why.Requested = b.policy.MaxPerReservation, p.has+p.Quantity
 	case CodeTTLLimitExceeded:
-		why.limit, why.requested = Quantity(b.policy.maxTTL()), Quantity(t.TTL)
+		why.Limit, why.Requested = Quantity(b.policy.maxTTL()), Quantity(t.TTL)
 	case CodeBuyerLimitExceeded:
-		why.limit, why.requested = b.policy.MaxPerBuyer, p.Quantity
+		why.Limit, why.Requested = b.policy.MaxPerBuyer, p.Quantity
 		if !s.moved(&Key{}, &t.Buyer) {
-			why.available = max(0, why.limit-s.againstLimit(p, &t.Buyer)-p.uncounted)
+			why.Available = max(0, why.Limit-s.againstLimit(p, &t.Buyer)-p.uncounted)
 		}
 	case CodeInsufficientStock:
-		why.requested, why.available = p.Quantity, b.accounts[accountAvailable]
+		why.Requested, why.Available = p.Quantity, b.accounts[accountAvailable]
 	case CodeNotThere:
-		why.requested, why.available = p.Quantity, b.there()
+		why.Requested, why.Available = p.Quantity, b.there()
 	}
 }
 
@@ -238,7 +236,7 @@ func (s *State) addShortage(p *planned) {
 		available = b.accounts[accountAvailable]
 	}
 	if p.Quantity > available {
-		s.answer.short(shortageView{sku: p.SKU, requested: p.Quantity, available: available, known: p.known})
+		s.answer.Shortages = append(s.answer.Shortages, Shortage{SKU: p.SKU, Requested: p.Quantity, Available: available, Known: p.known})
 	}
 }
 

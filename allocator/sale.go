@@ -58,7 +58,7 @@ func (s *State) periodOver(t *sale) bool {
 	if !s.returnsOver(t.ended) || s.facts != 0 && t.lacks() >= 0 {
 		return false
 	}
-	s.answer.code = CodeReturnPeriodOver
+	s.answer.Code = CodeReturnPeriodOver
 	s.showSale(t)
 	return true
 }
@@ -134,17 +134,16 @@ func (s *State) showSale(t *sale) {
 	for i, l := range t.all() {
 		lines[i] = Line{s.stock.at(l.bucket).sku(), Quantity(*l.units)}
 	}
-	s.answer.flags |= hasReservation
-	v := &s.answer.reservation
-	*v = reservationView{id: t.id, status: StatusConfirmed, lines: lines}
+	v := &s.answer.Reservation
+	*v = Reservation{ID: t.id, Status: StatusConfirmed, Lines: lines}
 	s.showMoves(*t.moves, t.place, lines)
 	if s.facts == 0 {
-		v.backordered = nil
+		v.Backordered = nil
 		return
 	}
-	v.created, v.expires, v.ended, v.revision, v.shipped = t.made, t.sold, t.sold, t.revision, s.movedLines[0][:0]
+	v.Created, v.Expires, v.Ended, v.Revision, v.Shipped = t.made, t.sold, t.sold, t.revision, s.movedLines[0][:0]
 	for i, l := range t.all() {
-		v.shipped = lines[i].addTo(v.shipped, s.stock.shipped(l.bucket, *l.units, t.sold, t.moves.of(t.place, i)))
+		v.Shipped = lines[i].addTo(v.Shipped, s.stock.shipped(l.bucket, *l.units, t.sold, t.moves.of(t.place, i)))
 	}
 }
 
@@ -161,14 +160,14 @@ func (s *State) showMoves(all moves, place uint8, lines []Line) {
 	if len(all) == 0 {
 		return
 	}
-	v := &s.answer.reservation
-	v.shipped, v.returned, v.backordered = s.movedLines[0][:0], s.movedLines[1][:0], s.movedLines[2][:0]
-	v.ready = all.readyAt(place)
+	v := &s.answer.Reservation
+	v.Shipped, v.Returned, v.Backordered = s.movedLines[0][:0], s.movedLines[1][:0], s.movedLines[2][:0]
+	v.Ready = all.readyAt(place)
 	for i, l := range lines {
 		m := all.of(place, i)
-		v.shipped = l.addTo(v.shipped, m.shipped)
-		v.returned = l.addTo(v.returned, m.returned)
-		v.backordered = l.addTo(v.backordered, m.backordered)
+		v.Shipped = l.addTo(v.Shipped, m.shipped)
+		v.Returned = l.addTo(v.Returned, m.returned)
+		v.Backordered = l.addTo(v.Backordered, m.backordered)
 	}
 }
 

@@ -28,7 +28,7 @@ func (s *State) ship(v *Ship) (final bool) {
 	s.showSale(t)
 	switch {
 	case !shipped && v.Key == Key{}:
-		s.answer.flags |= hasReplayed
+		s.answer.Replayed = true
 	case !shipped:
 	case t.late:
 		s.tellLate(EventShippedLate, t.id, s.taken(t))
@@ -41,8 +41,8 @@ func (s *State) ship(v *Ship) (final bool) {
 // chooseShipped notes what a command ships of each line. Of a line that has left with everything, a parcel tells nothing new.
 func (s *State) chooseShipped(t *sale, asked []Line) bool {
 	if i := t.lacks(); i >= 0 && len(asked) == 0 && s.facts != 0 { // else a repetition would ship what has come since
-		s.answer.code = CodeReservationBackordered
-		s.answer.explain(refusalView{sku: s.stock.at(t.lines[i].bucket).sku(), requested: t.lacking(i)})
+		s.answer.Code = CodeReservationBackordered
+		s.explain(s.stock.at(t.lines[i].bucket).sku(), t.lacking(i), 0)
 		return false
 	}
 	has := s.lines[:t.n]

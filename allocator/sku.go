@@ -20,15 +20,15 @@ func (s *State) stocked(sku SKU) (no uint32, ok bool) {
 }
 
 func (s *State) refuseSKU(code Code, sku SKU) {
-	s.answer.code = code
-	s.answer.explain(refusalView{sku: sku})
+	s.answer.Code = code
+	s.explain(sku, 0, 0)
 }
 
 // belowReserved refuses for a lack of units that a transfer could bring.
-func (s *State) belowReserved(short shortageView) {
-	s.answer.code = CodeBelowReserved
-	s.answer.explain(refusalView{sku: short.sku, requested: short.requested, available: short.available})
-	s.answer.short(short)
+func (s *State) belowReserved(short Shortage) {
+	s.answer.Code = CodeBelowReserved
+	s.explain(short.SKU, short.Requested, short.Available)
+	s.answer.Shortages = append(s.answer.Shortages, short)
 }
 
 // putSKU creates a SKU or replaces its policy. A shard that is not the anchor
@@ -56,7 +56,7 @@ func (s *State) putSKU(v *PutSKU) {
 func (s *State) createSKU(v *PutSKU) {
 	safety := v.Policy.SafetyStock
 	if safety > v.OnHand {
-		s.belowReserved(shortageView{sku: v.SKU, requested: safety, available: v.OnHand})
+		s.belowReserved(Shortage{SKU: v.SKU, Requested: safety, Available: v.OnHand})
 		return
 	}
 	if s.stock.deleted.version > 0 && s.outboxesFull() {
@@ -79,8 +79,8 @@ func (s *State) createSKU(v *PutSKU) {
 	if s.receipts.keep != 0 {
 		s.stock.edit(no).supply = policy.supplyOf(v.OnHand - safety + policy.BackorderLimit)
 	}
-	s.answer.flags |= hasCreated
-	s.answer.setVersion(policy.Version)
+	s.answer.Created = true
+	s.answer.Version = policy.Version
 	s.tellSKU(EventSKUCreated, no, v.OnHand, "")
 }
 
@@ -107,7 +107,7 @@ func (s *State) replacePolicy(no uint32, v *PutSKU) {
 		s.startReceipts()
 	}
 	s.settle(no) // it may change the version once more
-	s.answer.setVersion(s.stock.at(no).policy.Version)
+	s.answer.Version = s.stock.at(no).policy.Version
 }
 
 func (s *State) setPaused(v *SetPaused) {
@@ -117,7 +117,7 @@ func (s *State) setPaused(v *SetPaused) {
 	}
 	policy := s.stock.at(no).policy
 	if policy.Paused == v.Paused {
-		s.answer.setVersion(policy.Version)
+		s.answer.Version = policy.Version
 		return
 	}
 	if s.outboxesFull() {
@@ -143,7 +143,7 @@ func (s *data) outboxesFull() bool {
 // also to those without a bucket: one may be in transit to them.
 func (s *State) publish(no uint32, policy Policy) {
 	s.announce(no, policy)
-	s.answer.setVersion(policy.Version)
+	s.answer.Version = policy.Version
 }
 
 // announce is publish without an answer.
@@ -164,7 +164,7 @@ func (s *State) restock(v *Restock) {
 		return
 	}
 	s.stock.deposit(no, v.Quantity)
-	s.answer.setVersion(s.stock.at(no).policy.Version)
+	s.answer.Version = s.stock.at(no).policy.Version
 	s.ownUnits(no, v.Quantity)
 	s.goods(EventRestocked, no, v.Quantity, v.At, v.Reference)
 }
@@ -174,8 +174,9 @@ func (s *State) beyondOnHand(no uint32, q Quantity) bool {
 	if q <= MaxOnHand-b.onHand() {
 		return false
 	}
-	s.answer.code = CodeQuantityLimitExceeded
-	s.answer.explain(refusalView{sku: b.sku(), limit: MaxOnHand, requested: q, available: MaxOnHand - b.onHand()})
+	s.answer.Code = CodeQuantityLimitExceeded
+	s.explain(b.sku(), q, MaxOnHand-b.onHand())
+	s.answer.Limit = MaxOnHand
 	return true
 }
 
@@ -190,8 +191,8 @@ func (s *State) lacks(no uint32, q Quantity) bool {
 	if q <= available-b.short {
 		return false
 	}
-	s.belowReserved(shortageView{sku: b.sku(), requested: q + b.short, available: available, known: true})
-	s.answer.refusal.requested, s.answer.refusal.available = q, max(0, available-b.short)
+	s.belowReserved(Shortage{SKU: b.sku(), Requested: q + b.short, Available: available, Known: true})
+	s.answer.Requested, s.answer.Available = q, max(0, available-b.short)
 	return true
 }
 
@@ -204,7 +205,7 @@ func (s *State) adjust(v *Adjust) {
 		return
 	}
 	s.stock.adjust(no, v.Delta)
-	s.answer.setVersion(s.stock.at(no).policy.Version)
+	s.answer.Version = s.stock.at(no).policy.Version
 	s.ownUnits(no, v.Delta)
 	s.goods(EventAdjusted, no, v.Delta, v.At, v.Reason)
 }

@@ -95,7 +95,10 @@ type State struct {
 
 	// Scratch of the command at hand, kept so that nothing is allocated.
 	request      request
-	answer       answer
+	answer       Result // its texts and lines point into the command, the state and what follows here
+	repeats      Kept   // stands for the answer, if repeating
+	repeating    bool
+	encoded      []byte // of an answer that is to be kept
 	plan         [MaxLines]planned
 	lines        [MaxLines]Line
 	movedLines   [3][MaxLines]Line // see showMoves
@@ -203,8 +206,8 @@ func (s *State) Apply(cmd []byte, out []byte) ([]byte, error) {
 	if err != nil {
 		return out, s.fail(err)
 	}
-	s.answer.reset(s.clock.now)
-	s.event = 0
+	s.newAnswer()
+	s.event, s.repeating = 0, false
 	if err := s.dispatch(command); err != nil {
 		return out, s.fail(err)
 	}
@@ -213,7 +216,11 @@ func (s *State) Apply(cmd []byte, out []byte) ([]byte, error) {
 		return out, s.fail(err)
 	}
 	start := len(out)
-	out = s.answer.appendTo(out)
+	if s.repeating {
+		out = s.repeats.AppendReplayed(out, s.clock.now)
+	} else {
+		out = AppendResult(out, &s.answer)
+	}
 	s.history.applied(cmd, out[start:])
 	if s.event != 0 {
 		s.tell(s.event, out[start:])
@@ -222,6 +229,18 @@ func (s *State) Apply(cmd []byte, out []byte) ([]byte, error) {
 		s.tellServed()
 	}
 	return out, nil
+}
+
+// newAnswer makes the answer an OK without parts.
+func (s *State) newAnswer() {
+	shortages := s.answer.Shortages[:0]
+	s.answer = Result{}
+	s.answer.At, s.answer.Shortages = s.clock.now, shortages
+}
+
+// explain says in the answer what a refusal is about.
+func (s *State) explain(sku SKU, requested, available Quantity) {
+	s.answer.SKU, s.answer.Limit, s.answer.Requested, s.answer.Available = sku, 0, requested, available
 }
 
 // dispatch runs a command and sets s.answer.

@@ -23,7 +23,7 @@ func (s *State) transferOut(v *TransferOut) {
 		return
 	}
 	s.send(no, v.To, grant)
-	s.answer.setGranted(grant)
+	s.answer.Granted = grant
 }
 
 // send puts a message with units into the outbox to a peer; without any it has the policy only.
@@ -47,7 +47,7 @@ func (s *State) refuseUnknown(v *TransferOut) {
 	code := s.unknown(v.SKU)
 	s.refuseSKU(code, v.SKU)
 	if code == CodeSKUUnknown {
-		s.answer.short(shortageView{sku: v.SKU, requested: v.Quantity})
+		s.answer.Shortages = append(s.answer.Shortages, Shortage{SKU: v.SKU, Requested: v.Quantity})
 	}
 }
 
@@ -55,13 +55,13 @@ func (s *State) refuseUnknown(v *TransferOut) {
 // follow the last one, skips duplicates, and refuses a gap.
 func (s *State) transferIn(v *TransferIn) {
 	if int(v.From) >= s.cfg.Shards || v.From == s.cfg.Shard {
-		s.answer.code = CodeTransferGap // no such source
+		s.answer.Code = CodeTransferGap // no such source
 		return
 	}
 	last := s.received[v.From]
-	s.answer.setThrough(last)
+	s.answer.Through = last
 	if v.First > last+1 {
-		s.answer.code = CodeTransferGap
+		s.answer.Code = CodeTransferGap
 		return
 	}
 	for i := range v.Messages {
@@ -72,7 +72,7 @@ func (s *State) transferIn(v *TransferIn) {
 		last++
 	}
 	s.received[v.From] = last
-	s.answer.setThrough(last)
+	s.answer.Through = last
 }
 
 // receive accepts one message. The anchor keeps its own policy, which is always
@@ -151,5 +151,5 @@ func (s *State) transferAck(v *TransferAck) {
 			s.stock.arrived(l.bucket, v.To, l.quantity)
 		}
 	}
-	s.answer.setThrough(box.acked)
+	s.answer.Through = box.acked
 }

@@ -134,7 +134,7 @@ func (s *State) wait(v *Reserve, holds Millis, place *probe, code Code) error {
 	s.tellAnchor(p.bucket, page.seq(h.at), p.Quantity, v.Behind)
 	s.settle(p.bucket)
 	s.show(h)
-	if s.answer.reservation.status == StatusWaiting {
+	if s.answer.Reservation.Status == StatusWaiting {
 		s.event = EventWaiting
 	}
 	return nil
