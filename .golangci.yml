@@ -65,6 +65,10 @@ linters:
           deny:
             - {pkg: stockade/allocator, desc: "storage keeps bytes; raftfsm knows what they mean"}
             - {pkg: stockade/raftfsm, desc: "storage keeps bytes; raftfsm knows what they mean"}
+        routers-have-no-stock:
+          files: ["**/router/**/*.go", "!**/router/fakeshards/*.go", "!$test"]
+          deny:
+            - {pkg: stockade/allocator/ledger, desc: "only replicas have a state; routers send commands"}
         only-membership:
           files: ["**/*.go", "!**/shard/membership/*.go", "!$test"]
           deny:

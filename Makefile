@@ -22,7 +22,7 @@ MINUTES ?= 10
 KILLS   ?= 50
 
 BENCH    ?= .
-BENCHPKG ?= ./allocator
+BENCHPKG ?= ./allocator/...
 
 # How often make bench, bench-peers and growth measure each figure, and for how many seconds. BEFORE may name another
 # build of the program, which bench PART=hot and growth measure in turns with this one.
@@ -36,7 +36,7 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 CC ?= cc
 
 .DEFAULT_GOAL := help
-.PHONY: help test check cc deps lint systems model sim chaos soak alerts failover members console manifests test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers growth rebalance-table build release fmt clean
+.PHONY: help test check cc deps lint systems model sim chaos soak alerts failover members console manifests test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers growth build release fmt clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -52,7 +52,7 @@ test: cc ## what to run before a change, with the race detector (three minutes, 
 check: test deps lint manifests test-packages test-containers ## everything CI runs: the tests, linter, models, simulators, real processes, containers and deployment files
 	@cd shard/model && sha256sum --quiet --check checked 2>/dev/null || $(MAKE) -C ../.. --no-print-directory model
 	@$(MAKE) --no-print-directory sim SEEDS=1500 MOMENTS=40 CLUSTERS=4 TIMEOUT=8m
-	@$(TEST) -timeout 15m ./allocator ./cmd/stockade
+	@$(TEST) -timeout 15m ./allocator/... ./cmd/stockade
 	@$(TEST) ./bench
 	@$(MAKE) --no-print-directory console
 	@$(MAKE) --no-print-directory systems
@@ -139,7 +139,7 @@ test-kubernetes: release ## sell through a rolling restart in a real Kubernetes,
 	$(call install,containerd:containerd runc:runc iptables:iptables conntrack:conntrack ip:iproute2 curl:curl openssl:openssl /usr/lib/cni/ptp:containernetworking-plugins)
 	@deploy/kubernetes/cluster.sh dist deploy/kubernetes/test.sh dist
 
-test-systemd: ## run the unit under a true systemd in a container; the first run downloads a Debian (needs podman, runc and debootstrap)
+test-systemd: ## run the package under a true systemd in a container; the first run downloads a Debian (needs podman, runc and debootstrap)
 	@deploy/systemd/test.sh
 
 alerts: deps ## raise each alert by its fault, with a real Prometheus, and none in a healthy rolling restart (six minutes)
@@ -171,7 +171,7 @@ growth: ROUNDS = 3
 growth: ## what 3, 6 and 9 machines sell, each a cgroup with a tenth of a processor, and the picture docs/growth.svg (ten minutes; needs root)
 	@export GROWTH_PICTURE=$(abspath docs/growth.svg) && $(PEERS) -run '^TestGrowth$$'
 
-bench-go: ## run the Go benchmarks that match BENCH in BENCHPKG (default: all of ./allocator)
+bench-go: ## run the Go benchmarks that match BENCH in BENCHPKG (default: all of ./allocator/...)
 	@$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem $(BENCHPKG)
 
 bench-http: ## reservations, refusals or floods (MODE, see bench/http.sh) beside a handler that does nothing; installs wrk
@@ -180,9 +180,6 @@ bench-http: ## reservations, refusals or floods (MODE, see bench/http.sh) beside
 bench-peers: ## what else reserves stock (PostgreSQL, Redis, etcd): clients that die, then rates; installs the servers
 	@bench/peers/install.sh redis etcd postgresql
 	@$(PEERS) -run '^(TestCrash|TestRates)$$'
-
-rebalance-table: ## simulate the planner of transfers, and write the tables of its DESIGN.md
-	@$(GO) test -count 1 -run '^TestTable$$' ./shard/stock/rebalance -update
 
 # With the flags of "go run", so that it only links what that has compiled.
 build: ## build bin/stockade

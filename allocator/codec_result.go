@@ -18,7 +18,7 @@ const resultVersion = 1
 const (
 	hasReplayed = 1 << iota
 	hasCreated
-	hasReservation
+	HasReservation
 	hasRefusal
 	hasShortages
 	hasVersion
@@ -44,7 +44,7 @@ func AppendResult(b []byte, r *Result) []byte {
 		flags |= hasCreated
 	}
 	if r.Reservation.Status != 0 || !r.Reservation.empty() {
-		b, flags = r.Reservation.appendTo(b), flags|hasReservation
+		b, flags = r.Reservation.appendTo(b), flags|HasReservation
 	}
 	if r.SKU != "" || r.Limit|r.Requested|r.Available != 0 {
 		b, flags = appendText(b, r.SKU), flags|hasRefusal
@@ -94,31 +94,31 @@ const hasRevision = 8
 
 // appendTo appends a reservation. Large numbers have a fixed size, which is
 // faster to encode and hardly longer. Both statuses share a byte.
-func (v *Reservation) appendTo(b []byte) []byte {
-	statuses := byte(v.Status | v.StatusNow<<4)
-	if len(v.Shipped)+len(v.Returned)+len(v.Backordered) > 0 || v.Ready != 0 {
+func (r *Reservation) appendTo(b []byte) []byte {
+	statuses := byte(r.Status | r.StatusNow<<4)
+	if len(r.Shipped)+len(r.Returned)+len(r.Backordered) > 0 || r.Ready != 0 {
 		statuses |= statusMoved
 	}
-	if v.Revision != 0 {
+	if r.Revision != 0 {
 		statuses |= hasRevision
 	}
 	b = append(b, statuses)
-	b = binary.LittleEndian.AppendUint64(b, uint64(v.ID.Shard)<<48|v.ID.Seq&MaxSeq)
-	b = binary.LittleEndian.AppendUint64(b, uint64(v.Created))
-	b = binary.LittleEndian.AppendUint64(b, uint64(v.Expires))
-	b = appendMillis(b, v.Ended)
-	b = appendText(b, v.BuyerID)
-	b = appendText(b, v.Reference)
-	b = appendLines(b, v.Lines)
+	b = binary.LittleEndian.AppendUint64(b, uint64(r.ID.Shard)<<48|r.ID.Seq&MaxSeq)
+	b = binary.LittleEndian.AppendUint64(b, uint64(r.Created))
+	b = binary.LittleEndian.AppendUint64(b, uint64(r.Expires))
+	b = appendMillis(b, r.Ended)
+	b = appendText(b, r.BuyerID)
+	b = appendText(b, r.Reference)
+	b = appendLines(b, r.Lines)
 	if statuses&statusMoved != 0 {
-		if b = appendLines(appendLines(b, v.Shipped), v.Returned); v.Ready != 0 {
-			b = appendMillis(append(b, noLines), v.Ready)
+		if b = appendLines(appendLines(b, r.Shipped), r.Returned); r.Ready != 0 {
+			b = appendMillis(append(b, noLines), r.Ready)
 		} else {
-			b = appendLines(b, v.Backordered)
+			b = appendLines(b, r.Backordered)
 		}
 	}
-	if v.Revision != 0 {
-		b = binary.AppendUvarint(b, v.Revision)
+	if r.Revision != 0 {
+		b = binary.AppendUvarint(b, r.Revision)
 	}
 	return b
 }
@@ -149,7 +149,7 @@ func DecodeResult(b []byte, r *Result) error {
 	flags := c.u8()
 	r.Replayed, r.Created = flags&hasReplayed != 0, flags&hasCreated != 0
 	r.At = Millis(c.u64())
-	if flags&hasReservation != 0 {
+	if flags&HasReservation != 0 {
 		c.reservation(&r.Reservation)
 	}
 	if flags&hasRefusal != 0 {

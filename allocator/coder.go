@@ -4,21 +4,22 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"unsafe"
+
+	"stockade/allocator/internal/store"
 )
 
 // ErrCommand is wrapped with a reason when bytes are not a command, or beyond
 // the limits.
 var ErrCommand = errors.New("allocator: malformed command")
 
-// request reads one command after the other into the same memory, so that this allocates nothing.
-type request struct {
+// Decoder reads one command after the other into the same memory, so that this allocates nothing.
+type Decoder struct {
 	coder
 	old [len(commands)]Command
 }
 
-// read decodes a command, which is valid until the next one and as long as b does not change.
-func (r *request) read(b []byte) (Command, error) {
+// Read decodes a command, which is valid until the next one and as long as b does not change.
+func (r *Decoder) Read(b []byte) (Command, error) {
 	r.cursor = cursor{b: b}
 	kind := Kind(r.u8())
 	r.check(len(b) <= MaxCommandLen, "too long")
@@ -39,16 +40,12 @@ func (r *request) read(b []byte) (Command, error) {
 // fails with ErrCommand. Safe for concurrent use; the command shares no memory
 // with b.
 func DecodeCommand(b []byte) (Command, error) {
-	r := request{coder: coder{copies: true}}
-	return r.read(b)
+	r := Decoder{coder: coder{copies: true}}
+	return r.Read(b)
 }
 
 // start begins to write a command behind b.
 func start(b []byte, kind Kind) coder { return coder{writes: true, out: append(b, byte(kind))} }
-
-// shared is a string in the memory of b, and valid as long as that does not change. Texts of a command are valid only
-// while it is applied: what is kept of them must be copied. Names of buckets and texts of records never change.
-func shared(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // coder writes or reads the fields of a command, which lists them once for both. What is read is checked, what is written
 // is not. Fields may also be set when they are written: so AppendTo has a copy of its command.
@@ -160,5 +157,5 @@ func (x *coder) lend(b []byte) string {
 	if x.copies {
 		return string(b)
 	}
-	return shared(b)
+	return store.Shared(b)
 }

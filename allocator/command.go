@@ -248,13 +248,13 @@ type DeleteSKU struct {
 	IfMatch uint64 // only this version; 0: any
 }
 
-// NoteSupply has events tell when a SKU runs low, runs out or is back, on its anchor. See supply.go.
+// NoteSupply has events tell when a SKU runs low, runs out or is back, on its anchor. See ledger/supply.go.
 type NoteSupply struct {
 	SKU  SKU
 	Left Quantity // units in all shards that are not sold
 }
 
-// MoveStock puts units of a SKU aside for another one, on the anchor of the one that gives them. See aside.go.
+// MoveStock puts units of a SKU aside for another one, on the anchor of the one that gives them. See ledger/aside.go.
 type MoveStock struct {
 	Key      Key
 	Body     Fingerprint
@@ -338,7 +338,7 @@ type KeepReceipts struct {
 	For Millis // 1..MaxReturnsFor
 }
 
-// BeginFacts has the shard go by the rules of format 5: see facts.go.
+// BeginFacts has the shard go by the rules of format 5: see ledger/facts.go.
 type BeginFacts struct{}
 
 // SetSales stops all sales of the shard, or resumes them.

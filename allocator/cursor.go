@@ -86,10 +86,6 @@ func (c *cursor) u8() byte {
 	return c.b[c.at-1]
 }
 
-func (c *cursor) u16() uint16 { return binary.LittleEndian.Uint16(c.next(2)) }
-
-func (c *cursor) u32() uint32 { return binary.LittleEndian.Uint32(c.next(4)) }
-
 func (c *cursor) u64() uint64 { return binary.LittleEndian.Uint64(c.next(8)) }
 
 func (c *cursor) bytes16() [16]byte { return [16]byte(c.next(16)) }

@@ -92,65 +92,31 @@ func (k EventKind) OfSKU() bool {
 var ErrEvent = errors.New("allocator: malformed event")
 
 // An event is its kind, the length of what follows (4 bytes), and an encoded Result with the
-// reservation, or what appendSKU writes.
+// reservation, or what AppendSKUEvent writes.
 const eventHeader = 1 + 4
 
-// Events are those since the last Begin, encoded, in their order: of what expired there, then of the
-// commands. They are the same on all replicas, and no part of the state. The next Begin overwrites
-// them.
-func (s *State) Events() []byte { return s.events }
-
-// tell adds an event with an encoded Result.
-func (s *State) tell(kind EventKind, result []byte) {
-	s.events = binary.LittleEndian.AppendUint32(append(s.events, byte(kind)), uint32(len(result)))
-	s.events = append(s.events, result...)
+// AppendEvent appends the event of a reservation, which is in an encoded Result.
+func AppendEvent(b []byte, kind EventKind, result []byte) []byte {
+	return append(binary.LittleEndian.AppendUint32(append(b, byte(kind)), uint32(len(result))), result...)
 }
 
-// tellOf adds an event with a reservation as it is now.
-func (s *State) tellOf(kind EventKind, h handle) {
-	s.newAnswer()
-	s.show(h)
-	s.tellAnswer(kind)
-}
-
-// tellAnswer adds an event with the reservation in the answer.
-func (s *State) tellAnswer(kind EventKind) {
-	s.events = append(s.events, byte(kind), 0, 0, 0, 0)
-	start := len(s.events)
-	s.events = AppendResult(s.events, &s.answer)
-	binary.LittleEndian.PutUint32(s.events[start-4:], uint32(len(s.events)-start))
-}
-
-// tellLate adds the event of the sale in the answer, of which there is no record, with the lines that were
-// returned or shipped now.
-func (s *State) tellLate(kind EventKind, id ReservationID, lines []Line) {
-	now := &s.answer.Reservation
-	a := Result{At: s.clock.now}
-	a.Reservation = Reservation{ID: id, Status: StatusConfirmed, Lines: lines, Shipped: now.Shipped, Returned: now.Returned, Backordered: now.Backordered, Ready: now.Ready}
-	s.tell(kind, a.AppendTo(nil))
-}
-
-// tellSKU adds the event of a SKU as it is now.
-func (s *State) tellSKU(kind EventKind, no uint32, change Quantity, reference string) {
-	b := s.stock.at(no)
-	s.tell(kind, b.appendEvent(nil, s.clock.now, s.stockOf(b), change, reference))
-}
-
-// appendEvent appends what an event tells of a SKU.
-func (b *bucket) appendEvent(to []byte, at Millis, now SKUStock, change Quantity, reference string) []byte {
-	for _, v := range [...]uint64{uint64(at), uint64(b.created), uint64(b.updated), uint64(b.onHand()), uint64(change)} {
-		to = binary.LittleEndian.AppendUint64(to, v)
+// AppendSKUEvent appends the event of a SKU.
+func AppendSKUEvent(b []byte, e *Event) []byte {
+	b = append(b, byte(e.Kind), 0, 0, 0, 0)
+	start, sku, policy := len(b), &e.SKU, &e.SKU.Policy
+	for _, v := range [...]uint64{uint64(e.At), uint64(sku.Created), uint64(sku.Updated), uint64(sku.OnHand), uint64(e.Change)} {
+		b = binary.LittleEndian.AppendUint64(b, v)
 	}
-	to = b.policy.appendFixed(to)
-	to = appendText(appendText(to, b.sku()), reference)
-	if now.Booked != now.OnHand || now.Short != 0 || b.policy.BackorderLimit|b.policy.LowAt != 0 || b.policy.NeedsFacts() { // since format 4
-		to = appendQuantity(binary.AppendVarint(to, int64(now.Booked)), now.Short)
-		to = appendQuantity(appendQuantity(to, b.policy.BackorderLimit), b.policy.LowAt)
+	b = appendText(appendText(policy.AppendFixed(b), sku.SKU), e.Reference)
+	if sku.Booked != sku.OnHand || sku.Short != 0 || policy.BackorderLimit|policy.LowAt != 0 || policy.NeedsFacts() { // since format 4
+		b = appendQuantity(binary.AppendVarint(b, int64(sku.Booked)), sku.Short)
+		b = appendQuantity(appendQuantity(b, policy.BackorderLimit), policy.LowAt)
 	}
-	if b.policy.NeedsFacts() {
-		to = b.policy.appendNewer(to)
+	if policy.NeedsFacts() {
+		b = policy.AppendNewer(b)
 	}
-	return to
+	binary.LittleEndian.PutUint32(b[start-4:], uint32(len(b)-start))
+	return b
 }
 
 func (c *cursor) skuEvent(e *Event) {
@@ -164,7 +130,8 @@ func (c *cursor) skuEvent(e *Event) {
 		e.SKU.Booked, e.SKU.Short, e.SKU.Policy.BackorderLimit, e.SKU.Policy.LowAt = c.signed(), Quantity(c.uvarint()), Quantity(c.uvarint()), Quantity(c.uvarint())
 	}
 	if c.at < len(c.b) {
-		c.newerPolicy(&e.SKU.Policy)
+		c.check(e.SKU.Policy.ReadNewer(c.b[c.at:]), "bad policy")
+		c.at = len(c.b)
 	}
 }
 
@@ -212,41 +179,42 @@ func (e *Event) decode(kind EventKind, b []byte) error {
 	return nil
 }
 
-// Events are the SKUs anchored at this shard and all reservations that it has a record of, as
-// encoded events of the kinds EventSKU and EventReservation, in pieces with their number of events. A
-// piece is valid until the next.
-func (v *View) Events() iter.Seq2[[]byte, int] {
-	return func(yield func([]byte, int) bool) {
-		s, n := State{data: data{cfg: v.cfg, clock: v.clock, stock: v.stock, facts: v.facts}}, 0
-		more := func(due bool) bool {
-			if !due || n == 0 {
-				return true
-			}
-			more := yield(s.events, n)
-			s.events, n = s.events[:0], 0
-			return more
-		}
-		for no := range uint32(v.stock.buckets.n) {
-			if b := v.stock.buckets.at(no); b.anchor && !b.policy.Deleted {
-				s.tellSKU(EventSKU, no, 0, "")
-				n++
-			}
-			if !more(n == pageRecords) {
+// ErasedBuyers gives the ids of the buyers that encoded events say are erased.
+func ErasedBuyers(events []byte) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for kind, event := range eachEvent(events) {
+			var r Result
+			if kind == EventBuyerErased && DecodeResult(event, &r) == nil && !yield(r.Reservation.BuyerID) {
 				return
 			}
 		}
-		for _, p := range v.sortedPages() {
-			s.records.pages = []*page{p}
-			for i := range p.count {
-				if p.records[i].kind == KindReserve {
-					s.tellOf(EventReservation, handle{0, i})
-					n++
-				}
-			}
-			if !more(true) {
+	}
+}
+
+// EventsWithout appends encoded events to b, without the id of a buyer. Only those keep it that say that he is erased.
+func EventsWithout(b, events []byte, buyerID string) []byte {
+	for kind, event := range eachEvent(events) {
+		start := len(b) + eventHeader
+		b = append(b, byte(kind), 0, 0, 0, 0)
+		if kind == EventBuyerErased || kind.OfSKU() {
+			b = append(b, event...)
+		} else {
+			b = withoutBuyer(append(b, event[:resultHead]...), event[resultHead:], buyerID)
+		}
+		binary.LittleEndian.PutUint32(b[start-4:], uint32(len(b)-start))
+	}
+	return b
+}
+
+// eachEvent gives the kind of each encoded event, and what follows its header.
+func eachEvent(b []byte) iter.Seq2[EventKind, []byte] {
+	return func(yield func(EventKind, []byte) bool) {
+		for len(b) >= eventHeader {
+			end := eventHeader + uint64(binary.LittleEndian.Uint32(b[1:]))
+			if end > uint64(len(b)) || !yield(EventKind(b[0]), b[eventHeader:end]) {
 				return
 			}
+			b = b[end:]
 		}
-		more(true)
 	}
 }

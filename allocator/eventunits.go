@@ -54,7 +54,7 @@ func (m UnitChange) lines(b []byte, yield func(UnitChange) bool) bool {
 	c := cursor{b: b}
 	c.next(2) // version and code
 	flags := c.u8()
-	if late := m.Kind == EventCanceled && flags&hasReplayed != 0; late || flags&hasReservation == 0 {
+	if late := m.Kind == EventCanceled && flags&hasReplayed != 0; late || flags&HasReservation == 0 {
 		return true // its units came free when it expired
 	}
 	m.At = Millis(c.u64())

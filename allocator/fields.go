@@ -46,7 +46,7 @@ func (c *Reserve) fields(x *coder) {
 	x.key(&c.Key, &c.Body)
 	x.check(c.Key != Key{}, "no key")
 	has := x.has(c.KeyTime != 0, c.TTL != 0, c.Buyer != Buyer{}, c.BuyerID != "", c.Reference != "", c.Token, c.Choice, c.InStock != 0)
-	optional(x, has&reserveKeyTime, &c.KeyTime, maxMoment)
+	optional(x, has&reserveKeyTime, &c.KeyTime, MaxMoment)
 	optional(x, has&reserveTTL, &c.TTL, MaxTTL)
 	if has&reserveBuyer != 0 {
 		x.buyer(&c.Buyer)
@@ -103,7 +103,7 @@ func (c *Change) fields(x *coder) {
 	x.check(c.Key != Key{}, "no key")
 	x.id(&c.ID)
 	has := x.has(c.KeyTime != 0, c.IfMatch != 0, c.TTL != 0, c.Buyer != Buyer{}, c.HasReference, c.Choice, c.InStock != 0)
-	optional(x, has&changeKeyTime, &c.KeyTime, maxMoment)
+	optional(x, has&changeKeyTime, &c.KeyTime, MaxMoment)
 	optional(x, has&changeIfMatch, &c.IfMatch, 1<<64-1)
 	optional(x, has&changeTTL, &c.TTL, MaxTTL)
 	if has&changeBuyer != 0 {
@@ -123,7 +123,7 @@ func (c *Exchange) fields(x *coder) {
 	x.key(&c.Key, &c.Body)
 	x.check(c.Key != Key{}, "no key")
 	x.id(&c.ID)
-	number(x, &c.KeyTime, 0, maxMoment)
+	number(x, &c.KeyTime, 0, MaxMoment)
 	x.flags(&c.Choice)
 	number(x, &c.InStock, 0, 1<<MaxLines-1)
 	x.lines(&c.InsteadOf)
@@ -143,13 +143,13 @@ func (c *Return) fields(x *coder) {
 	if c.Late = x.more(c.Late); !c.Late {
 		return
 	}
-	number(x, &c.KeyTime, 0, maxMoment)
+	number(x, &c.KeyTime, 0, MaxMoment)
 	x.bytes(c.Buyer[:])
 	if x.more(c.Unkeyed || c.From != FromEither || c.WriteOff || c.At != 0) {
 		has := x.has(c.Unkeyed, c.From == FromUnshipped, c.From == FromShipped, c.WriteOff, c.At != 0)
 		c.Unkeyed, c.From, c.WriteOff = has&1 != 0, ReturnFrom(has>>1&3), has&8 != 0
 		x.check(has != 0 && c.From <= FromShipped, "unknown flag")
-		optional(x, has&16, &c.At, maxMoment)
+		optional(x, has&16, &c.At, MaxMoment)
 	}
 }
 
@@ -157,13 +157,13 @@ func (c *Ship) fields(x *coder) {
 	x.key(&c.Key, &c.Body)
 	x.id(&c.ID)
 	x.lines(&c.Lines)
-	number(x, &c.KeyTime, 0, maxMoment)
+	number(x, &c.KeyTime, 0, MaxMoment)
 	x.when(&c.At)
 }
 
 func (c *ShipSold) fields(x *coder) {
 	x.sku(&c.SKU)
-	number(x, &c.Before, 0, maxMoment)
+	number(x, &c.Before, 0, MaxMoment)
 	x.when(&c.At)
 }
 
@@ -197,7 +197,7 @@ func (c *Adjust) fields(x *coder) {
 	x.check(c.Delta != 0 && c.Delta >= -MaxQuantity && c.Delta <= MaxQuantity, "quantity out of range")
 	x.text(&c.Reason, 0, MaxReferenceLen)
 	if x.beforeLeft(c.At != 0) {
-		number(x, &c.At, 1, maxMoment)
+		number(x, &c.At, 1, MaxMoment)
 	}
 	x.left(&c.Left)
 }
@@ -208,10 +208,10 @@ func (c *Count) fields(x *coder) {
 	number(x, &c.Counted, 0, MaxOnHand)
 	x.difference(&c.Booked)
 	x.text(&c.Reason, 0, MaxReferenceLen)
-	number(x, &c.KeyTime, 0, maxMoment)
+	number(x, &c.KeyTime, 0, MaxMoment)
 	dated := c.At != 0
 	if x.flags(&c.Repeat, &dated); dated {
-		number(x, &c.At, 1, maxMoment)
+		number(x, &c.At, 1, MaxMoment)
 	}
 	x.left(&c.Left)
 }
@@ -273,22 +273,22 @@ func (m *Message) fields(x *coder) {
 	case MessageGone, MessageLeft, MessagePromised:
 		x.difference(&m.Quantity)
 		x.check(m.Quantity != 0, "quantity out of range")
-		if number(x, &m.Policy.Born, 0, maxMoment); m.Kind == MessageLeft {
-			number(x, &m.Ticket, 1, uint64(maxMoment))
+		if number(x, &m.Policy.Born, 0, MaxMoment); m.Kind == MessageLeft {
+			number(x, &m.Ticket, 1, uint64(MaxMoment))
 		}
 		return
 	case MessageWaits, MessageOffer, MessageOfferAhead, MessageHeldAhead, MessageSoldAhead, MessageCame:
 		number(x, &m.Quantity, 0, MaxQuantity)
 		number(x, &m.Ticket, 1, 1<<64-1)
-		x.check(m.Quantity > 0 || !m.Kind.ahead(), "quantity out of range")
-		if m.Kind.word() {
-			number(x, &m.Policy.Born, 0, maxMoment)
+		x.check(m.Quantity > 0 || !m.Kind.Ahead(), "quantity out of range")
+		if m.Kind.Word() {
+			number(x, &m.Policy.Born, 0, MaxMoment)
 			return
 		}
 	case MessageMoved:
 		number(x, &m.Quantity, 1, MaxOnHand)
 		x.sku(&m.From)
-		number(x, &m.Ticket, 0, uint64(maxMoment))
+		number(x, &m.Ticket, 0, uint64(MaxMoment))
 		x.backAt(&m.BackAt)
 	case MessagePolicy:
 		number(x, &m.Quantity, 0, 0)
@@ -391,13 +391,13 @@ func (x *coder) beforeLeft(there bool) bool {
 // when codes a time as an optional last part.
 func (x *coder) when(v *Millis) {
 	if x.more(*v != 0) {
-		number(x, v, 1, maxMoment)
+		number(x, v, 1, MaxMoment)
 	}
 }
 
 func (x *coder) backAt(at *Millis) {
 	number(x, at, 0, MaxBackAt)
-	x.check(*at%backAtUnit == 0, "time to go back out of range")
+	x.check(*at%BackAtUnit == 0, "time to go back out of range")
 }
 
 func (x *coder) metadata(m *[]byte) {
@@ -415,8 +415,8 @@ func (x *coder) policy(p *Policy) {
 	}
 	number(x, &p.DefaultTTL, 0, MaxTTL)
 	number(x, &p.MaxTTL, 0, MaxTTL)
-	number(x, &p.SaleStarts, 0, maxMoment)
-	number(x, &p.SaleEnds, 0, maxMoment)
+	number(x, &p.SaleStarts, 0, MaxMoment)
+	number(x, &p.SaleEnds, 0, MaxMoment)
 	reject, born, ahead := p.LateConfirm == LateConfirmReject, p.Born != 0, p.BackorderLimit|p.LowAt != 0
 	newer := p.NeedsFacts()
 	if x.flags(&reject, &p.Composed, &newer); newer {
@@ -428,7 +428,7 @@ func (x *coder) policy(p *Policy) {
 		p.LateConfirm = LateConfirmReject
 	}
 	if born {
-		number(x, &p.Born, 1, maxMoment)
+		number(x, &p.Born, 1, MaxMoment)
 	}
 	if ahead {
 		number(x, &p.BackorderLimit, 0, MaxOnHand)
@@ -439,7 +439,7 @@ func (x *coder) policy(p *Policy) {
 
 // newerPolicy codes what a policy has since format 5.
 func (x *coder) newerPolicy(p *Policy) {
-	number(x, &p.ExpectedAt, 0, maxMoment)
+	number(x, &p.ExpectedAt, 0, MaxMoment)
 	number(x, &p.MaxHold, 0, MaxTTL)
 	x.group(&p.Group)
 }

@@ -4,7 +4,7 @@ import "errors"
 
 // MaxSeq is the last sequence number of a shard: six bytes of an id. At a
 // million records a second it lasts nine years. New leaders and restores skip
-// some, see skipUsed.
+// some, see records.Table.SkipUsed.
 const MaxSeq = 1<<48 - 1
 
 // ReservationID is the permanent id of a reservation: the shard that decided it

@@ -6,11 +6,11 @@ package allocator_test
 import (
 	"fmt"
 	"go/ast"
-	"go/build"
 	"go/importer"
 	"go/parser"
 	"go/token"
 	"go/types"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,7 +21,7 @@ import (
 
 // pure has the imports that the state machine may use: no clock, randomness,
 // operating system or goroutines. "maps" is missing because its iterators have
-// no order, "hash/maphash" because its seed differs between processes. "unsafe" is for shared in coder.go alone: without it each
+// no order, "hash/maphash" because its seed differs between processes. "unsafe" is for store.Shared alone: without it each
 // command would cost memory for its texts.
 var pure = map[string]bool{
 	"bufio": true, "bytes": true, "cmp": true, "encoding/binary": true, "errors": true, "fmt": true,
@@ -30,10 +30,34 @@ var pure = map[string]bool{
 	"unicode/utf8": true, "unsafe": true,
 }
 
-// sources parses the package without its tests.
-func sources(t *testing.T) (*token.FileSet, []*ast.File) {
+const root = "stockade/allocator"
+
+// each runs a test for this package and for all below it, without their tests.
+func each(t *testing.T, test func(t *testing.T, fset *token.FileSet, files []*ast.File)) {
+	paths := strings.Fields(goList(t, "./..."))
+	if len(paths) < 2 {
+		t.Fatalf("only the packages %v found", paths)
+	}
+	for _, path := range paths {
+		t.Run(path, func(t *testing.T) {
+			fset, files := sources(t, "."+strings.TrimPrefix(path, root))
+			test(t, fset, files)
+		})
+	}
+}
+
+func goList(t *testing.T, args ...string) string {
 	t.Helper()
-	names, err := filepath.Glob("*.go")
+	out, err := exec.Command("go", append([]string{"list"}, args...)...).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+func sources(t *testing.T, dir string) (*token.FileSet, []*ast.File) {
+	t.Helper()
+	names, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,17 +77,18 @@ func sources(t *testing.T) (*token.FileSet, []*ast.File) {
 		}
 		files = append(files, f)
 	}
-	if len(files) < 5 {
-		t.Fatalf("only %d source files found: is this the package's directory?", len(files))
+	if len(files) == 0 {
+		t.Fatalf("no source files found in %s", dir)
 	}
 	return fset, files
 }
 
-func TestImportsArePure(t *testing.T) {
-	fset, files := sources(t)
+func TestImportsArePure(t *testing.T) { each(t, importsArePure) }
+
+func importsArePure(t *testing.T, fset *token.FileSet, files []*ast.File) {
 	for _, f := range files {
 		for _, imp := range f.Imports {
-			if path, err := strconv.Unquote(imp.Path.Value); err != nil || !pure[path] {
+			if path, err := strconv.Unquote(imp.Path.Value); err != nil || !pure[path] && path != root && !strings.HasPrefix(path, root+"/") {
 				t.Errorf("%v imports %s, which is not on the list of pure packages", fset.Position(imp.Pos()), imp.Path.Value)
 			}
 			if imp.Name != nil {
@@ -73,16 +98,15 @@ func TestImportsArePure(t *testing.T) {
 	}
 }
 
-func TestNoOrderOrScheduleLeaksIn(t *testing.T) {
-	root, err := exec.Command("go", "env", "GOROOT").Output()
-	if err != nil {
-		t.Fatal(err)
+func TestNoOrderOrScheduleLeaksIn(t *testing.T) { each(t, noOrderOrSchedule) }
+
+func noOrderOrSchedule(t *testing.T, fset *token.FileSet, files []*ast.File) {
+	compiled := func(path string) (io.ReadCloser, error) {
+		return os.Open(goList(t, "-export", "-f", "{{.Export}}", path))
 	}
-	build.Default.GOROOT = strings.TrimSpace(string(root)) // a test that was built with -trimpath does not know it
-	fset, files := sources(t)
 	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
-	conf := types.Config{Importer: importer.Default()}
-	if _, err := conf.Check("stockade/allocator", fset, files, info); err != nil {
+	conf := types.Config{Importer: importer.ForCompiler(fset, "gc", compiled)}
+	if _, err := conf.Check(files[0].Name.Name, fset, files, info); err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range files {

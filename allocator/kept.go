@@ -23,10 +23,25 @@ func (k Kept) AppendReplayed(b []byte, at Millis) []byte {
 	return append(b, k.Parts...)
 }
 
+// KeptBuyer is how the id of a buyer stands in the parts of an answer.
+func KeptBuyer(id string) []byte { return appendText(nil, id) }
+
 // Without is the answer without the id of a buyer.
 func (k Kept) Without(buyerID string) Kept {
-	if k.Flags&hasReservation != 0 {
+	if k.Flags&HasReservation != 0 {
 		k.Parts = withoutBuyer(nil, k.Parts, buyerID)
 	}
 	return k
+}
+
+// withoutBuyer appends an encoded reservation to b, without the id if that is the buyer's.
+func withoutBuyer(b, encoded []byte, id string) []byte {
+	c := cursor{b: encoded}
+	c.next(1 + 8 + 8 + 8) // statuses, id, when it was made and expires
+	c.uvarint()           // when it ended
+	before := c.at
+	if string(c.text(MaxBuyerLen, "buyer too long")) != id {
+		return append(b, encoded...)
+	}
+	return append(append(append(b, encoded[:before]...), 0), encoded[c.at:]...)
 }

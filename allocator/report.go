@@ -28,7 +28,7 @@ type InTransit struct {
 // Vector, Stamp, Applied and Hash are set.
 type BucketReport struct {
 	Shard   ShardID
-	Shards  int // of the cluster that are in use
+	Shards  int // of the cluster that sell
 	SKU     SKU
 	Known   bool
 	Anchor  bool // this shard is the SKU's anchor
@@ -39,9 +39,9 @@ type BucketReport struct {
 	Deposited Quantity // total of creation and restocks (anchor)
 	Adjusted  Quantity // total of adjustments, counts and moves from and to other SKUs, may be negative
 	Counted   Quantity // what counts have added to what was booked, may be negative (anchor)
-	Short     Quantity // units for sale, held or sold that are not there; see backorder.go
+	Short     Quantity // units for sale, held or sold that are not there; see ledger/backorder.go
 	Missing   Quantity // the part of Short that was not sold ahead (anchor), with Facts; see Lost
-	Facts     bool     // the shard goes by facts.go
+	Facts     bool     // the shard goes by ledger/facts.go
 	Gone      Quantity // units that have left the house from here, less those that came back
 	Elsewhere Quantity // the same of all other shards, as far as they have told (anchor)
 	Shipping  bool     // somebody has told that units were shipped
@@ -126,4 +126,30 @@ type Stats struct {
 	OutboxLen int
 	ExpiryLag Millis // age of the most overdue expiry
 	Purchases int    // (buyer, SKU) counters in memory
+}
+
+// Loan is units that a SKU has of another one. Those that are not sold go back there at a time.
+type Loan struct {
+	SKU   SKU
+	Home  SKU
+	At    Millis
+	Units Quantity
+}
+
+// Sales is what a shard knows of the sales of a SKU.
+type Sales struct {
+	Unshipped bool // it has sold some that are still in the house, as far as it knows
+	Shipping  bool // somebody has told that units were shipped
+}
+
+// Counted is how many units were counted, and when.
+type Counted struct {
+	Units Quantity
+	At    Millis
+}
+
+// Watched is the units of a SKU with its own metric series.
+type Watched struct {
+	SKU                                                  SKU
+	Available, Reserved, Committed, SafetyStock, Transit Quantity
 }

@@ -8,8 +8,8 @@ import (
 // SKU names an article for sale: text of 1 to MaxSKULen bytes, see ValidSKU.
 type SKU string
 
-// clone copies a name that is in the memory of something else.
-func (s SKU) clone() SKU { return SKU(strings.Clone(string(s))) }
+// Clone copies a name that is in the memory of something else.
+func (s SKU) Clone() SKU { return SKU(strings.Clone(string(s))) }
 
 // Quantity counts units.
 type Quantity int64
@@ -54,9 +54,9 @@ const (
 // maxChange bounds a difference of totals far above what a SKU can have, and far below an overflow.
 const maxChange = Quantity(1) << 50
 
-// maxMoment is the maximum of log time, in the year 37,648. The sum of a time
+// MaxMoment is the maximum of log time, in the year 37,648. The sum of a time
 // and a duration always fits an int64.
-const maxMoment = Millis(1) << 50
+const MaxMoment = Millis(1) << 50
 
 // DefaultTTL is the lifetime of a reservation if neither the request nor the SKU
 // has one.
@@ -64,6 +64,9 @@ const DefaultTTL = Millis(600 * 1000)
 
 // DefaultRetention is how long a finished record is kept for retries.
 const DefaultRetention = Millis(15 * 60 * 1000)
+
+// MaxRetention is as long as the longest reservation.
+const MaxRetention = MaxTTL
 
 // ValidSKU reports whether s is a well-formed SKU: UTF-8 without control characters and without spaces at its ends. The
 // rule must be the same in all versions, so it depends on no tables of Unicode.
@@ -120,8 +123,8 @@ const (
 	StatusWaiting
 )
 
-// open reports whether a reservation with the status has not ended.
-func (s Status) open() bool { return s == StatusReserved || s == StatusWaiting }
+// Open reports whether a reservation with the status has not ended.
+func (s Status) Open() bool { return s == StatusReserved || s == StatusWaiting }
 
 // String gives the status as the API spells it.
 func (s Status) String() string {
@@ -139,46 +142,6 @@ func (s Status) String() string {
 	}
 	return "invalid"
 }
-
-// LateConfirm says what confirming an expired reservation does.
-type LateConfirm uint8
-
-const (
-	// LateConfirmRetake takes the units again if there are any.
-	LateConfirmRetake LateConfirm = iota
-	// LateConfirmReject answers CodeReservationExpired.
-	LateConfirmReject
-)
-
-// Policy has the settings of a SKU's sale. Every bucket has a copy; the anchor's
-// is authoritative, and the highest Version wins.
-type Policy struct {
-	Version           uint64   // 1 at creation, one more with each change
-	SafetyStock       Quantity // withheld from sale, at the anchor
-	MaxPerReservation Quantity // 0: no limit
-	MaxPerBuyer       Quantity // 0: no limit
-	DefaultTTL        Millis
-	MaxTTL            Millis
-	MaxHold           Millis `json:",omitzero"` // from when a reservation was made, over all extensions; 0: no limit. Since format 5
-	SaleStarts        Millis // 0: no start
-	SaleEnds          Millis // 0: no end; else the first moment after the sale
-	LateConfirm       LateConfirm
-	Paused            bool
-	Watch             bool     // the SKU gets its own metric series
-	RequireToken      bool     // reserved only with a purchase token
-	BuyerRequired     bool     // reserved only by a buyer with an id
-	BackorderLimit    Quantity // so many may be sold before they are there
-	ExpectedAt        Millis   // when more units are to come, as the shop says; 0: it does not. Since format 5
-	LowAt             Quantity // with so many left the SKU runs low; 0: no event tells that
-	Short             bool     // a count found fewer units than are held and sold, or buyers wait for some; see count.go
-	Deleted           bool
-	Composed          bool   // the SKU consists of others and has no stock; routers know of which
-	Born              Millis // 0: no SKU was deleted before this one was made; see delete.go
-	Group             Group  `json:",omitzero"` // of SKUs that share MaxPerBuyer; see group.go. Since format 5
-}
-
-// NeedsFacts reports whether the policy says something that is newer than format 4.
-func (p *Policy) NeedsFacts() bool { return p.ExpectedAt|p.MaxHold != 0 || p.Group[0] != 0 }
 
 // Line is one SKU of a reservation with its quantity.
 type Line struct {
@@ -220,3 +183,9 @@ type Reservation struct {
 func (r *Reservation) Receipt() bool {
 	return r.Created == 0 || r.Status == StatusConfirmed && r.Expires == r.Ended
 }
+
+// MaxLoans is for how many times a SKU may have units that are to go back.
+const MaxLoans = 100
+
+// CountableFor is how long ago a count may have been made: an anchor keeps the changes of what is booked for so long.
+const CountableFor = Millis(3 * 24 * 3600 * 1000)

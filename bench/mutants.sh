@@ -49,31 +49,31 @@ plant() {
 }
 
 protocol=(./shard/stock/line 'TestProtocol$')
-model=(./allocator '(TestModel|TestScripts|TestPrecedence|TestReservePrecedence)')
+model=(./allocator/ledger '(TestModel|TestScripts|TestPrecedence|TestReservePrecedence)')
 
 # The stock of one shard.
-plant "the last unit is sold twice" allocator/reserve.go \
+plant "the last unit is sold twice" allocator/ledger/reserve.go \
 	'case p.Quantity <= b.accounts[accountAvailable]:' 'case p.Quantity <= b.accounts[accountAvailable]+1:' "${protocol[@]}"
-plant "a repeated key takes stock again" allocator/reserve.go \
+plant "a repeated key takes stock again" allocator/ledger/reserve.go \
 	'if seen {' 'if seen && v.KeyTime != 0 {' "${protocol[@]}"
-plant "a key used with another body gets the first answer" allocator/reserve.go \
-	'r.body != v.Body || ' '' "${model[@]}"
-plant "a buyer gets one unit more than the limit" allocator/reserve.go \
+plant "a key used with another body gets the first answer" allocator/ledger/reserve.go \
+	'r.Body != v.Body || ' '' "${model[@]}"
+plant "a buyer gets one unit more than the limit" allocator/ledger/reserve.go \
 	'> b.policy.MaxPerBuyer' '> b.policy.MaxPerBuyer+1' "${model[@]}"
-plant "units of a canceled reservation do not come back" allocator/finish.go \
+plant "units of a canceled reservation do not come back" allocator/ledger/finish.go \
 	's.putBackAll(h)' '' "${model[@]}"
-plant "a hold ends a millisecond early" allocator/expiry.go \
-	'e := s.records.expiry.top()
-		if e == nil || e.at > s.clock.now {' 'e := s.records.expiry.top()
-		if e == nil || e.at > s.clock.now+1 {' ./allocator Test
+plant "a hold ends a millisecond early" allocator/ledger/expiry.go \
+	'NextExpiry()
+		if !ok || at > s.clock.now {' 'NextExpiry()
+		if !ok || at > s.clock.now+1 {' ./allocator/ledger Test
 
 # Units that move between shards.
-plant "units that were received are received again" allocator/transfer.go \
+plant "units that were received are received again" allocator/ledger/transfer.go \
 	'if v.First+uint64(i) <= last {' 'if false {' "${protocol[@]}"
-plant "a replica from a snapshot forgets which units it received" allocator/snapshot_read.go \
-	's.received[i] = r.upTo(MaxSeq, "message number")' 's.received[i] = 0 * r.upTo(MaxSeq, "message number")' "${protocol[@]}"
-plant "an old policy takes the place of a newer one" allocator/transfer.go \
-	'&& policy.Version > b.policy.Version' '&& policy.Version != b.policy.Version' "${protocol[@]}"
+plant "a replica from a snapshot forgets which units it received" allocator/ledger/snapshot_read.go \
+	's.received[i] = r.UpTo(allocator.MaxSeq, "message number")' 's.received[i] = 0 * r.UpTo(allocator.MaxSeq, "message number")' "${protocol[@]}"
+plant "an old policy takes the place of a newer one" allocator/ledger/transfer.go \
+	'&& policy.Version > b.policy.Version' '&& policy.Version != b.policy.Version' "${model[@]}"
 plant "units in transit are not counted" allocator/cut.go \
 	'return c.Available() + c.InTransit()' 'return c.Available()' "${protocol[@]}"
 plant "units whose delivery timed out are forgotten" shard/stock/delivery/delivery.go \
@@ -82,14 +82,14 @@ plant "the younger request keeps its units" shard/stock/line/claims.go \
 	'cmp.Compare(d.home, asker)) < 0' 'cmp.Compare(d.home, asker)) > 0' ./shard/stock/line Test
 plant "stock levels of any age justify a refusal" allocator/cut.go \
 	'const MaxCutAge = 50' 'const MaxCutAge = 50_000' ./shard/levels TestLevels
-plant "a split lets some keys through at the old home" allocator/reserve.go \
+plant "a split lets some keys through at the old home" allocator/ledger/reserve.go \
 	'if s.moved(&v.Key, &v.Buyer) {' 'if s.moved(&v.Key, &v.Buyer) && v.Key[9]%4 != 1 {' "${protocol[@]}"
 plant "a new home does not ask the old one" shard/stock/line/moved.go \
-	'!former(func(st *allocator.State) { stays, _ = st.Decides(command) }) || stays' 'stays = former == nil; stays' "${protocol[@]}"
-plant "nobody hears that a SKU has more shards since a split" allocator/read.go \
+	'!former(func(st *ledger.State) { stays, _ = st.Decides(command) }) || stays' 'stays = former == nil; stays' "${protocol[@]}"
+plant "nobody hears that a SKU has more shards since a split" allocator/ledger/read.go \
 	'shards: s.homes, known: true' 'shards: s.cfg.InUse, known: true' "${protocol[@]}"
-plant "a buyer who has moved buys at the old home again" allocator/reserve.go \
-	' || s.moved(&Key{}, buyer)' '' "${protocol[@]}"
+plant "a buyer who has moved buys at the old home again" allocator/ledger/reserve.go \
+	' || s.moved(&allocator.Key{}, buyer)' '' "${protocol[@]}"
 
 # Raft and time.
 plant "a strong read does not wait until what is committed is applied" shard/group/barrier.go \
@@ -104,12 +104,12 @@ plant "names of new directories are not synced" shard/internal/durable/durable.g
 	'return platform.SyncDir(above)' 'return nil' ./shard 'TestPowerLoss$'
 
 # Pre-orders and products.
-plant "a pre-order leaves with everything before its units have come" allocator/moves.go \
-	'max(sold, m.ready) < s.at' 'sold < s.at' ./allocator 'TestDays$'
-plant "lines of one cart do not add up for a shared limit" allocator/group.go \
-	'l.beside += all[i].Quantity' 'l.beside += 0' ./allocator 'TestDays$'
-plant "what an exchange sells has left with an earlier van" allocator/exchange.go \
-	'm.all, m.ready = false, max(s.clock.now, 1)' 'm.all, m.ready = false, 0' ./allocator 'TestDays$'
+plant "a pre-order leaves with everything before its units have come" allocator/ledger/ship.go \
+	'max(sold, m.Ready) < s.at' 'sold < s.at' ./allocator/ledger 'TestDays$'
+plant "lines of one cart do not add up for a shared limit" allocator/ledger/group.go \
+	'l.beside += all[i].Quantity' 'l.beside += 0' ./allocator/ledger 'TestDays$'
+plant "what an exchange sells has left with an earlier van" allocator/ledger/exchange.go \
+	'm.All, m.Ready = false, max(s.clock.now, 1)' 'm.All, m.Ready = false, 0' ./allocator/ledger 'TestDays$'
 
 # Overload.
 plant "SKUs do not take turns in the queue" raftfsm/queue.go \

@@ -14,6 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm/format"
 )
 
@@ -163,7 +164,7 @@ type BackupTotals struct {
 // VerifyBackup reads a backup to its end, and checks everything: checksums, the invariants of each
 // shard, and that no unit is missing or there twice between any two. One shard at a time is in
 // memory; look gets each, unless it is nil.
-func VerifyBackup(r io.Reader, look func(*allocator.State)) (h BackupHeader, all BackupTotals, err error) {
+func VerifyBackup(r io.Reader, look func(*ledger.State)) (h BackupHeader, all BackupTotals, err error) {
 	b, err := NewBackupReader(r)
 	if err != nil {
 		return h, all, err
@@ -197,7 +198,7 @@ func VerifyBackup(r io.Reader, look func(*allocator.State)) (h BackupHeader, all
 	return b.Header, all, books.close()
 }
 
-func (t *BackupTotals) add(s *allocator.State) {
+func (t *BackupTotals) add(s *ledger.State) {
 	skus, units := s.Anchored()
 	t.SKUs += skus
 	t.Units += int64(units)
@@ -217,7 +218,7 @@ func newBooks(vectors []allocator.Vector) *books {
 	return &books{vectors, maphash.MakeSeed(), make(map[[2]allocator.ShardID]uint64)}
 }
 
-func (b *books) add(shard allocator.ShardID, s *allocator.State) {
+func (b *books) add(shard allocator.ShardID, s *ledger.State) {
 	taken := make([]uint64, len(b.vectors))
 	for peer, v := range b.vectors {
 		taken[peer] = v.Received[shard]
@@ -239,7 +240,7 @@ func (b *books) close() error {
 }
 
 // WriteCompressed writes a snapshot as backups have it. It starts no goroutine.
-func WriteCompressed(w io.Writer, h SnapshotHeader, view *allocator.View) error {
+func WriteCompressed(w io.Writer, h SnapshotHeader, view *ledger.View) error {
 	z, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(backupWindow))
 	if err != nil {
 		return err
@@ -252,7 +253,7 @@ func WriteCompressed(w io.Writer, h SnapshotHeader, view *allocator.View) error 
 }
 
 // ReadCompressed reads what WriteCompressed wrote; see ReadSnapshot.
-func ReadCompressed(r io.Reader) (SnapshotHeader, *allocator.State, error) {
+func ReadCompressed(r io.Reader) (SnapshotHeader, *ledger.State, error) {
 	z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(backupWindow))
 	if err != nil {
 		return SnapshotHeader{}, nil, err

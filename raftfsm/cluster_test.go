@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm/outcome"
 	"stockade/shard/bubble"
 )
@@ -268,7 +269,7 @@ func (c *cluster) verify(sold int) {
 		restores += n.restores.Load()
 		n.healthy(c.t)
 		n.invariants(c.t)
-		n.Read(func(s *allocator.State) {
+		n.Read(func(s *ledger.State) {
 			if got := s.Stats(); got.Reserved != allocator.Quantity(sold) || got.Live != sold {
 				c.t.Errorf("%s: %d units in %d reservations, want %d in as many", n.name, got.Reserved, got.Live, sold)
 			}

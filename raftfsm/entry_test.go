@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/bench/fuzzing"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
@@ -169,7 +170,7 @@ func TestEntryFixtures(t *testing.T) {
 			if !bytes.Equal(decoded[i], commands[i]) {
 				t.Errorf("command %d is %x, want %x", i, decoded[i], commands[i])
 			}
-			if _, err := new(allocator.Preview).Inspect(decoded[i]); err != nil {
+			if _, err := new(ledger.Preview).Inspect(decoded[i]); err != nil {
 				t.Errorf("command %d: %v", i, err)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
 )
@@ -31,7 +32,7 @@ var errLogForeign = errors.New("log does not continue the state")
 // FSMConfig configures an FSM. It must not change afterwards.
 type FSMConfig struct {
 	ClusterID string                // stored in snapshots; those of other clusters are refused
-	Allocator allocator.Config      // of the shard; that in a snapshot must fit
+	Allocator ledger.Config         // of the shard; that in a snapshot must fit
 	Format    func() format.Version // that the cluster uses now
 	Newest    format.Version        // that can be read
 	Clock     *LogClock             // observes the stamps that are applied
@@ -41,7 +42,7 @@ type FSMConfig struct {
 	// OnApplied is called after each applied batch and restored snapshot, with the index reached.
 	// It runs on Raft's goroutine and must not block. Optional.
 	OnApplied func(index uint64)
-	// Selling reads in the record how many shards decide reservations (allocator.State.Split). Optional.
+	// Selling reads in the record how many shards decide reservations (ledger.State.Split). Optional.
 	Selling func(Record) int
 	// SalesTurn is that of the cluster now, which the leader brings into the log before anything else. Optional.
 	SalesTurn func() allocator.SalesTurn
@@ -68,16 +69,16 @@ type FSM struct {
 	// mu guards what follows. Readers hold it shared. Lock order: mu, then the
 	// clock's lock. Never call out while holding it.
 	mu        sync.RWMutex
-	state     *allocator.State
+	state     *ledger.State
 	record    Record
 	restoring restoring
 	index     uint64 // of the last command or configuration entry that is applied
 	term      uint64
 	terms     Terms // up to that entry
 	failed    bool
-	scratch   []byte                      // results without a waiting caller
-	chunk     [allocator.WarmBatch][]byte // commands of the current entry
-	hint      int                         // size of the last kept results
+	scratch   []byte                   // results without a waiting caller
+	chunk     [ledger.WarmBatch][]byte // commands of the current entry
+	hint      int                      // size of the last kept results
 
 	published published
 }
@@ -121,7 +122,7 @@ func NewFSM(cfg FSMConfig) (*FSM, error) {
 	if cfg.ClusterID == "" || len(cfg.ClusterID) > MaxClusterIDLen {
 		return nil, fmt.Errorf("new state machine: cluster id has %d bytes, not 1 to %d", len(cfg.ClusterID), MaxClusterIDLen)
 	}
-	state, err := allocator.New(cfg.Allocator)
+	state, err := ledger.New(cfg.Allocator)
 	if err != nil {
 		return nil, fmt.Errorf("new state machine: %w", err)
 	}
@@ -318,7 +319,7 @@ func (f *FSM) stopped() bool {
 // Read calls read with the state while nothing is applied. Several readers may run concurrently.
 // read must neither change the state nor keep references into it, and should be quick, because
 // commands wait.
-func (f *FSM) Read(read func(*allocator.State)) {
+func (f *FSM) Read(read func(*ledger.State)) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	read(f.state)
@@ -341,7 +342,7 @@ func (f *FSM) Terms() Terms {
 
 // Freeze returns a view of the state for long reads, and the header of its snapshot. It waits for the
 // batch being applied, then takes microseconds.
-func (f *FSM) Freeze() (SnapshotHeader, *allocator.View) {
+func (f *FSM) Freeze() (SnapshotHeader, *ledger.View) {
 	used := f.cfg.Format()
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -403,7 +404,7 @@ func (f *FSM) restore(r io.Reader) error {
 	return nil
 }
 
-func (f *FSM) swap(h SnapshotHeader, state *allocator.State) error {
+func (f *FSM) swap(h SnapshotHeader, state *ledger.State) error {
 	if h.ClusterID != f.cfg.ClusterID {
 		return fmt.Errorf("%w: it is of cluster %q, this node is of %q", ErrSnapshotForeign, h.ClusterID, f.cfg.ClusterID)
 	}
@@ -434,7 +435,7 @@ func (f *FSM) swap(h SnapshotHeader, state *allocator.State) error {
 // applied.
 type fsmSnapshot struct {
 	metrics *Metrics
-	view    *allocator.View
+	view    *ledger.View
 	header  SnapshotHeader
 }
 

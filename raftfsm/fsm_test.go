@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm/format"
 	"stockade/shard/bubble"
 )
@@ -116,7 +117,7 @@ func TestFSMStopsAtAnErrorForGood(t *testing.T) {
 		"an unknown command":      {command(2, 1, 1, []byte{0xff}), allocator.ErrCommand},
 		"an entry of an old term": {command(2, 0, 1, reserve(1)), errLogForeign},
 		"another history":         {command(1, 2, 1, reserve(1)), errLogForeign},
-		"an audit that differs":   {command(2, 1, 1, audit), allocator.ErrAudit},
+		"an audit that differs":   {command(2, 1, 1, audit), ledger.ErrAudit},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t, nil)
@@ -161,7 +162,7 @@ func TestFSMRefusesSnapshotsOfOthers(t *testing.T) {
 	snapshot := snapshotOf(t, sold(t, 1))
 	for name, change := range map[string]func(*FSMConfig){
 		"another cluster":   func(c *FSMConfig) { c.ClusterID = "elsewhere" },
-		"another shard":     func(c *FSMConfig) { c.Allocator = allocator.Config{Shard: 1, Shards: 2} },
+		"another shard":     func(c *FSMConfig) { c.Allocator = ledger.Config{Shard: 1, Shards: 2} },
 		"other settings":    func(c *FSMConfig) { c.Allocator.Retention = 1000 },
 		"more shards":       func(c *FSMConfig) { c.Allocator.Shards = 2 },
 		"another expiry":    func(c *FSMConfig) { c.Allocator.ExpiryPerStamp = 1 },
@@ -296,7 +297,7 @@ func TestFSMReadersRunBesideApply(t *testing.T) {
 					return
 				default:
 				}
-				m.Read(func(s *allocator.State) {
+				m.Read(func(s *ledger.State) {
 					b := s.Bucket(testSKU)
 					if b.Available+b.Reserved != testStock {
 						t.Errorf("available %d and reserved %d", b.Available, b.Reserved)

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm/format"
 	"stockade/shard/bubble"
 )
@@ -21,7 +22,7 @@ const (
 )
 
 // testConfig is a cluster of one shard, which anchors every SKU.
-var testConfig = allocator.Config{Shard: 0, Shards: 1}
+var testConfig = ledger.Config{Shard: 0, Shards: 1}
 
 // testReturns is a time for returns.
 const testReturns allocator.Millis = 3_600_000
@@ -124,14 +125,14 @@ func (m *machine) healthy(t *testing.T) {
 
 // hash is the state's rolling hash and count of commands.
 func (m *machine) hash() (hash, applied uint64) {
-	m.Read(func(s *allocator.State) { hash, applied = s.Hash(), s.Applied() })
+	m.Read(func(s *ledger.State) { hash, applied = s.Hash(), s.Applied() })
 	return hash, applied
 }
 
 // invariants checks the state.
 func (m *machine) invariants(t *testing.T) {
 	t.Helper()
-	m.Read(func(s *allocator.State) {
+	m.Read(func(s *ledger.State) {
 		if err := s.CheckInvariants(); err != nil {
 			t.Error(err)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm/outcome"
 )
 
@@ -219,13 +220,13 @@ func (f *fifo[T]) compact() {
 }
 
 // previews lends the memory that reading a command takes.
-var previews = sync.Pool{New: func() any { return new(allocator.Preview) }}
+var previews = sync.Pool{New: func() any { return new(ledger.Preview) }}
 
 // inspect finds out the item's flow, and whether its command may enter the log. An invalid one
 // would stop every replica that applies it, and so would an audit with a wrong hash: only
 // the leader itself makes audits.
 func (it *Item) inspect() {
-	preview := previews.Get().(*allocator.Preview)
+	preview := previews.Get().(*ledger.Preview)
 	defer previews.Put(preview)
 	sku, err := preview.Inspect(it.Command)
 	if err != nil || allocator.Kind(it.Command[0]) == allocator.KindAudit {

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm/format"
 )
 
@@ -164,7 +165,7 @@ type restoring struct {
 }
 
 // step does what an entry asks for, and returns the state that the shard has then.
-func (r *restoring) step(state *allocator.State, step byte, number uint64, part uint32, content []byte) (*allocator.State, error) {
+func (r *restoring) step(state *ledger.State, step byte, number uint64, part uint32, content []byte) (*ledger.State, error) {
 	if step == stepClose {
 		return r.begin(state, number)
 	}
@@ -194,7 +195,7 @@ func (r *restoring) step(state *allocator.State, step byte, number uint64, part 
 }
 
 // begin begins a restore with an empty state, or goes on with it.
-func (r *restoring) begin(state *allocator.State, number uint64) (*allocator.State, error) {
+func (r *restoring) begin(state *ledger.State, number uint64) (*ledger.State, error) {
 	switch {
 	case r.number == 0 && !empty(state):
 		return nil, ErrNotEmpty
@@ -202,11 +203,11 @@ func (r *restoring) begin(state *allocator.State, number uint64) (*allocator.Sta
 		return state, nil
 	}
 	*r = restoring{number: number}
-	return allocator.New(state.Config())
+	return ledger.New(state.Config())
 }
 
 // load returns the state whose parts have come.
-func (r *restoring) load(old *allocator.State, at allocator.Millis) (*allocator.State, error) {
+func (r *restoring) load(old *ledger.State, at allocator.Millis) (*ledger.State, error) {
 	parts := make([]io.Reader, len(r.parts))
 	for i, part := range r.parts {
 		parts[i] = bytes.NewReader(part)
@@ -225,7 +226,7 @@ func (r *restoring) load(old *allocator.State, at allocator.Millis) (*allocator.
 }
 
 // empty reports whether nothing would be lost with a state.
-func empty(state *allocator.State) bool {
+func empty(state *ledger.State) bool {
 	stats := state.Stats()
 	return stats.SKUs == 0 && stats.Records == 0
 }

@@ -10,6 +10,7 @@ import (
 	"math"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm/format"
 )
 
@@ -87,7 +88,7 @@ type SnapshotHeader struct {
 
 // WriteSnapshot writes a snapshot of view and returns its size. It does not
 // close w.
-func WriteSnapshot(w io.Writer, h SnapshotHeader, view *allocator.View) (int64, error) {
+func WriteSnapshot(w io.Writer, h SnapshotHeader, view *ledger.View) (int64, error) {
 	header, err := encodeHeader(h)
 	if err != nil {
 		return 0, err
@@ -118,19 +119,19 @@ func WriteSnapshot(w io.Writer, h SnapshotHeader, view *allocator.View) (int64, 
 // ReadSnapshot reads a whole snapshot and restores its state. It returns a state only if every byte
 // and all invariants of the state are valid, and nothing follows the end. Its errors wrap
 // ErrSnapshotDamaged or format.ErrUnknown; others come from r.
-func ReadSnapshot(r io.Reader) (SnapshotHeader, *allocator.State, error) {
+func ReadSnapshot(r io.Reader) (SnapshotHeader, *ledger.State, error) {
 	return readSnapshot(r, format.Newest)
 }
 
 // readSnapshot is ReadSnapshot of a program that knows the formats up to newest.
-func readSnapshot(r io.Reader, newest format.Version) (SnapshotHeader, *allocator.State, error) {
+func readSnapshot(r io.Reader, newest format.Version) (SnapshotHeader, *ledger.State, error) {
 	src := &source{r: r}
 	h, err := readHeader(src, newest)
 	if err != nil {
 		return SnapshotHeader{}, nil, err
 	}
 	frames := &frameReader{src: src}
-	state, err := allocator.Restore(frames)
+	state, err := ledger.Restore(frames)
 	if frames.err != nil {
 		return SnapshotHeader{}, nil, frames.err // the cause of err
 	}

@@ -10,6 +10,7 @@ import (
 	"testing/iotest"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/bench/fuzzing"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
@@ -255,7 +256,7 @@ func TestReceiptFixtures(t *testing.T) {
 	})
 }
 
-// Memory limits for reading a snapshot: those of allocator.Restore, and the
+// Memory limits for reading a snapshot: those of ledger.Restore, and the
 // largest length that a frame may claim, which is read before its checksum is
 // verified.
 const readPerByte, readAlways = 64, 1<<20 + maxFrame + writeFrame
@@ -274,7 +275,7 @@ func FuzzReadSnapshot(f *testing.F) {
 		case 2: // a state in valid frames after a valid header
 			b = append(bytes.Clone(header), framed(t, b)...)
 		}
-		var state *allocator.State
+		var state *ledger.State
 		var err error
 		fuzzing.InProportion(t, b, readPerByte, readAlways, func() { _, state, err = ReadSnapshot(bytes.NewReader(b)) })
 		if err != nil {
@@ -291,7 +292,7 @@ func FuzzReadSnapshot(f *testing.F) {
 
 // fuzzSeed is a small snapshot and its header.
 func fuzzSeed(f *testing.F) (snapshot, header []byte) {
-	state, err := allocator.New(testConfig)
+	state, err := ledger.New(testConfig)
 	if err != nil {
 		f.Fatal(err)
 	}

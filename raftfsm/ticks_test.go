@@ -9,13 +9,14 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm/outcome"
 	"stockade/shard/bubble"
 )
 
 // reserved is how many units the state holds.
 func (r *rig) reserved() (units allocator.Quantity) {
-	r.machine.Read(func(s *allocator.State) { units = s.Stats().Reserved })
+	r.machine.Read(func(s *ledger.State) { units = s.Stats().Reserved })
 	return units
 }
 

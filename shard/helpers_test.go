@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm"
 	"stockade/shard/bubble"
 	"stockade/shard/formation"
@@ -253,7 +254,7 @@ func (n *Node) status() shardrpc.Status {
 
 // knows reports whether a node's replica has a SKU in its applied state.
 func knows(n *Node, shard allocator.ShardID, sku string) (known bool) {
-	n.replica(shard).fsm.Read(func(s *allocator.State) { known = s.Bucket(allocator.SKU(sku)).Known })
+	n.replica(shard).fsm.Read(func(s *ledger.State) { known = s.Bucket(allocator.SKU(sku)).Known })
 	return known
 }
 

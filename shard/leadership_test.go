@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm"
 	"stockade/shard/bubble"
 	"stockade/shard/shardrpc"
@@ -180,7 +181,7 @@ func TestBarrierMeansApplied(t *testing.T) {
 	r := n.replica(0)
 	c.put(n, 0, "before") // after the entry that opens the term, which would be taken for the one below
 	began, release := make(chan struct{}), make(chan struct{})
-	go r.fsm.Read(func(*allocator.State) { // nothing is applied meanwhile
+	go r.fsm.Read(func(*ledger.State) { // nothing is applied meanwhile
 		close(began)
 		<-release
 	})

@@ -268,7 +268,7 @@ func (n *Node) environment() *environment {
 			Raft: n.cfg.raftConfig(), Before: n.askBefore(), Wall: n.cfg.Clock.Wall, Metrics: group.NewMetrics(n.cfg.Metrics), Fatal: n.fatal,
 		},
 		stock: stock.Config{
-			InUse: n.dispatcher.Directory().InUse, Anchors: func() int { return n.Cluster().Used() }, Former: n.replicas.former, Cluster: n.dispatcher, Levels: n.levels, Metrics: stock.NewMetrics(n.cfg.Metrics),
+			Selling: n.dispatcher.Directory().Selling, Anchors: func() int { return n.Cluster().Used() }, Former: n.replicas.former, Cluster: n.dispatcher, Levels: n.levels, Metrics: stock.NewMetrics(n.cfg.Metrics),
 		},
 		statuses: n.peers.statuses, led: n.replicas.led,
 	}

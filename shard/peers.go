@@ -41,7 +41,7 @@ type peer struct {
 func (p *Peers) Follow(c *formation.Cluster, known []formation.Peer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.directory.Use(c.Selling())
+	p.directory.SetSelling(c.Selling())
 	for id, old := range p.all {
 		if m, ok := c.Member(id); !ok || m.Server() != old.server {
 			delete(p.all, id)

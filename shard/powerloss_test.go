@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/shard/bubble"
 	"stockade/shard/internal/durable"
 	"stockade/shard/recdisk"
@@ -338,7 +339,7 @@ func (l *losing) agree() {
 		eventually(l.t, fmt.Sprintf("the replicas of shard %d have applied the same", shard), func() bool {
 			var all []allocator.BucketReport
 			for _, n := range l.c.nodes {
-				n.replica(shard).fsm.Read(func(s *allocator.State) { all = append(all, s.Bucket(allocator.SKU(l.sku[shard]))) })
+				n.replica(shard).fsm.Read(func(s *ledger.State) { all = append(all, s.Bucket(allocator.SKU(l.sku[shard]))) })
 			}
 			for _, b := range all {
 				if b.Applied == all[0].Applied && b.Hash != all[0].Hash {
@@ -399,7 +400,7 @@ func (l *losing) goOn(marks []byte) {
 	l.agree()
 	for id, want := range k.status {
 		for name, n := range l.c.nodes {
-			n.replica(id.Shard).fsm.Read(func(s *allocator.State) {
+			n.replica(id.Shard).fsm.Read(func(s *ledger.State) {
 				// What was to end it may have been under way.
 				got, found := s.Reservation(id)
 				if !found || got.Status != want && want != allocator.StatusReserved {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/platform"
 	"stockade/raftfsm"
 	"stockade/shard/backup"
@@ -215,12 +216,12 @@ func (s *replicas) forBackup(shard allocator.ShardID) *backup.Replica {
 }
 
 // former implements stock.Former.
-func (s *replicas) former(look func(*allocator.State)) (split bool) {
+func (s *replicas) former(look func(*ledger.State)) (split bool) {
 	r := s.of(0)
 	if r == nil {
 		return false
 	}
-	r.fsm.Read(func(st *allocator.State) {
+	r.fsm.Read(func(st *ledger.State) {
 		if split = st.IsSplit(); split {
 			look(st)
 		}

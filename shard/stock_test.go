@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/shard/bubble"
 	"stockade/shard/shardrpc"
 	"stockade/shard/simdisk"
@@ -93,7 +94,7 @@ func TestRefusalSettlesARequest(t *testing.T) {
 			}
 		}
 		var left allocator.BucketReport
-		n.replica(0).fsm.Read(func(s *allocator.State) { left = s.Bucket("hot") })
+		n.replica(0).fsm.Read(func(s *ledger.State) { left = s.Bucket("hot") })
 		if left.Available != 0 || left.Reserved != 2 {
 			t.Errorf("%d left, %d reserved", left.Available, left.Reserved)
 		}

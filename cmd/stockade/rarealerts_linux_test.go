@@ -121,7 +121,7 @@ func (r *rareFaults) lostShard(t *testing.T) {
 		}
 		return nil
 	})
-	lost := findings.InUse(&c)[0].Voters[:2]
+	lost := findings.Selling(&c)[0].Voters[:2]
 	for _, p := range r.all {
 		if slices.Contains(lost, p.id) {
 			p.kill(t)

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 )
 
 // entry makes n events of an entry, told by their quantity: index * 100 + number.
 func entry(t *testing.T, index uint64, n int) []byte {
 	t.Helper()
-	s, err := allocator.New(allocator.Config{Shards: 1})
+	s, err := ledger.New(ledger.Config{Shards: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +106,7 @@ func TestOldEventsAreGone(t *testing.T) {
 
 // TestErasedBuyer: who reads later does not hear of a buyer, but that he is erased.
 func TestErasedBuyer(t *testing.T) {
-	s, err := allocator.New(allocator.Config{Shards: 1})
+	s, err := ledger.New(ledger.Config{Shards: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

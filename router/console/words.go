@@ -53,7 +53,7 @@ func uncounted(m *api.Moment, err error) string {
 		return "" // it was read, or there is none
 	}
 	var without []string
-	used := findings.InUse(&m.Cluster)
+	used := findings.Selling(&m.Cluster)
 	for i := range used {
 		if s := &used[i]; s.Leader == nil {
 			without = append(without, strconv.Itoa(s.Shard))
@@ -116,7 +116,7 @@ func health(m *api.Moment) api.Trouble {
 		return worst
 	}
 	v := &m.Cluster
-	p := api.Trouble{What: fmt.Sprintf("%s and %s work.", count(int64(len(v.Nodes)), "node"), count(int64(len(findings.InUse(v))), "shard"))}
+	p := api.Trouble{What: fmt.Sprintf("%s and %s work.", count(int64(len(v.Nodes)), "node"), count(int64(len(findings.Selling(v))), "shard"))}
 	switch {
 	case len(m.Operations.Operations) > 0:
 		p.Do = count(int64(len(m.Operations.Operations)), "change") + " under way."

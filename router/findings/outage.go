@@ -22,8 +22,8 @@ func Spare(v *api.Cluster, s *api.Shard) int {
 	return spare
 }
 
-// InUse are the shards that have stock, the first ones.
-func InUse(v *api.Cluster) []api.Shard {
+// Selling are the shards that have stock, the first ones.
+func Selling(v *api.Cluster) []api.Shard {
 	idle := slices.IndexFunc(v.Shards, func(s api.Shard) bool { return s.Idle })
 	if idle < 0 {
 		return v.Shards
@@ -39,7 +39,7 @@ func Outage(v *api.Cluster) *api.Trouble {
 	if len(down)+len(without) == 0 {
 		return nil
 	}
-	selling := InUse(v)
+	selling := Selling(v)
 	waiting := 0 // of the shards that sell
 	since := api.Time(0)
 	for _, s := range without {

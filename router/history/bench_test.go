@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/platform"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
@@ -119,7 +120,7 @@ func toldByOthers(skus []string, every int) [][][]byte {
 
 // eventsBySecond gives the events of a third of the sale.
 func eventsBySecond(b *testing.B, skus []string) (entries [][]byte) {
-	shard, err := allocator.New(allocator.Config{Shards: 1})
+	shard, err := ledger.New(ledger.Config{Shards: 1})
 	must := func(_ any, err error) {
 		if err != nil {
 			b.Fatal(err)

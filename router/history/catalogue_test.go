@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
 )
@@ -33,7 +34,7 @@ func (s shelf) Buckets(context.Context, shardrpc.BucketsRequest) ([]shardrpc.Buc
 // sellOneOfEach gives the events of a catalogue of which one unit each was sold, in entries of 1,000.
 func sellOneOfEach(t *testing.T, skus int) *events.Log {
 	t.Helper()
-	shard, err := allocator.New(allocator.Config{Shards: 1})
+	shard, err := ledger.New(ledger.Config{Shards: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,10 +20,6 @@ const (
 	// by then: its answer must not hang on a shard that can't be read.
 	readBack = 500 * time.Millisecond
 
-	// spreadPause is between two looks at a new SKU whose units are being spread over
-	// the shards, which takes some milliseconds.
-	spreadPause = 2 * time.Millisecond
-
 	defaultPage = 100 // rows on a page of a list
 )
 
@@ -121,12 +117,6 @@ func (c *call) changed(res router.Changed, err error) error {
 	ctx, cancel := context.WithTimeout(c.ctx, readBack)
 	defer cancel()
 	stock, err := c.Router.Stock(ctx, c.args[0], true)
-	for err == nil && res.Created && stock.InTransit() > 0 && ctx.Err() == nil { // its units are being spread
-		time.Sleep(spreadPause)
-		if next, err := c.Router.Stock(ctx, c.args[0], true); err == nil {
-			stock = next
-		}
-	}
 	if err != nil {
 		c.etag(res.Version)
 		c.document(status, res.SKUVersion)

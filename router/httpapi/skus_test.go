@@ -16,9 +16,7 @@ import (
 	"stockade/allocator"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
-	"stockade/router/fakeshards"
 	"stockade/router/httpapi/problems"
-	"stockade/shard/shardrpc"
 )
 
 // TestPutSKU covers creating and changing a SKU.
@@ -69,37 +67,6 @@ func TestPutSKU(t *testing.T) {
 	h.do("PUT", "/v1/skus/demo", `{"on_hand":1}`, `If-None-Match: *`).problem(http.StatusPreconditionFailed, "precondition-failed")
 	if p := h.do("PUT", "/v1/skus/none", `{}`).problem(http.StatusNotFound, "sku-not-found"); !strings.Contains(p.Detail, "Set on_hand") {
 		t.Errorf("detail %q", p.Detail)
-	}
-}
-
-// TestNewStockIsSpread: the answer to a creation waits until the units have arrived in the
-// other shards, but not longer than the request may take.
-func TestNewStockIsSpread(t *testing.T) {
-	h := newHarness(t)
-	// A unit leaves the anchor when the SKU is made, and arrives after some reads.
-	h.shards.Undelivered = true
-	h.shards.Misbehave(func(p *shardrpc.Proposal) fakeshards.Fault {
-		h.shards.Must(p.Shard, p.Command)
-		for _, sku := range []allocator.SKU{"new", "newer"} {
-			out := allocator.TransferOut{SKU: sku, To: (p.Shard + 1) % shards, Quantity: 1}
-			h.shards.Must(p.Shard, out.AppendTo(nil))
-		}
-		return fakeshards.Fine
-	})
-	reads := 0
-	h.shards.Bend = func(*allocator.BucketReport) {
-		if reads++; reads == 3*shards {
-			h.shards.Deliver()
-		}
-	}
-	var s api.SKU
-	h.do("PUT", "/v1/skus/new", `{"on_hand":100000}`).want(http.StatusCreated).decode(&s)
-	if s.InTransit != 0 || reads < 3*shards {
-		t.Errorf("%d units are in transit", s.InTransit)
-	}
-	h.do("PUT", "/v1/skus/newer", `{"on_hand":100000}`, "X-Timeout-Ms: 50").want(http.StatusCreated).decode(&s)
-	if s.InTransit != 1 {
-		t.Errorf("%d units are in transit", s.InTransit)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
 	"stockade/shard/formation"
@@ -272,7 +273,7 @@ func (p *replay) load(shard int) (first, end uint64, err error) {
 // note keeps what was exchanged with other shards, if that has changed.
 func (p *replay) note() {
 	var v allocator.Vector
-	p.fsm.Read(func(s *allocator.State) { v = s.Vector() })
+	p.fsm.Read(func(s *ledger.State) { v = s.Vector() })
 	if n := len(p.vectors); n == 0 || !v.Equal(&p.vectors[n-1]) {
 		p.entries, p.vectors = append(p.entries, p.last), append(p.vectors, v)
 	}
@@ -280,7 +281,7 @@ func (p *replay) note() {
 
 // time is the log time of the state.
 func (p *replay) time() (now time.Time) {
-	p.fsm.Read(func(s *allocator.State) { now = time.UnixMilli(int64(s.Now())).UTC() })
+	p.fsm.Read(func(s *ledger.State) { now = time.UnixMilli(int64(s.Now())).UTC() })
 	return now
 }
 
@@ -292,7 +293,7 @@ func (r *Recovery) Backup(w io.Writer, version string) error {
 		RetentionMS: r.Cluster.RetentionMS, HashSecret: secret[:], InUse: r.Cluster.InUse, Split: r.Cluster.Split,
 	}
 	for _, s := range r.Shards {
-		s.fsm.Read(func(state *allocator.State) {
+		s.fsm.Read(func(state *ledger.State) {
 			h.Shards = append(h.Shards, raftfsm.BackupOfOne{Time: state.Now(), Vector: state.Vector()})
 		})
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm/format"
 	"stockade/shard/placement"
 	"stockade/shard/shardrpc"
@@ -155,8 +156,8 @@ func (c *Cluster) Servers(shard allocator.ShardID) (names []string) {
 }
 
 // Allocator is the configuration of a shard's state machine, the same on all replicas.
-func (c *Cluster) Allocator(shard allocator.ShardID) allocator.Config {
-	return allocator.Config{Shard: shard, Shards: c.Shards, InUse: c.UsedFirst(), Retention: allocator.Millis(c.RetentionMS), ExpiryPerStamp: expiryPerStamp}
+func (c *Cluster) Allocator(shard allocator.ShardID) ledger.Config {
+	return ledger.Config{Shard: shard, Shards: c.Shards, InUse: c.UsedFirst(), Retention: allocator.Millis(c.RetentionMS), ExpiryPerStamp: expiryPerStamp}
 }
 
 // Secret is the key of the hashes that all nodes and routers must agree on.

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
 	"stockade/shard/bubble"
@@ -112,7 +113,7 @@ func openServers(t *testing.T, names ...string) (all []*server) {
 		check(t, err)
 		t.Cleanup(func() { _ = log.Close() })
 		s.fsm, err = raftfsm.NewFSM(raftfsm.FSMConfig{
-			ClusterID: testCluster, Allocator: allocator.Config{Shards: 1, Retention: allocator.DefaultRetention, ExpiryPerStamp: 1024},
+			ClusterID: testCluster, Allocator: ledger.Config{Shards: 1, Retention: allocator.DefaultRetention, ExpiryPerStamp: 1024},
 			Format: newest, Newest: format.Newest, Clock: raftfsm.NewLogClock(bubble.Clock{}), Metrics: raftfsm.NewMetrics(nil, 0), Fatal: fail,
 		})
 		check(t, err)

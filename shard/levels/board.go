@@ -21,17 +21,17 @@ type board struct {
 	asOf  atomic.Int64  // instant as of which all shards in use are complete; only use sets it back
 	epoch atomic.Uint64 // grows, under mu, when another stream's levels of a shard count
 
-	mu     sync.Mutex
-	shards []*shardBoard // what counts, by shard; nil: nothing yet
-	inUse  int           // so many of them have stock, the first ones
+	mu      sync.Mutex
+	shards  []*shardBoard // what counts, by shard; nil: nothing yet
+	selling int           // so many of them have stock, the first ones
 }
 
 // use says how many shards are in use.
 func (b *board) use(shards int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.inUse != shards {
-		b.inUse = shards
+	if b.selling != shards {
+		b.selling = shards
 		b.asOf.Store(0) // before the next view, see Table.look
 		b.epoch.Add(1)
 		b.advance()
@@ -148,7 +148,7 @@ func outdate(changed []allocator.SKU, reports []allocator.BucketReport, find fun
 // advance notes as of when all shards in use are complete. b.mu is held.
 func (b *board) advance() {
 	var least instant
-	for i, sb := range b.shards[:b.inUse] {
+	for i, sb := range b.shards[:b.selling] {
 		if sb == nil {
 			return
 		}
@@ -185,14 +185,14 @@ func (b *board) cut(w *wanted) *view {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	v := &view{version: w.version.Load(), epoch: b.epoch.Load()}
-	cut := make(allocator.Cut, 0, b.inUse)
-	for _, sb := range b.shards[:b.inUse] {
+	cut := make(allocator.Cut, 0, b.selling)
+	for _, sb := range b.shards[:b.selling] {
 		if sb == nil || sb.reports[w.sku] == nil {
 			return v
 		}
 		cut = append(cut, *sb.reports[w.sku])
 	}
-	if cut.Complete(b.inUse) {
+	if cut.Complete(b.selling) {
 		v.cut = cut
 	}
 	return v

@@ -13,7 +13,7 @@ import (
 // newer than the last poll, and what is shown has each shard once.
 func TestBoardTakesAnyAnswer(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b := board{shards: make([]*shardBoard, 2), inUse: 2}
+		b := board{shards: make([]*shardBoard, 2), selling: 2}
 		w := &wanted{sku: "a"}
 		f := newFeed()
 		f.subscription.skus["a"] = true

@@ -178,7 +178,7 @@ func (p *poller) poll(ctx context.Context, stream shardrpc.LevelStream, f *feed)
 		return err
 	}
 	t.terms.note(p.id, said{asked: asked, terms: reply.Terms})
-	t.board.use(t.cfg.Directory.InUse())
+	t.board.use(t.cfg.Directory.Selling())
 	changed, all := t.board.take(f, reply, t.wants.find)
 	if all {
 		changed = t.wants.list()

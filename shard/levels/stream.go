@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/shard/shardrpc"
 )
 
@@ -35,7 +36,7 @@ type Replica interface {
 	Voters() []shardrpc.NodeID
 	// AppliedIndex is the last log entry applied. Read shows a state that is at least as far.
 	AppliedIndex() uint64
-	Read(look func(*allocator.State))
+	Read(look func(*ledger.State))
 	// Rate is how many units of a SKU a second were asked for here lately.
 	Rate(sku allocator.SKU) float64
 }
@@ -63,7 +64,7 @@ type probe struct {
 
 // told is what the subscriber knows of a shard that was in the last reply.
 type told struct {
-	marks    map[allocator.SKU]allocator.LevelMark
+	marks    map[allocator.SKU]ledger.LevelMark
 	applied  uint64 // the last entry, before the state was read
 	changes  int    // of the stream's SKUs, then
 	complete bool   // it was read to the end
@@ -100,7 +101,7 @@ func (s *stream) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc.Lev
 		voters = max(voters, n)
 		t := before[r.Shard()]
 		if t == nil {
-			t = &told{marks: make(map[allocator.SKU]allocator.LevelMark)}
+			t = &told{marks: make(map[allocator.SKU]ledger.LevelMark)}
 		}
 		s.told[r.Shard()] = t
 		levels := shardrpc.ShardLevels{Shard: r.Shard(), Changed: s.changed(r, t, &room)} // read after the proof
@@ -180,7 +181,7 @@ func (s *stream) changed(r Replica, t *told, room *int) (all []allocator.BucketR
 		return nil
 	}
 	t.applied, t.changes, t.complete = applied, s.changes, true
-	r.Read(func(st *allocator.State) {
+	r.Read(func(st *ledger.State) {
 		for sku := range s.skus {
 			mark := st.LevelMark(sku)
 			if last, ok := t.marks[sku]; ok && last == mark {

@@ -9,32 +9,33 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/shard/bubble"
 	"stockade/shard/shardrpc"
 )
 
 // fakeReplica leads its shard, with n1 as the only voter.
 type fakeReplica struct {
-	state   *allocator.State
+	state   *ledger.State
 	applied uint64
 }
 
 func newFakeReplica(t *testing.T, shard allocator.ShardID, shards int) *fakeReplica {
 	t.Helper()
-	state, err := allocator.New(allocator.Config{Shard: shard, Shards: shards})
+	state, err := ledger.New(ledger.Config{Shard: shard, Shards: shards})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return &fakeReplica{state: state}
 }
 
-func (r *fakeReplica) Shard() allocator.ShardID         { return r.state.Level("any").Shard }
-func (r *fakeReplica) VotingTerm() (uint64, bool)       { return 7, true }
-func (r *fakeReplica) ServingTerm() (uint64, bool)      { return 7, true }
-func (r *fakeReplica) Voters() []shardrpc.NodeID        { return []shardrpc.NodeID{"n1"} }
-func (r *fakeReplica) AppliedIndex() uint64             { return r.applied }
-func (r *fakeReplica) Read(look func(*allocator.State)) { look(r.state) }
-func (r *fakeReplica) Rate(allocator.SKU) float64       { return 0 }
+func (r *fakeReplica) Shard() allocator.ShardID      { return r.state.Level("any").Shard }
+func (r *fakeReplica) VotingTerm() (uint64, bool)    { return 7, true }
+func (r *fakeReplica) ServingTerm() (uint64, bool)   { return 7, true }
+func (r *fakeReplica) Voters() []shardrpc.NodeID     { return []shardrpc.NodeID{"n1"} }
+func (r *fakeReplica) AppliedIndex() uint64          { return r.applied }
+func (r *fakeReplica) Read(look func(*ledger.State)) { look(r.state) }
+func (r *fakeReplica) Rate(allocator.SKU) float64    { return 0 }
 
 // put creates a SKU with 100 units.
 func (r *fakeReplica) put(t *testing.T, sku allocator.SKU) {

@@ -45,9 +45,9 @@ type Directory struct {
 	stopped chan struct{} // closed when run has returned
 	wake    chan struct{} // signals that a leader is needed
 
-	worked []atomic.Int64 // last success by shard, in nanoseconds since made
-	inUse  atomic.Int32
-	told   atomic.Pointer[reading] // nil: no leader has told log time
+	worked  []atomic.Int64 // last success by shard, in nanoseconds since made
+	selling atomic.Int32
+	told    atomic.Pointer[reading] // nil: no leader has told log time
 
 	mu      sync.RWMutex
 	members map[NodeID]*member
@@ -84,7 +84,7 @@ func NewDirectory(cfg DirectoryConfig) *Directory {
 		members: make(map[NodeID]*member),
 		routes:  make([]route, cfg.Shards),
 	}
-	d.Use(cfg.Shards)
+	d.SetSelling(cfg.Shards)
 	if d.unled == nil {
 		d.unled = func(allocator.ShardID) time.Time { return time.Time{} }
 	}
@@ -101,11 +101,11 @@ func (d *Directory) Close() {
 // Shards is the number of shards of the cluster.
 func (d *Directory) Shards() int { return len(d.routes) }
 
-// InUse is how many shards have stock, the first ones. Nobody has to ask the others for units.
-func (d *Directory) InUse() int { return int(d.inUse.Load()) }
+// Selling is how many shards have stock, the first ones. Nobody has to ask the others for units.
+func (d *Directory) Selling() int { return int(d.selling.Load()) }
 
-// Use sets InUse; until then all are in use.
-func (d *Directory) Use(shards int) { d.inUse.Store(int32(shards)) }
+// SetSelling sets Selling; until then all sell.
+func (d *Directory) SetSelling(shards int) { d.selling.Store(int32(shards)) }
 
 // SetMember adds or replaces a node, and asks it for leaders.
 func (d *Directory) SetMember(id NodeID, node Node) {

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 )
 
 // SKUsRequest asks an anchor shard for its SKUs in order.
@@ -92,7 +93,7 @@ func contains(text, word string) bool {
 }
 
 // Of answers from a state.
-func (r SKUsRequest) Of(view *allocator.View, names allocator.Names) (a SKUsAnswer) {
+func (r SKUsRequest) Of(view *ledger.View, names ledger.Names) (a SKUsAnswer) {
 	for s := range view.SKUs(names, r.Prefix, r.After) {
 		if len(a.SKUs) >= r.Limit && !r.Count {
 			break

@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 )
 
 // BenchmarkSKUs reads pages of 100 all over a catalogue, and searches it for what it does not have.
 func BenchmarkSKUs(b *testing.B) {
 	for _, size := range []int{10_000, 1_000_000} {
-		s, err := allocator.New(allocator.Config{Shards: 1})
+		s, err := ledger.New(ledger.Config{Shards: 1})
 		name := func(i int) allocator.SKU { return allocator.SKU(fmt.Sprintf("ART-%07d", i*7919%size)) }
 		for i := 0; i < size && err == nil; i++ {
 			put := allocator.PutSKU{SKU: name(i), HasOnHand: true, OnHand: 1, Policy: allocator.Policy{DefaultTTL: 1, MaxTTL: 1}, Metadata: []byte(`{"name":"Desk lamp"}`)}
@@ -21,7 +22,7 @@ func BenchmarkSKUs(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		names := allocator.Names{}.Of(s.Freeze())
+		names := ledger.Names{}.Of(s.Freeze())
 		b.Run(fmt.Sprint("page of ", size), func(b *testing.B) {
 			view, _ := s.Peek(names)
 			for i := 0; b.Loop(); i++ {

@@ -5,12 +5,13 @@ import (
 	"sync"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/shard/shardrpc"
 	"stockade/shard/stock/line"
 )
 
 // previews lends the memory that a look ahead takes.
-var previews = sync.Pool{New: func() any { return new(allocator.Preview) }}
+var previews = sync.Pool{New: func() any { return new(ledger.Preview) }}
 
 // admission decides about reservations before the log, as the rules of package line say.
 type admission struct {
@@ -22,7 +23,7 @@ type admission struct {
 
 // bypass refuses a reservation, or lets it wait, without a log entry; false: it must enter the log.
 func (a *admission) bypass(p *shardrpc.Proposal) bool {
-	preview := previews.Get().(*allocator.Preview)
+	preview := previews.Get().(*ledger.Preview)
 	defer previews.Put(preview)
 	if !preview.Read(p.Command) {
 		return false // nothing invalid gets into the log
@@ -58,23 +59,23 @@ func (a *admission) bypass(p *shardrpc.Proposal) bool {
 
 // mayBypassLog reports whether a reservation is worth a look at the state before it enters the log: when
 // others wait for a SKU of it (lined), one was refused lately, or this shard may have no or few units of one.
-func (a *admission) mayBypassLog(preview *allocator.Preview) (lined, may bool) {
+func (a *admission) mayBypassLog(preview *ledger.Preview) (lined, may bool) {
 	lined, scarce := a.lines.watched(preview)
 	return lined, !a.demand.count(preview) || lined || scarce
 }
 
 // foresight is what a reservation would meet now.
 type foresight struct {
-	outlook allocator.Outlook
+	outlook ledger.Outlook
 	now     allocator.Millis // log time
 	applied uint64           // commands, then
 	unknown allocator.SKU    // the first without a bucket here
 }
 
 // foresee looks at the applied state, and remembers which SKUs have a bucket here.
-func (a *admission) foresee(preview *allocator.Preview) (f foresight) {
+func (a *admission) foresee(preview *ledger.Preview) (f foresight) {
 	f.now = a.Replica.Now()
-	a.Replica.Read(func(s *allocator.State) {
+	a.Replica.Read(func(s *ledger.State) {
 		f.outlook, f.applied = preview.Reserve(s, f.now), s.Applied()
 		for sku := range preview.SKUs() {
 			if s.Knows(sku) {

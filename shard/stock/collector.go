@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 )
 
 // Collector reports what the shards that a node leads hold. Only leaders report, so that a sum over
@@ -71,7 +72,7 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 			continue
 		}
 		var stats allocator.Stats
-		s.Replica.Read(func(st *allocator.State) {
+		s.Replica.Read(func(st *ledger.State) {
 			stats = st.Stats()
 			for _, w := range st.Watched(maxLooked) {
 				sum := watched[w.SKU]

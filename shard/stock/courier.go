@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm"
 	"stockade/shard/shardrpc"
 	"stockade/shard/stock/delivery"
@@ -39,14 +40,14 @@ func newCourier(s *Stock) *courier {
 
 // Destinations implements delivery.Outbox.
 func (c *courier) Destinations() (to []allocator.ShardID) {
-	c.Replica.Read(func(st *allocator.State) { to = st.Destinations() })
+	c.Replica.Read(func(st *ledger.State) { to = st.Destinations() })
 	return to
 }
 
 // Head implements delivery.Outbox.
 func (c *courier) Head(to allocator.ShardID, after uint64, limit int) allocator.TransferIn {
 	in := allocator.TransferIn{From: c.Shard}
-	c.Replica.Read(func(st *allocator.State) { in.Messages, in.First = st.Outbox(to, after, limit) })
+	c.Replica.Read(func(st *ledger.State) { in.Messages, in.First = st.Outbox(to, after, limit) })
 	return in
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/shard/stock/line"
 )
 
@@ -44,7 +45,7 @@ func newDemand() *demand { return &demand{began: time.Now(), skus: make(map[allo
 
 // count counts what a reservation asks for. False: one of its SKUs is not remembered to have a bucket
 // with many units here.
-func (d *demand) count(preview *allocator.Preview) (all bool) {
+func (d *demand) count(preview *ledger.Preview) (all bool) {
 	all = true
 	for sku, units := range preview.SKUs() {
 		a := d.of(sku)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm"
 )
 
@@ -41,7 +42,7 @@ func (h *homing) run(ctx context.Context) {
 // look sends home what lies idle in some of the buckets.
 func (h *homing) look() {
 	var rests []allocator.Line
-	h.Replica.Read(func(s *allocator.State) { rests, h.next = s.Rests(h.next, homingSKUs, fewUnits) })
+	h.Replica.Read(func(s *ledger.State) { rests, h.next = s.Rests(h.next, homingSKUs, fewUnits) })
 	deadline := time.Now().Add(homingTimeout)
 	for _, l := range rests {
 		if h.demand.rate(l.SKU) >= busyRate || h.lines.waiting(l.SKU, func() {}) > 0 {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/shard/shardrpc"
 	"stockade/shard/stock/line"
 	"stockade/shard/trace"
@@ -47,7 +48,7 @@ func newLines(s *Stock) *lines {
 
 // Level implements line.Local.
 func (l *lines) Level(sku allocator.SKU) (r allocator.BucketReport) {
-	l.Replica.Read(func(s *allocator.State) { r = s.Level(sku) })
+	l.Replica.Read(func(s *ledger.State) { r = s.Level(sku) })
 	return r
 }
 
@@ -103,7 +104,7 @@ func (l *lines) park(d *line.Desk, r *request, a line.Arrival) *shardrpc.Respons
 
 // knows reports whether the log has something under the key of a reservation.
 func (l *lines) knows(command []byte) (known bool) {
-	l.Replica.Read(func(s *allocator.State) { _, known = s.FirstOf(command) })
+	l.Replica.Read(func(s *ledger.State) { _, known = s.FirstOf(command) })
 	return known
 }
 
@@ -187,7 +188,7 @@ func (l *lines) levelsChanged(skus []allocator.SKU) {
 func (l *lines) applied() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.Replica.Read(func(s *allocator.State) { l.desk.Applied(s.LevelMark) })
+	l.Replica.Read(func(s *ledger.State) { l.desk.Applied(s.LevelMark) })
 }
 
 // step asks the desk what is to be done.
@@ -251,7 +252,7 @@ func (l *lines) markScarce(sku allocator.SKU) {
 
 // watched reports whether anybody waits for a SKU of a reservation, and whether one was refused
 // lately.
-func (l *lines) watched(preview *allocator.Preview) (lined, scarce bool) {
+func (l *lines) watched(preview *ledger.Preview) (lined, scarce bool) {
 	if !l.busy.Load() {
 		return false, false
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm"
 	"stockade/shard/bubble"
 	"stockade/shard/levels"
@@ -45,7 +46,7 @@ type simShard struct {
 	full    atomic.Bool              // there is no room for more reservations
 
 	mu    sync.Mutex
-	state *allocator.State
+	state *ledger.State
 	next  chan struct{} // closed when the next command has been applied
 	down  bool          // not reachable from other shards
 }
@@ -58,7 +59,7 @@ func newSimCluster(t *testing.T, ctx context.Context, shards int, seed uint64, o
 	c := &simCluster{jitter: 4 * time.Millisecond, rand: rand.New(rand.NewPCG(seed, 0))}
 	metrics := NewMetrics(prometheus.NewRegistry())
 	for i := range allocator.ShardID(shards) {
-		st, err := allocator.New(allocator.Config{
+		st, err := ledger.New(ledger.Config{
 			Shard: i, Shards: shards, Retention: allocator.DefaultRetention, ExpiryPerStamp: 4096,
 		})
 		if err != nil {
@@ -68,7 +69,7 @@ func newSimCluster(t *testing.T, ctx context.Context, shards int, seed uint64, o
 	}
 	for _, s := range c.shards {
 		cfg := Config{
-			Shard: s.shard, InUse: func() int { return shards }, Anchors: func() int { return shards }, Replica: s, Cluster: c, Levels: (*levels.Table)(nil),
+			Shard: s.shard, Selling: func() int { return shards }, Anchors: func() int { return shards }, Replica: s, Cluster: c, Levels: (*levels.Table)(nil),
 			Metrics: metrics, Log: slog.New(slog.DiscardHandler),
 		}
 		for _, o := range options {
@@ -174,7 +175,7 @@ func (s *simShard) Response(c raftfsm.Completion) shardrpc.Response {
 func (s *simShard) ServingTerm() (uint64, bool) { return 1, true }
 
 // Read implements Replica.
-func (s *simShard) Read(look func(*allocator.State)) {
+func (s *simShard) Read(look func(*ledger.State)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	look(s.state)
@@ -188,7 +189,7 @@ func (s *simShard) Applied() <-chan struct{} {
 }
 
 func (s *simShard) report(sku allocator.SKU) (r allocator.BucketReport) {
-	s.Read(func(st *allocator.State) { r = st.Bucket(sku) })
+	s.Read(func(st *ledger.State) { r = st.Bucket(sku) })
 	return r
 }
 
@@ -267,7 +268,7 @@ func (c *simCluster) Exist(ctx context.Context, r shardrpc.ExistRequest) ([]bool
 		return nil, &shardrpc.UnavailableError{Shard: r.Shard}
 	}
 	exist := make([]bool, len(r.SKUs))
-	s.Read(func(st *allocator.State) {
+	s.Read(func(st *ledger.State) {
 		for i, sku := range r.SKUs {
 			exist[i] = st.Knows(sku)
 		}
@@ -336,7 +337,7 @@ func (c *simCluster) balance(t *testing.T, sku allocator.SKU) allocator.Balance 
 // applied adds up the commands of all shards.
 func (c *simCluster) applied() (sum uint64) {
 	for _, s := range c.shards {
-		s.Read(func(st *allocator.State) { sum += st.Applied() })
+		s.Read(func(st *ledger.State) { sum += st.Applied() })
 	}
 	return sum
 }

@@ -2,6 +2,7 @@ package stock
 
 import (
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm"
 	"stockade/shard/shardrpc"
 	"stockade/shard/stock/line"
@@ -10,7 +11,7 @@ import (
 // elsewhere tells why this shard does not decide a proposal since the cluster was split, and who does; ReasonNone: it
 // decides. What shard 0's leader sends on comes cleared.
 func (s *Stock) elsewhere(l *leader, p *shardrpc.Proposal) (why shardrpc.Reason, home allocator.ShardID) {
-	selling := s.InUse()
+	selling := s.Selling()
 	switch {
 	case !allocator.Moves(p.Command), p.Cleared:
 	case int(s.Shard) >= selling: // this node has not heard of the split yet
@@ -42,6 +43,6 @@ func (s *Stock) response(command []byte, c raftfsm.Completion) shardrpc.Response
 
 // homeOf is the shard that decides a command since a split.
 func (s *Stock) homeOf(command []byte) (home allocator.ShardID) {
-	s.Replica.Read(func(st *allocator.State) { _, home = st.Decides(command) })
+	s.Replica.Read(func(st *ledger.State) { _, home = st.Decides(command) })
 	return home
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm"
 )
 
@@ -39,11 +40,11 @@ func (s *supply) run(ctx context.Context) {
 func (s *supply) look(ctx context.Context) {
 	var turned []allocator.Line
 	now := s.Replica.Now()
-	alone, most := s.InUse() == 1, supplyAsked
+	alone, most := s.Selling() == 1, supplyAsked
 	if alone {
 		most = supplySKUs
 	}
-	s.Replica.Read(func(st *allocator.State) { turned, s.next = st.Turned(s.next, supplySKUs, most, now) })
+	s.Replica.Read(func(st *ledger.State) { turned, s.next = st.Turned(s.next, supplySKUs, most, now) })
 	for _, l := range turned {
 		if alone || s.everywhere(ctx, &l) {
 			note := allocator.NoteSupply{SKU: l.SKU, Left: l.Quantity}
@@ -61,7 +62,7 @@ func (s *supply) everywhere(ctx context.Context, l *allocator.Line) (turns bool)
 		all := s.Cluster.Buckets(ctx, l.SKU, strong)
 		l.Quantity = all.Cut.Units() + all.Cut.Reserved()
 		now := s.Replica.Now()
-		s.Replica.Read(func(st *allocator.State) { turns = st.Turns(l.SKU, l.Quantity, now) })
+		s.Replica.Read(func(st *ledger.State) { turns = st.Turns(l.SKU, l.Quantity, now) })
 		if !turns || len(all.Missing) > 0 || !all.Cut.Consistent() {
 			return false
 		}

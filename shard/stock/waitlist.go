@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm"
 	"stockade/shard/shardrpc"
 	"stockade/shard/stock/line"
@@ -25,7 +26,7 @@ func (a *admission) behindLine(p *shardrpc.Proposal) bool {
 	wait := command.(*allocator.Wait)
 	sku, facts := wait.Lines[0].SKU, false
 	until := a.lines.lastWait(sku)
-	a.Replica.Read(func(s *allocator.State) { facts = s.Facts() })
+	a.Replica.Read(func(s *ledger.State) { facts = s.Facts() })
 	if !facts || time.Until(until) <= 0 || allocator.Anchor(sku, a.Anchors()) != a.Shard {
 		return false
 	}

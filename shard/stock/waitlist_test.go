@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 )
 
 // TestListAndLine: people wait in line and on the list by turns. Units come one by one, and go to them in their order.
@@ -24,7 +25,7 @@ func TestListAndLine(t *testing.T) {
 				wish.Buyer, wish.TTL = allocator.Buyer{byte(i)}, 600_000
 				joined, _ := s.do(t, (*allocator.Wait)(wish), time.Minute)
 				served = append(served, func() (held bool) {
-					s.Read(func(st *allocator.State) {
+					s.Read(func(st *ledger.State) {
 						r, _ := st.Reservation(joined.Reservation.ID)
 						held = r.Status == allocator.StatusReserved
 					})

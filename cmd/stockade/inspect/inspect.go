@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm"
 	"stockade/router/api"
 	"stockade/shard/formation"
@@ -123,10 +124,10 @@ func (x *Contents) file(path string, skus bool) error {
 	if beginning, _ := b.Peek(8); !raftfsm.IsBackup(beginning) { // nor is a shorter file one
 		return x.snapshot(path, skus)
 	}
-	var look func(*allocator.State)
+	var look func(*ledger.State)
 	all := make(units)
 	if skus {
-		look = func(state *allocator.State) { all.add(state, exchanged) }
+		look = func(state *ledger.State) { all.add(state, exchanged) }
 	}
 	h, totals, err := raftfsm.VerifyBackup(b, look)
 	if errors.Is(err, raftfsm.ErrBackupDamaged) {
@@ -297,7 +298,7 @@ func (x *Contents) snapshot(path string, skus bool) error {
 	if err != nil {
 		return err
 	}
-	var state *allocator.State
+	var state *ledger.State
 	var h raftfsm.SnapshotHeader
 	if skus {
 		h, state, err = raftfsm.ReadSnapshot(f)
@@ -329,7 +330,7 @@ func (x *Contents) snapshot(path string, skus bool) error {
 type units map[string]SKU
 
 // add adds those of a shard. inTransit tells how many are on their way to other shards.
-func (u units) add(state *allocator.State, inTransit func(*allocator.BucketReport) allocator.Quantity) {
+func (u units) add(state *ledger.State, inTransit func(*allocator.BucketReport) allocator.Quantity) {
 	for _, sku := range state.SKUs() {
 		b, s := state.Bucket(sku), u[string(sku)]
 		s.SKU = string(sku)

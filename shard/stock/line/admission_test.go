@@ -7,23 +7,24 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 )
 
 // TestReceive has each outcome foreseen of a reservation, with a line and without.
 func TestReceive(t *testing.T) {
 	for _, tt := range []struct {
-		o             allocator.Outlook
+		o             ledger.Outlook
 		alone, behind Course
 		onlyShort     bool
 	}{
-		{allocator.Outlook{Code: allocator.CodeOK}, ToLog, ToLine, false},
-		{allocator.Outlook{Code: allocator.CodeOK, Seen: true}, ToLog, ToLog, false},
-		{allocator.Outlook{Code: allocator.CodeInsufficientStock}, Short, Short, true},
-		{allocator.Outlook{Code: allocator.CodeInsufficientStock, Seen: true}, ToLog, ToLog, false},
-		{allocator.Outlook{Code: allocator.CodeSKUUnknown}, ToAnchor, ToAnchor, true},
-		{allocator.Outlook{Code: allocator.CodeSKUNotFound}, ToAnchor, ToAnchor, true},
-		{allocator.Outlook{Code: allocator.CodeSKUPaused}, ToLog, ToLog, false},
-		{allocator.Outlook{Code: allocator.CodeBuyerLimitExceeded}, ToLog, ToLog, false},
+		{ledger.Outlook{Code: allocator.CodeOK}, ToLog, ToLine, false},
+		{ledger.Outlook{Code: allocator.CodeOK, Seen: true}, ToLog, ToLog, false},
+		{ledger.Outlook{Code: allocator.CodeInsufficientStock}, Short, Short, true},
+		{ledger.Outlook{Code: allocator.CodeInsufficientStock, Seen: true}, ToLog, ToLog, false},
+		{ledger.Outlook{Code: allocator.CodeSKUUnknown}, ToAnchor, ToAnchor, true},
+		{ledger.Outlook{Code: allocator.CodeSKUNotFound}, ToAnchor, ToAnchor, true},
+		{ledger.Outlook{Code: allocator.CodeSKUPaused}, ToLog, ToLog, false},
+		{ledger.Outlook{Code: allocator.CodeBuyerLimitExceeded}, ToLog, ToLog, false},
 	} {
 		if alone, behind := Receive(tt.o, false), Receive(tt.o, true); alone != tt.alone || behind != tt.behind {
 			t.Errorf("%+v: %d, and %d behind others; want %d, %d", tt.o, alone, behind, tt.alone, tt.behind)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 )
 
 const (
@@ -275,7 +276,7 @@ func (d *Desk) Changed(sku allocator.SKU) {
 
 // Applied says that this shard has applied something. The lines whose bucket has changed are served at
 // the next step.
-func (d *Desk) Applied(mark func(allocator.SKU) allocator.LevelMark) {
+func (d *Desk) Applied(mark func(allocator.SKU) ledger.LevelMark) {
 	for sku, q := range d.lines {
 		m := mark(sku)
 		if m == q.mark {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 )
 
 // queue is the line of one SKU.
@@ -14,8 +15,8 @@ type queue struct {
 	no      uint64   // in order of making
 	entries []*entry // by arrival; some may be gone
 	dirty   bool
-	mark    allocator.LevelMark // of this shard's bucket
-	marked  bool                // mark is known
+	mark    ledger.LevelMark // of this shard's bucket
+	marked  bool             // mark is known
 
 	picture picture // what all shards have
 	looks   looks   // for the next picture

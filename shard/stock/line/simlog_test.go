@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 )
 
 // What the log of a simulated shard adds to its desk: log time and what it
@@ -120,10 +121,10 @@ func (h *home) snapshot() {
 }
 
 // replay makes a replica from the journal.
-func (h *home) replay() *allocator.State {
-	st, err := allocator.New(h.state.Config())
+func (h *home) replay() *ledger.State {
+	st, err := ledger.New(h.state.Config())
 	if len(h.journal.snapshot) > 0 {
-		st, err = allocator.Restore(bytes.NewReader(h.journal.snapshot))
+		st, err = ledger.Restore(bytes.NewReader(h.journal.snapshot))
 		if h.shard == 0 {
 			st.Split(h.journal.selling)
 		}

@@ -1,6 +1,9 @@
 package line
 
-import "stockade/allocator"
+import (
+	"stockade/allocator"
+	"stockade/allocator/ledger"
+)
 
 // What a split adds to a simulated cluster. Shard 0 sells alone, until one entry in its log has all shards sell. The
 // other leaders and the routers hear of it later.
@@ -42,13 +45,13 @@ func (h *home) elsewhere(o *order, cleared bool) (to allocator.ShardID, moved bo
 	case int(h.shard) >= h.selling:
 		return h.shard, true // later
 	case h.w.plan.split && h.selling > 1:
-		return Moved(h.shard, func(look func(*allocator.State)) { look(h.state) }, h.asks, o.command)
+		return Moved(h.shard, func(look func(*ledger.State)) { look(h.state) }, h.asks, o.command)
 	}
 	return 0, false
 }
 
 // asks is the Former of a home: a replica that is as old as the day on which it heard of the split.
-func (h *home) asks(look func(*allocator.State)) bool {
+func (h *home) asks(look func(*ledger.State)) bool {
 	if h.former != nil {
 		look(h.former)
 	}

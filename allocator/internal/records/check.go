@@ -1,0 +1,137 @@
+package records
+
+import (
+	"fmt"
+
+	"stockade/allocator"
+)
+
+// Check checks all redundant data: counts, indexes against their targets, queues against what is due.
+func (t *Table) Check() error {
+	if err := t.checkRecords(); err != nil {
+		return err
+	}
+	if err := t.checkReceipts(); err != nil {
+		return err
+	}
+	return t.checkQueues()
+}
+
+// checkRecords checks every page and its records.
+func (t *Table) checkRecords() error {
+	count, live, pages := 0, 0, 0
+	for slot, p := range t.pages {
+		if p == nil {
+			continue
+		}
+		if found, ok := t.SlotOf(p.Number); !ok || found != uint32(slot) {
+			return fmt.Errorf("page %d in slot %d is looked for in %d, %v", p.Number, slot, found, ok)
+		}
+		open, err := t.checkPage(uint32(slot), p)
+		if err != nil {
+			return err
+		}
+		if open != p.Open {
+			return fmt.Errorf("page %d: %d open, not %d", p.Number, open, p.Open)
+		}
+		count, live, pages = count+p.Count, live+open, pages+1
+	}
+	if count != t.count || live != t.live || t.byKey.Len() != count+t.Receipts.keys() || t.byNumber.Len() != pages {
+		return fmt.Errorf("%d records of %d, %d live of %d, %d keys, %d pages of %d",
+			count, t.count, live, t.live, t.byKey.Len(), pages, t.byNumber.Len())
+	}
+	return nil
+}
+
+// checkPage checks the records of a page.
+func (t *Table) checkPage(slot uint32, p *Page) (open int, err error) {
+	lastEnded := allocator.Millis(0)
+	for i := range p.Count {
+		r := &p.Records[i]
+		if h, _, ok := t.Find(&r.Key); !ok || h != (Handle{slot, i}) {
+			return 0, fmt.Errorf("record %d: its key leads to %v, %v", p.Seq(i), h, ok)
+		}
+		if (p.expires[i]&endedBit == 0) != r.Status.Open() {
+			return 0, fmt.Errorf("record %d is %v but runs out at %x", p.Seq(i), r.Status, p.expires[i])
+		}
+		if r.Status.Open() {
+			open++
+		}
+		lastEnded = max(lastEnded, r.Ended)
+	}
+	for i := p.Count; i < PerPage; i++ {
+		if p.expires[i] != never {
+			return 0, fmt.Errorf("page %d: something runs out at %d, where no record is", p.Number, i)
+		}
+	}
+	if lastEnded != p.LastEnded {
+		return 0, fmt.Errorf("page %d: last ended at %d, not %d", p.Number, lastEnded, p.LastEnded)
+	}
+	return open, nil
+}
+
+// checkReceipts checks the receipts.
+func (t *Table) checkReceipts() error {
+	all := &t.Receipts
+	count, lines := 0, 0
+	for i, p := range all.Pages {
+		_, recorded := t.SlotOf(p.Number)
+		if recorded || i > 0 && p.Number <= all.Pages[i-1].Number || all.Keep == 0 {
+			return fmt.Errorf("receipts of page %d, which has records: %v", p.Number, recorded)
+		}
+		for key, place := range p.keys() {
+			if !t.leads(key, Handle{p.slot, int(place)}) {
+				return fmt.Errorf("receipts of page %d: the key at %d does not lead there", p.Number, place)
+			}
+		}
+		count, lines = count+len(p.Receipts), lines+len(p.lines)
+	}
+	if count != all.count || lines != all.lines {
+		return fmt.Errorf("%d receipts of %d, %d lines of %d", count, all.count, lines, all.lines)
+	}
+	return nil
+}
+
+// checkQueues checks that every page is queued for its next event only.
+func (t *Table) checkQueues() error {
+	for slot, p := range t.pages {
+		expiry, release := t.expiry.of(uint32(slot)), t.release.of(uint32(slot))
+		if p == nil {
+			if expiry != nil || release != nil {
+				return fmt.Errorf("a free slot %d waits for something", slot)
+			}
+			continue
+		}
+		first, _ := p.nextExpiry()
+		sealed := p.Open == 0 && p.Number < t.next/PerPage
+		switch {
+		case (expiry != nil) != (p.Open > 0), (release != nil) != sealed:
+			return fmt.Errorf("page %d with %d open waits for the wrong thing", p.Number, p.Open)
+		case expiry != nil && (expiry.number != p.Number || uint64(expiry.at) > first):
+			return fmt.Errorf("page %d: the next expiry is %d, not %d", p.Number, first, expiry.at)
+		case release != nil && (release.number != p.Number || release.at != t.releaseAt(p)):
+			return fmt.Errorf("page %d: released at %d, not %d", p.Number, release.at, t.releaseAt(p))
+		}
+	}
+	if e := t.expiry.top(); e != nil && t.pages[e.slot].expires[e.record] != uint64(e.at) {
+		return fmt.Errorf("the first expiry %d is none", e.at)
+	}
+	if err := t.expiry.check(); err != nil {
+		return err
+	}
+	return t.release.check()
+}
+
+// check checks the order of a heap and that every entry knows its place.
+func (h *pageHeap) check() error {
+	for i := range h.entries {
+		e := &h.entries[i]
+		if i > 0 && e.before(&h.entries[(i-1)/2]) {
+			return fmt.Errorf("page %d at %d waits behind a later one", e.number, e.at)
+		}
+		if int(e.slot) >= len(h.places) || h.places[e.slot] != uint32(i+1) {
+			return fmt.Errorf("page %d is not where it should wait", e.number)
+		}
+	}
+	return nil
+}

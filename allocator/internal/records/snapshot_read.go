@@ -1,0 +1,225 @@
+package records
+
+import (
+	"encoding/binary"
+
+	"stockade/allocator"
+	"stockade/allocator/internal/store"
+)
+
+// Read reads what Write wrote into an empty table. Lines may name so many buckets and counters of purchases.
+func (t *Table) Read(from *store.Reader, buckets, purchases int) {
+	r := &reader{Reader: from, buckets: buckets, purchases: purchases}
+	if r.records(t); r.Version > 2 && r.Err == nil {
+		r.receipts(t)
+	}
+}
+
+type reader struct {
+	*store.Reader
+	buckets, purchases int
+}
+
+func (r *reader) records(t *Table) {
+	t.next = r.UpTo(allocator.MaxSeq, "sequence number")
+	last := t.next / PerPage
+	for n := r.UpTo(maxSlots, "pages"); n > 0 && r.Err == nil; n-- {
+		p := r.page(t)
+		if r.Err != nil {
+			return
+		}
+		ascending := len(t.pages) == 0 || p.Number > t.pages[len(t.pages)-1].Number
+		full := p.Number == last && p.Count == int(t.next%PerPage) || p.Number < last
+		if r.Check(ascending && full, "page in the wrong place"); r.Err != nil {
+			return
+		}
+		r.enter(t, p)
+	}
+	if _, ok := t.SlotOf(last); !ok && t.next%PerPage != 0 {
+		r.Fail("the last page is missing")
+	}
+	t.settleTop()
+}
+
+func (r *reader) receipts(all *Table) {
+	t := &all.Receipts
+	t.Keep = allocator.Millis(r.UpTo(uint64(allocator.MaxReturnsFor), "time for returns"))
+	t.From, t.over = r.UpTo(allocator.MaxSeq, "sequence number"), r.UpTo(allocator.MaxSeq, "page number")
+	t.Settled = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "time of a sale"))
+	r.Check(t.Keep > 0, "receipts without a time for returns")
+	for n := r.UpTo(maxSlots, "pages of receipts"); n > 0 && r.Err == nil; n-- {
+		p := r.receiptPage(all.epoch)
+		r.Check(len(t.Pages) == 0 || p.Number > t.Pages[len(t.Pages)-1].Number, "receipts in the wrong place")
+		if r.Err == nil {
+			t.add(p)
+			all.enterKeys(p)
+		}
+	}
+}
+
+// receiptPage reads the receipts of one page.
+func (r *reader) receiptPage(epoch uint64) *ReceiptPage {
+	p := &ReceiptPage{epoch: epoch, Number: r.UpTo(allocator.MaxSeq/PerPage, "page number")}
+	p.Base = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "page base"))
+	receipts, lines := int(r.UpTo(PerPage, "receipts of a page")), int(r.UpTo(PerPage*allocator.MaxLines, "lines of a page"))
+	p.Receipts, p.lines = make([]Receipt, 0, receipts), make([]ReceiptLine, 0, lines)
+	first := 0
+	for i := 0; i < receipts && r.Err == nil; i++ {
+		e := Receipt{Buyer: r.Bytes16(), ended: r.U32(), first: uint16(first), Lines: r.U8(), Place: r.U8()}
+		r.Check(e.Lines > 0 && e.Lines <= allocator.MaxLines && (i == 0 || e.Place > p.Receipts[i-1].Place), "bad receipt")
+		if r.Version > 3 {
+			e.Key, e.Body, e.created, e.Revision = r.Bytes16(), allocator.Fingerprint(r.U64()), r.U32(), r.U16()
+			bits := r.Bits(2)
+			e.Part, e.Away = bits&1 != 0, bits&2 != 0
+			p.keyed = p.keyed || e.Key != (allocator.Key{})
+		}
+		first += int(e.Lines)
+		p.Receipts = append(p.Receipts, e)
+	}
+	for i := 0; i < lines && r.Err == nil; i++ {
+		l := r.U64()
+		p.lines = append(p.lines, ReceiptLine{uint32(l >> 32), uint32(l)})
+		r.Check(int(l>>32) < r.buckets, "bad line of a receipt")
+	}
+	r.Check(first == lines, "lines without a receipt")
+	p.Moves = r.moves(func(place uint8) int {
+		at, ok := p.Search(place)
+		if !ok {
+			return 0
+		}
+		return int(p.Receipts[at].Lines)
+	})
+	for i := range p.Receipts {
+		p.LastEnded = max(p.LastEnded, p.Moves.LastShipped(p.Receipts[i].Place, p.Base, p.EndedAt(&p.Receipts[i])))
+	}
+	if r.Version > 3 {
+		r.done(p)
+	}
+	return p
+}
+
+// done reads what remains of the keyed operations of a page.
+func (r *reader) done(p *ReceiptPage) {
+	p.LastEnded = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "end of a page"))
+	for n := r.UpTo(PerPage, "keyed operations of a page"); n > 0 && r.Err == nil; n-- {
+		d := Done{key: r.Bytes16(), Body: allocator.Fingerprint(r.U64()), Bucket: r.U32(), place: r.U8(), Kind: allocator.Kind(r.U8())}
+		_, sold := p.Search(d.place)
+		ascending := len(p.done) == 0 || p.done[len(p.done)-1].place < d.place
+		r.Check(!sold && ascending && d.key != (allocator.Key{}) && int(d.Bucket) <= r.buckets, "bad keyed operation")
+		p.done, p.keyed = append(p.done, d), true
+	}
+}
+
+// moves reads those of a page. lines tells how many lines the sale at a place has.
+func (r *reader) moves(lines func(place uint8) int) (all Moves) {
+	for n := r.UpTo(PerPage*allocator.MaxLines, "moves of a page"); n > 0 && r.Err == nil; n-- {
+		m, bits := Move{Place: r.U8(), Line: r.U8()}, r.Bits(3)
+		m.All, m.Order = bits&1 != 0, bits>>1
+		m.At, m.Shipped, m.Returned, m.Back, m.Backordered = r.U32(), r.U32(), r.U32(), r.U32(), r.U32()
+		if r.Check(r.Version > 3 || m.Order == 0, "bad move"); m.Order != 0 {
+			m.Ready = allocator.Millis(r.U64())
+			r.Check(m.Ready >= 0 && m.Ready <= NotYet, "bad move")
+		}
+		at, twice := all.Search(m.Place, int(m.Line))
+		r.Check(!twice && at == len(all) && int(m.Line) < lines(m.Place) && m.Back <= m.Returned, "bad move")
+		all = append(all, m)
+	}
+	return all
+}
+
+// enter adds a page to the indexes and queues.
+func (r *reader) enter(t *Table, p *Page) {
+	slot := t.addPage(p)
+	t.newest = slot
+	t.count += p.Count
+	t.live += p.Open
+	t.text += int64(len(p.text))
+	t.lines += int64(len(p.lines))
+	for i := range p.Count {
+		t.byKey.Insert(store.HashKey(&p.Records[i].Key), slot*PerPage+uint32(i))
+	}
+	if p.Open > 0 {
+		moment, at := p.nextExpiry()
+		t.expiry.set(pageEvent{allocator.Millis(moment), p.Number, slot, uint32(at)})
+	}
+	t.settlePage(slot)
+}
+
+// page reads one page.
+func (r *reader) page(t *Table) *Page {
+	number := r.UpTo(allocator.MaxSeq/PerPage, "page number")
+	base := allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "page base"))
+	p := newPage(number, t.epoch, base)
+	p.Count = int(r.UpTo(PerPage, "records of a page"))
+	lines := int(r.UpTo(3*maxPageLines, "lines of a page"))
+	text := int(r.UpTo(1<<32-1, "text of a page"))
+	r.Check(p.Count > 0, "empty page")
+	for i := 0; i < p.Count && r.Err == nil; i++ {
+		r.record(p, i)
+	}
+	for i := 0; i < lines && r.Err == nil; i++ {
+		p.lines = append(p.lines, heldOf(r.Take(heldBytes)))
+	}
+	p.text = r.Bytes(text)
+	for i := 0; i < p.Count && r.Err == nil; i++ {
+		r.Check(r.sound(p, &p.Records[i]), "bad record")
+	}
+	if r.Version > 2 && r.Err == nil {
+		p.Moves = r.moves(func(place uint8) int {
+			if int(place) >= p.Count || !p.Records[place].Sold() && p.Records[place].Status != allocator.StatusReserved {
+				return 0
+			}
+			return int(p.Records[place].Lines)
+		})
+		t.Receipts.Moves += len(p.Moves)
+	}
+	return p
+}
+
+// record reads one record and its expiry.
+func (r *reader) record(p *Page, i int) {
+	rec := &p.Records[i]
+	b, le := (*[recordBytes]byte)(r.Take(recordBytes)), binary.LittleEndian // at once: there may be millions
+	rec.Key, rec.Body, rec.Ended = allocator.Key(b[:16]), allocator.Fingerprint(le.Uint64(b[16:])), allocator.Millis(le.Uint64(b[24:]))
+	rec.created, rec.TTL, rec.text = le.Uint32(b[32:]), le.Uint32(b[36:]), le.Uint32(b[40:])
+	rec.First, rec.more = heldOf(b[44:]), le.Uint16(b[56:])
+	rec.Lines, rec.Status, rec.buyer, rec.ref, rec.Kind, rec.Flags = b[58], allocator.Status(b[59]), b[60], b[61], allocator.Kind(b[62]), b[63]
+	p.expires[i] = le.Uint64(b[64:])
+	ended := rec.Ended >= 0 && rec.Ended <= allocator.MaxMoment && p.expires[i]&^endedBit <= uint64(allocator.MaxMoment)
+	r.Check(ended, "bad record")
+	p.LastEnded = max(p.LastEnded, rec.Ended)
+	if rec.Status.Open() {
+		p.Open++
+	}
+}
+
+func heldOf(b []byte) Held {
+	le := binary.LittleEndian
+	return Held{Bucket: le.Uint32(b), Units: le.Uint32(b[4:]), Purchase: le.Uint32(b[8:])}
+}
+
+// sound checks all references of a record.
+func (r *reader) sound(p *Page, rec *Record) bool {
+	if rec.Key == (allocator.Key{}) || int64(rec.text)+int64(rec.textLen()) > int64(len(p.text)) {
+		return false
+	}
+	switch rec.Kind {
+	case allocator.KindReserve:
+	case allocator.KindChange, allocator.KindExchange, allocator.KindReturn, allocator.KindPutSKU, allocator.KindRestock,
+		allocator.KindAdjust, allocator.KindShip, allocator.KindCount, allocator.KindMoveStock:
+		return rec.Status == 0 && p.AnswerOf(rec).Valid() && int(rec.First.Bucket) <= r.buckets
+	default:
+		return false
+	}
+	if rec.Status < allocator.StatusReserved || rec.Status > allocator.StatusWaiting || rec.Lines == 0 || rec.Lines > allocator.MaxLines ||
+		int(rec.more)+rec.behind() > len(p.lines) {
+		return false
+	}
+	for i := range int(rec.Lines) {
+		l := p.Line(rec, i)
+		if int(l.Bucket) >= r.buckets || int(l.Purchase) > r.purchases {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,118 @@
+package records
+
+import (
+	"encoding/binary"
+
+	"stockade/allocator"
+	"stockade/allocator/internal/store"
+)
+
+// Sizes of the fixed parts in a snapshot.
+const (
+	heldBytes    = 4 + 4 + 4
+	recordBytes  = 64 + 8 // with its expiry
+	receiptBytes = 16 + 4 + 1 + 1
+	keyedBytes   = 16 + 8 + 4 + 2 + 1 // of a receipt, since version 4
+	doneBytes    = 16 + 8 + 4 + 1 + 1
+	moveBytes    = 1 + 1 + 1 + 5*4
+)
+
+// Write writes the part of a snapshot that has the records and, since version 3, the receipts.
+func (t *Table) Write(w *store.Writer) {
+	w.Words(t.next, uint64(len(t.Numbers(0, allocator.MaxSeq))))
+	for _, p := range t.Sorted() {
+		w.Words(p.Number, uint64(p.Base), uint64(p.Count), uint64(len(p.lines)), uint64(len(p.text)))
+		for i := range p.Count {
+			w.Room(recordBytes)
+			w.Buf = p.Records[i].appendTo(w.Buf, p.expires[i])
+		}
+		for i := range p.lines {
+			w.Room(heldBytes)
+			w.Buf = p.lines[i].appendTo(w.Buf)
+		}
+		w.Bytes(p.text)
+		if w.Version > 2 {
+			p.Moves.writeTo(w)
+		}
+	}
+	if w.Version > 2 {
+		t.Receipts.writeTo(w)
+	}
+}
+
+func (t *Receipts) writeTo(w *store.Writer) {
+	w.Words(uint64(t.Keep), t.From, t.over, uint64(t.Settled), uint64(len(t.Pages)))
+	for _, p := range t.Pages {
+		w.Words(p.Number, uint64(p.Base), uint64(len(p.Receipts)), uint64(len(p.lines)))
+		for i := range p.Receipts {
+			r := &p.Receipts[i]
+			w.Room(receiptBytes)
+			w.Buf = append(w.Buf, r.Buyer[:]...)
+			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, r.ended)
+			w.Buf = append(w.Buf, r.Lines, r.Place)
+			if w.Version > 3 {
+				w.Room(keyedBytes)
+				w.Buf = append(w.Buf, r.Key[:]...)
+				w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(r.Body))
+				w.Buf = binary.LittleEndian.AppendUint32(w.Buf, r.created)
+				w.Buf = binary.LittleEndian.AppendUint16(w.Buf, r.Revision)
+				w.Bits(r.Part, r.Away)
+			}
+		}
+		for _, l := range p.lines {
+			w.Words(uint64(l.Bucket)<<32 | uint64(l.Units))
+		}
+		p.Moves.writeTo(w)
+		if w.Version > 3 {
+			p.writeDone(w)
+		}
+	}
+}
+
+func (p *ReceiptPage) writeDone(w *store.Writer) {
+	w.Words(uint64(p.LastEnded), uint64(len(p.done)))
+	for i := range p.done {
+		d := &p.done[i]
+		w.Room(doneBytes)
+		w.Buf = append(w.Buf, d.key[:]...)
+		w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(d.Body))
+		w.Buf = binary.LittleEndian.AppendUint32(w.Buf, d.Bucket)
+		w.Buf = append(w.Buf, d.place, byte(d.Kind))
+	}
+}
+
+func (m Moves) writeTo(w *store.Writer) {
+	w.Words(uint64(len(m)))
+	for _, e := range m {
+		w.Room(moveBytes + 8)
+		w.Buf = append(w.Buf, e.Place, e.Line)
+		w.Bits(e.All, e.Order&OrderAhead != 0, e.Order&OrderExchanged != 0)
+		for _, v := range [...]uint32{e.At, e.Shipped, e.Returned, e.Back, e.Backordered} {
+			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, v)
+		}
+		if e.Order != 0 {
+			w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(e.Ready))
+		}
+	}
+}
+
+func (l *Held) appendTo(to []byte) []byte {
+	le := binary.LittleEndian
+	to = le.AppendUint32(to, l.Bucket)
+	to = le.AppendUint32(to, l.Units)
+	return le.AppendUint32(to, l.Purchase)
+}
+
+func (r *Record) appendTo(to []byte, expires uint64) []byte {
+	le := binary.LittleEndian
+	to = append(to, r.Key[:]...)
+	to = le.AppendUint64(to, uint64(r.Body))
+	to = le.AppendUint64(to, uint64(r.Ended))
+	to = le.AppendUint32(to, r.created)
+	to = le.AppendUint32(to, r.TTL)
+	to = le.AppendUint32(to, r.text)
+	to = r.First.appendTo(to)
+	to = le.AppendUint16(to, r.more)
+	to = append(to, r.Lines, byte(r.Status), r.buyer, r.ref, byte(r.Kind), r.Flags)
+	return le.AppendUint64(to, expires)
+}

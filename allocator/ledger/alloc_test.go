@@ -1,0 +1,83 @@
+package ledger
+
+import (
+	"bytes"
+	"testing"
+
+	"stockade/allocator"
+	"stockade/allocator/internal/records"
+)
+
+// Commands on the hot path allocate only memory for records.
+
+func TestApplyAllocatesNothing(t *testing.T) {
+	c := newTestShard(t)
+	c.ok(&allocator.PutSKU{SKU: "b", HasOnHand: true, OnHand: allocator.MaxQuantity, Policy: allocator.Policy{MaxPerBuyer: allocator.MaxOnHand}})
+	c.ok(&allocator.BeginFacts{})
+	old := c.reserve(50)
+	c.ok(&allocator.Confirm{ID: old})
+	for range records.PerPage {
+		c.reserve(1)
+	}
+	c.begin(c.Now() + 50)
+	c.begin(c.Now() + 200) // the record of the sale is dropped
+	if _, ok := c.Reservation(old); ok {
+		t.Fatal("an old sale has a record")
+	}
+	commands := map[string]allocator.Command{
+		"reserve one line": &allocator.Reserve{Key: allocator.Key{15: 1}, TTL: 10, Lines: []allocator.Line{{SKU: "a", Quantity: 1}}},
+		"reserve a cart": &allocator.Reserve{
+			Key: allocator.Key{14: 1}, TTL: 10, Buyer: allocator.Buyer{1}, BuyerID: "ann", Reference: "order", Lines: []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 2}},
+		},
+		"refused":           &allocator.Reserve{Key: allocator.Key{13: 1}, Lines: []allocator.Line{{SKU: "a", Quantity: allocator.MaxQuantity}, {SKU: "b", Quantity: allocator.MaxQuantity}}},
+		"unknown":           &allocator.Cancel{ID: allocator.ReservationID{Shard: 0, Seq: 1 << 40}},
+		"late acknowledged": &allocator.TransferAck{},
+		"confirm again":     &allocator.Confirm{ID: old},
+	}
+	for name, command := range commands {
+		cmd := command.AppendTo(nil)
+		batch := [][]byte{cmd}
+		out := make([]byte, 0, 1024)
+		n := byte(0)
+		got := testing.AllocsPerRun(2000, func() {
+			if command.Kind() == allocator.KindReserve {
+				n++
+				cmd[1], cmd[2] = cmd[1]+1, cmd[2]+n/255
+			}
+			c.Warm(batch)
+			var err error
+			if out, err = c.Apply(cmd, out[:0]); err != nil {
+				t.Fatal(err)
+			}
+		})
+		if got >= 1 {
+			t.Errorf("%s: %v allocations", name, got)
+		}
+	}
+	c.sound()
+}
+
+// TestWarmChangesNothing calls Warm with valid and invalid commands of all
+// kinds.
+func TestWarmChangesNothing(t *testing.T) {
+	c := newTestShard(t)
+	id := c.reserve(1000)
+	before := c.image(c.Freeze())
+	var batch [][]byte
+	for kind := range 256 {
+		for _, length := range []int{1, 5, 16, 17, 40} {
+			cmd := bytes.Repeat([]byte{0xff}, length)
+			cmd[0] = byte(kind)
+			batch = append(batch, cmd)
+		}
+	}
+	batch = append(batch, nil, []byte{}, (&allocator.Confirm{ID: id}).AppendTo(nil), (&allocator.Cancel{ID: allocator.ReservationID{Shard: 0, Seq: 99}}).AppendTo(nil))
+	for len(batch) > 0 {
+		n := min(len(batch), records.WarmBatch+1)
+		c.Warm(batch[:n])
+		batch = batch[n:]
+	}
+	if !bytes.Equal(before, c.image(c.Freeze())) {
+		t.Error("the state changed")
+	}
+}

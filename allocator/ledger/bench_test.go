@@ -1,0 +1,373 @@
+package ledger
+
+// The costs of commands with ten million live reservations. All benchmarks share
+// one state and refill it where they use it up; -short makes it smaller. The
+// reservations have no buyer and no reference, whose bytes would be extra.
+//
+//	go test -bench . -run '^$' ./allocator/ledger
+
+import (
+	"bytes"
+	"encoding/binary"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"strconv"
+	"testing"
+	"time"
+
+	"stockade/allocator"
+	"stockade/allocator/internal/records"
+	"stockade/allocator/internal/store"
+)
+
+const (
+	benchLive      = 10_000_000
+	benchLiveShort = 100_000
+	// benchTTL is long, so that little expires while the state is filled.
+	benchTTL = 3600 * 1000
+	// benchRetention is short, so that finished records don't pile up.
+	benchRetention = 50
+	// perStamp is how many reservations are made at one stamp: a million a second.
+	perStamp = 1024
+)
+
+// benchState is a state full of live reservations, with the data to use them.
+type benchState struct {
+	s        *State
+	want     int              // live reservations
+	keys     uint64           // made so far
+	drawn    uint64           // position in the sequence that picks reservations
+	resident float64          // bytes of a live reservation
+	cmds     [perStamp][]byte // reserves
+	out      []byte
+}
+
+// sharedState is made by the first benchmark that needs it.
+var sharedState *benchState
+
+func stocked(b *testing.B) *benchState {
+	b.Helper()
+	if sharedState == nil {
+		sharedState = newBenchState(b)
+	}
+	sharedState.fill(b)
+	b.ReportAllocs()
+	b.ResetTimer()
+	return sharedState
+}
+
+func newBenchState(b *testing.B) *benchState {
+	b.Helper()
+	f := &benchState{want: benchLive}
+	if testing.Short() {
+		f.want = benchLiveShort
+	}
+	var err error
+	f.s, err = New(Config{Shards: 16, Shard: allocator.Anchor("demo", 16), Retention: benchRetention})
+	if err != nil {
+		b.Fatal(err)
+	}
+	f.stamp(b, 1_700_000_000_000)
+	f.do(b, (&allocator.PutSKU{SKU: "demo", HasOnHand: true, OnHand: allocator.MaxQuantity}).AppendTo(nil))
+	for i := range f.cmds {
+		f.cmds[i] = (&allocator.Reserve{Key: allocator.Key{1}, TTL: benchTTL, Lines: []allocator.Line{{SKU: "demo", Quantity: 1}}}).AppendTo(nil)
+	}
+	before := residentBytes(b)
+	f.fill(b)
+	f.resident = (residentBytes(b) - before) / float64(f.want)
+	return f
+}
+
+// residentBytes is the process's resident memory.
+func residentBytes(b *testing.B) float64 {
+	b.Helper()
+	runtime.GC()
+	debug.FreeOSMemory()
+	text, err := os.ReadFile("/proc/self/statm")
+	if err != nil {
+		b.Skip("no /proc/self/statm to read the resident memory from")
+	}
+	pages, err := strconv.ParseFloat(string(bytes.Fields(text)[1]), 64)
+	if err != nil {
+		b.Fatal(err)
+	}
+	return pages * float64(os.Getpagesize())
+}
+
+// fill makes reservations until there are as many as wanted.
+func (f *benchState) fill(b *testing.B) {
+	b.Helper()
+	for f.s.Stats().Live < f.want {
+		f.stamp(b, f.s.Now()+1)
+		f.sell(b, min(perStamp, f.want-f.s.Stats().Live))
+	}
+}
+
+func (f *benchState) sell(b *testing.B, n int) {
+	f.write(n)
+	f.apply(b, n)
+}
+
+// write makes the next n commands, at most perStamp.
+func (f *benchState) write(n int) {
+	for _, cmd := range f.cmds[:n] {
+		f.keys++
+		setKey(cmd, f.keys)
+	}
+}
+
+// apply applies the first n commands as the replicated log does: batches are
+// warmed, then applied one by one.
+func (f *benchState) apply(b *testing.B, n int) {
+	for cmds := f.cmds[:n]; len(cmds) > 0; {
+		batch := cmds[:min(len(cmds), records.WarmBatch)]
+		cmds = cmds[len(batch):]
+		f.s.Warm(batch)
+		for _, cmd := range batch {
+			f.do(b, cmd)
+		}
+	}
+}
+
+// setKey sets the n-th key, spread as evenly as a keyed hash.
+func setKey(cmd []byte, n uint64) []byte {
+	binary.LittleEndian.PutUint64(cmd[1:], store.Fold(n*store.HashSeed, store.HashFirst))
+	binary.LittleEndian.PutUint64(cmd[9:], store.Fold(n*store.HashSeed, store.HashSecond))
+	return cmd
+}
+
+func (f *benchState) stamp(b *testing.B, stamp allocator.Millis) {
+	if err := f.s.Begin(stamp); err != nil {
+		b.Fatal(err)
+	}
+}
+
+func (f *benchState) do(b *testing.B, cmd []byte) {
+	var err error
+	if f.out, err = f.s.Apply(cmd, f.out[:0]); err != nil {
+		b.Fatal(err)
+	}
+	if code := allocator.ResultCode(f.out); code != allocator.CodeOK {
+		b.Fatal(code)
+	}
+}
+
+// BenchmarkReserve and BenchmarkExpire run the same steady load: as many
+// reservations are made at each stamp as expire, and memory is reused.
+func BenchmarkReserve(b *testing.B) {
+	f := stocked(b)
+	reserve, _ := f.plateau(b)
+	b.ReportMetric(reserve, "ns/op")
+	b.ReportMetric(f.resident, "B/reservation")
+}
+
+func BenchmarkExpire(b *testing.B) {
+	f := stocked(b)
+	_, expire := f.plateau(b)
+	b.ReportMetric(expire, "ns/op")
+}
+
+// plateau makes b.N reservations while as many expire, and returns the time for
+// one of each in nanoseconds.
+func (f *benchState) plateau(b *testing.B) (reserve, expire float64) {
+	var selling, expiring time.Duration
+	if due, _ := f.s.NextDue(); due > f.s.Now()+1 {
+		f.stamp(b, due-1)
+	}
+	sold, expired := 0, f.s.records.EndedBy[allocator.StatusExpired]
+	b.ResetTimer()
+	for ; sold < b.N; sold += perStamp {
+		f.write(perStamp)
+		start := time.Now()
+		f.stamp(b, f.s.Now()+1)
+		middle := time.Now()
+		f.apply(b, perStamp)
+		selling += time.Since(middle)
+		expiring += middle.Sub(start)
+	}
+	expired = f.s.records.EndedBy[allocator.StatusExpired] - expired
+	return float64(selling) / float64(sold), float64(expiring) / float64(max(expired, 1))
+}
+
+// BenchmarkReserveGrowing uses only new memory.
+func BenchmarkReserveGrowing(b *testing.B) {
+	f := stocked(b)
+	for n := 0; b.Loop(); n++ {
+		if n%records.WarmBatch == 0 {
+			f.sell(b, records.WarmBatch)
+		}
+	}
+}
+
+// BenchmarkReserveAlone applies commands one by one, without Warm.
+func BenchmarkReserveAlone(b *testing.B) {
+	f := stocked(b)
+	for b.Loop() {
+		f.keys++
+		f.do(b, setKey(f.cmds[0], f.keys))
+	}
+}
+
+// BenchmarkReplay repeats recent keys in random order.
+func BenchmarkReplay(b *testing.B) {
+	f := stocked(b)
+	for n := uint64(0); b.Loop(); n++ {
+		f.do(b, setKey(f.cmds[0], f.keys-n*7919%(uint64(f.want)/2)))
+	}
+}
+
+func BenchmarkRefuse(b *testing.B) {
+	f := stocked(b)
+	cmd := (&allocator.Reserve{Key: allocator.Key{9}, Lines: []allocator.Line{{SKU: "demo", Quantity: allocator.MaxQuantity}}}).AppendTo(nil)
+	for b.Loop() {
+		f.out, _ = f.s.Apply(cmd, f.out[:0])
+	}
+	if allocator.ResultCode(f.out) != allocator.CodeInsufficientStock {
+		b.Fatal(allocator.ResultCode(f.out))
+	}
+}
+
+func BenchmarkConfirm(b *testing.B) {
+	benchmarkFinish(b, func(b []byte, id allocator.ReservationID) []byte { return (&allocator.Confirm{ID: id}).AppendTo(b) })
+}
+
+func BenchmarkCancel(b *testing.B) {
+	benchmarkFinish(b, func(b []byte, id allocator.ReservationID) []byte { return (&allocator.Cancel{ID: id}).AppendTo(b) })
+}
+
+// benchmarkFinish ends reservations in random order, in batches.
+func benchmarkFinish(b *testing.B, command func(b []byte, id allocator.ReservationID) []byte) {
+	f := stocked(b)
+	ids := f.someLive()
+	cmds := make([][]byte, records.WarmBatch)
+	b.ResetTimer()
+	for n := 0; b.Loop(); n++ {
+		if n%records.WarmBatch != 0 {
+			continue
+		}
+		if len(ids) < records.WarmBatch {
+			b.StopTimer()
+			f.fill(b)
+			ids = f.someLive()
+			b.StartTimer()
+		}
+		for i := range cmds {
+			cmds[i] = command(cmds[i][:0], ids[i])
+		}
+		ids = ids[records.WarmBatch:]
+		f.stamp(b, f.s.Now()) // each batch is an entry
+		f.s.Warm(cmds)
+		for _, cmd := range cmds {
+			f.do(b, cmd)
+		}
+	}
+}
+
+// someLive picks a tenth of the live reservations in random order.
+func (f *benchState) someLive() []allocator.ReservationID {
+	picked := make([]bool, f.s.records.Last()+1)
+	ids := make([]allocator.ReservationID, 0, f.want/10)
+	for len(ids) < cap(ids) {
+		f.drawn++
+		seq := f.s.records.Last() - store.Fold(f.drawn*store.HashSeed, store.HashSecond)%uint64(f.want)
+		h, ok := f.s.records.ByID(seq)
+		if !ok || picked[seq] {
+			continue
+		}
+		picked[seq] = true
+		if _, r := f.s.records.At(h); r.Status == allocator.StatusReserved {
+			ids = append(ids, allocator.ReservationID{Shard: f.s.cfg.Shard, Seq: seq})
+		}
+	}
+	return ids
+}
+
+func BenchmarkFreeze(b *testing.B) {
+	f := stocked(b)
+	var longest time.Duration
+	for b.Loop() {
+		start := time.Now()
+		f.s.Freeze()
+		longest = max(longest, time.Since(start))
+	}
+	b.ReportMetric(float64(longest.Microseconds()), "longest-µs")
+}
+
+// BenchmarkReserveAfterFreeze reserves while snapshots are taken: pages and
+// buckets are copied before they are written.
+func BenchmarkReserveAfterFreeze(b *testing.B) {
+	f := stocked(b)
+	for n := 0; b.Loop(); n++ {
+		if n%(1024*records.WarmBatch) == 0 {
+			b.StopTimer()
+			f.s.Freeze()
+			b.StartTimer()
+		}
+		if n%records.WarmBatch == 0 {
+			f.sell(b, records.WarmBatch)
+		}
+	}
+}
+
+func BenchmarkSnapshotWrite(b *testing.B) {
+	f := stocked(b)
+	for b.Loop() {
+		n, err := f.s.Freeze().WriteTo(discard{})
+		if err != nil {
+			b.Fatal(err)
+		}
+		b.SetBytes(n)
+	}
+}
+
+// BenchmarkReceipts has as many receipts, a third of them of carts with three SKUs, and a parcel of each that was told with a key.
+// It measures their memory, the pause for a snapshot, and how long a start reads it. It needs no more than -benchtime 1x.
+func BenchmarkReceipts(b *testing.B) {
+	want := benchLive
+	if testing.Short() {
+		want = benchLiveShort
+	}
+	f := &benchState{}
+	f.s, _ = New(Config{Shards: 1, Retention: benchRetention})
+	f.stamp(b, 1_700_000_000_000)
+	f.do(b, (&allocator.KeepReceipts{For: allocator.MaxReturnsFor}).AppendTo(nil))
+	f.do(b, (&allocator.BeginFacts{}).AppendTo(nil))
+	lines := []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 1}, {SKU: "c", Quantity: 1}}
+	for _, l := range lines {
+		f.do(b, (&allocator.PutSKU{SKU: l.SKU, HasOnHand: true, OnHand: allocator.MaxQuantity}).AppendTo(nil))
+	}
+	before := residentBytes(b)
+	for n := uint64(0); f.s.Stats().Receipts < want; n++ {
+		if n%perStamp == 0 {
+			f.stamp(b, f.s.Now()+1)
+		}
+		c := allocator.Reserve{Buyer: allocator.Buyer(setKey(make([]byte, 17), n)[1:]), BuyerID: "b", Lines: lines[:1+n%3/2*2]}
+		f.do(b, setKey(c.AppendTo(nil), 2*n+1))
+		id := allocator.ReservationID{Shard: 0, Seq: f.s.records.Last()}
+		f.do(b, (&allocator.Confirm{ID: id}).AppendTo(nil))
+		f.do(b, (&allocator.Ship{ID: id, Key: allocator.Key(setKey(make([]byte, 17), 2*n+2)[1:])}).AppendTo(nil))
+	}
+	resident := (residentBytes(b) - before) / float64(want)
+	var image bytes.Buffer
+	b.ResetTimer()
+	for b.Loop() {
+		start := time.Now()
+		view := f.s.Freeze()
+		b.ReportMetric(float64(time.Since(start).Microseconds()), "freeze-µs")
+		image.Reset()
+		if _, err := view.WriteTo(&image); err != nil {
+			b.Fatal(err)
+		}
+		start = time.Now()
+		if _, err := Restore(&image); err != nil {
+			b.Fatal(err)
+		}
+		b.ReportMetric(time.Since(start).Seconds(), "restore-s")
+	}
+	b.ReportMetric(resident, "B/receipt")
+}
+
+type discard struct{}
+
+func (discard) Write(p []byte) (int, error) { return len(p), nil }

@@ -1,0 +1,42 @@
+package ledger
+
+import (
+	"testing"
+
+	"stockade/allocator"
+)
+
+// TestSameNameAgainAndAgain: a SKU that is deleted and made anew all the time is found at once.
+func TestSameNameAgainAndAgain(t *testing.T) {
+	s, err := New(Config{Shards: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	do := func(c allocator.Command) {
+		out, err := s.Apply(c.AppendTo(nil), nil)
+		if err != nil || allocator.ResultCode(out) != allocator.CodeOK {
+			t.Fatalf("%T: %v, %v", c, allocator.ResultCode(out), err)
+		}
+	}
+	for i := range allocator.Millis(2000) {
+		if err := s.Begin(i + 1); err != nil {
+			t.Fatal(err)
+		}
+		do(&allocator.PutSKU{SKU: "drop", HasOnHand: true})
+		do(&allocator.SetPaused{SKU: "drop", Paused: true})
+		do(&allocator.DeleteSKU{SKU: "drop"})
+	}
+	do(&allocator.PutSKU{SKU: "drop", HasOnHand: true})
+	looks := 0
+	for p := s.stock.byName.Probe(hashSKU("drop")); ; looks++ {
+		if _, ok := p.Next(); !ok {
+			break
+		}
+	}
+	if looks != 1 {
+		t.Errorf("looks at %d buckets", looks)
+	}
+	if err := s.CheckInvariants(); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,166 @@
+package ledger_test
+
+import (
+	"bytes"
+	"errors"
+	"reflect"
+	"slices"
+	"testing"
+
+	"stockade/allocator"
+	"stockade/allocator/ledger"
+)
+
+// tables are what somebody keeps who only hears the events.
+type tables struct {
+	reservations map[allocator.ReservationID]allocator.Reservation
+	skus         map[allocator.SKU]allocator.SKUSummary
+	kinds        map[allocator.EventKind]int
+}
+
+func newTables() *tables {
+	return &tables{map[allocator.ReservationID]allocator.Reservation{}, map[allocator.SKU]allocator.SKUSummary{}, map[allocator.EventKind]int{}}
+}
+
+func (f *tables) hear(t *testing.T, events []byte) {
+	t.Helper()
+	for e, err := range allocator.DecodeEvents(events) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.kinds[e.Kind]++
+		switch {
+		case e.Kind == allocator.EventSKUDeleted:
+			delete(f.skus, e.SKU.SKU)
+		case e.Kind.OfSKU():
+			f.skus[e.SKU.SKU] = e.SKU
+		case e.Kind == allocator.EventBuyerErased:
+			for id, r := range f.reservations {
+				if r.BuyerID == e.Reservation.BuyerID {
+					r.BuyerID = ""
+					f.reservations[id] = r
+				}
+			}
+		case e.Kind != allocator.EventReturnedLate && e.Kind != allocator.EventShippedLate:
+			f.reservations[e.Reservation.ID] = e.Reservation
+		case e.Reservation.Created != 0 || len(e.Reservation.Lines) == 0:
+			t.Errorf("returned or shipped late: %+v", e.Reservation)
+		}
+	}
+}
+
+// TestEventsTellEverything: tables that are kept by the events alone equal the state at the end, and
+// replicas tell the same.
+func TestEventsTellEverything(t *testing.T) {
+	log := Record(t, 182, replayLength())
+	heard, now := newTables(), newTables()
+	state, again := newState(t), newState(t)
+	for i, b := range log {
+		for _, s := range []*ledger.State{state, again} {
+			begin(t, s, b.stamp)
+			for _, cmd := range b.cmds {
+				if _, err := s.Apply(cmd, nil); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		if !bytes.Equal(state.Events(), again.Events()) {
+			t.Fatalf("the replicas tell other events of batch %d", i)
+		}
+		heard.hear(t, state.Events())
+		if i%10 == 0 {
+			again = restored(t, again.Freeze())
+		}
+	}
+	for events := range state.Freeze().Events() {
+		now.hear(t, events)
+	}
+	if len(now.reservations) == 0 || len(now.skus) == 0 {
+		t.Fatal("the log leaves nothing")
+	}
+	for id, r := range now.reservations {
+		told := heard.reservations[id]
+		told.Shipped, r.Shipped = nil, nil // of all that was sold before a time only the SKU's event tells
+		if !reflect.DeepEqual(r, told) {
+			t.Errorf("heard %+v\n it is %+v", told, r)
+		}
+	}
+	if !reflect.DeepEqual(now.skus, heard.skus) {
+		t.Errorf("heard %+v\n it is %+v", heard.skus, now.skus)
+	}
+	elsewhere := []allocator.EventKind{
+		allocator.EventReservation, allocator.EventSKU, allocator.EventReturnedLate, allocator.EventShippedLate,
+		allocator.EventSKULow, allocator.EventSKUSoldOut, allocator.EventSKUBack,
+	}
+	for kind := allocator.EventReserved; kind <= allocator.EventBuyerErased; kind++ {
+		if heard.kinds[kind] == 0 && !slices.Contains(elsewhere, kind) {
+			t.Errorf("no event of kind %d in the log", kind)
+		}
+	}
+}
+
+func TestDecodeEventsRefusesDamage(t *testing.T) {
+	s := newState(t)
+	begin(t, s, 5000)
+	for _, b := range Record(t, 3, 10) {
+		begin(t, s, b.stamp)
+		for _, cmd := range b.cmds {
+			if _, err := s.Apply(cmd, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		events := bytes.Clone(s.Events())
+		if len(events) == 0 {
+			continue
+		}
+		var last error
+		for _, err := range allocator.DecodeEvents(events[:len(events)-1]) {
+			last = err
+		}
+		if !errors.Is(last, allocator.ErrEvent) {
+			t.Errorf("a byte is missing: %v", last)
+		}
+	}
+}
+
+func newState(t *testing.T) *ledger.State {
+	t.Helper()
+	s, err := ledger.New(replayConfig)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func restored(t *testing.T, v *ledger.View) *ledger.State {
+	t.Helper()
+	s, err := ledger.Restore(bytes.NewReader(image(t, v)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// TestEventOfALateReturn: the record is gone, so the event has what came back.
+func TestEventOfALateReturn(t *testing.T) {
+	s := shopOf(t, replayConfig)
+	do := s.ok
+	sku := allocator.SKU("mug")
+	for allocator.Anchor(sku, replayShards) != replayConfig.Shard {
+		sku += "s"
+	}
+	do(&allocator.PutSKU{SKU: sku, HasOnHand: true, OnHand: 1000})
+	lines := []allocator.Line{{SKU: sku, Quantity: 2}}
+	var sold allocator.ReservationID
+	for i := range 256 { // a page of records
+		sold = do(&allocator.Reserve{Key: allocator.Key{1, byte(i)}, Lines: lines}).Reservation.ID
+		do(&allocator.Confirm{ID: sold})
+	}
+	s.begin(s.Now() + replayConfig.Retention + 1)
+	do(&allocator.Return{Key: allocator.Key{2}, ID: sold, Lines: lines, Late: true})
+	for e, err := range allocator.DecodeEvents(s.Events()) {
+		if err != nil || e.Kind != allocator.EventReturnedLate || e.Reservation.ID != sold || !reflect.DeepEqual(e.Reservation.Lines, lines) {
+			t.Errorf("the event is %+v, %v", e, err)
+		}
+	}
+}

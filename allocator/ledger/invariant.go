@@ -1,0 +1,320 @@
+package ledger
+
+import (
+	"fmt"
+
+	"stockade/allocator"
+	"stockade/allocator/internal/records"
+)
+
+// CheckInvariants checks all redundant data: sums over records against buckets
+// and counters, indexes against their targets, queues against what is due. It
+// reads the whole state: about a second for ten million reservations. It fails
+// with ErrInvariant.
+func (s *data) CheckInvariants() error {
+	if err := s.records.Check(); err != nil {
+		return broken("%v", err)
+	}
+	sums := s.sumRecords()
+	for _, check := range [...]func() error{
+		s.checkBuckets,
+		s.checkOutboxes,
+		func() error { return s.checkHolds(&sums) },
+		func() error { return s.checkPurchases(&sums) },
+		func() error { return s.checkBacklogs(&sums) },
+		s.checkLists,
+		s.checkLoans,
+	} {
+		if err := check(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// recordSums are sums over the records and receipts in memory.
+type recordSums struct {
+	stock     *stock
+	reserved  []allocator.Quantity // by bucket
+	committed []allocator.Quantity // by bucket
+	away      []allocator.Quantity // by bucket: sold, and shipped
+	ahead     []allocator.Quantity // by bucket: the part of committed that is of pre-orders
+	lacking   []allocator.Quantity // by bucket: held or sold, and not come
+	purchased []allocator.Quantity // by counter
+	odd       bool                 // more was shipped of a line than sold
+}
+
+func (s *data) sumRecords() recordSums {
+	sums := recordSums{
+		stock:     &s.stock,
+		reserved:  make([]allocator.Quantity, s.stock.buckets.Len()),
+		committed: make([]allocator.Quantity, s.stock.buckets.Len()),
+		away:      make([]allocator.Quantity, s.stock.buckets.Len()),
+		ahead:     make([]allocator.Quantity, s.stock.buckets.Len()),
+		lacking:   make([]allocator.Quantity, s.stock.buckets.Len()),
+		purchased: make([]allocator.Quantity, s.purchases.entries.Len()),
+	}
+	for _, p := range s.records.All() {
+		for i := range p.Count {
+			if p.Records[i].Kind == allocator.KindReserve {
+				sums.add(p, i)
+			}
+		}
+	}
+	sums.addReceipts(&s.records.Receipts)
+	return sums
+}
+
+func broken(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrInvariant, fmt.Sprintf(format, args...))
+}
+
+// checkBuckets checks every bucket, its name, its flows, and the totals.
+func (s *data) checkBuckets() error {
+	var accounts [accountCount]allocator.Quantity
+	flows := 0
+	for no := range uint32(s.stock.buckets.Len()) {
+		b := s.stock.at(no)
+		if err := b.check(); err != nil {
+			return err
+		}
+		if found, ok := s.stock.findBorn(b.sku(), b.policy.Born); !ok || found != no {
+			return broken("the name %s of bucket %d leads to %d, %v", b.sku(), no, found, ok)
+		}
+		if b.anchor != (allocator.Anchor(b.sku(), s.cfg.InUse) == s.cfg.Shard) {
+			return broken("bucket of %s: anchor is %v", b.sku(), b.anchor)
+		}
+		if b.short < 0 || !b.anchor && (b.short > b.accounts[accountAvailable] || b.counted|b.elsewhere != 0) {
+			return broken("bucket of %s: short of %d, counted %d, %d gone elsewhere, anchor %v", b.sku(), b.short, b.counted, b.elsewhere, b.anchor)
+		}
+		n, err := s.checkFlows(no, b)
+		if err != nil {
+			return err
+		}
+		flows += n
+		for i, q := range b.accounts {
+			accounts[i] += q
+		}
+	}
+	if accounts != s.stock.accounts || flows != s.stock.flows.Len() || s.stock.byName.Len() != s.stock.buckets.Len() {
+		return broken("totals %v of %v, flows %d of %d, names %d of %d", s.stock.accounts, accounts,
+			flows, s.stock.flows.Len(), s.stock.byName.Len(), s.stock.buckets.Len())
+	}
+	return nil
+}
+
+// checkFlows checks that a bucket's flows are in order and add up.
+func (s *data) checkFlows(no uint32, b *bucket) (n int, err error) {
+	var sent, acked, received allocator.Quantity
+	peer := -1
+	for next := b.flows; next != 0; n++ {
+		f := s.stock.flows.At(next - 1)
+		if f.bucket != no || int(f.peer) <= peer || int(f.peer) >= s.cfg.Shards || min(f.sent-f.acked, f.acked, f.received) < 0 {
+			return n, broken("bucket of %s: flow with %d after %d: %+v", b.sku(), f.peer, peer, *f)
+		}
+		peer, next = int(f.peer), f.next
+		sent, acked, received = sent+f.sent, acked+f.acked, received+f.received
+	}
+	if sent != b.sent || sent-acked != b.inTransit || received != b.received {
+		return n, broken("bucket of %s: flows sum to %d sent, %d of them acknowledged, %d received, not %d, %d, %d",
+			b.sku(), sent, acked, received, b.sent, b.sent-b.inTransit, b.received)
+	}
+	return n, nil
+}
+
+// checkOutboxes adds up what is in transit.
+func (s *data) checkOutboxes() error {
+	transit := make([]allocator.Quantity, s.stock.buckets.Len())
+	total := allocator.Quantity(0)
+	for to := range s.outboxes {
+		box := &s.outboxes[to]
+		if box.acked > box.sent || allocator.ShardID(to) == s.cfg.Shard && box.sent+s.received[to] != 0 {
+			return broken("outbox to %d: sent %d, acknowledged %d", to, box.sent, box.acked)
+		}
+		for seq := box.acked + 1; seq <= box.sent; seq++ {
+			l := box.at(seq)
+			transit[l.bucket] += l.units()
+			total += l.units()
+		}
+	}
+	for no, q := range transit {
+		if b := s.stock.at(uint32(no)); b.inTransit != q {
+			return broken("bucket of %s: %d in transit, outboxes hold %d", b.sku(), b.inTransit, q)
+		}
+	}
+	if total != s.stock.transit {
+		return broken("%d in transit, outboxes hold %d", s.stock.transit, total)
+	}
+	return nil
+}
+
+// addReceipts adds what the receipts say was sold.
+func (sums *recordSums) addReceipts(t *records.Receipts) {
+	for _, p := range t.Pages {
+		for i := range p.Receipts {
+			r := &p.Receipts[i]
+			for j, l := range p.LinesOf(r) {
+				sums.sell(l.Bucket, l.Units, p.EndedAt(r), p.Moves.Of(r.Place, j))
+			}
+		}
+	}
+}
+
+// sell adds a sold line.
+func (sums *recordSums) sell(bucket, units uint32, sold allocator.Millis, m records.Move) {
+	away := sums.stock.away(bucket, units, sold, m)
+	if m.Waits() {
+		sums.ahead[bucket] += allocator.Quantity(units) - away
+		sums.odd = sums.odd || allocator.Quantity(m.Backordered) > allocator.Quantity(units)-away || sums.stock.at(bucket).backlog == 0
+	}
+	sums.lacking[bucket] += allocator.Quantity(m.Backordered)
+	sums.committed[bucket] += allocator.Quantity(units) - away
+	sums.away[bucket] += away
+	sums.odd = sums.odd || away > allocator.Quantity(units) || away < 0
+}
+
+func (sums *recordSums) add(p *records.Page, at int) {
+	r := &p.Records[at]
+	for i := range int(r.Lines) {
+		l := p.Line(r, i)
+		switch r.Status {
+		case allocator.StatusReserved:
+			sums.reserved[l.Bucket] += allocator.Quantity(l.Units)
+			sums.lacking[l.Bucket] += allocator.Quantity(p.Moves.Of(uint8(at), i).Backordered)
+		case allocator.StatusConfirmed:
+			sums.sell(l.Bucket, l.Units, r.Ended, p.Moves.Of(uint8(at), i))
+		}
+		if l.Purchase != 0 {
+			sums.purchased[l.Purchase-1] += allocator.Quantity(l.Units)
+		}
+	}
+}
+
+// checkHolds compares the buckets with the records.
+func (s *data) checkHolds(sums *recordSums) error {
+	if sums.odd {
+		return broken("more was shipped of a reservation than it has sold")
+	}
+	for no := range sums.reserved {
+		b := s.stock.at(uint32(no))
+		if b.accounts[accountReserved] != sums.reserved[no]+allocator.Quantity(b.kept) || b.forgotten < 0 ||
+			b.accounts[accountCommitted] != sums.committed[no]+b.forgotten || b.gone < sums.away[no]+b.forgottenAway {
+			return broken("bucket of %s: reserved %d, committed %d, %d of them forgotten, gone %d, %d of them forgotten; the records say %d, %d, %d",
+				b.sku(), b.accounts[accountReserved], b.accounts[accountCommitted], b.forgotten, b.gone, b.forgottenAway,
+				sums.reserved[no], sums.committed[no], sums.away[no])
+		}
+	}
+	return nil
+}
+
+// checkPurchases compares the buyers' counters with the records.
+func (s *data) checkPurchases(sums *recordSums) error {
+	used, reset := 0, 0
+	buyers := s.purchases.countBuyers()
+	if s.purchases.buyers != nil && len(buyers) != len(s.purchases.buyers) {
+		return broken("%d buyers have units, not %d", len(buyers), len(s.purchases.buyers))
+	}
+	for no := range sums.purchased {
+		e := s.purchases.entries.At(uint32(no))
+		if s.purchases.buyers != nil && buyers[e.buyer] != s.purchases.buyers[e.buyer] {
+			return broken("a buyer has units of %d SKUs, not %d", buyers[e.buyer], s.purchases.buyers[e.buyer])
+		}
+		if e.forgotten < 0 || e.units != sums.purchased[no]+e.forgotten {
+			return broken("counter %d stands at %d, %d of them forgotten; the records say %d",
+				no, e.units, e.forgotten, sums.purchased[no])
+		}
+		if e.units == 0 {
+			continue
+		}
+		if e.buyer == (allocator.Buyer{}) {
+			reset++
+			continue
+		}
+		used++
+		if found := s.purchases.find(&e.buyer, e.bucket); found != uint32(no)+1 {
+			return broken("counter %d is looked for in %d", no, found)
+		}
+	}
+	free := 0
+	for next := s.purchases.free; next != 0 && free <= len(sums.purchased); free++ {
+		next = s.purchases.entries.At(next - 1).next
+	}
+	if used != s.purchases.byPair.Len() || used+reset+free != len(sums.purchased) {
+		return broken("%d counters in use, %d found by their buyers, %d reset, %d free, %d in all",
+			used, s.purchases.byPair.Len(), reset, free, len(sums.purchased))
+	}
+	return nil
+}
+
+// checkBacklogs compares what is kept of pre-orders with the records. A shard that sells alone has all that were promised.
+func (s *data) checkBacklogs(sums *recordSums) error {
+	backlogs := 0
+	for no := range uint32(s.stock.buckets.Len()) {
+		b := s.stock.at(no)
+		if alone := s.facts != 0 && b.anchor && b.flows == 0 && !b.policy.Deleted; alone && b.promised != sums.lacking[no] {
+			return broken("bucket of %s: %d promised, the records lack %d", b.sku(), b.promised, sums.lacking[no])
+		}
+		if b.backlog == 0 {
+			continue
+		}
+		if backlogs++; int(b.backlog) > s.stock.backlogs.Len() {
+			return broken("bucket of %s: no backlog %d", b.sku(), b.backlog)
+		}
+		if l := s.stock.backlogs.At(b.backlog - 1); l.bucket != no || l.house != sums.ahead[no] {
+			return broken("bucket of %s: backlog of bucket %d with %d units; the records say %d", b.sku(), l.bucket, l.house, sums.ahead[no])
+		}
+	}
+	if backlogs != s.stock.backlogs.Len() {
+		return broken("%d backlogs of %d", backlogs, s.stock.backlogs.Len())
+	}
+	return nil
+}
+
+// checkLists checks that whoever waits is counted, and has a place on the SKU's list if that is here.
+func (s *data) checkLists() error {
+	waiting, total := make([]uint32, s.stock.buckets.Len()), 0
+	listed := make(map[ticket]bool)
+	for at, l := range s.waits.lists {
+		if len(l.tickets) == 0 || at > 0 && s.waits.lists[at-1].bucket >= l.bucket || !s.stock.at(l.bucket).listed {
+			return broken("bad waiting list %d of bucket %d", at, l.bucket)
+		}
+		for _, t := range l.tickets {
+			if t.units < l.least || t.home == s.cfg.Shard && listed[t.ticket] {
+				return broken("bucket %d: bad place on the waiting list: %+v, least %d", l.bucket, t, l.least)
+			}
+			listed[t.ticket] = t.home == s.cfg.Shard
+		}
+	}
+	for _, p := range s.records.All() {
+		for i := range p.Count {
+			r := &p.Records[i]
+			if r.Status != allocator.StatusWaiting {
+				continue
+			}
+			total++
+			waiting[r.First.Bucket]++
+			if t := (ticket{p.Seq(i), r.First.Units, s.cfg.Shard}); s.stock.at(r.First.Bucket).anchor && !listed[t] {
+				return broken("reservation %d waits, and is not on the list", t.seq)
+			}
+		}
+	}
+	for no, n := range waiting {
+		if b := s.stock.at(uint32(no)); b.waiting != n {
+			return broken("%d wait for %s, not %d", n, b.sku(), b.waiting)
+		}
+	}
+	if total != s.stock.waiting {
+		return broken("%d wait, not %d", total, s.stock.waiting)
+	}
+	return nil
+}
+
+// checkLoans checks what SKUs are to give back to others.
+func (s *data) checkLoans() error {
+	for i, l := range s.loans {
+		if b := s.stock.at(l.bucket); !b.anchor || b.policy.Deleted || l.units <= 0 || s.loans.find(l.bucket, l.home, l.at) != i {
+			return broken("bucket of %s: bad loan %+v", b.sku(), l)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,632 @@
+package ledger_test
+
+// The actions of a random program (see model_program_test.go): commands of users
+// and administrators, the network between the shards, restarts and old views.
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"pgregory.net/rapid"
+
+	"stockade/allocator"
+	"stockade/allocator/ledger"
+)
+
+// pick draws 0..n-1, low numbers a little more often, so rare choices come last.
+func (w *world) pick(n int, label string) int { return rapid.IntRange(0, n-1).Draw(w.T, label) }
+
+// drawSKU rarely draws the last one, which does not exist at first.
+func (w *world) drawSKU() allocator.SKU {
+	return worldSKUs[min(w.pick(16, "sku")*4/15, len(worldSKUs)-1)]
+}
+
+func (w *world) drawSpan(label string) allocator.Millis {
+	return rapid.SampledFrom([]allocator.Millis{1, 5, 20, 100, 300}).Draw(w.T, label)
+}
+
+func (w *world) anchor(sku allocator.SKU) int { return int(allocator.Anchor(sku, len(w.shards))) }
+
+// at is the shard of an id; ids of unknown shards go to shard 0.
+func (w *world) at(id allocator.ReservationID) int { return int(id.Shard) % len(w.shards) }
+
+func (w *world) newKey() allocator.Key {
+	w.keys++
+	var k allocator.Key
+	binary.LittleEndian.PutUint32(k[:], w.keys)
+	return k
+}
+
+// drawID draws a recent reservation, preferably in one of the given states.
+func (w *world) drawID(prefer ...allocator.Status) allocator.ReservationID {
+	if len(w.ids) == 0 || w.pick(30, "madeUp") == 29 {
+		return allocator.ReservationID{Shard: allocator.ShardID(w.pick(2, "idShard")), Seq: uint64(1 + w.pick(5000, "idSeq"))}
+	}
+	var likely []allocator.ReservationID
+	for _, id := range slices.Backward(w.ids) {
+		h := w.shards[w.at(id)].model.hold(id)
+		if len(likely) < 6 && h != nil && slices.Contains(prefer, h.Status) {
+			likely = append(likely, id)
+		}
+	}
+	if len(likely) == 0 || w.pick(5, "unlikely") == 4 {
+		likely = w.ids[max(0, len(w.ids)-12):]
+	}
+	if old := w.oldSales(); len(old) > 0 && w.pick(6, "old") == 5 {
+		likely = old
+	}
+	return likely[w.pick(len(likely), "id")]
+}
+
+func (w *world) drawLines(atMost int, qty allocator.Quantity) []allocator.Line {
+	var lines []allocator.Line
+	for i, sku := range worldSKUs {
+		often := 3 + i/4*9 // but the last one seldom
+		if len(lines) < atMost && w.pick(often, "inCart") == often-1 {
+			lines = append(lines, allocator.Line{SKU: sku, Quantity: allocator.Quantity(rapid.Int64Range(1, int64(qty)).Draw(w.T, "quantity"))})
+		}
+	}
+	return lines
+}
+
+func (w *world) reserve() {
+	shard := w.pick(len(w.shards), "shard")
+	c := &allocator.Reserve{Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body"))}
+	c.Lines = w.drawLines(3, 8)
+	if len(c.Lines) == 0 {
+		c.Lines = []allocator.Line{{SKU: w.drawSKU(), Quantity: 1}}
+	}
+	if w.pick(2, "ownTTL") > 0 {
+		c.TTL = w.drawSpan("ttl")
+	}
+	if who := w.pick(3, "buyer"); who > 0 {
+		c.Buyer, c.BuyerID = allocator.Buyer{byte(who)}, string([]byte{'b', byte('0' + who)})
+	}
+	if w.pick(3, "reference") > 0 {
+		c.Reference = "order-" + string(c.Lines[0].SKU)
+	}
+	if w.pick(4, "keyTells") == 3 {
+		c.KeyTime = w.drawKeyTime(shard)
+	}
+	c.Token = len(c.Lines) == 1 && w.pick(4, "token") > 0
+	if c.Choice = w.pick(4, "choice") == 3; c.Choice {
+		c.InStock = uint32(w.pick(4, "inStock"))
+	}
+	w.keyed = append(w.keyed, c)
+	w.do(shard, c)
+}
+
+// wait puts a buyer on a waiting list.
+func (w *world) wait() {
+	shard, who := w.pick(len(w.shards), "shard"), 1+w.pick(2, "buyer")
+	c := &allocator.Wait{
+		Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body")), TTL: w.drawSpan("ttl"), Token: w.pick(4, "token") > 0,
+		Buyer: allocator.Buyer{byte(who)}, BuyerID: string([]byte{'b', byte('0' + who)}),
+		Lines: []allocator.Line{{SKU: w.drawSKU(), Quantity: allocator.Quantity(1 + w.pick(4, "quantity"))}},
+	}
+	if m := w.shards[shard].model; m.facts != 0 && w.pick(3, "inLine") == 2 {
+		c.Behind = m.now + w.drawSpan("behind")
+	}
+	w.keyed = append(w.keyed, c)
+	w.do(shard, c)
+}
+
+func (w *world) turn() {
+	id := w.drawID(allocator.StatusWaiting)
+	w.do(w.at(id), &allocator.Turn{ID: id})
+}
+
+// preorder takes all or most of what a shard has of a SKU, so that some is not there, and mostly buys it.
+func (w *world) preorder() {
+	shard, sku := w.pick(len(w.shards), "shard"), w.drawSKU()
+	b := w.shards[shard].model.buckets[sku]
+	if b == nil || b.Available == 0 {
+		return
+	}
+	qty := min(b.Available, max(0, b.Available-b.Short)+allocator.Quantity(1+w.pick(4, "ahead")))
+	r := w.do(shard, &allocator.Reserve{Key: w.newKey(), Lines: []allocator.Line{{SKU: sku, Quantity: qty}}})
+	if r.Code == allocator.CodeOK && w.pick(4, "buys") > 0 {
+		w.do(shard, &allocator.Confirm{ID: r.Reservation.ID})
+	}
+}
+
+func (w *world) drawKeyTime(shard int) allocator.Millis {
+	age := rapid.SampledFrom([]allocator.Millis{0, -50, retention - 1, retention, retention + 1, 3 * retention}).Draw(w.T, "keyAge")
+	return max(1, w.shards[shard].model.now-age)
+}
+
+// linesOf draws a part of a reservation, sometimes too many units or another
+// SKU.
+func (w *world) linesOf(id allocator.ReservationID) []allocator.Line {
+	h := w.shards[w.at(id)].model.hold(id)
+	if h == nil || w.pick(2, "part") == 0 {
+		return nil
+	}
+	var lines []allocator.Line
+	for _, l := range h.Lines {
+		qty := l.Quantity - allocator.Quantity(w.pick(4, "less")) + allocator.Quantity(w.pick(8, "more")/7)
+		if qty > 0 && w.pick(4, "leaveOut") < 3 {
+			lines = append(lines, allocator.Line{SKU: l.SKU, Quantity: qty})
+		}
+	}
+	if w.pick(12, "stranger") == 11 {
+		lines = append(lines, allocator.Line{SKU: "zebra", Quantity: 1})
+	}
+	return lines
+}
+
+func (w *world) cancel() {
+	id := w.drawID(allocator.StatusReserved, allocator.StatusWaiting)
+	w.do(w.at(id), &allocator.Cancel{ID: id})
+}
+
+func (w *world) confirm() {
+	id := w.drawID(allocator.StatusReserved, allocator.StatusExpired)
+	if w.pick(4, "again") == 3 {
+		id = w.drawID(allocator.StatusConfirmed)
+	}
+	c := &allocator.Confirm{ID: id, Lines: w.linesOf(id), Left: w.drawLeft(w.drawSKU())}
+	if h := w.shards[w.at(id)].model.hold(id); h != nil && w.pick(4, "ifMatch") == 3 {
+		c.IfMatch = max(1, h.Revision) + uint64(w.pick(3, "stale")/2)
+	}
+	w.do(w.at(id), c)
+}
+
+func (w *world) extend() {
+	id := w.drawID(allocator.StatusReserved)
+	w.do(w.at(id), &allocator.Extend{ID: id, TTL: w.drawSpan("ttl")})
+}
+
+// change gives a reservation another cart, and sometimes more.
+func (w *world) change() {
+	id := w.drawID(allocator.StatusReserved)
+	c := &allocator.Change{Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body")), ID: id, Left: w.drawLeft(w.drawSKU())}
+	if w.pick(4, "lines") > 0 {
+		c.Lines = w.drawLines(4, 9)
+		if c.Choice = w.pick(4, "choice") == 3; c.Choice && len(c.Lines) > 0 {
+			c.InStock = uint32(w.pick(4, "inStock"))
+		}
+	}
+	if w.pick(4, "ownTTL") == 3 {
+		c.TTL = w.drawSpan("ttl")
+	}
+	if who := w.pick(6, "buyer"); who > 3 {
+		c.Buyer, c.BuyerID = allocator.Buyer{byte(who - 3)}, string([]byte{'b', byte('0' + who - 3)})
+	}
+	if c.HasReference = w.pick(4, "reference") == 3; c.HasReference {
+		c.Reference = rapid.SampledFrom([]string{"", "order-2"}).Draw(w.T, "text")
+	}
+	if h := w.shards[w.at(id)].model.hold(id); h != nil && w.pick(4, "ifMatch") == 3 {
+		c.IfMatch = max(1, h.Revision) + uint64(w.pick(2, "stale"))
+	}
+	if w.pick(6, "keyTells") == 5 {
+		c.KeyTime = w.drawKeyTime(w.at(id))
+	}
+	w.keyed = append(w.keyed, c)
+	w.do(w.at(id), c)
+}
+
+func (w *world) giveBack() {
+	id := w.drawID(allocator.StatusConfirmed)
+	c := &allocator.Return{Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body")), ID: id, Lines: w.linesOf(id)}
+	if w.pick(2, "late") > 0 {
+		c.Late = true
+		w.drawReturn(c)
+	}
+	w.keyed = append(w.keyed, c)
+	w.do(w.at(id), c)
+}
+
+// drawReturn says more of which units come back, and what for.
+func (w *world) drawReturn(c *allocator.Return) {
+	c.From = allocator.ReturnFrom(w.pick(3, "from"))
+	c.WriteOff = w.pick(3, "writeOff") == 2
+	c.At = w.drawAt(w.at(c.ID))
+}
+
+// ship ships a reservation, or a part of it.
+func (w *world) ship() {
+	if len(w.ids) == 0 {
+		return
+	}
+	id := w.drawID(allocator.StatusConfirmed)
+	if w.pick(3, "old") == 2 {
+		id = w.ids[w.pick(len(w.ids), "id")]
+	}
+	c := &allocator.Ship{ID: id, Lines: w.linesOf(id), At: w.drawAt(w.at(id))}
+	if len(c.Lines) > 0 || w.pick(4, "keyed") == 3 {
+		c.Key = w.newKey()
+		w.keyed = append(w.keyed, c)
+	}
+	if w.pick(6, "keyTells") == 5 {
+		c.KeyTime = w.drawKeyTime(w.at(id))
+	}
+	w.do(w.at(id), c)
+}
+
+// shipSold says that what was sold has left: everything so far, or what was sold before a reservation with a record.
+func (w *world) shipSold() {
+	shard, sku := w.pick(len(w.shards), "shard"), w.drawSKU()
+	m := w.shards[shard].model
+	before := m.now + allocator.Millis(w.pick(2, "future"))
+	if len(m.holds) > 0 && len(m.receipts) == 0 && m.soldOnce[sku] == m.awayOnce[sku] && w.pick(2, "some") > 0 {
+		before = m.holds[w.pick(len(m.holds), "hold")].Ended
+	}
+	for _, h := range m.receipts {
+		if max(h.Ended, h.shippedAt, h.ready)+1000 > m.now {
+			return
+		}
+	}
+	w.do(shard, &allocator.ShipSold{SKU: sku, Before: before, At: w.drawAt(shard)})
+}
+
+// returnLate returns units of an old reservation, whose record may be gone.
+func (w *world) returnLate() {
+	if len(w.ids) == 0 {
+		return
+	}
+	id := w.ids[w.pick(len(w.ids), "id")]
+	c := &allocator.Return{Key: w.newKey(), ID: id, Late: true, Lines: w.drawLines(2, 4), Unkeyed: w.pick(4, "unkeyed") == 3}
+	if h := w.shards[w.at(id)].model.receipts[id]; h != nil && w.pick(2, "ofReceipt") > 0 {
+		c.Lines = h.Lines[:w.pick(len(h.Lines), "lines")] // none: everything that is left
+		c.Lines = slices.DeleteFunc(slices.Clone(c.Lines), func(l allocator.Line) bool { return l.Quantity == 0 })
+	}
+	if who := w.pick(3, "buyer"); who > 0 {
+		c.Buyer = allocator.Buyer{byte(who)}
+	}
+	if w.pick(4, "keyTells") == 3 {
+		c.KeyTime = w.drawKeyTime(w.at(id))
+	}
+	w.drawReturn(c)
+	w.keyed = append(w.keyed, c)
+	w.do(w.at(id), c)
+}
+
+// keepReceipts begins to keep receipts, or changes how long units can be returned.
+func (w *world) keepReceipts() {
+	span := rapid.SampledFrom([]allocator.Millis{60_000, 3000, 1}).Draw(w.T, "returnsFor")
+	w.do(w.pick(len(w.shards), "shard"), &allocator.KeepReceipts{For: span})
+}
+
+func (w *world) countBuyer() {
+	c := &allocator.CountBuyer{SKU: w.drawSKU(), Buyer: allocator.Buyer{byte(1 + w.pick(2, "buyer"))}, Reset: w.pick(3, "reset") == 2}
+	w.do(w.pick(len(w.shards), "shard"), c)
+}
+
+func (w *world) eraseBuyer() {
+	who := byte(1 + w.pick(2, "buyer"))
+	w.do(w.pick(len(w.shards), "shard"), &allocator.EraseBuyer{Buyer: allocator.Buyer{who}, BuyerID: string([]byte{'b', '0' + who})})
+}
+
+// repeat sends an old keyed command again, perhaps with another body.
+func (w *world) repeat() {
+	young := min(len(w.keyed), 12)
+	if w.pick(3, "anyAge") == 2 {
+		young = len(w.keyed)
+	}
+	w.repeatOne(young)
+}
+
+// repeatOne repeats one of the last keyed commands.
+func (w *world) repeatOne(last int) {
+	if last == 0 {
+		return
+	}
+	cmd := w.keyed[len(w.keyed)-1-w.pick(last, "which")]
+	other := w.pick(4, "otherBody") / 3
+	switch c := cmd.(type) {
+	case *allocator.Reserve:
+		again := *c
+		again.Body += allocator.Fingerprint(other)
+		w.do(w.pick(len(w.shards), "shard"), &again)
+	case *allocator.Wait:
+		again := *c
+		again.Body += allocator.Fingerprint(other)
+		w.do(w.pick(len(w.shards), "shard"), &again)
+	case *allocator.Change:
+		again := *c
+		again.Body += allocator.Fingerprint(other)
+		w.do(w.at(c.ID), &again)
+	case *allocator.Return:
+		again := *c
+		again.Body += allocator.Fingerprint(other)
+		w.do(w.at(c.ID), &again)
+	case *allocator.Ship:
+		again := *c
+		again.Body += allocator.Fingerprint(other)
+		w.do(w.at(c.ID), &again)
+	case *allocator.PutSKU:
+		again := *c
+		again.Body += allocator.Fingerprint(other)
+		w.do(w.anchor(c.SKU), &again)
+	case *allocator.Restock:
+		again := *c
+		again.Body += allocator.Fingerprint(other)
+		w.do(w.anchor(c.SKU), &again)
+	case *allocator.Count:
+		again := *c
+		again.Body += allocator.Fingerprint(other)
+		w.do(w.anchor(c.SKU), &again)
+	case *allocator.MoveStock:
+		again := *c
+		again.Body += allocator.Fingerprint(other)
+		w.do(w.anchor(c.SKU), &again)
+	case *allocator.Adjust:
+		again := *c
+		again.Body += allocator.Fingerprint(other)
+		w.do(w.anchor(c.SKU), &again)
+	}
+}
+
+func (w *world) advance() {
+	shard := w.pick(len(w.shards), "shard")
+	by := rapid.SampledFrom([]allocator.Millis{1, 0, 4, 30, 120, -7}).Draw(w.T, "by")
+	w.begin(shard, w.shards[shard].model.now+by)
+}
+
+// leap advances every shard beyond the retention, so that whole pages are
+// dropped.
+func (w *world) leap() {
+	days := allocator.Millis(w.pick(12, "days")/11) * threeDays / 2
+	for i, m := range w.shards {
+		w.begin(i, m.model.now+retention+1+days)
+		w.begin(i, m.model.now+1)
+	}
+}
+
+// stockUp creates all SKUs except the last, on most shards.
+func (w *world) stockUp() {
+	for _, sku := range worldSKUs[:len(worldSKUs)-1] {
+		c := w.drawPut(sku, true)
+		c.Policy.SafetyStock = min(c.Policy.SafetyStock, c.OnHand)
+		from := w.anchor(sku)
+		if r := w.do(from, c); r.Code != allocator.CodeOK {
+			continue
+		}
+		for to := range w.shards {
+			if to != from && w.pick(4, "spread") > 0 {
+				w.do(from, &allocator.TransferOut{SKU: sku, To: allocator.ShardID(to), Quantity: c.OnHand / 4, Open: true})
+			}
+		}
+	}
+	for from, m := range w.shards {
+		for _, to := range m.real.Destinations() {
+			w.drainBox(from, to)
+		}
+	}
+}
+
+func (w *world) drawPut(sku allocator.SKU, create bool) *allocator.PutSKU {
+	c := &allocator.PutSKU{Key: w.newKey(), SKU: sku, HasOnHand: create}
+	if w.pick(4, "noKey") == 3 {
+		c.Key = allocator.Key{}
+	}
+	m := w.shards[w.anchor(sku)].model
+	c.Policy = w.drawPolicy(m.now)
+	if create {
+		c.OnHand = allocator.Quantity(rapid.SampledFrom([]int{60, 400, 10, 1}).Draw(w.T, "onHand"))
+		c.Paused = w.pick(16, "beginsPaused") == 15
+	}
+	if b := m.buckets[sku]; w.pick(12, "composed") == 11 || b != nil && b.Policy.Composed && w.pick(4, "still") > 0 {
+		c.Policy.Composed, c.Policy.SafetyStock, c.Policy.BackorderLimit, c.OnHand = true, 0, 0, 0
+	}
+	if w.pick(2, "metadata") > 0 {
+		c.Metadata = []byte(`{"colour":"red"}`)
+	}
+	return c
+}
+
+func (w *world) drawPolicy(now allocator.Millis) allocator.Policy {
+	p := allocator.Policy{
+		Version:           uint64(w.pick(3, "ignored")),
+		SafetyStock:       allocator.Quantity(rapid.SampledFrom([]int{0, 0, 1, 7}).Draw(w.T, "safety")),
+		MaxPerReservation: allocator.Quantity(rapid.SampledFrom([]int{0, 0, 0, 7, 4}).Draw(w.T, "maxPerReservation")),
+		MaxPerBuyer:       allocator.Quantity(rapid.SampledFrom([]int{0, 12, 6}).Draw(w.T, "maxPerBuyer")),
+		DefaultTTL:        w.drawSpan("defaultTTL"),
+		LateConfirm:       allocator.LateConfirm(w.pick(4, "late") / 3),
+		Watch:             w.pick(2, "watch") > 0,
+		RequireToken:      w.pick(6, "requireToken") == 5,
+		BuyerRequired:     w.pick(6, "buyerRequired") == 5,
+		Paused:            w.pick(2, "paused") > 0,
+		LowAt:             allocator.Quantity(rapid.SampledFrom([]int{0, 0, 5}).Draw(w.T, "lowAt")),
+		BackorderLimit:    allocator.Quantity(rapid.SampledFrom([]int{0, 0, 3, 12}).Draw(w.T, "backorderLimit")),
+	}
+	p.MaxTTL = max(p.DefaultTTL, w.drawSpan("maxTTL"))
+	switch w.pick(12, "window") {
+	case 4:
+		p.SaleStarts = now + w.drawSpan("starts")
+	case 5:
+		p.SaleEnds = now + w.drawSpan("ends")
+	case 11:
+		p.ExpectedAt = now + 1
+	}
+	return p
+}
+
+func (w *world) put() {
+	sku := w.drawSKU()
+	c := w.drawPut(sku, w.pick(3, "create") == 0)
+	c.IfNoneMatch = w.pick(6, "ifNoneMatch") == 5
+	if !c.IfNoneMatch && w.pick(3, "ifMatch") == 2 {
+		c.IfMatch = uint64(rapid.IntRange(1, 4).Draw(w.T, "version"))
+	}
+	c.Left = w.drawLeft(sku)
+	if c.Key != (allocator.Key{}) {
+		w.keyed = append(w.keyed, c)
+	}
+	w.do(w.anchor(sku), c)
+}
+
+func (w *world) pause() {
+	sku := w.drawSKU()
+	w.do(w.anchor(sku), &allocator.SetPaused{SKU: sku, Paused: w.pick(4, "paused") == 3})
+}
+
+// noteSupply does what a leader does: with what other shards have, if it knows that.
+func (w *world) noteSupply() {
+	shard := w.pick(len(w.shards), "shard")
+	m := w.shards[shard]
+	turned, _ := m.real.Turned(0, 100, 100, m.real.Now())
+	for _, l := range turned {
+		b := m.model.buckets[l.SKU]
+		if b == nil || l.Quantity != b.Available+b.Reserved || supplyOf(b.Policy, l.Quantity) == b.supply {
+			w.Fatalf("shard %d: %+v is to be told of %+v", shard, l, b)
+		}
+		w.do(shard, &allocator.NoteSupply{SKU: l.SKU, Left: l.Quantity + allocator.Quantity(w.pick(3, "elsewhere"))})
+	}
+}
+
+func (w *world) restock() {
+	c := &allocator.Restock{Key: w.newKey(), SKU: w.drawSKU(), Quantity: allocator.Quantity(1 + w.pick(30, "quantity")>>w.pick(4, "small")), Reference: "truck"}
+	c.At = w.drawAt(w.anchor(c.SKU))
+	w.keyed = append(w.keyed, c)
+	w.do(w.anchor(c.SKU), c)
+}
+
+func (w *world) adjust() {
+	c := &allocator.Adjust{Key: w.newKey(), SKU: w.drawSKU(), Delta: allocator.Quantity(w.pick(40, "delta") - 20), Reason: "counted"}
+	if c.Delta == 0 {
+		c.Delta = 1
+	}
+	c.Left, c.At = w.drawLeft(c.SKU), w.drawAt(w.anchor(c.SKU))
+	w.keyed = append(w.keyed, c)
+	w.do(w.anchor(c.SKU), c)
+}
+
+func (w *world) count() {
+	c := &allocator.Count{Key: w.newKey(), SKU: w.drawSKU(), Counted: allocator.Quantity(w.pick(60, "counted")), Reason: "night"}
+	if b := w.shards[w.anchor(c.SKU)].model.buckets[c.SKU]; b != nil && w.pick(4, "near") > 0 {
+		c.Booked = b.stock().Booked
+		c.Counted = max(0, b.stock().OnHand-allocator.Quantity(w.pick(12, "lost"))+allocator.Quantity(w.pick(6, "found")))
+	}
+	c.Left, c.Repeat = w.drawLeft(c.SKU), w.pick(8, "repeat") == 7
+	if c.At = w.drawAt(w.anchor(c.SKU)); c.At != 0 {
+		c.Booked = 0
+	} else if w.pick(12, "wrong") == 11 {
+		c.Booked += allocator.Quantity(100 * w.pick(10, "far"))
+	}
+	w.keyed = append(w.keyed, c)
+	w.do(w.anchor(c.SKU), c)
+}
+
+// deleteSKU deletes a SKU, and mostly makes it anew.
+func (w *world) deleteSKU() {
+	sku := w.drawSKU()
+	if w.pick(4, "pause") > 0 {
+		w.do(w.anchor(sku), &allocator.SetPaused{SKU: sku, Paused: true})
+	}
+	w.deliverAll()
+	for _, m := range w.shards { // routers see to it that nobody holds any, and that no other shard sells it
+		b := m.model.buckets[sku]
+		if b != nil && (b.Reserved > 0 || !b.Anchor && !b.Policy.Paused && (b.Policy.SaleEnds == 0 || m.model.now < b.Policy.SaleEnds)) {
+			return
+		}
+	}
+	c := &allocator.DeleteSKU{SKU: sku, IfMatch: uint64(w.pick(6, "version") / 5 * 3)}
+	if r := w.do(w.anchor(sku), c); r.Code == allocator.CodeOK {
+		w.deleted[sku] = true
+		if w.pick(4, "again") > 0 {
+			w.do(w.anchor(sku), w.drawPut(sku, true))
+		}
+		for _, cmd := range slices.Clone(w.keyed) { // keys of the one before are free
+			if c, ok := cmd.(*allocator.Restock); ok && c.SKU == sku && w.pick(3, "anew") == 0 {
+				w.do(w.anchor(sku), c)
+			}
+		}
+	}
+}
+
+func (w *world) transfer() {
+	if len(w.shards) == 1 {
+		return
+	}
+	from := w.pick(len(w.shards), "from")
+	to := (from + 1 + w.pick(len(w.shards)-1, "to")) % len(w.shards)
+	w.do(from, &allocator.TransferOut{
+		SKU: w.drawSKU(), To: allocator.ShardID(to), Quantity: allocator.Quantity(1 + w.pick(12, "quantity")),
+		Open: w.pick(2, "open") > 0,
+	})
+}
+
+// send puts messages of an outbox on the network, starting anywhere.
+func (w *world) send() {
+	from, to := w.pick(len(w.shards), "from"), w.pick(len(w.shards), "to")
+	m := w.shards[from]
+	after := m.model.vector.Acked[to] + uint64(w.pick(3, "after"))
+	most := 1 + w.pick(6, "most")
+	got, first := m.real.Outbox(allocator.ShardID(to), after, most)
+	want := m.model.messages(allocator.ShardID(to), after, most)
+	if !slices.Equal(got, want) || len(want) > 0 && first != after+1 {
+		w.Fatalf("outbox %d to %d after %d, %d at most:\n got %d: %+v\nwant %+v", from, to, after, most, first, got, want)
+	}
+	if len(got) > 0 {
+		w.network = append(w.network, packet{to, &allocator.TransferIn{From: allocator.ShardID(from), First: first, Messages: slices.Clone(got)}})
+	}
+}
+
+// deliver delivers any packet, preferably a recent one, perhaps several times.
+func (w *world) deliver() {
+	if len(w.network) == 0 {
+		return
+	}
+	p := w.network[len(w.network)-1-w.pick(min(len(w.network), 10), "packet")]
+	r := w.do(p.to, p.cmd)
+	in, ok := p.cmd.(*allocator.TransferIn)
+	if ok && w.pick(3, "loseAnswer") < 2 {
+		w.network = append(w.network, packet{int(in.From), &allocator.TransferAck{To: allocator.ShardID(p.to), Through: r.Through}})
+	}
+}
+
+// acknowledge tells a source what has arrived, all or a part of it.
+func (w *world) acknowledge() {
+	from, to := w.pick(len(w.shards), "from"), w.pick(len(w.shards), "to")
+	if from == to {
+		return
+	}
+	through := w.shards[to].model.vector.Received[from]
+	through -= min(through, uint64(w.pick(3, "late")))
+	w.do(from, &allocator.TransferAck{To: allocator.ShardID(to), Through: through})
+}
+
+// restart replaces a state by its restored snapshot.
+func (w *world) restart() {
+	m := w.shards[w.pick(len(w.shards), "shard")]
+	image := w.image(m.real.Freeze())
+	back, err := ledger.Restore(bytes.NewReader(image))
+	if err != nil {
+		w.Fatalf("Restore: %v", err)
+	}
+	if again := w.image(back.Freeze()); !bytes.Equal(image, again) {
+		w.Fatalf("a restored state writes another snapshot: %d bytes, then %d", len(image), len(again))
+	}
+	if back.Config() != m.real.Config() || back.Hash() != m.real.Hash() {
+		w.Fatalf("restored %+v hash %x, want %+v hash %x", back.Config(), back.Hash(), m.real.Config(), m.real.Hash())
+	}
+	m.real = back
+}
+
+func (w *world) image(v *ledger.View) []byte {
+	var b bytes.Buffer
+	n, err := v.WriteTo(&b)
+	if err != nil || n != int64(b.Len()) {
+		w.Fatalf("WriteTo = %d, %v; wrote %d bytes", n, err, b.Len())
+	}
+	return b.Bytes()
+}
+
+// freeze takes a view, and checks that the previous one has not changed.
+func (w *world) freeze() {
+	m := w.shards[w.pick(len(w.shards), "shard")]
+	if m.frozen != nil && !bytes.Equal(m.image, w.image(m.frozen)) {
+		w.Fatalf("a frozen view changed")
+	}
+	m.frozen = m.real.Freeze()
+	m.image = w.image(m.frozen)
+}
+
+func (w *world) audit() {
+	shard := w.pick(len(w.shards), "shard")
+	s := w.shards[shard].real
+	w.do(shard, &allocator.Audit{Applied: s.Applied(), Hash: s.Hash()})
+}

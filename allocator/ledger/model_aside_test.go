@@ -1,0 +1,178 @@
+package ledger_test
+
+// The reference model: units that are put aside for another SKU.
+
+import (
+	"slices"
+
+	"pgregory.net/rapid"
+
+	"stockade/allocator"
+)
+
+func (m *model) moveStock(c *allocator.MoveStock) allocator.Result {
+	if c.Repeat {
+		return allocator.Result{Code: allocator.CodePreconditionFailed, SKU: c.SKU}
+	}
+	b := m.buckets[c.SKU]
+	if b == nil {
+		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU}
+	}
+	if b.Policy.Composed {
+		return composed(c.SKU)
+	}
+	m.startReceipts()
+	if c.Back {
+		return m.endLoan(b, c)
+	}
+	to := m.receiver(c)
+	switch {
+	case to == nil:
+		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.To}
+	case to.Policy.Composed:
+		return composed(c.To)
+	case c.Quantity > b.Available+b.kept-b.Short:
+		return b.lacks(c.Quantity)
+	}
+	m.moveTo(b, to, c.Quantity, c.BackAt)
+	units := c.Quantity
+	for i := range b.Loans {
+		if l := &b.Loans[i]; l.Home == c.To {
+			paid := min(l.Units, units)
+			l.Units, units = l.Units-paid, units-paid
+		}
+	}
+	b.dropLoans()
+	return allocator.Result{Version: b.Policy.Version}
+}
+
+// receiver is the bucket here of the SKU that gets units; nil: there is no such SKU.
+func (m *model) receiver(c *allocator.MoveStock) *modelBucket {
+	if m.anchors(c.To) {
+		return m.buckets[c.To]
+	}
+	b := m.bucketOf(allocator.Message{Kind: allocator.MessagePolicy, SKU: c.To, Policy: c.Policy})
+	m.follow(b, c.Policy)
+	if b.Policy.Deleted {
+		return nil
+	}
+	return b
+}
+
+func (m *model) moveTo(from, to *modelBucket, units allocator.Quantity, backAt allocator.Millis) {
+	from.Adjusted -= units
+	from.Available -= units
+	to.Adjusted += units
+	if !from.Policy.Deleted {
+		m.goods(from, -units, 0, true)
+	}
+	if to.Anchor {
+		to.Available += units
+		m.hearMoved(to, units, from.SKU, backAt)
+		return
+	}
+	peer := allocator.Anchor(to.SKU, m.cfg.Shards)
+	to.sent[peer] += units
+	m.stats.Transfers++
+	m.stats.UnitsSent += units
+	m.send(int(peer), modelMessage{kind: allocator.MessagePolicy, sku: from.name(), name: from.SKU})
+	m.send(int(peer), modelMessage{kind: allocator.MessageMoved, sku: to.SKU, name: to.SKU, qty: units, from: from.SKU, ticket: uint64(from.Policy.Born), backAt: backAt})
+}
+
+// turnBack sends home what was on its way to a SKU that was deleted.
+func (m *model) turnBack(b *modelBucket, msg allocator.Message) {
+	if home := m.buckets[msg.From]; home != nil && home.Policy.Born == allocator.Millis(msg.Ticket) {
+		m.moveTo(b, home, msg.Quantity, 0)
+	}
+}
+
+func (m *model) hearMoved(b *modelBucket, units allocator.Quantity, from allocator.SKU, backAt allocator.Millis) {
+	m.goods(b, units, 0, backAt == 0)
+	if backAt == 0 {
+		return
+	}
+	for i := range b.Loans {
+		if l := &b.Loans[i]; l.Home == from && l.At == backAt {
+			l.Units += units
+			return
+		}
+	}
+	b.Loans = append(b.Loans, allocator.Loan{SKU: b.SKU, Home: from, At: backAt, Units: units})
+}
+
+func (b *modelBucket) dropLoans() {
+	b.Loans = slices.DeleteFunc(slices.Clone(b.Loans), func(l allocator.Loan) bool { return l.Units == 0 })
+}
+
+func (m *model) endLoan(b *modelBucket, c *allocator.MoveStock) allocator.Result {
+	for i := range b.Loans {
+		l := &b.Loans[i]
+		if l.Home != c.To || l.At != c.BackAt {
+			continue
+		}
+		unsold := min(l.Units, c.Left.Units)
+		goes := min(unsold, max(0, b.Available-b.Short))
+		if c.Policy.Deleted {
+			unsold, goes = 0, 0
+		}
+		if goes > 0 {
+			to := m.receiver(c)
+			if to == nil {
+				return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.To}
+			}
+			if to.Policy.Composed {
+				return composed(c.To)
+			}
+			m.moveTo(b, to, goes, 0)
+		}
+		l.Units = unsold - goes
+		break
+	}
+	b.dropLoans()
+	return allocator.Result{}
+}
+
+// policyOf is what a router knows of a SKU: what its anchor has now, or had some time ago.
+func (w *world) policyOf(sku allocator.SKU) (p allocator.Policy, ok bool) {
+	if p, ok = w.read[sku]; ok && w.pick(4, "old policy") == 3 {
+		return p, true
+	}
+	b := w.shards[w.anchor(sku)].model.buckets[sku]
+	if b == nil {
+		return p, false
+	}
+	w.read[sku] = b.Policy
+	return b.Policy, true
+}
+
+// move puts units aside, mostly for a while.
+func (w *world) move() {
+	c := &allocator.MoveStock{Key: w.newKey(), SKU: w.drawSKU(), To: w.drawSKU(), Quantity: allocator.Quantity(1 + w.pick(12, "quantity"))}
+	if c.To == c.SKU {
+		c.To = worldSKUs[(slices.Index(worldSKUs, c.SKU)+1)%len(worldSKUs)]
+	}
+	var ok bool
+	if c.Policy, ok = w.policyOf(c.To); !ok {
+		return
+	}
+	c.BackAt = allocator.Millis(rapid.SampledFrom([]int{2000, 1000, 0}).Draw(w.T, "backAt"))
+	c.Left, c.Repeat = w.drawLeft(c.SKU), w.pick(8, "repeat") == 7
+	w.keyed = append(w.keyed, c)
+	w.do(w.anchor(c.SKU), c)
+}
+
+// endLoans does what a leader does: with what other shards have, if it knows that.
+func (w *world) endLoans() {
+	shard := w.pick(len(w.shards), "shard")
+	m := w.shards[shard]
+	for _, l := range m.real.Loans("", 2000) {
+		b := m.model.buckets[l.SKU]
+		c := &allocator.MoveStock{SKU: l.SKU, To: l.Home, Quantity: l.Units, BackAt: l.At, Back: true}
+		c.Left = allocator.Left{SKU: l.SKU, Units: b.Available + b.Reserved + allocator.Quantity(w.pick(3, "elsewhere"))}
+		var ok bool
+		if c.Policy, ok = w.policyOf(l.Home); !ok {
+			c.Policy.Deleted = true
+		}
+		w.do(shard, c)
+	}
+}

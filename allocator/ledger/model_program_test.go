@@ -1,0 +1,369 @@
+package ledger_test
+
+// Random programs against the reference model of model_test.go. A world is a
+// small cluster: one real State and one model per shard, and a network that
+// loses, repeats, delays and reorders messages. After every step the answer,
+// every bucket, every reservation, the outboxes and the totals must be equal,
+// all invariants must hold, and the units of the whole cluster must add up, now
+// and in any exact cut of older reports.
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"stockade/allocator"
+	"stockade/allocator/ledger"
+)
+
+const retention = 400 // short, so that records come and go within a program
+
+var worldSKUs = []allocator.SKU{"apple", "bread", "corn", "dates", "eggs"}
+
+// member is one shard, as implementation and as model.
+type member struct {
+	real  *ledger.State
+	model *model
+	// frozen is an earlier view, with its snapshot at that time: it must never
+	// change.
+	frozen *ledger.View
+	image  []byte
+	past   map[allocator.SKU][]allocator.BucketReport
+}
+
+// packet is a command between shards. It stays on the network after its
+// delivery, so that it can be repeated.
+type packet struct {
+	to  int
+	cmd allocator.Command
+}
+
+type world struct {
+	*rapid.T
+	shards  []*member
+	network []packet
+	ids     []allocator.ReservationID
+	keyed   []allocator.Command // commands that had a key, for repeats
+	keys    uint32
+	lastSeq []uint64 // of the ids each shard made
+	deleted map[allocator.SKU]bool
+	read    map[allocator.SKU]allocator.Policy // see policyOf
+	drained bool                               // all messages are delivered
+}
+
+func TestModelOneShard(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) { runWorld(t, 1) })
+}
+
+func TestModelCluster(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) { runWorld(t, rapid.IntRange(2, 4).Draw(t, "shards")) })
+}
+
+func runWorld(t *rapid.T, shards int) {
+	w := newWorld(t, shards)
+	if w.pick(3, "facts") > 0 {
+		w.do(w.pick(shards, "shard"), &allocator.BeginFacts{})
+	}
+	w.stockUp()
+	if w.pick(3, "facts") == 2 {
+		for i := range w.shards {
+			w.do(i, &allocator.BeginFacts{})
+		}
+	}
+	actions := w.actions()
+	rounds := 3 // Repeat takes 30 steps on average
+	if testing.Short() {
+		rounds = 1
+	}
+	for range rounds {
+		t.Repeat(actions)
+	}
+	w.drain()
+}
+
+func newWorld(t *rapid.T, shards int) *world {
+	w := &world{T: t, lastSeq: make([]uint64, shards), deleted: make(map[allocator.SKU]bool), read: make(map[allocator.SKU]allocator.Policy)}
+	expiries := rapid.SampledFrom([]int{1, 2, 5, 1000}).Draw(t, "expiriesPerStamp")
+	for i := range shards {
+		cfg := ledger.Config{Shard: allocator.ShardID(i), Shards: shards, Retention: retention, ExpiryPerStamp: expiries}
+		s, err := ledger.New(cfg)
+		if err != nil {
+			t.Fatalf("New(%+v): %v", cfg, err)
+		}
+		w.shards = append(w.shards, &member{real: s, model: newModel(cfg), past: map[allocator.SKU][]allocator.BucketReport{}})
+		w.begin(i, 1000)
+	}
+	return w
+}
+
+// actions are the possible steps of a program. Earlier ones are drawn more often
+// (see pick), and so are those with a weight.
+func (w *world) actions() map[string]func(*rapid.T) {
+	acts := map[string]func(*rapid.T){"": func(*rapid.T) { w.checkCluster() }}
+	add := func(weight int, name string, do func()) {
+		for range weight {
+			acts[fmt.Sprintf("%02d %s", len(acts), name)] = func(*rapid.T) { do() }
+		}
+	}
+	add(7, "reserve", w.reserve)
+	add(3, "confirm", w.confirm)
+	add(2, "wait", w.wait)
+	add(2, "pre-order", w.preorder)
+	add(1, "turn", w.turn)
+	add(2, "change", w.change)
+	add(2, "return", w.giveBack)
+	add(2, "return late", w.returnLate)
+	add(2, "ship", w.ship)
+	add(1, "ship sold", w.shipSold)
+	add(2, "advance", w.advance)
+	add(2, "deliver", w.deliver)
+	add(2, "transfer", w.transfer)
+	add(2, "repeat", w.repeat)
+	add(2, "send", w.send)
+	add(1, "cancel", w.cancel)
+	add(1, "extend", w.extend)
+	add(1, "count buyer", w.countBuyer)
+	add(1, "erase buyer", w.eraseBuyer)
+	add(1, "keep receipts", w.keepReceipts)
+	add(1, "begin facts", w.beginFacts)
+	add(1, "put", w.put)
+	add(1, "pause", w.pause)
+	add(1, "restock", w.restock)
+	add(1, "supply", w.noteSupply)
+	add(1, "adjust", w.adjust)
+	add(2, "count", w.count)
+	add(2, "move", w.move)
+	add(1, "end loans", w.endLoans)
+	add(1, "delete", w.deleteSKU)
+	add(1, "acknowledge", w.acknowledge)
+	add(1, "restart", w.restart)
+	add(1, "freeze", w.freeze)
+	add(1, "audit", w.audit)
+	add(1, "burst", w.burst)
+	add(2, "leap", w.leap)
+	add(2, "grow old", w.growOld)
+	return acts
+}
+
+// do applies one command to the state and the model of a shard and compares
+// everything.
+func (w *world) do(shard int, cmd allocator.Command) allocator.Result {
+	got := w.compare(shard, cmd)
+	w.check(shard)
+	return got
+}
+
+// compare applies one command to both and compares the answers.
+func (w *world) compare(shard int, cmd allocator.Command) allocator.Result {
+	m := w.shards[shard]
+	got := w.apply(m.real, cmd)
+	w.checkID(shard, cmd, got)
+	want := m.model.apply(cmd, got)
+	if !sameResult(got, want) {
+		w.Fatalf("shard %d, %T%+v:\n got %+v\nwant %+v", shard, cmd, cmd, got, want)
+	}
+	return got
+}
+
+// apply encodes a command and applies it to a state.
+func (w *world) apply(s *ledger.State, cmd allocator.Command) allocator.Result {
+	wire := cmd.AppendTo(nil)
+	if err := ledger.ValidateCommand(wire); err != nil {
+		w.Fatalf("ValidateCommand(%T%+v): %v", cmd, cmd, err)
+	}
+	prefix := []byte("before")
+	var preview ledger.Preview
+	var outlook ledger.Outlook
+	previewed := preview.Read(wire)
+	if previewed {
+		outlook = preview.Reserve(s, s.Now())
+	}
+	out, err := s.Apply(wire, prefix)
+	if err != nil {
+		w.Fatalf("Apply(%T%+v): %v", cmd, cmd, err)
+	}
+	for i := range wire { // what the state keeps of a command must be a copy
+		wire[i] = '?'
+	}
+	if !bytes.HasPrefix(out, prefix) {
+		w.Fatalf("Apply did not append to its output: %q", out)
+	}
+	var r allocator.Result
+	if err := allocator.DecodeResult(out[len(prefix):], &r); err != nil {
+		w.Fatalf("DecodeResult of %T%+v: %v", cmd, cmd, err)
+	}
+	if reserve, ok := cmd.(*allocator.Reserve); ok != previewed || ok && !foreseen(outlook, r) {
+		w.Fatalf("the outlook of %+v was %+v, %v, the result is %+v", reserve, outlook, previewed, r)
+	}
+	return r
+}
+
+// foreseen reports whether a preview was right.
+func foreseen(o ledger.Outlook, r allocator.Result) bool {
+	if o.Seen {
+		return r.Replayed || r.Code == allocator.CodeKeyReused
+	}
+	return !r.Replayed && r.Code == o.Code
+}
+
+// checkID: ids of new reservations must have the shard's number and ascend.
+func (w *world) checkID(shard int, cmd allocator.Command, got allocator.Result) {
+	if k := cmd.Kind(); k != allocator.KindReserve && k != allocator.KindWait || got.Code != allocator.CodeOK || got.Replayed {
+		return
+	}
+	id := got.Reservation.ID
+	if id.Shard != allocator.ShardID(shard) || id.Seq <= w.lastSeq[shard] && len(w.shards[shard].model.holds) > 0 {
+		w.Fatalf("shard %d made id %v after seq %d", shard, id, w.lastSeq[shard])
+	}
+	if back, err := allocator.IDMark(0).Parse(id.String()); err != nil || back != id {
+		w.Fatalf("Parse(%q) = %v, %v", id, back, err)
+	}
+	w.lastSeq[shard] = id.Seq
+	w.ids = append(w.ids, id)
+}
+
+// begin advances a shard's time in the state and the model.
+func (w *world) begin(shard int, stamp allocator.Millis) {
+	m := w.shards[shard]
+	receipts := map[allocator.ReservationID]bool{}
+	for id := range m.model.receipts {
+		_, receipts[id] = m.real.Sale(id)
+	}
+	if err := m.real.Begin(stamp); err != nil {
+		w.Fatalf("Begin(%d): %v", stamp, err)
+	}
+	m.model.begin(stamp, func(id allocator.ReservationID) bool { return receipts[id] })
+	early, ok := m.model.forget(func(id allocator.ReservationID) bool { _, found := m.real.Reservation(id); return !found })
+	if !ok {
+		w.Fatalf("shard %d at %d: reservation %v is gone too early", shard, m.real.Now(), early)
+	}
+	for id, h := range m.model.receipts {
+		if sale, there := m.real.Sale(id); there {
+			h.sold = sale.Ended
+		} else if !h.gone {
+			if h.gone = true; max(h.Ended, h.shippedAt, h.ready)+m.model.returnsFor >= m.model.now {
+				w.Fatalf("shard %d at %d: the receipt of %v is gone too early", shard, m.real.Now(), id)
+			}
+		}
+	}
+	w.check(shard)
+}
+
+// check compares everything that can be read from a shard.
+func (w *world) check(shard int) {
+	m := w.shards[shard]
+	if err := m.real.CheckInvariants(); err != nil {
+		w.Fatalf("shard %d: invariants: %v", shard, err)
+	}
+	if m.real.Now() != m.model.now || m.real.Applied() != m.model.applied {
+		w.Fatalf("shard %d: now %d, applied %d; want %d, %d", shard, m.real.Now(), m.real.Applied(), m.model.now, m.model.applied)
+	}
+	w.checkOutbox(m)
+	for _, sku := range worldSKUs {
+		w.checkBucket(m, sku)
+	}
+	for _, h := range m.model.holds {
+		got, ok := m.real.Reservation(h.ID)
+		if want := h.read(); !ok || !sameReservation(got, want) {
+			w.Fatalf("shard %d: reservation %v:\n got %+v, %v\nwant %+v", shard, h.ID, got, ok, want)
+		}
+	}
+	for _, h := range m.model.receipts {
+		w.checkSale(m, h)
+	}
+	w.checkTotals(m)
+	w.checkNextDue(m)
+}
+
+// checkSale looks up a sale that has only a receipt.
+func (w *world) checkSale(m *member, h *modelHold) {
+	got, ok := m.real.Sale(h.ID)
+	want := h.read()
+	if m.model.facts == 0 {
+		want.Backordered = nil
+	}
+	if want.BuyerID, want.Reference = "", ""; !h.keyed {
+		want.Revision = 0
+	}
+	want.Created, want.Expires, want.Ended = got.Created, got.Ended, got.Ended
+	late := got.Ended - h.Ended
+	if ok == h.gone || ok && (!sameReservation(got, want) || late < 0 || late > 999 || h.keyed && got.Created != h.Created) {
+		w.Fatalf("sale %v, gone %v:\n got %+v, %v\nwant %+v", h.ID, h.gone, got, ok, want)
+	}
+}
+
+func (w *world) checkBucket(m *member, sku allocator.SKU) {
+	got, want := m.real.Bucket(sku), m.model.report(sku)
+	if got.Hash != m.real.Hash() || got.Updated < got.Created || got.Updated > m.model.now {
+		w.Fatalf("bucket %s: hash %x of %x, created %d, updated %d", sku, got.Hash, m.real.Hash(), got.Created, got.Updated)
+	}
+	want.SKU, want.Hash, want.Updated = sku, got.Hash, got.Updated
+	if !want.Known {
+		want.SKU = got.SKU // the contract leaves open whether it is echoed
+	}
+	level := m.real.Level(sku)
+	lean := want
+	lean.Outbox, lean.Loans, lean.Metadata, lean.Vector = nil, nil, nil, allocator.Vector{}
+	if lean.SKU = sku; !sameReport(&level, &lean) {
+		w.Fatalf("level of %s:\n got %+v\nwant %+v", sku, level, lean)
+	}
+	if !sameReport(&got, &want) {
+		w.Fatalf("bucket %s:\n got %+v\nwant %+v", sku, got, want)
+	}
+	if past := m.past[sku]; len(past) == 0 || past[len(past)-1].Applied != got.Applied {
+		m.past[sku] = append(past, got)
+	}
+}
+
+func (w *world) checkOutbox(m *member) {
+	var pending []allocator.ShardID
+	for to := range allocator.ShardID(len(w.shards)) {
+		after := m.model.vector.Acked[to]
+		got, first := m.real.Outbox(to, after, allocator.MaxMessages)
+		want := m.model.messages(to, after, allocator.MaxMessages)
+		if !slices.Equal(got, want) || len(want) > 0 && first != after+1 {
+			w.Fatalf("outbox to %d after %d:\n got %d: %+v\nwant %d: %+v", to, after, first, got, after+1, want)
+		}
+		if len(want) > 0 {
+			pending = append(pending, to)
+		}
+	}
+	if got := m.real.Destinations(); !slices.Equal(got, pending) {
+		w.Fatalf("destinations %v, want %v", got, pending)
+	}
+	if got := m.real.Vector(); !sameVector(got, m.model.vector) {
+		w.Fatalf("vector %+v, want %+v", got, m.model.vector)
+	}
+}
+
+func (w *world) checkTotals(m *member) {
+	got, want := m.real.Stats(), m.model.totals()
+	if got.Records < len(m.model.holds) {
+		w.Fatalf("%d records for %d reservations", got.Records, len(m.model.holds))
+	}
+	want.Records, want.Receipts, want.Bytes, want.ExpiryLag = got.Records, got.Receipts, got.Bytes, got.ExpiryLag
+	if got != want {
+		w.Fatalf("stats:\n got %+v\nwant %+v", got, want)
+	}
+}
+
+// checkNextDue: NextDue must not be later than the next expiry.
+func (w *world) checkNextDue(m *member) {
+	var next allocator.Millis
+	for _, h := range m.model.holds {
+		if h.Status == allocator.StatusReserved && (next == 0 || h.Expires < next) {
+			next = h.Expires
+		}
+	}
+	if next == 0 {
+		return
+	}
+	if due, ok := m.real.NextDue(); !ok || due > max(next, m.model.now+1) {
+		w.Fatalf("NextDue = %d, %v; a reservation is due at %d", due, ok, next)
+	}
+}

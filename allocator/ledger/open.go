@@ -1,0 +1,154 @@
+package ledger
+
+import (
+	"strings"
+
+	"stockade/allocator"
+	"stockade/allocator/internal/records"
+)
+
+// allows reports whether the reservation at a place may be chosen, by what became of its lines. That costs less than to read it.
+func allows(c allocator.Preorders, all records.Moves, place uint8) bool {
+	if c == 0 {
+		return true
+	}
+	first := all.Of(place, 0)
+	return first.Order&records.OrderAhead != 0 && first.Waits() == (c == allocator.PreordersWaiting)
+}
+
+// OfKey gives the reservation that was made with the filter's Key, if the filter allows it.
+func (s *data) OfKey(f allocator.OpenFilter) (found []allocator.Reservation) {
+	h, _, ok := s.records.Find(&f.Key)
+	if !ok {
+		return nil
+	}
+	if p := s.records.Page(h.Slot); p != nil {
+		return s.stock.pick(nil, &f, s.cfg.Shard, p, h.At)
+	}
+	if page, at, ok := s.records.Receipts.Find(s.records.SeqLeft(h)); ok {
+		return s.stock.pickReceipt(nil, &f, s.cfg.Shard, s.records.Receipts.Pages[page], at)
+	}
+	return nil
+}
+
+// Open lists up to limit reservations, the oldest first. It looks at the pages that may have any:
+// some milliseconds for a hundred thousand.
+func (v *View) Open(f allocator.OpenFilter, limit int) (found []allocator.Reservation) {
+	sold := v.records.Receipts.Pages
+	// Receipts are listed only to who asks for some: there may be millions.
+	if f.Buyer == (allocator.Buyer{}) && f.Preorders == 0 || !f.Sold && !f.Ended {
+		sold = nil
+	}
+	receipts := func(before uint64) {
+		for ; len(sold) > 0 && sold[0].Number < before && len(found) < limit; sold = sold[1:] {
+			for at := range sold[0].Receipts {
+				found = v.stock.pickReceipt(found, &f, v.cfg.Shard, sold[0], at)
+			}
+		}
+	}
+	for _, p := range v.records.Sorted() {
+		receipts(p.Number)
+		for at := 0; (p.Open > 0 || f.Sold || f.Ended) && p.Seq(p.Count-1) > f.After && at < p.Count; at++ {
+			found = v.stock.pick(found, &f, v.cfg.Shard, p, at)
+		}
+		if len(found) >= limit {
+			return found[:limit]
+		}
+	}
+	receipts(allocator.MaxSeq)
+	return found[:min(len(found), limit)]
+}
+
+// pick adds the reservation at a place of a page, if the filter allows it.
+func (s *stock) pick(
+	found []allocator.Reservation, f *allocator.OpenFilter, shard allocator.ShardID, p *records.Page, at int,
+) []allocator.Reservation {
+	r := &p.Records[at]
+	if r.Kind != allocator.KindReserve || !r.Status.Open() && !f.Ended && !(f.Sold && r.Status == allocator.StatusConfirmed) ||
+		f.Before != 0 && p.Created(r) > f.Before ||
+		f.Key != (allocator.Key{}) && r.Key != f.Key || p.Seq(at) <= f.After || !allows(f.Preorders, p.Moves, uint8(at)) {
+		return found
+	}
+	buyer, reference := p.TextsOf(r)
+	if !f.Spelling.Takes(buyer, f.BuyerID) || !f.Spelling.Takes(reference, f.Reference) {
+		return found
+	}
+	var lines chosenLines
+	for i := range int(r.Lines) {
+		l := p.Line(r, i)
+		lines.add(f, s, records.ReceiptLine{Bucket: l.Bucket, Units: l.Units}, r.Ended, p.Moves.Of(uint8(at), i))
+	}
+	if !lines.fit(f) {
+		return found
+	}
+	return append(found, s.reservation(p, allocator.ReservationID{Shard: shard, Seq: p.Seq(at)}, at))
+}
+
+// pickReceipt is pick for a sale that has only a receipt.
+func (s *stock) pickReceipt(
+	found []allocator.Reservation, f *allocator.OpenFilter, shard allocator.ShardID, p *records.ReceiptPage, at int,
+) []allocator.Reservation {
+	r := &p.Receipts[at]
+	if !f.Sold && !f.Ended || f.Reference != "" || f.Before != 0 && p.CreatedAt(r) > f.Before || f.Key != (allocator.Key{}) && r.Key != f.Key ||
+		f.Buyer != (allocator.Buyer{}) && r.Buyer != f.Buyer || p.Seq(r) <= f.After || !allows(f.Preorders, p.Moves, r.Place) {
+		return found
+	}
+	var lines chosenLines
+	for i, l := range p.LinesOf(r) {
+		lines.add(f, s, l, p.EndedAt(r), p.Moves.Of(r.Place, i))
+	}
+	if !lines.fit(f) {
+		return found
+	}
+	return append(found, s.receipt(p, shard, at))
+}
+
+// chosenLines is what a filter finds in the lines of a reservation.
+type chosenLines struct{ named, inHouse bool }
+
+func (c *chosenLines) add(f *allocator.OpenFilter, s *stock, l records.ReceiptLine, sold allocator.Millis, m records.Move) {
+	c.named = c.named || f.SKU == "" || l.Units != 0 && s.at(l.Bucket).sku() == f.SKU
+	c.inHouse = c.inHouse || allocator.Quantity(l.Units) > s.away(l.Bucket, l.Units, sold, m)
+}
+
+func (c *chosenLines) fit(f *allocator.OpenFilter) bool {
+	return c.named && (c.inHouse || f.Preorders == 0)
+}
+
+// reservation is the record at a place of the page, as others read it.
+func (s *stock) reservation(p *records.Page, id allocator.ReservationID, at int) allocator.Reservation {
+	r := &p.Records[at]
+	buyerID, reference := p.TextsOf(r)
+	res := allocator.Reservation{
+		ID: id, Status: r.Status, Lines: make([]allocator.Line, 0, r.Lines), BuyerID: strings.Clone(buyerID), Reference: strings.Clone(reference),
+		Created: p.Created(r), Expires: p.Expires(at), Ended: r.Ended, Revision: p.Revision(r), Ready: p.Moves.ReadyAt(uint8(at)),
+	}
+	sold := r.Ended
+	if r.Status != allocator.StatusConfirmed {
+		sold = allocator.MaxMoment // nothing of it can have left
+	}
+	for i := range int(r.Lines) {
+		l := p.Line(r, i)
+		s.addLine(&res, l.Bucket, l.Units, sold, p.Moves.Of(uint8(at), i))
+	}
+	return res
+}
+
+// Outlived counts the sales that were made before a time, and are still known.
+func (v *View) Outlived(before allocator.Millis) (sales int) {
+	for _, p := range v.records.Receipts.Pages {
+		for i := range p.Receipts {
+			if p.EndedAt(&p.Receipts[i]) < before {
+				sales++
+			}
+		}
+	}
+	for _, p := range v.records.Sorted() {
+		for i := range p.Count {
+			if r := &p.Records[i]; r.Sold() && r.Ended < before {
+				sales++
+			}
+		}
+	}
+	return sales
+}

@@ -1,0 +1,305 @@
+package ledger
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"reflect"
+	"testing"
+
+	"stockade/allocator"
+	"stockade/allocator/internal/records"
+)
+
+// TestShapes checks the sizes that determine a reservation's memory, and that
+// frequent types have no pointers for the garbage collector.
+func TestShapes(t *testing.T) {
+	for _, c := range []struct {
+		of   any
+		size uintptr
+	}{
+		{records.Record{}, 64}, {records.Held{}, 12}, {bucket{}, 528}, {flow{}, 40}, {purchase{}, 40}, {outboxEntry{}, 24},
+	} {
+		typ := reflect.TypeOf(c.of)
+		if typ.Size() != c.size {
+			t.Errorf("%v has %d bytes, want %d: change the estimates of memory with it", typ, typ.Size(), c.size)
+		}
+		if hasPointer(typ) {
+			t.Errorf("%v has pointers", typ)
+		}
+	}
+}
+
+func hasPointer(typ reflect.Type) bool {
+	switch typ.Kind() {
+	case reflect.Struct:
+		for i := range typ.NumField() {
+			if hasPointer(typ.Field(i).Type) {
+				return true
+			}
+		}
+		return false
+	case reflect.Array:
+		return hasPointer(typ.Elem())
+	}
+	return typ.Kind() >= reflect.Chan // and no struct: channels, functions, interfaces, maps, pointers, slices, strings
+}
+
+// testShard is a shard for tests of single mechanisms.
+type testShard struct {
+	*State
+	t    testing.TB
+	keys uint64
+}
+
+func newTestShard(t testing.TB) *testShard {
+	s, err := New(Config{Shards: 1, Retention: 100})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &testShard{State: s, t: t}
+	c.begin(1000)
+	c.ok(&allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: allocator.MaxQuantity})
+	c.ok(&allocator.PutSKU{SKU: "cart", HasOnHand: true, OnHand: allocator.MaxQuantity})
+	return c
+}
+
+func (c *testShard) begin(stamp allocator.Millis) {
+	c.t.Helper()
+	if err := c.Begin(stamp); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *testShard) ok(cmd allocator.Command) allocator.Result {
+	c.t.Helper()
+	out, err := c.Apply(cmd.AppendTo(nil), nil)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	var r allocator.Result
+	if err := allocator.DecodeResult(out, &r); err != nil || r.Code != allocator.CodeOK {
+		c.t.Fatalf("%+v: %v, %v", cmd, r.Code, err)
+	}
+	return r
+}
+
+func (c *testShard) reserve(ttl allocator.Millis) allocator.ReservationID {
+	c.t.Helper()
+	c.keys++
+	r := &allocator.Reserve{TTL: ttl, Lines: []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "cart", Quantity: 2}}, Reference: fmt.Sprint("order ", c.keys)}
+	binary.BigEndian.PutUint64(r.Key[:], c.keys)
+	return c.ok(r).Reservation.ID
+}
+
+func (c *testShard) image(v *View) []byte {
+	c.t.Helper()
+	var b bytes.Buffer
+	if _, err := v.WriteTo(&b); err != nil {
+		c.t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+func (c *testShard) sound() {
+	c.t.Helper()
+	if err := c.CheckInvariants(); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// TestViewOutlivesItsPages keeps views of pages that are changed, dropped and
+// reused: the views must not change.
+func TestViewOutlivesItsPages(t *testing.T) {
+	c := newTestShard(t)
+	type kept struct {
+		view  *View
+		image []byte
+	}
+	var views []kept
+	var last []allocator.ReservationID
+	slots := uint64(0)
+	for round := range 12 {
+		for i := range 3 * records.PerPage {
+			id := c.reserve(10 + allocator.Millis(i%7))
+			if i%3 == 0 {
+				c.ok(&allocator.Extend{ID: id, TTL: 40})
+			}
+			last = append(last, id)
+		}
+		for slot := range c.records.All() {
+			slots = max(slots, uint64(slot)+1)
+		}
+		v := c.Freeze()
+		views = append(views, kept{v, c.image(v)})
+		for _, id := range last[len(last)/2:] {
+			c.ok(&allocator.Confirm{ID: id, Lines: []allocator.Line{{SKU: "cart", Quantity: 1}}})
+		}
+		last = nil
+		for range 20 * (round % 3) {
+			c.begin(c.Now() + 10)
+		}
+		c.sound()
+	}
+	if c.records.Last()/records.PerPage < 2*slots {
+		t.Errorf("%d pages for %d records: no slot was used again", slots, c.records.Last())
+	}
+	for i, k := range views {
+		if !bytes.Equal(k.image, c.image(k.view)) {
+			t.Errorf("view %d changed", i)
+		}
+	}
+}
+
+// TestPageOfLongAgo advances time until a creation time no longer fits the
+// page's 32 bits.
+func TestPageOfLongAgo(t *testing.T) {
+	c := newTestShard(t)
+	old := c.reserve(allocator.MaxTTL)
+	for range 3 {
+		c.ok(&allocator.Extend{ID: old, TTL: allocator.MaxTTL})
+		c.begin(c.Now() + allocator.MaxTTL - 1)
+	}
+	young := c.reserve(1000)
+	c.sound()
+	if young.Seq != records.PerPage+1 {
+		t.Errorf("the reservation after %d ms is number %d", c.Now(), young.Seq)
+	}
+	if r, ok := c.Reservation(young); !ok || r.Created != c.Now() {
+		t.Errorf("it is %+v, %v", r, ok)
+	}
+	again, err := Restore(bytes.NewReader(c.image(c.Freeze())))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.State = again
+	if next := c.reserve(1000); next.Seq != young.Seq+1 {
+		t.Errorf("after a restart the next is number %d", next.Seq)
+	}
+	c.ok(&allocator.Cancel{ID: old})
+	c.begin(c.Now() + 101)
+	if _, ok := c.Reservation(old); ok {
+		t.Error("a page that was left unfinished is never forgotten")
+	}
+	c.sound()
+}
+
+// TestReleaseIsBounded: only a limited number of pages is dropped at one stamp,
+// however often it is repeated, and the rest later.
+func TestReleaseIsBounded(t *testing.T) {
+	c := newTestShard(t)
+	const pages = 3 * releasesPerStamp
+	for range pages * records.PerPage {
+		c.ok(&allocator.Cancel{ID: c.reserve(1000)})
+	}
+	at := func(stamp allocator.Millis, want int) {
+		t.Helper()
+		c.begin(stamp)
+		c.begin(stamp)
+		if got := c.records.Pages(); got != want {
+			t.Fatalf("at %d there are %d pages, want %d", stamp, got, want)
+		}
+	}
+	at(c.Now()+100, pages)
+	at(c.Now()+1, pages-releasesPerStamp)
+	if due, ok := c.NextDue(); !ok || due != c.Now()+1 {
+		t.Errorf("next due %d, %v at %d", due, ok, c.Now())
+	}
+	at(c.Now()+1, pages-2*releasesPerStamp)
+	at(c.Now()+1, 0)
+	if due, ok := c.NextDue(); ok {
+		t.Errorf("next due %d with nothing left", due)
+	}
+	c.sound()
+}
+
+// TestRecordOutlivesItsKey repeats a key with a creation time at every moment:
+// the record must answer until the key is refused for its age, without a gap.
+func TestRecordOutlivesItsKey(t *testing.T) {
+	c := newTestShard(t)
+	made := c.Now()
+	cmd := &allocator.Reserve{KeyTime: made, Lines: []allocator.Line{{SKU: "a", Quantity: 1}}}
+	for i := range byte(records.PerPage - 1) {
+		cmd.Key = allocator.Key{1, i}
+		c.ok(&allocator.Cancel{ID: c.ok(cmd).Reservation.ID})
+	}
+	c.ok(&allocator.Cancel{ID: c.reserve(1)})
+	for now := made; now < made+3*c.cfg.Retention; now++ {
+		c.begin(now)
+		out, err := c.Apply(cmd.AppendTo(nil), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var r allocator.Result
+		if err := allocator.DecodeResult(out, &r); err != nil {
+			t.Fatal(err)
+		}
+		if !r.Replayed && r.Code != allocator.CodeKeyExpired {
+			t.Fatalf("%d ms after it was made the key does something again: %v", now-made, r.Code)
+		}
+	}
+	if left, _ := c.records.Count(); left != 0 {
+		t.Errorf("%d records are left", left)
+	}
+}
+
+func TestOutboxGoesRound(t *testing.T) {
+	var o, frozen outbox
+	for round := range uint64(2000) {
+		for i := range round % 7 {
+			o.push(outboxEntry{bucket: uint32(round), quantity: allocator.Quantity(i)})
+		}
+		if round == 1000 {
+			frozen = o
+		}
+		for range round % 5 {
+			if o.len() > 0 {
+				want := o.at(o.acked + 1)
+				if got := o.pop(); got != want {
+					t.Fatalf("popped %v, want %v", got, want)
+				}
+			}
+		}
+	}
+	if most := o.len()/outboxChunk + 2; len(o.chunks) > most {
+		t.Errorf("%d chunks for %d messages", len(o.chunks), o.len())
+	}
+	for seq := frozen.acked + 1; seq <= frozen.sent; seq++ {
+		if l := frozen.at(seq); l.bucket > 1000 {
+			t.Fatalf("message %d of the frozen outbox is of round %d", seq, l.bucket)
+		}
+	}
+}
+
+func TestPurchasesComeAndGo(t *testing.T) {
+	p := newPurchases()
+	p.epoch = 1
+	slots := map[uint32]allocator.Quantity{}
+	for i := range byte(200) {
+		buyer := allocator.Buyer{i}
+		slots[p.add(p.find(&buyer, 7), &buyer, 7, 5)] = 5
+	}
+	for slot := range slots {
+		if slot%2 == 0 {
+			p.sub(slot, 5)
+			delete(slots, slot)
+		}
+	}
+	for i := range byte(200) {
+		buyer := allocator.Buyer{i, 1}
+		slot := p.add(p.find(&buyer, 8), &buyer, 8, 3)
+		if _, taken := slots[slot]; taken {
+			t.Fatalf("counter %d is given out twice", slot)
+		}
+		slots[slot] = 3
+	}
+	if p.entries.Len() != 300 || p.byPair.Len() != 300 {
+		t.Errorf("%d entries, %d in use, want 300", p.entries.Len(), p.byPair.Len())
+	}
+	for slot, units := range slots {
+		e := p.entries.At(slot - 1)
+		if e.units != units || p.find(&e.buyer, e.bucket) != slot {
+			t.Errorf("counter %d: %+v, want %d units", slot, e, units)
+		}
+	}
+}

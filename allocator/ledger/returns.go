@@ -1,0 +1,116 @@
+package ledger
+
+import "stockade/allocator"
+
+// giveBack returns units of a sold reservation. They are for sale again, unless they are written off.
+func (s *State) giveBack(v *allocator.Return) (final bool) {
+	if v.From != allocator.FromEither || v.WriteOff {
+		s.startReceipts()
+	}
+	if v.Late && s.droppedRecord(v.ID) && !s.records.Receipts.Has(v.ID.Seq) {
+		return s.returnLate(v)
+	}
+	t, final := s.findSale(v.ID, v.Late)
+	if t == nil || s.periodOver(t) {
+		return final
+	}
+	if !s.chooseBack(t, v) {
+		s.showSale(t)
+		return v.From == allocator.FromShipped // else a delayed duplicate would return them once they are shipped
+	}
+	s.takeBack(t, v.WriteOff, notBefore(t.sold, v.At))
+	s.showSale(t)
+	if !t.late {
+		s.event = allocator.EventReturned
+	} else if back := s.taken(t); len(back) > 0 {
+		s.tellLate(allocator.EventReturnedLate, t.id, back)
+	}
+	return true
+}
+
+// chooseBack splits what a return names into units that were shipped and others. It refuses more than there
+// is, and if both are possible and the return does not say which.
+func (s *State) chooseBack(t *sale, v *allocator.Return) bool {
+	has := s.lines[:t.n]
+	for i, l := range t.all() {
+		has[i] = allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: returnable(v.From, allocator.Quantity(*l.units), l.away)}
+	}
+	back, ok := s.choose(has, v.Lines)
+	if !ok {
+		return false
+	}
+	for i := range back {
+		l, q := &t.lines[i], back[i].Quantity
+		house := allocator.Quantity(*l.units) - l.away
+		switch {
+		case v.From == allocator.FromShipped, house == 0:
+			l.take, l.takeAway = 0, q
+		case v.From == allocator.FromUnshipped, l.away == 0, q == 0:
+			l.take, l.takeAway = q, 0
+		case q == house+l.away:
+			l.take, l.takeAway = house, l.away
+		default:
+			s.refuseSKU(allocator.CodeFromRequired, has[i].SKU)
+			return false
+		}
+	}
+	return true
+}
+
+// returnable is how many units a return may take, of those that are sold, of which some are away.
+func returnable(f allocator.ReturnFrom, units, away allocator.Quantity) allocator.Quantity {
+	switch f {
+	case allocator.FromShipped:
+		return away
+	case allocator.FromUnshipped:
+		return units - away
+	}
+	return units
+}
+
+// takeBack carries out what chooseBack has chosen.
+func (s *State) takeBack(t *sale, writeOff bool, at allocator.Millis) {
+	for i := range t.all() {
+		l := &t.lines[i]
+		q := l.take + l.takeAway
+		if q == 0 {
+			continue
+		}
+		s.lessInHouse(t, i, l.take, writeOff)
+		if *l.units -= uint32(q); s.facts == 0 {
+			s.handBack(l.bucket, s.giveUp(t.moves, t.place, i, q, allocator.Quantity(*l.units)))
+		}
+		s.stock.takeBack(l.bucket, l.take, l.takeAway, writeOff)
+		s.uncount(t, l, q)
+		if s.records.Receipts.Keep != 0 {
+			m := s.move(t, i)
+			m.Returned += uint32(q)
+			m.Back += uint32(l.takeAway)
+		}
+		s.reportGone(l.bucket, at)
+	}
+	s.noteReady(t)
+}
+
+// taken lists what the command at hand has returned or shipped of a sale.
+func (s *data) taken(t *sale) (lines []allocator.Line) {
+	for _, l := range t.all() {
+		if q := l.take + l.takeAway; q > 0 {
+			lines = append(lines, allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: q})
+		}
+	}
+	return lines
+}
+
+// uncount takes returned units off what counts against the buyer's limit.
+func (s *State) uncount(t *sale, l *saleLine, q allocator.Quantity) {
+	switch {
+	case l.purchase == nil:
+		s.purchases.returnLate(&t.buyer, l.bucket, q)
+	case *l.purchase != 0:
+		s.purchases.sub(*l.purchase, q)
+		if *l.units == 0 {
+			*l.purchase = 0
+		}
+	}
+}

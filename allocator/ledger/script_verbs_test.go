@@ -1,0 +1,452 @@
+package ledger
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"stockade/allocator"
+	"stockade/allocator/internal/records"
+)
+
+// scriptVerbs are the commands of the scripts.
+var scriptVerbs map[string]func(sc *script, a *arguments) string
+
+func init() {
+	scriptVerbs = map[string]func(sc *script, a *arguments) string{
+		"cluster": (*script).cluster, // shards= retention= expiries=
+		"begin":   (*script).begin,   // stamp
+		"restart": (*script).restart,
+		"bucket":  (*script).bucket, // SKU
+		"get":     (*script).get,    // #id [late]
+		"place":   (*script).place,  // SKU #id of=
+		"open":    (*script).open,   // SKU preorders=
+		"stats":   (*script).stats,
+		"due":     (*script).due,
+		"stock":   (*script).stock,   // SKU
+		"loans":   (*script).loans,   // SKU
+		"events":  (*script).events,  // since the last begin
+		"crowd":   (*script).crowd,   // SKU
+		"deliver": (*script).deliver, // to= [lost] [unacknowledged]
+		"balance": (*script).balance, // SKU
+	}
+	for verb, command := range scriptCommands {
+		scriptVerbs[verb] = func(sc *script, a *arguments) string { return sc.apply(command(sc, a)) }
+	}
+}
+
+// scriptCommands make commands of the state machine.
+var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command{
+	"reserve": func(sc *script, a *arguments) allocator.Command { // key= body= keytime= ttl= buyer= ref= [token] [choice] in_stock= SKU=quantity...
+		c := &allocator.Reserve{
+			Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), KeyTime: allocator.Millis(a.number("keytime")),
+			TTL: allocator.Millis(a.number("ttl")), Buyer: key16(a.text("buyer")), BuyerID: a.text("buyer"), Reference: a.text("ref"),
+		}
+		c.Token, c.Choice = a.flag("token"), a.flag("choice")
+		c.InStock = uint32(a.number("in_stock"))
+		c.Lines = a.lines()
+		return c
+	},
+	"turn": func(sc *script, a *arguments) allocator.Command { return &allocator.Turn{ID: a.id(sc)} },
+	"wait": func(sc *script, a *arguments) allocator.Command { // key= ttl= buyer= behind= SKU=quantity
+		c := &allocator.Wait{Key: key16(a.text("key")), TTL: max(1, allocator.Millis(a.number("ttl"))), Buyer: key16(a.text("buyer")), BuyerID: a.text("buyer")}
+		c.Behind = allocator.Millis(a.number("behind"))
+		c.Lines = a.lines()
+		return c
+	},
+	"confirm": func(sc *script, a *arguments) allocator.Command {
+		return &allocator.Confirm{ID: a.id(sc), Left: a.left(), IfMatch: uint64(a.number("match")), Lines: a.lines()}
+	},
+	"cancel": func(sc *script, a *arguments) allocator.Command { return &allocator.Cancel{ID: a.id(sc)} },
+	"extend": func(sc *script, a *arguments) allocator.Command {
+		return &allocator.Extend{ID: a.id(sc), TTL: allocator.Millis(a.number("ttl"))}
+	},
+	"change": func(sc *script, a *arguments) allocator.Command { // #id key= body= match= ttl= buyer= ref= left= [choice] SKU=quantity...
+		_, named := a.named["ref"]
+		c := &allocator.Change{
+			Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), ID: a.id(sc), IfMatch: uint64(a.number("match")),
+			TTL: allocator.Millis(a.number("ttl")), Buyer: key16(a.text("buyer")), BuyerID: a.text("buyer"),
+			HasReference: named, Reference: a.text("ref"), Choice: a.flag("choice"), Left: a.left(),
+		}
+		c.Lines = a.lines()
+		return c
+	},
+	"return": func(sc *script, a *arguments) allocator.Command { // #id key= body= [late] [writeoff] from= keytime= buyer= at= SKU=quantity...
+		c := &allocator.Return{
+			Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), ID: a.id(sc),
+			Late: a.flag("late"), KeyTime: allocator.Millis(a.number("keytime")), Buyer: key16(a.text("buyer")),
+			WriteOff: a.flag("writeoff"), From: map[string]allocator.ReturnFrom{"shipped": allocator.FromShipped, "unshipped": allocator.FromUnshipped}[a.text("from")],
+			At: allocator.Millis(a.number("at")),
+		}
+		c.Lines = a.lines()
+		return c
+	},
+	"receipts": func(sc *script, a *arguments) allocator.Command {
+		return &allocator.KeepReceipts{For: allocator.Millis(a.number("for"))}
+	},
+	"sales": func(_ *script, a *arguments) allocator.Command {
+		return &allocator.SetSales{Turn: allocator.SalesTurn(a.number("turn"))}
+	},
+	"facts": func(*script, *arguments) allocator.Command { return &allocator.BeginFacts{} },
+	"ship": func(sc *script, a *arguments) allocator.Command { // #id key= keytime= at= SKU=quantity...
+		return &allocator.Ship{Key: key16(a.text("key")), KeyTime: allocator.Millis(a.number("keytime")), At: allocator.Millis(a.number("at")), ID: a.id(sc), Lines: a.lines()}
+	},
+	"shipped": func(sc *script, a *arguments) allocator.Command { // SKU before= at=
+		return &allocator.ShipSold{SKU: allocator.SKU(a.bare[0]), Before: allocator.Millis(a.number("before")), At: allocator.Millis(a.number("at"))}
+	},
+	"counted": func(sc *script, a *arguments) allocator.Command { // SKU key= n= at= or booked=
+		return &allocator.Count{
+			Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), Counted: allocator.Quantity(a.number("n")), At: allocator.Millis(a.number("at")),
+			Booked: allocator.Quantity(a.number("booked")), Left: a.left(),
+		}
+	},
+	"count": func(sc *script, a *arguments) allocator.Command { // SKU buyer= [reset]
+		return &allocator.CountBuyer{SKU: allocator.SKU(a.bare[0]), Buyer: key16(a.text("buyer")), Reset: a.flag("reset")}
+	},
+	"erase": func(sc *script, a *arguments) allocator.Command { // buyer=
+		return &allocator.EraseBuyer{Buyer: key16(a.text("buyer")), BuyerID: a.text("buyer")}
+	},
+	"put": func(sc *script, a *arguments) allocator.Command { // SKU key= body= on_hand= safety= ...
+		_, create := a.named["on_hand"]
+		return &allocator.PutSKU{
+			Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]),
+			HasOnHand: create, OnHand: allocator.Quantity(a.number("on_hand")), IfNoneMatch: a.flag("none-match"),
+			IfMatch: uint64(a.number("match")), Policy: a.policy(), Metadata: []byte(a.text("metadata")),
+		}
+	},
+	"delete": func(sc *script, a *arguments) allocator.Command {
+		return &allocator.DeleteSKU{SKU: allocator.SKU(a.bare[0])}
+	},
+	"move": func(sc *script, a *arguments) allocator.Command { // SKU key= to= n= back_at=
+		to := allocator.SKU(a.text("to"))
+		return &allocator.MoveStock{
+			Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), To: to, Policy: sc.shards[int(allocator.Anchor(to, sc.n))].Bucket(to).Policy,
+			Quantity: allocator.Quantity(a.number("n")), BackAt: allocator.Millis(a.number("back_at")),
+		}
+	},
+	"pause": func(sc *script, a *arguments) allocator.Command {
+		return &allocator.SetPaused{SKU: allocator.SKU(a.bare[0]), Paused: true}
+	},
+	"resume": func(sc *script, a *arguments) allocator.Command {
+		return &allocator.SetPaused{SKU: allocator.SKU(a.bare[0])}
+	},
+	"restock": func(sc *script, a *arguments) allocator.Command { // SKU key= body= n= at=
+		return &allocator.Restock{Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Quantity: allocator.Quantity(a.number("n")), At: allocator.Millis(a.number("at"))}
+	},
+	"adjust": func(sc *script, a *arguments) allocator.Command { // SKU key= body= n= at= left=
+		return &allocator.Adjust{
+			Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Delta: allocator.Quantity(a.number("n")),
+			Reason: "counted", Left: a.left(), At: allocator.Millis(a.number("at")),
+		}
+	},
+	"send": func(sc *script, a *arguments) allocator.Command { // SKU to= n= [open]
+		return &allocator.TransferOut{SKU: allocator.SKU(a.bare[0]), To: allocator.ShardID(a.number("to")), Quantity: allocator.Quantity(a.number("n")), Open: a.flag("open")}
+	},
+	"acknowledge": func(sc *script, a *arguments) allocator.Command { // to= through=
+		return &allocator.TransferAck{To: allocator.ShardID(a.number("to")), Through: uint64(a.number("through"))}
+	},
+	"audit": func(sc *script, a *arguments) allocator.Command { // [wrong]
+		c := &allocator.Audit{Applied: sc.state().Applied(), Hash: sc.state().Hash()}
+		if a.flag("wrong") {
+			c.Hash++
+		}
+		return c
+	},
+}
+
+// left parses left=SKU:units.
+func (a *arguments) left() allocator.Left {
+	sku, units, _ := strings.Cut(a.text("left"), ":")
+	n, _ := strconv.ParseInt(units, 10, 64)
+	return allocator.Left{SKU: allocator.SKU(sku), Units: allocator.Quantity(n)}
+}
+
+func (a *arguments) policy() allocator.Policy {
+	p := allocator.Policy{
+		SafetyStock: allocator.Quantity(a.number("safety")), MaxPerReservation: allocator.Quantity(a.number("most")),
+		MaxPerBuyer: allocator.Quantity(a.number("per_buyer")), DefaultTTL: allocator.Millis(a.number("ttl")), MaxTTL: allocator.Millis(a.number("max_ttl")),
+		SaleStarts: allocator.Millis(a.number("starts")), SaleEnds: allocator.Millis(a.number("ends")), RequireToken: a.flag("tokens"),
+		Composed: a.flag("bundle"), BackorderLimit: allocator.Quantity(a.number("ahead")),
+	}
+	if a.flag("reject") {
+		p.LateConfirm = allocator.LateConfirmReject
+	}
+	return p
+}
+
+func (sc *script) state() *State { return sc.shards[sc.on] }
+
+func (sc *script) cluster(a *arguments) string {
+	sc.n = max(1, int(a.number("shards")))
+	for i := range sc.n {
+		s, err := New(Config{Shard: allocator.ShardID(i), Shards: sc.n, Retention: allocator.Millis(a.number("retention")), ExpiryPerStamp: int(a.number("expiries"))})
+		if err != nil {
+			return err.Error()
+		}
+		sc.shards[i] = s
+	}
+	return ""
+}
+
+func (sc *script) begin(a *arguments) string {
+	stamp, err := strconv.ParseInt(a.bare[0], 10, 64)
+	if err != nil {
+		return err.Error()
+	}
+	before := sc.state().records.EndedBy[allocator.StatusExpired]
+	if err := sc.state().Begin(allocator.Millis(stamp)); err != nil {
+		return err.Error()
+	}
+	if n := sc.state().records.EndedBy[allocator.StatusExpired] - before; n > 0 {
+		return fmt.Sprintf("now %d, %d expired", sc.state().Now(), n)
+	}
+	return fmt.Sprintf("now %d", sc.state().Now())
+}
+
+func (sc *script) apply(c allocator.Command) string {
+	out, err := sc.state().Apply(c.AppendTo(nil), nil)
+	if err != nil {
+		return "stops: " + err.Error()
+	}
+	var r allocator.Result
+	if err := allocator.DecodeResult(out, &r); err != nil {
+		return err.Error()
+	}
+	return printResult(&r)
+}
+
+func printResult(r *allocator.Result) string {
+	var b strings.Builder
+	b.WriteString(r.Code.String())
+	add := func(show bool, format string, args ...any) {
+		if show {
+			fmt.Fprintf(&b, " "+format, args...)
+		}
+	}
+	add(r.Replayed, "(again)")
+	add(r.Created, "created")
+	add(r.Version != 0, "version=%d", r.Version)
+	add(r.Granted != 0, "granted=%d", r.Granted)
+	add(r.Through != 0, "through=%d", r.Through)
+	add(r.Stock != allocator.SKUStock{}, "%s", printStock(r.Stock))
+	add(r.SKU != "", "sku=%s", r.SKU)
+	add(r.Limit != 0, "limit=%d", r.Limit)
+	add(r.Requested != 0, "requested=%d", r.Requested)
+	add(r.Available != 0, "available=%d", r.Available)
+	for _, s := range r.Shortages {
+		add(true, "short=%s:%d/%d", s.SKU, s.Available, s.Requested)
+		add(!s.Known, "unknown")
+	}
+	add(r.Reservation.Status != 0, "%s", printReservation(&r.Reservation))
+	return b.String()
+}
+
+func printReservation(r *allocator.Reservation) string {
+	text := fmt.Sprintf("#%d %s", r.ID.Seq, r.Status)
+	for _, l := range r.Lines {
+		text += fmt.Sprintf(" %s=%d", l.SKU, l.Quantity)
+	}
+	text += fmt.Sprintf(" created=%d expires=%d", r.Created, r.Expires)
+	if r.Ended != 0 {
+		text += fmt.Sprintf(" ended=%d", r.Ended)
+	}
+	for _, l := range r.Shipped {
+		text += fmt.Sprintf(" shipped=%s:%d", l.SKU, l.Quantity)
+	}
+	for _, l := range r.Returned {
+		text += fmt.Sprintf(" returned=%s:%d", l.SKU, l.Quantity)
+	}
+	for _, l := range r.Backordered {
+		text += fmt.Sprintf(" backordered=%s:%d", l.SKU, l.Quantity)
+	}
+	if r.Ready != 0 {
+		text += fmt.Sprintf(" ready=%d", r.Ready)
+	}
+	if r.Revision != 0 {
+		text += fmt.Sprintf(" revision=%d", r.Revision)
+	}
+	if r.StatusNow != 0 {
+		text += fmt.Sprintf(" now=%s", r.StatusNow)
+	}
+	if r.BuyerID != "" {
+		text += " buyer=" + r.BuyerID
+	}
+	if r.Reference != "" {
+		text += " ref=" + r.Reference
+	}
+	return text
+}
+
+// restart replaces the shard's state by its restored snapshot.
+func (sc *script) restart(*arguments) string {
+	var image bytes.Buffer
+	if _, err := sc.state().Freeze().WriteTo(&image); err != nil {
+		return err.Error()
+	}
+	s, err := Restore(&image)
+	if err != nil {
+		return err.Error()
+	}
+	sc.shards[sc.on] = s
+	return ""
+}
+
+func (sc *script) bucket(a *arguments) string {
+	r := sc.state().Bucket(allocator.SKU(a.bare[0]))
+	if !r.Known {
+		return "no bucket"
+	}
+	text := fmt.Sprintf("version=%d available=%d reserved=%d committed=%d", r.Policy.Version, r.Available, r.Reserved, r.Committed)
+	if r.Anchor {
+		text += fmt.Sprintf(" safety=%d deposited=%d adjusted=%d", r.Safety, r.Deposited, r.Adjusted)
+	}
+	if r.Gone != 0 || r.Elsewhere != 0 {
+		text += fmt.Sprintf(" gone=%d elsewhere=%d", r.Gone, r.Elsewhere)
+	}
+	if r.Policy.Paused {
+		text += " paused"
+	}
+	for _, f := range r.Flows {
+		text += fmt.Sprintf(" shard%d:sent=%d,received=%d", f.Peer, f.Sent, f.Received)
+	}
+	for _, m := range r.Outbox {
+		text += fmt.Sprintf(" message%d:to=%d,units=%d", m.Seq, m.To, m.Quantity)
+	}
+	if len(r.Metadata) > 0 {
+		text += " metadata=" + string(r.Metadata)
+	}
+	if r.Waiting > 0 {
+		text += fmt.Sprintf(" waiting=%d", r.Waiting)
+	}
+	return text
+}
+
+func printStock(s allocator.SKUStock) string {
+	return fmt.Sprintf("on_hand=%d booked=%d short=%d", s.OnHand, s.Booked, s.Short)
+}
+
+// stock tells what the anchor of a SKU knows of all shards.
+func (sc *script) stock(a *arguments) string {
+	no, ok := sc.state().stock.find(allocator.SKU(a.bare[0]))
+	if !ok {
+		return "no bucket"
+	}
+	return printStock(sc.state().stockOf(sc.state().stock.at(no)))
+}
+
+func (sc *script) loans(a *arguments) string {
+	text := "loans:"
+	for _, l := range sc.state().Loans(allocator.SKU(a.bare[0]), allocator.MaxMoment) {
+		text += fmt.Sprintf(" %d of %s until %d", l.Units, l.Home, l.At)
+	}
+	return text
+}
+
+// eventNames are those that scripts look at.
+var eventNames = map[allocator.EventKind]string{
+	allocator.EventConfirmed: "confirmed", allocator.EventCanceled: "canceled", allocator.EventExpired: "expired", allocator.EventReturned: "returned", allocator.EventReturnedLate: "returned late",
+	allocator.EventRestocked: "restocked", allocator.EventAdjusted: "adjusted", allocator.EventSKUShipped: "sku shipped", allocator.EventCounted: "counted", allocator.EventShipped: "shipped",
+	allocator.EventShippedLate: "shipped late", allocator.EventReady: "ready",
+}
+
+func (sc *script) events(*arguments) string {
+	text := "events:"
+	for e, err := range allocator.DecodeEvents(sc.state().Events()) {
+		switch name := eventNames[e.Kind]; {
+		case err != nil:
+			return err.Error()
+		case name == "":
+		case e.Kind.OfSKU():
+			text += fmt.Sprintf(" %s(%s %+d, %s)", name, e.SKU.SKU, e.Change, printStock(e.SKU.SKUStock))
+		default:
+			text += fmt.Sprintf(" %s(#%d)", name, e.Reservation.ID.Seq)
+		}
+	}
+	return text
+}
+
+// place tells where reservations of a shard stand on the waiting list of a SKU: SKU of= #id
+func (sc *script) place(a *arguments) string {
+	id := a.id(sc)
+	id.Shard = allocator.ShardID(a.number("of"))
+	return fmt.Sprintf("place %d", sc.state().Place(allocator.SKU(a.bare[0]), id))
+}
+
+func (sc *script) get(a *arguments) string {
+	r, ok := sc.state().Reservation(a.id(sc))
+	if a.flag("late") {
+		r, ok = sc.state().Sale(a.id(sc))
+	}
+	if !ok {
+		return "no reservation"
+	}
+	return printReservation(&r)
+}
+
+// open lists the reservations that hold a SKU, or have bought it ahead.
+func (sc *script) open(a *arguments) string {
+	text := "open:"
+	preorders := map[string]allocator.Preorders{"waiting": allocator.PreordersWaiting, "ready": allocator.PreordersReady}[a.text("preorders")]
+	for _, r := range sc.state().Freeze().Open(allocator.OpenFilter{SKU: allocator.SKU(a.bare[0]), Sold: preorders != 0, Preorders: preorders}, 10) {
+		text += fmt.Sprintf(" #%d", r.ID.Seq)
+	}
+	return text
+}
+
+func (sc *script) stats(*arguments) string {
+	s := sc.state().Stats()
+	return fmt.Sprintf("available=%d reserved=%d committed=%d live=%d records=%d purchases=%d outbox=%d lag=%d",
+		s.Available, s.Reserved, s.Committed, s.Live, s.Records, s.Purchases, s.OutboxLen, s.ExpiryLag)
+}
+
+// crowd reserves and cancels as many units as a page has records, so that older
+// records can be dropped.
+func (sc *script) crowd(a *arguments) string {
+	next := sc.state().records.Last()
+	for i := range uint64(records.PerPage) {
+		key := key16(fmt.Sprint("crowd", next+i))
+		sc.apply(&allocator.Reserve{Key: key, Lines: []allocator.Line{{SKU: allocator.SKU(a.bare[0]), Quantity: 1}}})
+		sc.apply(&allocator.Cancel{ID: allocator.ReservationID{Shard: allocator.ShardID(sc.on), Seq: next + i + 1}})
+	}
+	return ""
+}
+
+func (sc *script) due(*arguments) string {
+	due, ok := sc.state().NextDue()
+	if !ok {
+		return "nothing is due"
+	}
+	return fmt.Sprintf("due %d", due)
+}
+
+// deliver delivers the outbox of this shard to another one. lost: it does not
+// arrive. unacknowledged: the acknowledgement does not arrive.
+func (sc *script) deliver(a *arguments) string {
+	from, to := sc.on, int(a.number("to"))
+	messages, first := sc.state().Outbox(allocator.ShardID(to), uint64(a.number("after")), allocator.MaxMessages)
+	text := fmt.Sprintf("%d messages from %d", len(messages), first)
+	if len(messages) == 0 || a.flag("lost") {
+		return text
+	}
+	sc.on = to
+	text += "\n" + sc.apply(&allocator.TransferIn{From: allocator.ShardID(from), First: first, Messages: messages})
+	through := sc.state().Vector().Received[from]
+	if sc.on = from; a.flag("unacknowledged") {
+		return text
+	}
+	return text + "\n" + sc.apply(&allocator.TransferAck{To: allocator.ShardID(to), Through: through})
+}
+
+func (sc *script) balance(a *arguments) string {
+	var c allocator.Cut
+	for i := range sc.n {
+		c = append(c, sc.shards[i].Bucket(allocator.SKU(a.bare[0])))
+	}
+	b := c.Balance()
+	text := fmt.Sprintf("balanced=%v deposited=%d on_hand=%d available=%d in_transit=%d", b.Balanced, b.Stocked, b.OnHand, c.Available(), c.InTransit())
+	for _, p := range b.Problems {
+		text += "\n" + p
+	}
+	return text
+}

@@ -1,0 +1,209 @@
+package ledger
+
+import (
+	"stockade/allocator"
+	"stockade/allocator/internal/records"
+)
+
+// What is shipped leaves the books of the shard that sold it. The SKU's anchor, which answers for what is in
+// the house, hears of it by message: each says by how much the total has changed. There is at most one
+// for a SKU on its way, so that a shard that can't be reached does not fill the outbox.
+
+// ship has sold units of a reservation leave the house: what it names, or all that are left.
+func (s *State) ship(v *allocator.Ship) (final bool) {
+	s.startReceipts()
+	if s.droppedRecord(v.ID) && s.records.Receipts.Dropped(v.ID.Seq) {
+		return s.shipForgotten(v)
+	}
+	t, final := s.findSale(v.ID, true)
+	if t == nil || s.facts == 0 && s.periodOver(t) {
+		return final
+	}
+	if !s.chooseShipped(t, v.Lines) {
+		s.showSale(t)
+		return false
+	}
+	shipped := false
+	for i, l := range t.all() {
+		shipped = shipped || l.take > 0
+		s.shipLine(t, i)
+		s.reportGone(l.bucket, notBefore(t.sold, v.At))
+	}
+	s.noteReady(t)
+	s.showSale(t)
+	switch {
+	case !shipped && v.Key == allocator.Key{}:
+		s.answer.Replayed = true
+	case !shipped:
+	case t.late:
+		s.tellLate(allocator.EventShippedLate, t.id, s.taken(t))
+	default:
+		s.event = allocator.EventShipped
+	}
+	return true
+}
+
+// chooseShipped notes what a command ships of each line. Of a line that has left with everything, a parcel tells nothing new.
+func (s *State) chooseShipped(t *sale, asked []allocator.Line) bool {
+	if i := t.lacks(); i >= 0 && len(asked) == 0 && s.facts != 0 { // else a repetition would ship what has come since
+		s.answer.Code = allocator.CodeReservationBackordered
+		s.explain(s.stock.at(t.lines[i].bucket).sku(), t.lacking(i), 0)
+		return false
+	}
+	has := s.lines[:t.n]
+	known := func(i int) bool {
+		return s.facts != 0 && s.stock.leftWithAll(t.lines[i].bucket, t.sold, t.moves.Of(t.place, i))
+	}
+	for i, l := range t.all() {
+		if has[i] = (allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: allocator.Quantity(*l.units)}); !known(i) {
+			has[i].Quantity -= l.away
+		}
+	}
+	chosen, ok := s.choose(has, asked)
+	for i := range chosen {
+		if t.lines[i].take = chosen[i].Quantity; known(i) {
+			t.lines[i].take = 0
+		}
+	}
+	return ok
+}
+
+func (s *State) shipLine(t *sale, i int) {
+	l := &t.lines[i]
+	if l.take == 0 {
+		return
+	}
+	s.lessInHouse(t, i, l.take, true)
+	s.stock.leave(l.bucket, accountCommitted, l.take)
+	s.stock.edit(l.bucket).shipping = true
+	m := s.move(t, i)
+	m.Shipped += uint32(l.take)
+	m.At = uint32((s.clock.now - t.base + 999) / 1000)
+	if t.last != nil {
+		*t.last = max(*t.last, t.base+allocator.Millis(m.At)*1000)
+	}
+}
+
+// reportGone tells how much of a SKU has left the house, and when; 0: now. At its anchor that is an event, and else a message
+// to that.
+func (s *State) reportGone(no uint32, at allocator.Millis) {
+	b := s.stock.at(no)
+	change := b.gone - b.told
+	if b.policy.Deleted || b.telling && s.facts == 0 {
+		return
+	}
+	if change != 0 {
+		s.stock.edit(no).told = b.gone
+	}
+	switch {
+	case b.anchor && change != 0:
+		s.goods(allocator.EventSKUShipped, no, -change, at, "")
+	case b.anchor:
+	case s.facts != 0:
+		s.noteGone(no, change, s.whenOf(at))
+	case change != 0:
+		s.tellGone(no, outboxEntry{kind: allocator.MessageGone, bucket: no, quantity: change})
+	}
+}
+
+// noteGone keeps what the anchor is to be told, and tells it one time after the other.
+func (s *State) noteGone(no uint32, change allocator.Quantity, at allocator.Millis) {
+	if change != 0 {
+		s.stock.journalOf(no).add(at, change)
+	}
+	for !s.stock.at(no).telling && len(s.stock.bookings(no)) > 0 {
+		j := s.stock.journalOf(no)
+		next := j.all[0]
+		if j.all = j.all[1:]; next.units != 0 {
+			s.tellGone(no, outboxEntry{kind: allocator.MessageLeft, bucket: no, quantity: next.units, ticket: uint64(next.at)})
+		}
+	}
+}
+
+func (s *State) tellGone(no uint32, l outboxEntry) {
+	b := s.stock.edit(no)
+	b.telling = true
+	s.toAnchor(b).push(l)
+}
+
+// hearGone takes a message of reportGone at the anchor.
+func (s *State) hearGone(no uint32, change allocator.Quantity, at allocator.Millis) {
+	if s.startReceipts(); at != 0 {
+		s.beginFacts()
+	}
+	b := s.stock.edit(no)
+	b.elsewhere, b.shipping = b.elsewhere+change, true
+	s.goods(allocator.EventSKUShipped, no, -change, at, "")
+}
+
+// shipSold has all units of a SKU leave the house that this shard sold before a time. That is noted once for
+// all: there may be millions of them.
+func (s *State) shipSold(v *allocator.ShipSold) {
+	no, known := s.stock.find(v.SKU)
+	if !known {
+		return // nothing was ever sold here
+	}
+	s.startReceipts()
+	before := min(v.Before, s.clock.now) // what is sold from now on has not left
+	q := s.unshipped(no, before)
+	b := s.stock.edit(no)
+	if before > s.records.Receipts.Settled {
+		q += b.forgotten
+		b.forgottenAway, b.forgotten = b.forgottenAway+b.forgotten, 0
+	}
+	b.shipping, b.shippedBefore = true, max(b.shippedBefore, before)
+	s.stock.leave(no, accountCommitted, q)
+	s.reportGone(no, notBefore(before, v.At))
+}
+
+// unshipped is what was sold of a SKU before a time and is in the house, without what is forgotten: all but pre-orders that lack units,
+// and what was sold or has got its last unit since. So of the receipts only those since then are looked at, and none for a SKU of which
+// nothing is left.
+func (s *data) unshipped(no uint32, before allocator.Millis) allocator.Quantity {
+	b := s.stock.at(no)
+	rest := s.stock.mayHaveLeft(b) - b.forgotten
+	stays := func(units uint32, sold allocator.Millis, m records.Move) {
+		if max(sold, m.Ready) >= before && !m.Waits() {
+			rest -= allocator.Quantity(units) - s.stock.away(no, units, sold, m)
+		}
+	}
+	for _, p := range s.records.All() { // their order differs between replicas, and does not matter
+		for i := 0; rest > 0 && (p.LastEnded >= before || b.backlog != 0) && i < p.Count; i++ {
+			for j, r := 0, &p.Records[i]; r.Sold() && j < int(r.Lines); j++ {
+				if l := p.Line(r, j); l.Bucket == no {
+					stays(l.Units, r.Ended, p.Moves.Of(uint8(i), j))
+				}
+			}
+		}
+	}
+	for _, p := range s.records.Receipts.Pages {
+		for i := 0; rest > 0 && p.LastEnded >= before && i < len(p.Receipts); i++ {
+			r := &p.Receipts[i]
+			for j, l := range p.LinesOf(r) {
+				if l.Bucket == no {
+					stays(l.Units, p.EndedAt(r), p.Moves.Of(r.Place, j))
+				}
+			}
+		}
+	}
+	return rest
+}
+
+// away is how much of a sold line is not in the house: what was told of its reservation or, if everything that
+// was sold until then has left, all of it.
+func (s *stock) away(bucket, units uint32, sold allocator.Millis, m records.Move) allocator.Quantity {
+	if s.leftWithAll(bucket, sold, m) {
+		return allocator.Quantity(units)
+	}
+	return allocator.Quantity(m.Shipped) - allocator.Quantity(m.Back)
+}
+
+// leftWithAll reports whether a line has left with everything that was sold until some time.
+func (s *stock) leftWithAll(bucket uint32, sold allocator.Millis, m records.Move) bool {
+	return m.All || max(sold, m.Ready) < s.at(bucket).shippedBefore
+}
+
+// shipped is how much of a sold line was shipped in all.
+func (s *stock) shipped(bucket, units uint32, sold allocator.Millis, m records.Move) uint32 {
+	return uint32(s.away(bucket, units, sold, m)) + m.Back
+}

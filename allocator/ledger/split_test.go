@@ -1,0 +1,238 @@
+package ledger_test
+
+import (
+	"bytes"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"stockade/allocator"
+	"stockade/allocator/ledger"
+)
+
+// TestSplit has a buyer and a stranger reserve, cancel, and confirm too late at both shards of a cluster that is
+// split meanwhile, as shard/model/split.pml has it, and give reservations to each other: who asks the new home may come from a replica of shard 0 that
+// is behind, and each request may come again anywhere. No key gets two reservations, and the buyer never has more
+// than the limit.
+func TestSplit(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w := newSplitWorld(t)
+		t.Repeat(map[string]func(*rapid.T){
+			"": w.check,
+			"split": func(*rapid.T) {
+				w.at[0].Split(2)
+				w.split = true
+			},
+			"a replica catches up": func(t *rapid.T) { w.old[w.which.Draw(t, "replica")] = w.copy(w.at[0]) },
+			"reserve at shard 0": func(t *rapid.T) {
+				r := w.requests[w.request.Draw(t, "request")]
+				if here, _ := w.at[0].Decides(r); !here {
+					w.cleared[string(r)] = true
+				}
+				w.reserve(0, r)
+			},
+			"reserve at its new home": func(t *rapid.T) {
+				r, old := w.requests[w.request.Draw(t, "request")], w.old[w.which.Draw(t, "replica")]
+				if here, _ := old.Decides(r); old.IsSplit() && !here {
+					w.cleared[string(r)] = true
+				}
+				if w.cleared[string(r)] {
+					w.reserve(1, r)
+				}
+			},
+			"end": func(t *rapid.T) {
+				if len(w.made) > 0 {
+					id := rapid.SampledFrom(w.made).Draw(t, "reservation")
+					w.do(int(id.Shard), rapid.SampledFrom([]allocator.Command{
+						&allocator.Cancel{ID: id}, &allocator.Confirm{ID: id}, &allocator.Return{Key: allocator.Key{byte(len(w.made)), 9}, ID: id},
+					}).Draw(t, "how"))
+				}
+			},
+			"give to another": func(t *rapid.T) {
+				if len(w.made) == 0 {
+					return
+				}
+				w.changes++
+				c := &allocator.Change{Key: allocator.Key{w.changes, 8}, ID: rapid.SampledFrom(w.made).Draw(t, "reservation"), Buyer: w.who, BuyerID: "b"}
+				if rapid.Bool().Draw(t, "a friend") {
+					c.Buyer, c.BuyerID = allocator.Buyer(allocator.KeyAt(allocator.Key{2}, 1, 2)), "friend"
+				}
+				w.do(int(c.ID.Shard), c)
+			},
+			"begin facts": func(t *rapid.T) { w.do(w.which.Draw(t, "shard"), &allocator.BeginFacts{}) },
+			"time passes": func(t *rapid.T) {
+				w.now += 60
+				for _, s := range w.at {
+					w.must(s.Begin(w.now))
+				}
+			},
+		})
+	})
+}
+
+const splitLimit = 2
+
+type splitWorld struct {
+	t              *rapid.T
+	at, old        [2]*ledger.State // the shards; replicas of shard 0
+	now            allocator.Millis
+	split          bool
+	requests       [][]byte
+	cleared        map[string]bool // what shard 0 does not decide
+	got            map[string]allocator.ReservationID
+	made           []allocator.ReservationID
+	who            allocator.Buyer // the one with the limit
+	changes        byte
+	which, request *rapid.Generator[int]
+}
+
+func newSplitWorld(t *rapid.T) *splitWorld {
+	w := &splitWorld{t: t, now: 1000, cleared: map[string]bool{}, got: map[string]allocator.ReservationID{}}
+	policy := allocator.Policy{Version: 1, MaxPerBuyer: splitLimit, DefaultTTL: 100, MaxTTL: 100}
+	for i := range w.at {
+		s, err := ledger.New(ledger.Config{Shard: allocator.ShardID(i), Shards: 2, InUse: 1})
+		w.must(err)
+		w.must(s.Begin(w.now))
+		w.at[i] = s
+	}
+	for _, sku := range []allocator.SKU{"a", "b"} {
+		w.do(0, &allocator.PutSKU{SKU: sku, HasOnHand: true, OnHand: 1000, Policy: policy})
+		w.do(1, &allocator.TransferIn{From: 0, First: uint64(sku[0]-'a') + 1, Messages: []allocator.Message{{Kind: allocator.MessageUnits, SKU: sku, Quantity: 1000, Policy: policy}}})
+	}
+	w.old = [2]*ledger.State{w.copy(w.at[0]), w.copy(w.at[0])}
+	buyer := allocator.Buyer(allocator.KeyAt(allocator.Key{1}, 1, 2))
+	for i, lines := range [][]allocator.Line{{{SKU: "a", Quantity: 1}}, {{SKU: "a", Quantity: 2}}, {{SKU: "b", Quantity: 2}}, {{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 1}}} {
+		r := &allocator.Reserve{Key: allocator.KeyAt(allocator.Key{0, byte(i + 1)}, 1, 2), Lines: lines}
+		w.requests = append(w.requests, r.AppendTo(nil))
+		r.Key[15], r.Buyer, r.BuyerID = 1, buyer, "b"
+		w.requests = append(w.requests, r.AppendTo(nil))
+	}
+	w.who = buyer
+	w.which, w.request = rapid.IntRange(0, 1), rapid.IntRange(0, len(w.requests)-1)
+	return w
+}
+
+func (w *splitWorld) must(err error) {
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// copy is a replica as a snapshot makes it.
+func (w *splitWorld) copy(s *ledger.State) *ledger.State {
+	var b bytes.Buffer
+	_, err := s.Freeze().WriteTo(&b)
+	w.must(err)
+	again, err := ledger.Restore(&b)
+	w.must(err)
+	if w.split {
+		again.Split(2)
+	}
+	return again
+}
+
+func (w *splitWorld) do(shard int, cmd allocator.Command) allocator.Result {
+	return w.apply(shard, cmd.AppendTo(nil))
+}
+
+func (w *splitWorld) apply(shard int, cmd []byte) (r allocator.Result) {
+	out, err := w.at[shard].Apply(cmd, nil)
+	w.must(err)
+	w.must(allocator.DecodeResult(out, &r))
+	return r
+}
+
+func (w *splitWorld) reserve(shard int, cmd []byte) {
+	r := w.apply(shard, cmd)
+	if r.Code != allocator.CodeOK {
+		return
+	}
+	id := r.Reservation.ID
+	if first, ok := w.got[string(cmd)]; ok && first != id {
+		w.t.Fatalf("a key got %v, and then %v", first, id)
+	} else if !ok {
+		w.got[string(cmd)] = id
+		w.made = append(w.made, id)
+	}
+}
+
+// check adds up what the buyer has.
+func (w *splitWorld) check(t *rapid.T) {
+	has := map[allocator.SKU]allocator.Quantity{}
+	for _, s := range w.at {
+		w.must(s.CheckInvariants())
+	}
+	for _, id := range w.made {
+		r, ok := w.at[id.Shard].Reservation(id)
+		if ok && r.BuyerID == "b" && (r.Status == allocator.StatusReserved || r.Status == allocator.StatusConfirmed) {
+			for _, l := range r.Lines {
+				has[l.SKU] += l.Quantity
+			}
+		}
+	}
+	for sku, units := range has {
+		if units > splitLimit {
+			t.Fatalf("the buyer has %d of %s", units, sku)
+		}
+	}
+}
+
+// TestSplitChangesLevels: who hears only of changed levels hears of a split, also of SKUs that are sold out.
+func TestSplitChangesLevels(t *testing.T) {
+	s, err := ledger.New(ledger.Config{Shards: 2, InUse: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Apply((&allocator.PutSKU{SKU: "a", HasOnHand: true}).AppendTo(nil), nil); err != nil {
+		t.Fatal(err)
+	}
+	known, unknown := s.LevelMark("a"), s.LevelMark("b")
+	s.Split(2)
+	if s.LevelMark("a") == known || s.LevelMark("b") == unknown {
+		t.Errorf("a level is of %d shards now, and has the same mark", s.Level("a").Shards)
+	}
+}
+
+// TestSplitWaitingList: a shard that sells since a split has only its part of the places on a waiting list. The first one
+// keeps those it had, which may be taken for weeks.
+func TestSplitWaitingList(t *testing.T) {
+	for shard, places := range []int{ledger.MaxWaiting, ledger.MaxWaiting / 2} {
+		state, err := ledger.New(ledger.Config{Shard: allocator.ShardID(shard), Shards: 2, InUse: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &shop{TB: t, State: state}
+		s.begin(10_000)
+		if shard == 0 {
+			s.ok(&allocator.PutSKU{SKU: "a", HasOnHand: true, Policy: openPolicy()})
+			s.Split(2)
+		} else {
+			s.ok(&allocator.TransferIn{First: 1, Messages: unitsOf("a", 1)})
+		}
+		wait := func() allocator.Command {
+			w := s.wait("a", 2).(*allocator.Wait)
+			w.Buyer = allocator.Buyer(allocator.KeyAt(allocator.Key{9}, allocator.ShardID(shard), 2))
+			return w
+		}
+		for range places {
+			s.ok(wait())
+		}
+		s.refused(wait(), allocator.CodeWaitlistFull)
+	}
+}
+
+// TestSplitCart: a cart from before a split can't take in a SKU whose limit another shard counts by now.
+func TestSplitCart(t *testing.T) {
+	s := &shop{TB: t}
+	s.split()
+	s.Split(1)
+	limited := openPolicy()
+	limited.MaxPerBuyer = 3
+	a, b := s.stock("a", 5, openPolicy()), s.stock("b", 5, limited)
+	cart := s.held(a, 1, 9)
+	s.Split(2)
+	r := s.refused(&allocator.Change{ID: cart, Key: s.key(), Lines: []allocator.Line{{SKU: a, Quantity: 1}, {SKU: b, Quantity: 1}}}, allocator.CodeBuyerLimitExceeded)
+	if r.Available != 0 {
+		t.Errorf("the buyer can get %d more", r.Available)
+	}
+}

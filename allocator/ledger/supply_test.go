@@ -1,0 +1,117 @@
+package ledger_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"stockade/allocator"
+	"stockade/allocator/ledger"
+)
+
+// TestSupply does what a leader does after each command: each crossing is told once, and what buyers hold counts as left.
+func TestSupply(t *testing.T) {
+	s := shopOf(t, ledger.Config{Shards: 1})
+	do := s.ok
+	var told []string
+	keys := 0
+	hold := func(units allocator.Quantity) allocator.ReservationID {
+		t.Helper()
+		keys++
+		return do(&allocator.Reserve{Key: allocator.Key{byte(keys)}, Lines: []allocator.Line{{SKU: "mug", Quantity: units}}}).Reservation.ID
+	}
+	sell := func(units allocator.Quantity) func() {
+		return func() { do(&allocator.Confirm{ID: hold(units)}) }
+	}
+	restock := func(units allocator.Quantity) func() {
+		return func() {
+			keys++
+			do(&allocator.Restock{Key: allocator.Key{byte(keys)}, SKU: "mug", Quantity: units})
+		}
+	}
+	do(&allocator.PutSKU{SKU: "mug", HasOnHand: true, OnHand: 10, Policy: allocator.Policy{LowAt: 3, MaxTTL: allocator.MaxTTL}})
+	for _, step := range []struct {
+		name string
+		do   func()
+		want string
+	}{
+		{"eight are held", func() { hold(8) }, ""},
+		{"they are given back", func() { do(&allocator.Cancel{ID: allocator.ReservationID{Seq: 1}}) }, ""},
+		{"six are sold", sell(6), ""},
+		{"one more", sell(1), "low 3"},
+		{"one more", sell(1), ""},
+		{"the last are held", func() { hold(2) }, ""},
+		{"and given back", func() { do(&allocator.Cancel{ID: allocator.ReservationID{Seq: 5}}) }, ""},
+		{"the last are sold", sell(2), "sold out 0"},
+		{"one is returned", func() {
+			do(&allocator.Return{ID: allocator.ReservationID{Seq: 6}, Key: allocator.Key{100}, Lines: []allocator.Line{{SKU: "mug", Quantity: 1}}})
+		}, ""},
+		{"and sold again", sell(1), ""},
+		{"two come in", restock(2), "back 2"},
+		{"more come in", restock(8), ""},
+		{"all are sold at once", sell(10), "low 0, sold out 0"},
+		{"more may be sold ahead", func() {
+			s.begin(s.Now() + 60_000)
+			do(&allocator.PutSKU{SKU: "mug", Policy: allocator.Policy{BackorderLimit: 4, MaxTTL: allocator.MaxTTL}})
+		}, "back 4"},
+		{"all are sold, and low is nothing", sell(4), "sold out 0"},
+	} {
+		s.begin(s.Now() + 1)
+		step.do()
+		for range 2 {
+			s.begin(s.Now() + 1)
+			turned, _ := s.Turned(0, 10, 10, s.Now())
+			for _, l := range turned {
+				do(&allocator.NoteSupply{SKU: l.SKU, Left: l.Quantity})
+			}
+			for e, err := range allocator.DecodeEvents(s.Events()) {
+				if err != nil {
+					t.Fatal(err)
+				}
+				name := map[allocator.EventKind]string{allocator.EventSKULow: "low", allocator.EventSKUSoldOut: "sold out", allocator.EventSKUBack: "back"}[e.Kind]
+				told = append(told, fmt.Sprint(name, " ", e.Change))
+			}
+			s.State = restored(t, s.Freeze())
+		}
+		if got := strings.Join(told, ", "); got != step.want {
+			t.Errorf("%s: told %q, want %q", step.name, got, step.want)
+		}
+		told = nil
+	}
+}
+
+// TestSupplyAfterUpgrade: when a cluster begins to tell it, others may still have units of what is sold out at its anchor. That these
+// come there is no news; that they are sold then is.
+func TestSupplyAfterUpgrade(t *testing.T) {
+	s := shopOf(t, ledger.Config{Shards: 2, Shard: allocator.Anchor("mug", 2)})
+	var told []allocator.EventKind
+	do := func(c allocator.Command) (r allocator.Result) {
+		t.Helper()
+		s.begin(s.Now() + 1)
+		r = s.ok(c)
+		for e, err := range allocator.DecodeEvents(s.Events()) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if e.Kind >= allocator.EventSKULow && e.Kind <= allocator.EventSKUBack {
+				told = append(told, e.Kind)
+			}
+		}
+		return r
+	}
+	policy := allocator.Policy{Version: 1, MaxTTL: allocator.MaxTTL}
+	other := 1 - s.Config().Shard
+	do(&allocator.PutSKU{SKU: "mug", HasOnHand: true, OnHand: 1, Policy: policy})
+	do(&allocator.TransferOut{SKU: "mug", To: other, Quantity: 1})
+	do(&allocator.KeepReceipts{For: allocator.MaxReturnsFor})
+	do(&allocator.TransferIn{From: other, First: 1, Messages: []allocator.Message{{Kind: allocator.MessageUnits, SKU: "mug", Quantity: 1, Policy: policy}}})
+	do(&allocator.NoteSupply{SKU: "mug", Left: 1})
+	if len(told) > 0 {
+		t.Errorf("told %v, and nothing was sold or came in", told)
+	}
+	do(&allocator.Confirm{ID: do(&allocator.Reserve{Key: allocator.Key{1}, Lines: []allocator.Line{{SKU: "mug", Quantity: 1}}}).Reservation.ID})
+	do(&allocator.NoteSupply{SKU: "mug"})
+	if len(told) != 1 || told[0] != allocator.EventSKUSoldOut {
+		t.Errorf("told %v when the last was sold", told)
+	}
+}

@@ -1,0 +1,83 @@
+package ledger
+
+import (
+	"iter"
+
+	"stockade/allocator"
+	"stockade/allocator/internal/records"
+)
+
+// Events are those since the last Begin, encoded, in their order: of what expired there, then of the
+// commands. They are the same on all replicas, and no part of the state. The next Begin overwrites
+// them.
+func (s *State) Events() []byte { return s.events }
+
+// tellOf adds an event with a reservation as it is now.
+func (s *State) tellOf(kind allocator.EventKind, h records.Handle) {
+	s.newAnswer()
+	s.show(h)
+	s.tellAnswer(kind)
+}
+
+// tellAnswer adds an event with the reservation in the answer.
+func (s *State) tellAnswer(kind allocator.EventKind) {
+	s.encoded = allocator.AppendResult(s.encoded[:0], &s.answer)
+	s.events = allocator.AppendEvent(s.events, kind, s.encoded)
+}
+
+// tellLate adds the event of the sale in the answer, of which there is no record, with the lines that were
+// returned or shipped now.
+func (s *State) tellLate(kind allocator.EventKind, id allocator.ReservationID, lines []allocator.Line) {
+	now := &s.answer.Reservation
+	a := allocator.Result{At: s.clock.now}
+	a.Reservation = allocator.Reservation{
+		ID: id, Status: allocator.StatusConfirmed, Lines: lines,
+		Shipped: now.Shipped, Returned: now.Returned, Backordered: now.Backordered, Ready: now.Ready,
+	}
+	s.events = allocator.AppendEvent(s.events, kind, a.AppendTo(nil))
+}
+
+// tellSKU adds the event of a SKU as it is now.
+func (s *State) tellSKU(kind allocator.EventKind, no uint32, change allocator.Quantity, reference string) {
+	b := s.stock.at(no)
+	sku := allocator.SKUSummary{SKU: b.sku(), Policy: b.policy, Created: b.created, Updated: b.updated, SKUStock: s.stockOf(b)}
+	s.events = allocator.AppendSKUEvent(s.events, &allocator.Event{Kind: kind, At: s.clock.now, SKU: sku, Change: change, Reference: reference})
+}
+
+// Events are the SKUs anchored at this shard and all reservations that it has a record of, as
+// encoded events of the kinds EventSKU and EventReservation, in pieces with their number of events. A
+// piece is valid until the next.
+func (v *View) Events() iter.Seq2[[]byte, int] {
+	return func(yield func([]byte, int) bool) {
+		s, n := State{data: data{cfg: v.cfg, clock: v.clock, stock: v.stock, records: v.records, facts: v.facts}}, 0
+		more := func(due bool) bool {
+			if !due || n == 0 {
+				return true
+			}
+			more := yield(s.events, n)
+			s.events, n = s.events[:0], 0
+			return more
+		}
+		for no := range uint32(v.stock.buckets.Len()) {
+			if b := v.stock.buckets.At(no); b.anchor && !b.policy.Deleted {
+				s.tellSKU(allocator.EventSKU, no, 0, "")
+				n++
+			}
+			if !more(n == records.PerPage) {
+				return
+			}
+		}
+		for slot, p := range v.records.Sorted() {
+			for i := range p.Count {
+				if p.Records[i].Kind == allocator.KindReserve {
+					s.tellOf(allocator.EventReservation, records.Handle{Slot: slot, At: i})
+					n++
+				}
+			}
+			if !more(true) {
+				return
+			}
+		}
+		more(true)
+	}
+}
