@@ -107,10 +107,12 @@ func (r *core) want(lines []allocator.Line) {
 	}
 }
 
+// ample is from how many units on all shards shall sell them: else they stay at the anchor, which then does all the work.
+const ample = 10_000
+
 // richHome picks a shard for a request that any may decide, at random by the
-// stock of its scarcest SKU, so that every unit is equally likely. So buckets
-// run empty at about the same time, and few units have to move. False if nothing
-// is known.
+// stock of its scarcest SKU, so that few of the last units have to move. False
+// if nothing is known, or there are ample units.
 func (r *reservations) richHome(lines []allocator.Line) (allocator.ShardID, bool) {
 	var stocked []levels.ShardStock
 	var need, least allocator.Quantity
@@ -120,7 +122,7 @@ func (r *reservations) richHome(lines []allocator.Line) (allocator.ShardID, bool
 			stocked, need, least = all, lines[i].Quantity, sum
 		}
 	}
-	if stocked == nil {
+	if stocked == nil || least >= ample {
 		return 0, false
 	}
 	enough := 0 // shards with enough units come first

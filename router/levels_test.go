@@ -144,6 +144,7 @@ func TestRichHome(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	stock := map[allocator.SKU][]levels.ShardStock{
 		"even":   {{Shard: 2, Available: 300}, {Shard: 0, Available: 100}},
+		"ample":  {{Shard: 1, Available: ample}},
 		"scarce": {{Shard: 3, Available: 2}, {Shard: 1, Available: 1}},
 	}
 	r := c.router(t, func(r *Router) { r.levels = tableLevels{newFakeLevels(c), stock} })
@@ -171,8 +172,8 @@ func TestRichHome(t *testing.T) {
 	if got := count(line("even", 1), line("scarce", 2)); got[3] != 4000 {
 		t.Errorf("the scarcest of a cart decides: %v", got)
 	}
-	if got := count(line("unknown", 1)); len(got) != 0 {
-		t.Errorf("nothing is known: %v", got)
+	if got := count(line("unknown", 1), line("ample", 1)); len(got) != 0 {
+		t.Errorf("nothing is known, or all shards shall sell: %v", got)
 	}
 }
 

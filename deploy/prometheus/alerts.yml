@@ -198,7 +198,8 @@ groups:
         # All say so, or one that is not cut off itself: a cut between two nodes is seen only by these.
         expr: |
           max by (cluster) (stockade_failure_tolerance) == 0
-          or min by (cluster) (stockade_failure_tolerance and on (cluster, instance) min by (cluster, instance) (stockade_shard_reachable) == 1) == 0
+          or min by (cluster) (stockade_failure_tolerance and on (cluster, instance)
+            min by (cluster, instance) (stockade_shard_reachable unless on (cluster, instance, shard) stockade_shard_idle == 1) == 1) == 0
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -528,6 +528,8 @@ tests:
     input_series:
       - {series: "stockade_failure_tolerance{instance=\"n1\"}", values: "0x40"}
       - {series: "stockade_shard_reachable{instance=\"n1\",shard=\"0\"}", values: "1x40"}
+      - {series: "stockade_shard_reachable{instance=\"n1\",shard=\"1\"}", values: "0x40"}
+      - {series: "stockade_shard_idle{instance=\"n1\",shard=\"1\"}", values: "1x40"}
       - {series: "stockade_failure_tolerance{instance=\"n3\"}", values: "1x40"}
     alert_rule_test:
       - alertname: StockadeNoneMayFail

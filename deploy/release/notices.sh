@@ -46,7 +46,11 @@ END
 heading "Go $(go env GOVERSION): the runtime and the standard library"
 echo "Source: https://go.dev/dl/"
 root=$(go env GOROOT)
-printf '%s\n' "$root/LICENSE" "$root/PATENTS" | show "$root"
+if [ -f "$root/LICENSE" ]; then
+  printf '%s\n' "$root/LICENSE" "$root/PATENTS" | show "$root"
+else # Debian keeps them elsewhere
+  cat /usr/share/doc/golang-*-src/copyright
+fi
 
 for file in router/console/assets/vendor/*.LICENSE; do
   heading "$(basename "$file" .LICENSE), in the console"

@@ -4,7 +4,9 @@
 # higher, and the clone must have all commits.
 set -eu
 cd "$(dirname "$0")"
+[ "$(git rev-parse --is-shallow-repository)" = false ] || echo "this clone lacks commits, so the version is too low: git fetch --unshallow" >&2
 tag=$(git describe --tags --abbrev=0 --match 'v*.*.0' 2>/dev/null || true)
 base=${tag:-v0.1.0}
 base=${base#v}
-echo "${base%.0}.$(git rev-list --count "${tag:+$tag..}HEAD")"
+commits=$(git rev-list --count "${tag:+$tag..}HEAD")
+echo "${base%.0}.$commits"

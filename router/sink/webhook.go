@@ -233,7 +233,7 @@ func (h *Webhook) post(ctx context.Context, l *lane) error {
 		}
 		h.pace.failed(sent, no.busy(), no.pause)
 		now := time.Now()
-		if l.refused.IsZero() || no.busy() && h.pace.stopped() { // an outage is not held against an event
+		if l.refused.IsZero() {
 			l.refused = now
 		}
 		age := now.Sub(l.refused)
@@ -246,6 +246,9 @@ func (h *Webhook) post(ctx context.Context, l *lane) error {
 			h.Log.Warn("the webhook takes no events now", "event", e.ID, "error", err)
 		default:
 			pause := jitter(min(max(age, firstRetry), longestRetry))
+			if no.busy() && h.pace.stopped() { // an outage, in which the pace spaces all requests
+				pause = jitter(firstRetry)
+			}
 			l.retry = now.Add(pause)
 			h.waiting.Add(int64(len(l.events)))
 			h.Log.Warn("an event was not received", "event", e.ID, "error", err, "retry_in", pause.Round(time.Millisecond).String())

@@ -71,7 +71,7 @@ func (c Config) Validate() error {
 	wrong(!validNodeID(c.NodeID), "node id %q: it needs 1 to %d letters, digits, - or _", c.NodeID, maxNodeIDLen)
 	wrong(c.DataDir == "", "no data directory is given")
 	wrong(c.Shards < 1 || c.Shards > allocator.MaxShards, "%d shards: from 1 to %d are possible", c.Shards, allocator.MaxShards)
-	wrong(c.InUse < 0 || c.InUse > c.Shards, "%d shards in use: from 1 to %d are possible, which is the number of shards", c.InUse, c.Shards)
+	wrong(c.InUse < 0 || c.InUse > c.Shards, "%d shards in use: from 1 to %d are possible, which is the number of shards (--shards)", c.InUse, c.Shards)
 	wrong(c.Replicas < 0 || c.Replicas > MaxReplicas, "%d replicas: from 1 to %d are possible", c.Replicas, MaxReplicas)
 	wrong(c.Retention < time.Millisecond, "a retention of %v is too short", c.Retention)
 	wrong(c.Newest == 0, "the node knows no format")
