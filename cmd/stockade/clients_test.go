@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -120,7 +121,7 @@ func (r request) Rest() []field {
 func (r request) NeedsMore() bool { return len(r.Rest()) > 0 && r.Rest()[0].Required }
 
 // Bare reports whether a request can do without any field.
-func (r request) Bare() bool { return r.Method == "GET" && !r.Fields[0].Required }
+func (r request) Bare() bool { return r.Method == http.MethodGet && !r.Fields[0].Required }
 
 type field struct {
 	Name, Doc string

@@ -163,6 +163,6 @@ func main() {
 		log.Fatal(err)
 	}
 	server := http.Server{Addr: append(os.Args, "127.0.0.1:8080")[1], Handler: &shop{stockade: stockade}, ReadHeaderTimeout: time.Minute}
-	fmt.Println("http://" + server.Addr)
+	log.Print("http://" + server.Addr)
 	log.Fatal(server.ListenAndServe())
 }
