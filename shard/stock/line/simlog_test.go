@@ -224,7 +224,6 @@ func (o *order) resend() {
 	w := o.home.w
 	w.happened.repeats++
 	if o.task == nil {
-		o.settled = false // it is a new request; refusals of all else are in the log
 		o.arrives(w.route(o), false)
 		return
 	}

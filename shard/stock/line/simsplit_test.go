@@ -70,6 +70,7 @@ func (o *order) moves(to allocator.ShardID) {
 func (o *order) arrives(at *home, cleared bool) {
 	to, moved := at.elsewhere(o, cleared)
 	if !moved {
+		o.settled = false // after a refusal it is a new request, as in receive, however long it was on its way
 		r := at.apply(o.command)
 		at.pump()
 		if r.Code != allocator.CodeMoved {
