@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/hex"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	tracepb "go.opentelemetry.io/proto/slim/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
+	"stockade/allocator"
 	"stockade/router/api"
 )
 
@@ -22,7 +24,7 @@ type told struct {
 	node string // that sent it
 }
 
-// TestTraceOfAReservation reserves more units than any shard has, so that its home must pull some, at a node
+// TestTraceOfAReservation reserves all units for a buyer whose home must pull them from the anchor, at a node
 // that leads no shard: once without and once with the sampled bit. A receiver must get all steps of the
 // second from the nodes that took them, and nothing of the first.
 func TestTraceOfAReservation(t *testing.T) {
@@ -43,9 +45,19 @@ func TestTraceOfAReservation(t *testing.T) {
 	dev := startArgs(t, onFreePorts("dev", "--in-use", "2", "--otlp", receiver.URL, "--seed", "a=100,b=100")...)
 	router := idleNode(t, dev.addrs.Ops)
 
+	// He is the first whose unit is not held at the anchor.
+	var b api.SKU
+	buyer := 0
+	for !slices.ContainsFunc(b.Buckets, func(at api.Bucket) bool { return at.Reserved > 0 && at.Shard != int(allocator.Anchor("b", 2)) }) {
+		buyer++
+		must(t, http.StatusCreated, http.MethodPost, router.HTTP, "/v1/reservations", "", api.ReserveRequest{SKU: "b", Quantity: 1, BuyerID: fmt.Sprint(buyer)})
+		must(t, http.StatusOK, http.MethodGet, dev.addrs.Ops, "/v1/skus/b?consistency=strong", "", nil).into(t, &b)
+	}
+
 	const trace, sender = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
 	for sku, parent := range map[string]string{"a": "00-0af7651916cd43dd8448eb211c80319c-" + sender + "-00", "b": "00-" + trace + "-" + sender + "-01"} {
-		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+router.HTTP+"/v1/reservations", strings.NewReader(`{"sku":"`+sku+`","quantity":100}`))
+		body := fmt.Sprintf(`{"sku":%q,"quantity":%d,"buyer_id":"%d"}`, sku, 100-buyer, buyer)
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+router.HTTP+"/v1/reservations", strings.NewReader(body))
 		r.RequestURI = "" // it is a client's
 		r.Header = http.Header{"Content-Type": {"application/json"}, "Traceparent": {parent}}
 		if a, err := send(caller, r); err != nil || a.status != http.StatusCreated {
