@@ -53,7 +53,7 @@ check: test deps lint manifests test-packages test-containers ## everything CI r
 	@cd shard/model && sha256sum --quiet --check checked 2>/dev/null || $(MAKE) -C ../.. --no-print-directory model
 	@$(MAKE) --no-print-directory sim SEEDS=1500 MOMENTS=40 CLUSTERS=4 TIMEOUT=8m
 	@$(TEST) -timeout 15m ./allocator/... ./cmd/stockade
-	@$(TEST) ./bench
+	@$(TEST) ./bench ./deploy/dashboards
 	@$(MAKE) --no-print-directory console
 	@$(MAKE) --no-print-directory systems
 

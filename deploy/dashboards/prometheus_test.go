@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -183,5 +184,29 @@ func TestOnlyMetricsThatExist(t *testing.T) {
 				t.Errorf("%s uses %s, which docs/metrics.md does not have", where, name)
 			}
 		}
+	}
+}
+
+// TestEndedPodsAreNoTargets has Prometheus choose among pods by the rules for Kubernetes, which keeps those that are over.
+func TestEndedPodsAreNoTargets(t *testing.T) {
+	if _, err := exec.LookPath("promtool"); err != nil || testing.Short() {
+		t.Skip("needs promtool, which waits for targets: make check")
+	}
+	text, err := os.ReadFile("../kubernetes/prometheus.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, rules, _ := strings.Cut(string(text), "    relabel_configs:\n")
+	config := "scrape_configs:\n  - job_name: stockade\n    relabel_configs:\n" + rules + "    static_configs:\n"
+	for _, phase := range []string{"Running", "Failed", "Succeeded"} {
+		config += strings.ReplaceAll("      - {targets: [PHASE], labels: {@label_app: stockade, @container_port_name: ops, @name: PHASE, @phase: PHASE}}\n", "PHASE", phase)
+	}
+	file := filepath.Join(t.TempDir(), "prometheus.yml")
+	if err := os.WriteFile(file, []byte(strings.ReplaceAll(config, "@", "__meta_kubernetes_pod_")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	out, err := exec.CommandContext(t.Context(), "promtool", "check", "service-discovery", "--timeout=2s", file, "stockade").CombinedOutput()
+	if err != nil || strings.Count(string(out), `"labels": {}`) != 2 || !strings.Contains(string(out), `"instance": "Running"`) {
+		t.Errorf("%v: %s", err, out)
 	}
 }

@@ -118,3 +118,10 @@ func TestAllJournalsMovedAway(t *testing.T) {
 		t.Errorf("%+v", out)
 	}
 }
+
+// TestWhoIsDownMayBeCutOff: the others can't tell, and to start it does not help then.
+func TestWhoIsDownMayBeCutOff(t *testing.T) {
+	if out := Outage(&api.Cluster{Nodes: []api.Node{{ID: "a", Alive: true}, {ID: "b"}}}); !strings.Contains(out.Do, "cut off") {
+		t.Errorf("%+v", out)
+	}
+}
