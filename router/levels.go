@@ -107,7 +107,7 @@ func (r *core) want(lines []allocator.Line) {
 	}
 }
 
-// ample is from how many units on all shards shall sell them: else they stay at the anchor, which then does all the work.
+// ample is the stock from which requests go to all shards alike. By stock they would all go to the anchor, which has it.
 const ample = 10_000
 
 // richHome picks a shard for a request that any may decide, at random by the
