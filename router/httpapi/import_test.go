@@ -37,7 +37,7 @@ func TestImportPlan(t *testing.T) {
 	}
 	h.do("GET", "/v1/skus/cup", "").problem(http.StatusNotFound, "sku-not-found")
 	first := plan.Reasons[0]
-	if first.Count != 2 || first.Lines != "4, 6" || !strings.HasPrefix(first.Detail, `Column Bestand is "1.200", which may be 1200 or 1.2`) {
+	if first.Count != 2 || first.Lines != "4, 6" || !strings.HasPrefix(first.Detail, `Column Bestand is "1.200", which may be 1.2 or 1200`) {
 		t.Errorf("the reasons: %+v", plan.Reasons)
 	}
 	done := h.imported("plan="+plan.Plan, file)

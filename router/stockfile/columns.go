@@ -11,42 +11,76 @@ import (
 
 // column is one of the file. Without a field it means nothing, and its cells are not kept.
 type column struct {
-	field, heading string
-	at             int // its cells' place in a row
-	rank           int // see meaning
-	typed          bool
-	numeric        bool // it means nothing, and has numbers
-	example        string
-	cells          []string // by record
+	api.ImportColumn
+	at      int      // its cells' place in a row
+	rank    int      // see meaning
+	numeric bool     // it means nothing, and has numbers
+	cells   []string // by row
 }
 
 // rankChosen is that of a column that a parameter names.
 const rankChosen = 9
 
-func (c *column) units() bool { return isUnits(c.field) }
-
-func isUnits(field string) bool {
-	return slices.Contains([]string{fieldAvailable, fieldOnHand, fieldStock, fieldCounted, fieldWas}, field)
-}
-
-// name is the heading, or else the place.
-func (c *column) name() string { return cmp.Or(c.heading, place(c.at)) }
+func (c *column) meant() bool   { return c.Field != "" }
+func (c *column) units() bool   { return kinds[c.Field] == isUnits }
+func (c *column) place() string { return "#" + strconv.Itoa(c.at+1) }
+func (c *column) name() string  { return cmp.Or(c.Heading, c.place()) }
 
 // apiName is the field of the API that a column is for.
 func (c *column) apiName() string {
-	if c.units() || c.field == fieldReserved || c.field == fieldUnsellable {
-		return fieldOnHand
-	}
-	return c.field
+	return either(c.units() || kinds[c.Field] == isLess, "on_hand", c.Field)
 }
 
-// fault says what is wrong with a cell.
-func (c *column) fault(detail string) api.FieldError {
-	e := api.FieldAt("/"+c.apiName(), detail)
-	if !c.typed {
-		e.Column = c.name()
+// several reports whether other columns for the same field are no doubt.
+func (c *column) several() bool {
+	return kinds[c.Field] == isLabel || kinds[c.Field] == isLess || c.units() && c.rank == rankChosen
+}
+
+// some reports whether the column has such a cell that is not empty.
+func (c *column) some(is func(cell string) bool) bool {
+	return slices.ContainsFunc(c.cells, func(cell string) bool { return cell != "" && is(cell) })
+}
+
+// ticks reports whether a column of units has nothing but yes and no.
+func (c *column) ticks() bool {
+	return c.units() && slices.ContainsFunc(c.cells, isTick) && !c.some(func(cell string) bool { return !isTick(cell) })
+}
+
+// fault says what is wrong with a cell of a column.
+func (t *table) fault(c *column, detail string) api.FieldError {
+	return api.FieldError{Pointer: new("/" + c.apiName()), Column: either(t.typed, "", c.name()), Detail: detail}
+}
+
+// where gives the columns of which something is true.
+func (t *table) where(is func(*column) bool) []*column {
+	return slices.DeleteFunc(slices.Clone(t.columns), func(c *column) bool { return !is(c) })
+}
+
+// column gives the first for a field; nil: there is none.
+func (t *table) column(field string) *column {
+	if at := slices.IndexFunc(t.columns, func(c *column) bool { return c.Field == field }); at >= 0 {
+		return t.columns[at]
 	}
-	return e
+	return nil
+}
+
+// named gives those that have a heading, or a place such as #3.
+func (t *table) named(name string) []*column {
+	return t.where(func(c *column) bool { return isNamed(name, c.Heading, c.place()) })
+}
+
+func isNamed(name, heading, place string) bool {
+	return name != "" && name == place || plain(name) != "" && plain(name) == plain(heading) && name != "#"+plain(name)
+}
+
+// unitsAt is the place of the first column with units; -1: there is none.
+func (t *table) unitsAt() int { return slices.IndexFunc(t.columns, (*column).units) }
+
+// drop takes the meaning from columns, unless they were chosen.
+func (t *table) drop(which func(*column) bool) {
+	for _, c := range t.where(which) {
+		c.Field = either(c.rank == rankChosen, c.Field, "")
+	}
 }
 
 // Columns reads FIELD=HEADING,… as pairs; nil: it can't. A heading may have commas, be #3 for the third, or be empty for none.
@@ -63,254 +97,128 @@ func Columns(text string) (all [][2]string) {
 	return all
 }
 
-// means is meaning for the heading at a place, with what was chosen. All units of a delivery are one field: what came in.
-func (t *table) means(heading string, at int) (field string, rank int) {
+// means is meaning with what was chosen, for a heading at a place or ("") anywhere. All units of a delivery are one field: what came in.
+func (t *table) means(heading, place string) (field string, rank int) {
 	if field, rank = meaning(heading); t.Delivery && delivered.MatchString(plain(heading)) {
-		field, rank = fieldStock, 3
+		field, rank = "stock", 3
 	}
 	counts := func(field string) bool {
-		return field == fieldOnHand || field == fieldStock || t.Delivery && isUnits(field)
+		return field == "on_hand" || field == "stock" || t.Delivery && kinds[field] == isUnits
 	}
 	for _, chosen := range Columns(t.Chosen["columns"]) {
-		if chosen[1] == place(at) || plain(heading) != "" && plain(chosen[1]) == plain(heading) && !isFigure(heading) {
+		if isNamed(chosen[1], heading, place) {
 			field, rank = chosen[0], rankChosen
 			break
-		}
-		if at >= 0 && (chosen[0] == field || counts(chosen[0]) && counts(field) && chosen[1] != "") {
+		} else if place != "" && (chosen[0] == field || counts(chosen[0]) && counts(field) && chosen[1] != "") {
 			field = ""
 		}
 	}
-	return either(t.Delivery && counts(field), fieldStock, either(t.Delivery && field == fieldReserved, "", field)), rank
+	return either(t.Delivery && counts(field), "stock", either(t.Delivery && field == "reserved", "", field)), rank
 }
 
-// headingIn finds the line of the headings: that with SKUs and most other meanings, or else with most words and no number.
-func (t *table) headingIn(head [][]string) (line, score int) {
-	for i, cells := range head {
-		meant, filled, sku, number := 0, 0, false, false
-		for _, cell := range cells {
-			if len(cell) > 100 || plain(cell) == "" {
-				continue
-			}
-			field, _ := t.means(cell, -2) // a place says nothing of a row
-			filled, sku, number = filled+1, sku || field == fieldSKU, number || isFigure(cell)
-			if field != "" {
-				meant++
-			}
-		}
-		if sku && filled > 1 {
-			filled += 1000 * meant
-		} else if number {
-			filled = min(filled, 2) - 1
-		}
-		if filled > score {
-			line, score = i+1, filled
-		}
-	}
-	if score == 1 { // there are only rows with numbers
-		line = 0
-	}
-	return line, score
-}
-
-// findHeadings finds them in the first rows, and what they mean.
-func (t *table) findHeadings(head [][]string) error {
-	line, _ := t.headingIn(head)
-	t.heading, _ = strconv.Atoi(t.settle(api.ImportPart{Parameter: "heading", Value: strconv.Itoa(line), Reason: "no other line looks more like headings"}).Value)
-	if t.heading > len(head) || len(head) == 0 {
-		return errorf("has no rows")
-	}
-	headings := make([]string, len(head[0]))
-	if t.heading > 0 {
-		headings = head[t.heading-1]
-	}
-	t.findColumns(headings, nil)
-	if t.heading > 0 && t.heading < len(head) && t.continues(head[t.heading]) {
-		t.findColumns(headings, head[t.heading])
-		t.heading++
-	}
-	return t.begin(head[t.heading:])
-}
-
-// continues reports whether a row is a second one of headings, such as places below "Stock".
-func (t *table) continues(row []string) bool {
-	sku, units := t.column(fieldSKU), t.unitsAt()
-	words := slices.DeleteFunc(slices.Clone(row), func(cell string) bool { return plain(cell) == "" })
-	return sku != nil && (cellAt(row, sku.at) == "" || cellAt(row, sku.at) == sku.heading) &&
-		!slices.ContainsFunc(words, isFigure) && (len(words) > 1 || plain(cellAt(row, units)) != "")
-}
-
-// findColumns takes the best column for each field. Headings stand for all cells below them, up to the next one.
+// findColumns takes the best column for each field. Of two rows of headings the first stands for all cells below it, up to the next one.
 func (t *table) findColumns(headings, below []string) {
-	t.all = make([]*column, max(len(headings), len(below)))
+	t.columns = make([]*column, max(len(headings), len(below)))
 	best, above := make(map[string]int), ""
-	for at := range t.all {
+	for at := range t.columns {
 		above = cmp.Or(cellAt(headings, at), above)
 		names := []string{cellAt(headings, at)}
 		if second := cellAt(below, at); second != "" && second != above {
 			names = []string{above + " " + second, second, above}
 		}
-		c := &column{heading: short(names[0], 100), at: at, typed: t.typed}
-		for i := 0; i < len(names) && c.field == ""; i++ {
-			c.field, c.rank = t.means(names[i], at)
+		c := &column{ImportColumn: api.ImportColumn{Heading: short(names[0], 100)}, at: at}
+		for i := 0; i < len(names) && !c.meant(); i++ {
+			c.Field, c.rank = t.means(names[i], c.place())
 		}
-		t.all[at], best[c.field] = c, max(best[c.field], c.rank)
+		t.columns[at], best[c.Field] = c, max(best[c.Field], c.rank)
 	}
-	t.columns = slices.Clone(t.all)
-	t.drop(func(c *column) bool { return c.rank < best[c.field] && !c.several() })
-	for _, c := range t.columns { // the German word for a stock and for a warehouse
-		if plain(c.heading) == "lager" && c.rank != rankChosen && slices.ContainsFunc(t.columns, func(o *column) bool { return o != c && o.units() }) {
-			c.field = fieldPlace
+	t.drop(func(c *column) bool { return c.rank < best[c.Field] && !c.several() })
+	for _, c := range t.named("lager") { // the German word for a stock and for a warehouse
+		if c.meant() && c.rank != rankChosen && len(t.where((*column).units)) > 1 {
+			c.Field = "place"
 		}
 	}
 }
 
-// begin takes examples from the first rows below the headings, and asks for the columns without which no row can be read.
-func (t *table) begin(first [][]string) error {
+// checkColumns takes examples from the first rows, and asks for the columns without which no row can be read.
+func (t *table) checkColumns(first [][]string) error {
 	var names []string
-	for _, c := range t.all {
+	for _, c := range t.columns {
 		for _, cells := range first {
-			c.example = cmp.Or(c.example, short(cellAt(cells, c.at), 40))
+			c.Example = cmp.Or(c.Example, short(cellAt(cells, c.at), 40))
 		}
-		names = append(names, cmp.Or(c.heading, c.example))
-	}
-	if len(t.columns) > mostMeant {
-		return errorf("has more than %d columns that mean something: leave some out", mostMeant)
+		names = append(names, cmp.Or(c.Heading, c.Example))
 	}
 	for _, chosen := range Columns(t.Chosen["columns"]) {
-		field, heading := chosen[0], chosen[1]
-		switch n := t.named(heading); {
-		case n > 1 && plain(heading) != "":
-			return t.askColumns("has the column "+quoted(heading)+" twice", field+"=#NUMBER")
-		case n == 0 && heading != "" && !slices.ContainsFunc(t.columns, func(c *column) bool { return heading == place(c.at) }):
-			return t.askColumns("has no column "+quoted(heading)+", only "+short(strings.Join(names, ", "), 300), field+"=HEADING")
+		if n := len(t.named(chosen[1])); n > 1 {
+			return t.askColumns("has the column "+quoted(chosen[1])+" twice", option{Value: chosen[0] + "=#NUMBER"})
+		} else if n == 0 && chosen[1] != "" {
+			return t.askColumns("has no column "+quoted(chosen[1])+", only "+short(strings.Join(names, ", "), 300), option{Value: chosen[0] + "=HEADING"})
 		}
 	}
-	if t.column(fieldSKU) == nil {
-		return t.askColumns("has no column that is known to have SKUs, only "+quoted(strings.Join(names, ", ")), "sku=HEADING,on_hand=HEADING")
+	if t.column("sku") == nil {
+		return t.askColumns("has no column that is known to have SKUs, only "+quoted(strings.Join(names, ", ")), option{Value: "sku=HEADING,on_hand=HEADING"})
 	}
-	return nil
-}
-
-// named counts the columns that have a heading.
-func (t *table) named(heading string) int {
-	return len(slices.DeleteFunc(slices.Clone(t.all), func(c *column) bool { return plain(c.heading) != plain(heading) }))
-}
-
-// place names a column whatever its heading is.
-func place(at int) string { return "#" + strconv.Itoa(at+1) }
-
-// cellAt gives a cell of a row that may be too short for it.
-func cellAt(cells []string, at int) string {
-	if at < 0 || at >= len(cells) {
-		return ""
-	}
-	return cells[at]
-}
-
-// several reports whether other columns for the same field are no doubt.
-func (c *column) several() bool {
-	return slices.Contains([]string{fieldPlace, fieldCondition, fieldReserved, fieldUnsellable}, c.field) || c.units() && c.rank == rankChosen
-}
-
-// column gives the first for a field; nil: there is none.
-func (t *table) column(field string) *column {
-	if i := slices.IndexFunc(t.columns, func(c *column) bool { return c.field == field }); i >= 0 {
-		return t.columns[i]
-	}
-	return nil
-}
-
-// unitsAt is the place of the first column with units; -1: there is none.
-func (t *table) unitsAt() int { return slices.IndexFunc(t.all, (*column).units) }
-
-// some reports whether the column has such a cell that is not empty.
-func (c *column) some(is func(cell string) bool) bool {
-	return slices.ContainsFunc(c.cells, func(cell string) bool { return cell != "" && is(cell) })
-}
-
-// drop leaves columns out, as those that mean nothing, unless they were chosen.
-func (t *table) drop(which func(*column) bool) {
-	for _, c := range t.columns {
-		if c.rank != rankChosen && which(c) {
-			c.field = ""
-		}
-	}
-	t.columns = slices.DeleteFunc(t.columns, func(c *column) bool { return c.field == "" })
-}
-
-// ticks reports whether a column of units has nothing but yes and no.
-func (c *column) ticks() bool {
-	tick := func(cell string) bool { _, wrong := flag(cell); return wrong == "" }
-	return c.units() && c.some(tick) && !c.some(func(cell string) bool { return !tick(cell) })
+	return either(len(t.where((*column).meant)) > mostMeant, errorf("has more than %d columns that mean something: leave some out", mostMeant), nil)
 }
 
 // settleColumns leaves out the columns that only seemed to mean something, and asks where two may mean the same.
 func (t *table) settleColumns() error {
 	t.drop(func(c *column) bool { return c.rank <= 2 && c.ticks() }) // such as "In stock?"
-	available, other := t.column(fieldAvailable), cmp.Or(t.column(fieldOnHand), t.column(fieldStock))
+	available, other := t.column("available"), cmp.Or(t.column("on_hand"), t.column("stock"))
 	if available != nil && other != nil && available.ticks() && !other.ticks() && available.rank != rankChosen && !t.own {
 		yes := 0 // rows in which 1 stands for more; it is no flag, or no right one, where 0 does
 		for i, cell := range other.cells {
 			if n := figure(cell, "point"); n != "0" && n != "1" && n != "" {
-				yes += either(figure(available.cells[i], "point") == "1", 1, -len(t.records))
+				yes += either(figure(available.cells[i], "point") == "1", 1, -len(t.Rows))
 			}
 		}
-		if yes > 1 && t.column(fieldReserved) == nil || !available.some(isFigure) {
-			t.drop(func(c *column) bool { return c == available })
-		} else if t.column(fieldReserved) == nil {
-			return t.askColumns("has only 0 and 1 in the column "+quoted(available.heading)+", which may be units or yes and no", "available="+available.heading, "available=")
+		if yes > 1 && t.column("reserved") == nil || !available.some(isFigure) {
+			available.Field, available = "", nil
+		} else if t.column("reserved") == nil {
+			return t.askColumns("has only 0 and 1 in the column "+quoted(available.Heading)+", which may be units or yes and no", t.answer(available), option{Value: "available="})
 		}
 	}
-	available = t.column(fieldAvailable)
-	gross := other != nil && meanings[plain(other.heading)] != fieldAvailable // else it lacks such units already, whatever it was chosen for
+	gross := other != nil && meanings[plain(other.Heading)] != "available" // else it lacks such units already, whatever it was chosen for
 	t.drop(func(c *column) bool {
-		switch c.field {
-		case fieldCondition:
+		switch c.Field {
+		case "condition":
 			return !c.some(func(cell string) bool { return unsellable(cell) || !isFigure(cell) && cell != c.cells[0] }) && t.Chosen["skip"] == ""
 		case "sale_starts_at":
 			return c.rank == 1 && !c.some(func(cell string) bool { return strings.Contains(cell, ":") })
-		case fieldReserved, fieldUnsellable:
-			return !gross || available != nil && c.field == fieldReserved || !c.some(isFigure)
+		case "reserved", "unsellable":
+			return !gross || available != nil && c.Field == "reserved" || !c.some(isFigure)
 		}
-		return c.field == fieldName && c != t.column(fieldName)
+		return c.Field == "name" && c != t.column("name")
 	})
-	for _, c := range t.columns {
-		var same []string
-		for _, o := range t.columns {
-			if !o.several() && (o.field == c.field || available == nil && c.field == fieldOnHand && o.field == fieldStock) {
-				same = append(same, t.choice(o))
-			}
-		}
-		if len(same) > 1 && c.units() {
-			same = append(same, strings.Join(same, ","))
+	for _, c := range t.where((*column).meant) {
+		var answers []option
+		same := t.where(func(o *column) bool {
+			return !o.several() && (o.Field == c.Field || available == nil && c.Field == "on_hand" && o.Field == "stock")
+		})
+		for _, o := range same {
+			answers = append(answers, t.answer(o))
 		}
 		if len(same) > 1 {
-			return t.askColumns("has several columns that may be "+c.apiName(), same...)
+			return t.askColumns("has several columns that may be "+c.apiName(), either(c.units(), append(answers, t.answer(same...)), answers)...)
 		}
 	}
-	t.settle(api.ImportPart{Parameter: "columns", Reason: "their headings say so"})
+	t.Reading.Parts = append(t.Reading.Parts, part{Parameter: "columns", Value: t.Chosen["columns"], Reason: either(t.Chosen["columns"] == "", "their headings say so", "it was chosen")})
 	return nil
 }
 
-// choice is how the parameter names a column.
-func (t *table) choice(c *column) string {
-	return strings.Replace(c.field, fieldStock, fieldOnHand, 1) + "=" + either(t.named(c.heading) > 1, place(c.at), c.name())
+// answer is how the parameter names columns, with the first cells that it would take.
+func (t *table) answer(columns ...*column) option {
+	var names, cells []string
+	for _, c := range columns {
+		names = append(names, either(c.Field == "stock", "on_hand", c.Field)+"="+either(len(t.named(c.Heading)) > 1, c.place(), c.name()))
+		cells = append(cells, c.Example)
+	}
+	return option{Value: strings.Join(names, ","), Result: strings.Join(cells, " + ")}
 }
 
-// askColumns ends the reading with a question. Each answer comes with the first cells that it would take.
-func (t *table) askColumns(reason string, answers ...string) error {
-	p := api.ImportPart{Parameter: "columns", Reason: "the file " + reason, Asked: true}
-	for _, answer := range answers {
-		var cells []string
-		for _, c := range t.columns {
-			if strings.Contains(answer+",", t.choice(c)+",") {
-				cells = append(cells, c.example)
-			}
-		}
-		if len(answers) > 1 {
-			p.Options = append(p.Options, option(answer, strings.Join(cells, " + ")))
-		}
-	}
-	t.Reading.Parts = append(t.Reading.Parts, p)
-	return errorf("%s: choose with columns=%s", reason, strings.Join(answers, " or columns="))
+// askColumns ends the reading with a question. A single answer is only the form of one.
+func (t *table) askColumns(reason string, answers ...option) error {
+	t.Reading.Parts = append(t.Reading.Parts, part{Parameter: "columns", Reason: "the file " + reason, Asked: true, Options: either(len(answers) > 1, answers, nil)})
+	return errorf("%s: %s", reason, choose("columns", answers))
 }

@@ -2,12 +2,12 @@ package stockfile
 
 import (
 	"cmp"
+	"fmt"
 	"iter"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"stockade/router/api"
 )
@@ -17,174 +17,138 @@ import (
 type table struct {
 	Options
 	File
-	bytes     evidence
+	guess     string // the encoding of its cells, if the file did not tell; "": they are UTF-8
 	separator string // "": it is no text, so that each cell has its place
 	typed     bool   // it comes from JSON, where nobody adds totals
 	own       bool   // Stockade has written it, or there it has the names of the API
-
-	heading int       // the last line of the headings; 0: there is none
-	all     []*column // by place; nil until the headings are known
-	columns []*column // those that mean something, with their cells
-	records []record
-
-	decimal, dates api.ImportPart
-	zone           *time.Location
-}
-
-// record is what is known of a row of the file, beside its cells.
-type record struct {
-	line          int
-	width, filled int      // of all its cells; width is negative if it has more than there are headings, and they are not empty
-	labels        []string // its places and conditions, and whether a workbook hides it
-	literal       bool     // its SKU is marked as a text
-	wrong         []api.FieldError
+	heading   int    // the last line of the headings; 0: there is none
+	columns   []*column
+	ways      map[string]string // of notations, by parameter; "": it is asked
+	zone      *time.Location
 }
 
 // source gives the rows of a text, of a sheet or of JSON, each with all its cells.
-type source = iter.Seq2[record, []string]
+type source = iter.Seq2[Row, []string]
 
-// headingWithin is how many rows may be above the one with the headings: titles, dates, notes.
-const headingWithin = 50
-
-// A table has so many columns at most, of which so many mean something.
-const mostColumns, mostMeant = 2000, 64
+// So many rows may be above the headings: titles, dates, notes. So many columns a table has at most, and so many that mean something.
+const headingWithin, mostColumns, mostMeant = 50, 2000, 64
 
 // head gives the first rows, to find the headings in.
 func (t *table) head(rows source) (head [][]string) {
-	name, _, _ := t.encoding()
-	t.bytes.first = ""
 	chosen, _ := strconv.Atoi(t.Chosen["heading"])
 	for _, cells := range rows {
-		cells = cells[:min(len(cells), mostColumns)]
 		for i := range cells {
-			t.bytes.first = cmp.Or(t.bytes.first, either(ascii(cells[i]), "", cells[i]))
-			cells[i] = clean(decode(name, shown(cells[i])))
+			cells[i] = clean(decode(t.guess, cells[i]))
 		}
-		if head = append(head, cells); len(head) > max(headingWithin, chosen)+1 {
+		if head = append(head, cells[:min(len(cells), mostColumns)]); len(head) > max(headingWithin, chosen)+1 {
 			break
 		}
 	}
 	return head
 }
 
-// addAll adds the rows below the headings.
-func (t *table) addAll(rows source) error {
+// headingIn finds the line of the headings: that with SKUs and most other meanings, or else with most words and no number.
+func (t *table) headingIn(head [][]string) (line, best int) {
+	for i, cells := range head {
+		cells = slices.DeleteFunc(slices.Clone(cells), func(cell string) bool { return len(cell) > 100 || plain(cell) == "" })
+		score, meant, sku := len(cells), 0, false
+		for _, cell := range cells {
+			if field, _ := t.means(cell, ""); field != "" && cell != "#REF!" { // which is no "Ref."
+				meant, sku = meant+1, sku || field == "sku"
+			}
+		}
+		if sku && len(cells) > 1 {
+			score += 1000 * meant
+		} else if slices.ContainsFunc(cells, isFigure) {
+			score = min(score, 2) - 1
+		}
+		if score > best {
+			line, best = either(score > 1, i+1, 0), score
+		}
+	}
+	return line, best
+}
+
+// load finds the headings in the first rows, and keeps all below them. A row of words without a SKU goes on with the headings, as
+// places do below "Stock".
+func (t *table) load(first, all source) error {
+	head := t.head(first)
+	line, _ := t.headingIn(head)
+	t.heading, _ = strconv.Atoi(t.settle("heading", strconv.Itoa(line), "no other line looks more like headings"))
+	if t.heading > len(head) || len(head) == 0 {
+		return errorf("has no rows")
+	}
+	head = slices.Concat([][]string{make([]string, len(head[0]))}, head, [][]string{nil}) // by line, with one above and one below
+	headings, next := head[t.heading], head[t.heading+1]
+	t.findColumns(headings, nil)
+	words := slices.DeleteFunc(slices.Clone(next), func(cell string) bool { return plain(cell) == "" })
+	if sku := t.column("sku"); t.heading > 0 && sku != nil && cmp.Or(cellAt(next, sku.at), sku.Heading) == sku.Heading &&
+		!slices.ContainsFunc(words, isFigure) && (len(words) > 1 || plain(cellAt(next, t.unitsAt())) != "") {
+		t.findColumns(headings, next)
+		t.heading++
+	}
+	return t.keep(head[t.heading+1:], all)
+}
+
+// keep takes the rows below the headings, but for those that have nothing, or the headings once more as on each page of a report.
+func (t *table) keep(first [][]string, rows source) error {
+	if err := t.checkColumns(first); err != nil {
+		return err
+	}
+	meant, sku := t.where((*column).meant), t.column("sku")
 	for r, cells := range rows {
-		if r.line <= t.heading {
+		written := func(c *column) bool { return strings.Trim(cellAt(cells, c.at), "-=+_ ") != "" } // and no ruler
+		differs := func(c *column) bool { return c.Heading == "" || strings.TrimSpace(cellAt(cells, c.at)) != c.Heading }
+		switch {
+		case !t.typed && (r.Lines[0] <= t.heading || !slices.ContainsFunc(meant, written) || !slices.ContainsFunc(meant, differs)):
 			continue
+		case !t.typed && !differs(sku) && !slices.ContainsFunc(cells, isFigure):
+			return errorf("has a second table from line %d on, with other headings: save each as a file of its own", r.Lines[0])
+		case len(t.Rows) == MaxRows && !t.Large:
+			return errorf("has more than %d rows: stockade sku import sends such a file in parts", MaxRows)
 		}
-		if err := t.add(r, cells); err != nil {
-			return err
+		for at, cell := range cells {
+			if strings.TrimSpace(cell) != "" {
+				r.filled, r.beyond = r.filled+1, at >= len(t.columns)
+			}
+			if at < len(t.columns) && !t.columns[at].meant() && len(cell) < 20 {
+				t.columns[at].numeric = t.columns[at].numeric || isFigure(cell)
+			}
 		}
+		for _, c := range meant {
+			c.cells = append(c.cells, strings.Clone(cellAt(cells, c.at)))
+		}
+		r.width = len(cells)
+		t.Rows = append(t.Rows, r)
 	}
 	return nil
 }
 
-var errTooLong = errorf("has more than %d rows: stockade sku import sends such a file in parts", MaxRows)
-
-// add keeps a row, unless it has nothing, or the headings once more as on each page of a report.
-func (t *table) add(r record, cells []string) error {
-	r.width = len(cells)
-	for at, cell := range cells {
-		if strings.TrimSpace(cell) == "" {
-			continue
-		}
-		if r.filled++; at >= len(t.all) {
-			r.width = -len(cells)
-		} else if c := t.all[at]; c.field == "" {
-			c.numeric = c.numeric || len(cell) < 20 && isFigure(cell)
-		}
-	}
-	written := func(c *column) bool { return strings.Trim(c.pick(cells), "-=+_ ") != "" } // and no ruler
-	noHeading := func(c *column) bool { return c.heading == "" || strings.TrimSpace(c.pick(cells)) != c.heading }
-	switch {
-	case t.typed:
-	case !slices.ContainsFunc(t.columns, written) || !slices.ContainsFunc(t.columns, noHeading):
-		return nil
-	case !noHeading(t.column(fieldSKU)) && !slices.ContainsFunc(cells, isFigure):
-		return errorf("has a second table from line %d on, with other headings: save each as a file of its own", r.line)
-	}
-	if len(t.records) == MaxRows && !t.Large {
-		return errTooLong
-	}
-	t.records = append(t.records, r)
-	for _, c := range t.columns {
-		c.cells = append(c.cells, strings.Clone(c.pick(cells)))
-	}
-	return nil
-}
-
-// misfits refuses the rows of a text that have more or fewer cells than there are headings. Only empty cells at the end may be
+// checkShape refuses the rows of a text that have more or fewer cells than there are headings. Only empty cells at the end may be
 // too many or left out, and only if no other number can have slipped into the place of the units.
-func (t *table) misfits() {
-	alike := !slices.ContainsFunc(t.records, func(r record) bool { return r.width != t.records[0].width })
-	width, units := len(t.all), t.unitsAt()
-	numbers := func(from, to int) bool {
-		return slices.ContainsFunc(t.all[min(max(from, 0), width):min(max(to, 0), width)], func(c *column) bool { return c.numeric })
-	}
-	for i := range t.records {
-		r := &t.records[i]
+func (t *table) checkShape() {
+	alike := !slices.ContainsFunc(t.Rows, func(r Row) bool { return r.width != t.Rows[0].width || r.beyond })
+	width, units := len(t.columns), t.unitsAt()
+	before := t.separator == "comma" && units > 0 && t.columns[units-1].numeric
+	for i := range t.Rows {
+		r := &t.Rows[i]
 		more := r.width - width
-		before, after := t.separator == "comma" && numbers(units-1, units), numbers(units+1, units+1+max(more, -more))
+		after := slices.ContainsFunc(t.columns[units+1:min(width, units+1+max(more, -more))], func(c *column) bool { return c.numeric })
 		switch {
 		case t.separator == "" || more == 0:
-		case more > 0 && (!before && !after || alike && before != after):
-		case more < 0 && r.width > max(units, 0) && !after:
+		case more > 0 && !r.beyond && (!before && !after || alike && before != after):
+		case more < 0 && r.width > units && !after:
 		default:
-			r.wrong = []api.FieldError{api.FieldAt("", "has "+strconv.Itoa(max(r.width, -r.width))+either(r.width == 1, " cell", " cells")+", but there are "+strconv.Itoa(width)+
-				" headings: put a text that has the separator into quotes, and leave no cell out")}
+			r.Errors = []api.FieldError{api.FieldAt("", fmt.Sprintf("has %d %s, but there are %d headings: put a text that has the separator "+
+				"into quotes, and leave no cell out", r.width, either(r.width == 1, "cell", "cells"), width))}
 		}
 	}
 }
 
-// A cell of a workbook, or of JSON, that is a number has two texts, with a zero between them: as it is shown and as it is stored.
-const stored = "\x00"
-
-func shown(cell string) string { text, _, _ := strings.Cut(cell, stored); return text }
-
-// pick gives the column's cell of a row, by the text that counts there. What is stored begins with the zero.
-func (c *column) pick(cells []string) string {
-	text, value, both := strings.Cut(cellAt(cells, c.at), stored)
-	if both && (kinds[c.field] != isText || c.field == fieldSKU && !c.typed && !isFigure(value)) {
-		return stored + value
+// cellAt gives a cell of a row that may be too short for it.
+func cellAt(cells []string, at int) string {
+	if at < 0 || at >= len(cells) {
+		return ""
 	}
-	return text
+	return cells[at]
 }
-
-// clean is the text of a cell without spaces at its ends, visible or not, and without what only keeps spreadsheets from reading it
-// as something else, as '00417 and ="00417" do.
-func clean(cell string) string {
-	cell = trim(cell)
-	if inner, ok := strings.CutPrefix(cell, `="`); ok && strings.HasSuffix(inner, `"`) {
-		return trim(strings.ReplaceAll(inner[:len(inner)-1], `""`, `"`))
-	}
-	return trim(strings.TrimPrefix(cell, "'"))
-}
-
-func trim(s string) string {
-	return strings.Trim(s, " \t\n\u00A0\u202F\u2007\u3000\uFEFF\u200B\u200E\u200F")
-}
-
-// visible is a text in one line, without what nobody sees in it. Text from web pages has such spaces and marks.
-func visible(name string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case unicode.Is(unicode.Zs, r):
-			return ' '
-		case strings.ContainsRune("\u00AD\uFEFF\u200B\u200E\u200F", r):
-			return -1
-		}
-		return r
-	}, name)
-}
-
-// short is a text in one line of at most so many bytes.
-func short(s string, most int) string {
-	if len(s) > most {
-		s = strings.ToValidUTF8(s[:most], "") + "…"
-	}
-	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return r == ' ' || unicode.IsControl(r) }), " ")
-}
-
-// quoted is a text of the file as a part of a sentence.
-func quoted(s string) string { return `"` + short(s, 60) + `"` }

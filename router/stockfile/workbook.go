@@ -9,10 +9,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/xuri/excelize/v2"
-
-	"stockade/router/api"
 )
 
 // maxUnpacked limits what a workbook in a request may take when it is unpacked: a few times the size of the largest table.
@@ -31,8 +30,9 @@ var (
 // workbook is a file of a spreadsheet.
 type workbook struct {
 	*excelize.File
-	from1904, hides, merges bool // it counts days from then; it has hidden columns, merged cells
-	err                     error
+	from1904 bool // it counts days from then
+	laidOut  bool // it has hidden columns or merged cells, for which the library needs a whole sheet in memory
+	err      error
 }
 
 // readWorkbook reads the first visible sheet that has SKUs with units; those that explain come last. It asks if another one has as
@@ -44,48 +44,40 @@ func (t *table) readWorkbook(in io.Reader) error {
 		return errorf("can't be read as a workbook: unpack it, or open it in a spreadsheet and save it as .xlsx or .csv")
 	}
 	defer func() { _ = file.Close() }() // it has no files
-	book, names := prepared(file), file.GetSheetList()
-	p, best := api.ImportPart{Parameter: "sheet", Reason: "it is the first visible one with SKUs, and has most"}, &table{Options: t.Options}
+	book, names, sheet, asked := prepared(file), file.GetSheetList(), "", false
+	slices.SortStableFunc(names, func(a, b string) int { return len(explains.FindString(a)) - len(explains.FindString(b)) })
+	var options []option
 	var most map[string]bool
-	for _, name := range slices.SortedStableFunc(slices.Values(names), func(a, b string) int { return len(explains.FindString(a)) - len(explains.FindString(b)) }) {
+	for _, name := range names {
 		visible, _ := book.GetSheetVisible(name) // it exists
-		p.Options = append(p.Options, option(name, either(visible, "", "hidden")))
 		if name != t.Chosen["sheet"] && (!visible || t.Chosen["sheet"] != "" || len(most) > 0 && explains.MatchString(name)) {
+			options = append(options, option{Value: name, Result: either(visible, "", "hidden")})
 			continue
 		}
-		s := &table{Options: t.Options, bytes: evidence{known: true}}
-		wrong := s.findHeadings(s.head(book.rows(name, s)))
-		if wrong == nil {
-			wrong = s.addAll(book.rows(name, s))
-		}
-		goods := s.goods()
-		p.Options[len(p.Options)-1].Result = strconv.Itoa(len(goods)) + " SKUs with units"
+		s := &table{Options: t.Options}
+		wrong, goods := s.load(book.rows(name, s), book.rows(name, s)), s.goods()
+		options = append(options, option{Value: name, Result: strconv.Itoa(len(goods)) + " SKUs with units"})
 		for sku := range goods {
-			p.Asked = p.Asked || most[sku] || len(most) > 0 && len(goods) >= len(most) || explains.MatchString(name) && best.columns != nil
+			asked = asked || most[sku] || len(most) > 0 && len(goods) >= len(most) || explains.MatchString(name) && t.column("sku") != nil
 		}
-		if p.Value == "" || len(goods) > len(most) || len(most) == 0 && len(s.records) > len(best.records) {
-			p.Value, best, most, err = name, s, goods, wrong
+		if sheet == "" || len(goods) > len(most) || len(most) == 0 && len(s.Rows) > len(t.Rows) {
+			*t, sheet, most, err = *s, name, goods, wrong
 		}
 	}
-	*t, p.Reason = *best, either(p.Asked, "several sheets may be meant", p.Reason)
-	t.Sheets = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == p.Value })
-	switch t.settle(p); {
-	case book.err != nil:
-		return errorf("can't be read: %v", book.err)
-	case p.Asked:
-		return errorf("has several sheets that may be meant: choose with sheet=%s", strings.Join(names, " or sheet="))
-	case p.Value == "":
-		return errorf("has no such sheet, or none that is visible and has goods: choose with sheet=%s", strings.Join(names, " or sheet="))
+	t.Sheets = slices.DeleteFunc(names, func(name string) bool { return name == sheet })
+	t.settle("sheet", either(asked, "", sheet), either(asked, "several sheets may be meant", "it is the first visible one with SKUs, and has most"), options...)
+	if asked || sheet == "" {
+		return errorf("has %s: %s", either(asked, "several sheets that may be meant", "no such sheet, or none that is visible"), choose("sheet", options))
 	}
-	return err
+	return either(book.err != nil, errorf("can't be read: %v", book.err), err)
 }
 
 // goods are the SKUs of a sheet that have a number of units.
 func (t *table) goods() map[string]bool {
-	all, units := make(map[string]bool), slices.IndexFunc(t.columns, (*column).units)
-	for i := 0; i < len(t.records) && units >= 0; i++ {
+	all, sku, units := make(map[string]bool), t.column("sku"), t.unitsAt()
+	for i := 0; i < len(t.Rows) && units >= 0; i++ {
 		if cell := t.columns[units].cells[i]; isFigure(cell) || cell == uncalculated {
-			all[t.column(fieldSKU).cells[i]] = true
+			all[sku.cells[i]] = true
 		}
 	}
 	return all
@@ -99,11 +91,7 @@ func prepared(file *excelize.File) *workbook {
 	book, stale := &workbook{File: file, from1904: *cmp.Or(props.Date1904, new(false))}, *cmp.Or(calc.FullCalcOnLoad, new(false))
 	for path, content := range file.Pkg.Range {
 		xml, _ := content.([]byte)
-		if name, _ := path.(string); !strings.Contains(name, "worksheets/") {
-			continue
-		}
-		book.merges = book.merges || bytes.Contains(xml, []byte("<mergeCell "))
-		if book.hides = book.hides || hiddenColumn.Match(xml[:min(len(xml), 1<<16)]); !bytes.Contains(xml, []byte("</f>")) {
+		if book.laidOut = book.laidOut || bytes.Contains(xml, []byte("<mergeCell ")) || hiddenColumn.Match(xml); !bytes.Contains(xml, []byte("</f>")) {
 			continue
 		}
 		file.Pkg.Store(path, formula.ReplaceAllFunc(xml, func(cell []byte) []byte {
@@ -119,31 +107,34 @@ func prepared(file *excelize.File) *workbook {
 
 // rows reads a sheet twice at the same time: as it is stored, for numbers are exact there, and as it is shown.
 func (b *workbook) rows(sheet string, t *table) source {
-	return func(yield func(record, []string) bool) {
+	return func(yield func(Row, []string) bool) {
 		values, err := b.Rows(sheet)
 		looks, failed := b.Rows(sheet)
 		if b.err = errors.Join(b.err, err, failed); b.err != nil {
 			return
 		}
 		defer func() { b.err = errors.Join(b.err, values.Error(), values.Close(), looks.Close()) }()
-		hidden, merged := make(map[int]bool), b.merged(sheet, t)
 		for line := 1; values.Next() && looks.Next(); line++ {
-			r := record{line: line, labels: either(values.GetRowOpts().Hidden, []string{"hidden"}, nil)}
+			r := Row{Lines: []int{line}, labels: either(values.GetRowOpts().Hidden, []string{"hidden"}, nil)}
 			cells, err := values.Columns(excelize.Options{RawCellValue: true})
 			texts, failed := looks.Columns()
-			for i := range cells {
-				text := cellAt(texts, i)
-				if _, known := hidden[i]; !known && b.hides && len(t.all) == 0 {
-					letters, _ := excelize.ColumnNumberToName(i + 1)
-					visible, err := b.GetColVisible(sheet, letters)
-					hidden[i] = err == nil && !visible
+			for i, stored := range cells {
+				cells[i] = cellAt(texts, i)
+				letters, _ := excelize.ColumnNumberToName(i + 1)
+				switch {
+				case t.columns == nil && b.laidOut && cells[i] != "":
+					visible, _ := b.GetColVisible(sheet, letters)
+					cells[i] += either(visible, "", " (hidden)") // so its heading means nothing, unless it is chosen
+				case i >= len(t.columns) || !t.columns[i].meant():
+				case t.columns[i].Field != "sku":
+					cells[i] = b.cell(cells[i], stored, kinds[t.columns[i].Field])
+				case stored == "" && b.laidOut: // it may span several rows
+					cells[i], _ = b.GetCellValue(sheet, letters+strconv.Itoa(line))
+				case isDate(cells[i], stored):
+					r.Errors = append(r.Errors, t.fault(t.columns[i], "is "+quoted(cells[i])+", "+becameDate))
+				default:
+					cells[i] = b.cell(cells[i], stored, isText)
 				}
-				if cells[i] = b.cell(text, cells[i]); hidden[i] && text != "" { // so its heading means nothing, unless it is chosen
-					cells[i] = text + " (hidden)"
-				}
-			}
-			if sku, ok := merged[line]; ok && t.column(fieldSKU).at < len(cells) {
-				cells[t.column(fieldSKU).at] = sku
 			}
 			if b.err = errors.Join(b.err, err, failed); b.err != nil || !yield(r, cells) {
 				return
@@ -152,37 +143,24 @@ func (b *workbook) rows(sheet string, t *table) source {
 	}
 }
 
-// merged gives, by line, the SKUs whose cells span several rows.
-func (b *workbook) merged(sheet string, t *table) map[int]string {
-	all, sku := make(map[int]string), t.column(fieldSKU)
-	if !b.merges || sku == nil {
-		return nil
+// cell gives a name as it is shown, and a number or a time as it is stored.
+func (b *workbook) cell(shown, stored string, k kind) string {
+	days, err := strconv.ParseFloat(stored, 64)
+	number, name := exact(stored), k == isText || k == isLabel
+	switch {
+	case k == isTime && serial.MatchString(stored) || !name && isDate(shown, stored):
+		return strings.TrimSuffix(dateOf(days, b.from1904).Format(time.DateTime), either(strings.Contains(shown, ":"), "", " 00:00:00"))
+	case err != nil || shown == stored: // such as a text, which may have any mark
+		return stored
+	case shown == "" || exponent.MatchString(shown) || isFigure(shown) && shown[0] != '0' && strings.Contains(noDigits.ReplaceAllString(shown, ""), number):
+		return number
 	}
-	spans, _ := b.GetMergeCells(sheet) // an error comes again
-	for _, span := range spans {
-		column, from, _ := excelize.CellNameToCoordinates(span.GetStartAxis())
-		_, to, _ := excelize.CellNameToCoordinates(span.GetEndAxis())
-		for line := from + 1; line <= min(to, from+mostColumns) && column-1 == sku.at; line++ {
-			all[line] = span.GetCellValue()
-		}
-	}
-	return all
+	return either(name || shown == "TRUE" || shown == "FALSE", shown, number)
 }
 
-// cell gives the text of a cell, and with a number or a date also what is stored.
-func (b *workbook) cell(text, value string) string {
-	days, err := strconv.ParseFloat(value, 64)
-	number := exact(value)
-	whole, _, _ := strings.Cut(number, ".")
-	switch {
-	case err != nil || text == value: // such as a text, which may have any mark
-		return value
-	case text == "TRUE" || text == "FALSE":
-		return text
-	case text == "" || exponent.MatchString(text) || isFigure(text) && text[0] != '0' && whole == number && strings.Contains(noDigits.ReplaceAllString(text, ""), whole):
-		return number + stored + number
-	case days > 366 && !strings.Contains(noDigits.ReplaceAllString(text, ""), whole):
-		return text + stored + dateOf(days, b.from1904, strings.Contains(text, ":"))
-	}
-	return text + stored + number
+// isDate reports whether a number is shown without its digits, as a day is.
+func isDate(shown, stored string) bool {
+	days, _ := strconv.ParseFloat(stored, 64)
+	whole, _, _ := strings.Cut(exact(stored), ".")
+	return days > 366 && shown != "" && shown != stored && !exponent.MatchString(shown) && !strings.Contains(noDigits.ReplaceAllString(shown, ""), whole)
 }

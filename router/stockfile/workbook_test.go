@@ -59,8 +59,8 @@ func TestWorkbooks(t *testing.T) {
 	whole, twice := sheets(t, "Stock", head, a), sheets(t, "2026", head, a, b, "2027", head, []any{"A", 1})
 	check(t, []example{
 		{"formats", sheets(t, head, []any{formatted{417, "00000"}, formatted{1200, "#,##0"}}, []any{formatted{12, `"ART-"0000`}, formatted{7, `0 "pcs"`}}, []any{4006381333931, 0.1 * 3 * 10},
-			[]any{formatted{1234, "#,##0"}, formatted{1.234, "0"}}), "", `00417=1200; ART-0012=7; 4006381333931=3; 1234! is "1.234", but must be a whole number`},
-		{"dates", sheets(t, head, []any{formatted{46082, "mmm-d"}, 5}, []any{"B", formatted{46082, "d.m"}}), "", `2026-03-01! …made a date…; B! is "2026-03-01", which is no number`},
+			[]any{formatted{1234, "#,##0"}, formatted{1.234, "0"}}), "", `00417=1200; ART-0012=7; 4006381333931=3; 1234! is "1.2340", but must be a whole number`},
+		{"dates", sheets(t, head, []any{formatted{46082, "mmm-d"}, 5}, []any{"B", formatted{46082, "d.m"}}), "", `Mar-1! …made a date…; B! is "2026-03-01", which is no number`},
 		{"days from 1904", sheets(t, []any{"SKU", "On hand", "Opens"}, []any{"A", 1, formatted{44930.5, "d.m.yy h:mm"}}, func(f *excelize.File) error {
 			return f.SetWorkbookProps(&excelize.WorkbookPropsOptions{Date1904: new(true)})
 		}), "time_zone=UTC", `A=1,"sale_starts_at":"2027-01-05T12:00:00.000Z"`},
