@@ -17,6 +17,7 @@ type call struct {
 	end      context.CancelFunc
 
 	reads    bool // it changes nothing, so its outcome is never unknown
+	patches  bool // it has no key, so a refusal says nothing of earlier attempts
 	attempts int
 	hopeless int  // the last attempts that were
 	unsure   bool // an attempt has an unknown outcome
@@ -45,7 +46,7 @@ func (k *call) insist(attempt func(*call) verdict) error {
 		v := attempt(k)
 		k.attempts++
 		k.last = v
-		k.unsure = !k.reads && v.unsure(k.unsure)
+		k.unsure = !k.reads && v.unsure(k.unsure) || k.patches && k.unsure
 		switch v.kind {
 		case done:
 			return nil

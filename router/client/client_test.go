@@ -498,3 +498,13 @@ func TestRedirectedChange(t *testing.T) {
 		t.Error("the confirmation succeeded")
 	}
 }
+
+// TestRefusedPatch: a change of settings has no key, so a refusal says nothing of an earlier attempt whose answer was lost.
+func TestRefusedPatch(t *testing.T) {
+	f := &fakeNodes{reply: failing(fakeReply{err: errBroken}, problem(404, "sku-not-found"))}
+	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
+		if _, err := (&Stock{c: c}).Change(t.Context(), "demo", map[string]any{"max_per_buyer": 1}); !errors.Is(err, ErrUnknown) {
+			t.Error(err)
+		}
+	})
+}

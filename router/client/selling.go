@@ -62,6 +62,7 @@ func (c *Client) JoinWaitlist(ctx context.Context, key string, r api.WaitlistReq
 func alone[T any](ctx context.Context, c *Client, op string, q *request) (*T, error) {
 	k, changed := c.begin(ctx, op, q.key), new(T)
 	defer k.end()
+	k.patches = q.method == http.MethodPatch
 	err := k.insist(func(k *call) verdict {
 		q.timeout = k.left()
 		v, body := k.once(q)
