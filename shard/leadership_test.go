@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -287,4 +290,31 @@ func offsets(own time.Time, by []time.Duration) (walls []time.Time) {
 		walls = append(walls, own.Add(d))
 	}
 	return walls
+}
+
+// TestFailedHandOversBecomeRare: the node that should lead has a disk too slow to be elected, and each attempt pauses the sale.
+func TestFailedHandOversBecomeRare(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var slow atomic.Bool
+		var log logBuffer
+		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+		c.disks["n1"] = simdisk.New(1, func() time.Duration {
+			if slow.Load() {
+				return 600 * time.Millisecond
+			}
+			return 0
+		})
+		c.startAll()
+		defer c.stopAll()
+		eventually(t, "the first host leads", func() bool { return c.leader(0).ID() == "n1" })
+		check(t, c.leader(0).replica(0).group.HandOver(t.Context(), ""))
+		slow.Store(true)
+		<-time.After(5 * time.Minute)
+		if n := strings.Count(log.take(), "the leadership was not handed over"); n == 0 || n > 8 {
+			t.Errorf("%d attempts failed", n)
+		}
+		slow.Store(false)
+		<-time.After(leadPatience << mostDoublings)
+		eventually(t, "it leads when its disk is mended", func() bool { return c.leader(0).ID() == "n1" })
+	})
 }

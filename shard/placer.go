@@ -16,8 +16,10 @@ const (
 	// placeEvery is how often a leader looks whether its group is as the cluster wants it.
 	placeEvery = time.Second
 	// leadPatience is how long another replica should lead before it gets the leadership: longer than
-	// a restarted node needs to have what it missed, and after a failed attempt again.
-	leadPatience = 5 * time.Second
+	// a restarted node needs to have what it missed. An attempt pauses the sale, so each one that fails
+	// doubles the patience with that replica, up to mostDoublings times.
+	leadPatience  = 5 * time.Second
+	mostDoublings = 4
 )
 
 // A placer brings a shard's group to the hosts that the cluster wants for it, during one term in which
@@ -28,11 +30,12 @@ type placer struct {
 	group   *group.Group
 	self    string // this replica's server
 	term    uint64
-	since   time.Time // since when another replica should lead, or the last attempt; zero: this one should
+	since   time.Time      // since when another replica should lead, or the last attempt; zero: this one should
+	failed  map[string]int // attempts to hand over, by server
 }
 
 func newPlacer(r *replica, term uint64) *placer {
-	return &placer{replica: r, group: r.group, self: string(r.env.group.Self), term: term}
+	return &placer{replica: r, group: r.group, self: string(r.env.group.Self), term: term, failed: make(map[string]int)}
 }
 
 // run looks until the term ends.
@@ -128,7 +131,7 @@ func (p *placer) handOver(ctx context.Context, to string) {
 	if p.since.IsZero() {
 		p.since = time.Now()
 	}
-	if time.Since(p.since) < leadPatience || !p.ready(ctx, to) {
+	if time.Since(p.since) < leadPatience<<min(p.failed[to], mostDoublings) || !p.ready(ctx, to) {
 		return
 	}
 	p.since = time.Now()
@@ -141,6 +144,7 @@ func (p *placer) handOver(ctx context.Context, to string) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}
+	p.failed[to]++
 	if again := p.replica.proposer.Start(p.term); again != nil {
 		err = fmt.Errorf("%w; %w", err, again)
 	}
