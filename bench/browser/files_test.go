@@ -24,7 +24,7 @@ var stockFiles = []struct{ name, data, query, want, says string }{
 		"lamp,W-lamp,Warehouse,2,40,42,\nlamp,W-lamp,\"Shop, Main Street\",0,5,5,\nvase,W-vase,Warehouse,0,not stocked,not stocked,\n", "locations=all", "lamp=45", "that is not stocked"},
 	{"numbers.csv", "sku;on_hand\nW-a;200.0000\nW-b;1,300\nW-c;1 300\nW-d;1'300\nW-e;'1300\nW-f;1.3E+03\nW-g;007\n", "", "a=200 b=1300 c=1300 d=1300 e=1300 g=7", "may be rounded"},
 	{"flags.csv", "sku,on_hand,watch\nW-a,1,TRUE\nW-b,1,yes\nW-c,1,WAHR\nW-d,1,0\n", "", "a=1 b=1 c=1 d=1", ""},
-	{"times.csv", "sku,on_hand,sale_starts_at\nW-a,1,2031-02-03T10:00+01:00\nW-c,1,2/3/2031 10:00\n", "", "a=1", "does not tell day and month apart"},
+	{"times.csv", "sku,on_hand,sale_starts_at\nW-a,1,2031-02-03T10:00+01:00\nW-c,1,2/3/2031 10:00\n", "", "a=1", "may be 2 March 2031 or 3 February 2031"},
 	{"twice.csv", "sku,on_hand\nW-lamp,40\nW-lamp,5\n", "", "", "(2, 3)"},
 	{"column-twice.csv", "sku,on_hand,on_hand\nW-lamp,40,5\n", "", "", "has several columns that may be on_hand"},
 	{"total.csv", "sku,on_hand\nW-lamp,5\nW-vase,7\nTotal,12\n", "", "lamp=5 vase=7", "the sum of the others"},

@@ -223,7 +223,7 @@ func (u *upload) insist(rows []int) error {
 		err := u.post(u.cmd.Context(), query, rows)
 		if err == nil {
 			rows = slices.DeleteFunc(slices.Clone(rows), func(i int) bool {
-				r, row := &u.results[i], &u.File.Rows[i]
+				r, row := &u.results[i], u.File.Rows[i]
 				if try > 1 && r.Problem != nil && r.Problem.Code == allocator.CodeSKUExists.String() && r.Rules == "" && row.Units != nil && r.Before == *row.Units && r.Paused == u.Paused {
 					r.Outcome, r.Status, r.Problem = api.ImportSame, http.StatusOK, nil
 				}

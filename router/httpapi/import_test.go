@@ -171,6 +171,9 @@ func TestImportDelivery(t *testing.T) {
 		}
 		h.shards.Pass(24 * 3600 * 1000)
 	}
+	if s := h.imported("delivery=DN+7+", file); s.Same != 2 {
+		t.Errorf("with a space behind it: %+v", s)
+	}
 	if s := h.imported("delivery=DN+7", "sku,qty\ntea,6\n"); s.Refused != 1 || !strings.Contains(s.Reasons[0].Detail, "another number of units") {
 		t.Errorf("another number: %+v", s)
 	}

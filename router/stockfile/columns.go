@@ -12,10 +12,10 @@ import (
 // column is one of the file. Without a field it means nothing, and its cells are not kept.
 type column struct {
 	api.ImportColumn
-	at      int      // its cells' place in a row
-	rank    int      // see meaning
-	numeric bool     // it means nothing, and has numbers
-	cells   []string // by row
+	at     int      // its cells' place in a row
+	rank   int      // see meaning
+	number string   // if it means nothing: one of its numbers, rather one with a mark
+	cells  []string // by row
 }
 
 // rankChosen is that of a column that a parameter names.
@@ -70,7 +70,10 @@ func (t *table) named(name string) []*column {
 }
 
 func isNamed(name, heading, place string) bool {
-	return name != "" && name == place || plain(name) != "" && plain(name) == plain(heading) && name != "#"+plain(name)
+	if strings.HasPrefix(name, "#") && isFigure(name[1:]) {
+		return name == place
+	}
+	return plain(name) != "" && plain(name) == plain(heading)
 }
 
 // unitsAt is the place of the first column with units; -1: there is none.
@@ -149,15 +152,16 @@ func (t *table) checkColumns(first [][]string) error {
 		}
 		names = append(names, cmp.Or(c.Heading, c.Example))
 	}
+	all := short(strings.Join(names, ", "), 300)
 	for _, chosen := range Columns(t.Chosen["columns"]) {
 		if n := len(t.named(chosen[1])); n > 1 {
 			return t.askColumns("has the column "+quoted(chosen[1])+" twice", option{Value: chosen[0] + "=#NUMBER"})
 		} else if n == 0 && chosen[1] != "" {
-			return t.askColumns("has no column "+quoted(chosen[1])+", only "+short(strings.Join(names, ", "), 300), option{Value: chosen[0] + "=HEADING"})
+			return t.askColumns("has no column "+quoted(chosen[1])+", only "+all, option{Value: chosen[0] + "=HEADING"})
 		}
 	}
 	if t.column("sku") == nil {
-		return t.askColumns("has no column that is known to have SKUs, only "+quoted(strings.Join(names, ", ")), option{Value: "sku=HEADING,on_hand=HEADING"})
+		return t.askColumns("has no column that is known to have SKUs, only "+all, option{Value: "sku=HEADING,on_hand=HEADING"})
 	}
 	return either(len(t.where((*column).meant)) > mostMeant, errorf("has more than %d columns that mean something: leave some out", mostMeant), nil)
 }
@@ -176,7 +180,7 @@ func (t *table) settleColumns() error {
 		if yes > 1 && t.column("reserved") == nil || !available.some(isFigure) {
 			available.Field, available = "", nil
 		} else if t.column("reserved") == nil {
-			return t.askColumns("has only 0 and 1 in the column "+quoted(available.Heading)+", which may be units or yes and no", t.answer(available), option{Value: "available="})
+			return t.askColumns("has only 0 and 1 in the column "+quoted(available.Heading)+", which may be units or yes and no", t.answer(available), option{Value: "available=", Result: other.Example})
 		}
 	}
 	gross := other != nil && meanings[plain(other.Heading)] != "available" // else it lacks such units already, whatever it was chosen for

@@ -39,19 +39,20 @@ func (t *table) makeRows() error {
 	t.settleNotation(decimals, t.where(func(c *column) bool { return c.meant() && kinds[c.Field] <= isNumber }))
 	t.settleNotation(dates, t.where(func(c *column) bool { return kinds[c.Field] == isTime }))
 	meant := t.where((*column).meant)
-	for i := range t.Rows {
-		r := &t.Rows[i]
-		if t.convert(r, i, meant); asked && !ascii(r.SKU) {
+	for i, r := range t.Rows {
+		t.convert(r, i, meant)
+		if asked && !ascii(r.SKU) {
 			r.Errors = []api.FieldError{t.fault(sku, "is "+quoted(r.SKU)+", or something else in another encoding: choose with encoding=NAME")}
 		}
 	}
-	if t.skip(); !t.typed && len(t.Rows) > 1 {
+	t.skip()
+	if !t.typed && len(t.Rows) > 1 {
 		t.findSums()
 	}
 	err := t.merge()
-	for i := range t.Rows {
-		r := &t.Rows[i]
-		if r.describe(); r.SKU == "" && r.Skipped == "" && len(r.Errors) == 0 {
+	for _, r := range t.Rows {
+		r.describe()
+		if r.SKU == "" && r.Skipped == "" && len(r.Errors) == 0 {
 			r.refuse(either(t.typed, "is missing", "is empty: write the SKU into each row, also where cells are merged"))
 		}
 	}
@@ -68,7 +69,7 @@ func (t *table) convert(r *Row, i int, columns []*column) {
 		switch n, _ := strconv.ParseInt(value, 10, 64); {
 		case text == "":
 		case c.Field == "sku":
-			r.SKU, wrong = norm.NFC.String(visible(text)), cmp.Or(wrong, either(t.typed, "", doubt(text, r.literal)))
+			r.SKU, wrong = norm.NFC.String(visible(text)), cmp.Or(wrong, t.doubt(text, r.literal))
 		case wrong != "":
 		case kinds[c.Field] == isLabel:
 			r.labels, r.place = append(r.labels, text), cmp.Or(r.place, either(c.Field == "place", text, ""))

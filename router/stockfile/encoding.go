@@ -49,14 +49,21 @@ func ascii(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf })
 }
 
+// mostlyUTF8 reports whether a text has at least as many characters beyond ASCII as bytes that are none.
+func mostlyUTF8(text []byte) bool {
+	valid := bytes.ToValidUTF8(text, nil)
+	wrong := len(text) - len(valid)
+	return wrong == 0 || utf8.RuneCount(bytes.Map(func(r rune) rune { return either(r < utf8.RuneSelf, -1, r) }, valid)) >= wrong
+}
+
 // decoded gives a text in UTF-8 if its beginning tells the encoding. Else it stays as it is, and the table gets a guess.
 func (t *table) decoded(in io.Reader, begin []byte) io.Reader {
-	valid, zero := bytes.ToValidUTF8(begin, nil), bytes.IndexByte(begin, 0)
+	zero := bytes.IndexByte(begin, 0)
 	name, reason := "utf-8", "the text is valid in it, or most of it"
 	switch mark := string(begin[:min(len(begin), 2)]); {
 	case mark == "\xFE\xFF" || mark == "\xFF\xFE" || zero == 0 || zero == 1:
 		name, reason = either(mark == "\xFE\xFF" || zero == 0, "utf-16be", "utf-16le"), "the file begins with its mark"
-	case t.Chosen["encoding"] != "" || mark == "\xEF\xBB" || len(valid)-utf8.RuneCount(valid) >= len(begin)-len(valid):
+	case t.Chosen["encoding"] != "" || mark == "\xEF\xBB" || mostlyUTF8(begin):
 	case Encoding(t.Charset) != nil && !strings.HasPrefix(strings.ToLower(t.Charset), "utf"):
 		name, reason = t.Charset, "the sender says so"
 	case bytes.IndexByte(begin, '\r') >= 0 && bytes.IndexByte(begin, '\n') < 0:

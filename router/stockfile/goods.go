@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/csv"
 	"fmt"
-	"iter"
 	"slices"
 	"strings"
 	"unicode"
@@ -14,12 +13,16 @@ import (
 
 const theSum = "the sum of the others"
 
-// skip leaves out the rows whose place or condition is no stock, and those that a workbook hides.
+// skip leaves out the rows whose place or condition is no stock, those below such a title, and those that a workbook hides.
 func (t *table) skip() {
 	chosen, _ := csv.NewReader(strings.NewReader(strings.ToLower(t.Chosen["skip"]))).Read()
 	units, why, labels := make(map[string]int64), make(map[string]string), []string{}
-	for i := range t.Rows {
-		r := &t.Rows[i]
+	var title []string
+	for _, r := range t.Rows {
+		if text := r.SKU + r.Name; r.filled == 1 && r.Units == nil && !t.typed {
+			title = either(unsellable(text) && !strings.ContainsAny(text, "0123456789"), []string{text}, nil)
+		}
+		r.labels = append(r.labels, title...)
 		for _, label := range r.labels {
 			if _, known := units[label]; !known {
 				total := slices.Contains(totals, plain(label))
@@ -45,10 +48,16 @@ func (t *table) skip() {
 // findSums leaves out the rows that are called a sum and are one. It asks about those of which only one of the two is true, if they
 // don't look like the goods beside them.
 func (t *table) findSums() {
-	rows := t.numbered(func(r *Row) bool { return r.Skipped != theSum })
+	rows := slices.DeleteFunc(slices.Clone(t.Rows), func(r *Row) bool { return r.Units == nil || r.Skipped == theSum })
 	t.sumPlaces(rows)
-	findRuns(slices.All(rows))
-	findRuns(slices.Backward(rows))
+	findParents(rows)
+	upwards := slices.Clone(rows)
+	slices.Reverse(upwards)
+	findRuns(rows)
+	findRuns(upwards)
+	if taken := slices.DeleteFunc(slices.Clone(rows), func(r *Row) bool { return r.Skipped != "" }); len(taken) < len(rows) {
+		findRuns(taken) // a sum may be without those that are left out
+	}
 	var options []option
 	for _, r := range rows {
 		switch named := calledSum(r.SKU); {
@@ -67,34 +76,40 @@ func (t *table) findSums() {
 	}
 }
 
-// numbered gives the rows with units of which something is true.
-func (t *table) numbered(is func(*Row) bool) (rows []*Row) {
-	for i := range t.Rows {
-		if r := &t.Rows[i]; r.Units != nil && is(r) {
-			rows = append(rows, r)
-		}
-	}
-	return rows
-}
-
 // calledSum reports whether a row has no SKU, a word for sums in it, or that of another result instead.
 func calledSum(sku string) bool {
 	return sku == "" || slices.Contains(averages, plain(sku)) ||
 		slices.ContainsFunc(strings.Fields(sku), func(word string) bool { return slices.Contains(totals, plain(word)) })
 }
 
-// findRuns marks the rows that have as many units as all before them, or as those since the last such row.
-func findRuns(rows iter.Seq2[int, *Row]) {
-	var run, all int64
+// findParents marks the rows that have as many units as their variants below them, such as TEE above TEE-S and TEE-M.
+func findParents(rows []*Row) {
+	for i, parent := range rows {
+		n, units := 0, int64(0)
+		for _, r := range rows[i+1:] {
+			if rest, ok := strings.CutPrefix(r.SKU, parent.SKU); !ok || parent.SKU == "" || strings.IndexAny(rest, "-_./ ") != 0 {
+				break
+			}
+			n, units = n+1, units+*r.Units
+		}
+		parent.sum = parent.sum || n > 1 && units > 0 && units == *parent.Units
+	}
+}
+
+// findRuns marks the rows that add up all before them, or those since the last such row, or count them at the end, unless they look like goods.
+func findRuns(rows []*Row) {
+	var run, all, count int64
 	n, shapes, fewest := 0, uint64(0), 0 // of the run
 	for _, r := range rows {
-		named, shape := calledSum(r.SKU), shapeOf(r.SKU)
-		worded := !strings.ContainsAny(r.SKU, "0123456789") || strings.Contains(r.SKU, " ")
-		unlike := worded && *r.Units > 0 && (n > 1 || n == 0 && *r.Units == all) && (shapes&shape == 0 || r.filled < min(fewest, 4))
-		if (n > 0 && *r.Units == run || *r.Units == all && shapes != 0) && (named || unlike) || r.sum {
+		units, named, shape := *r.Units, calledSum(r.SKU), shapeOf(r.SKU)
+		adds, counts := n > 0 && units == run || units == all && count > 0, units == count && count > 1 && r == rows[len(rows)-1] && strings.Contains(r.SKU, " ")
+		worded := units > 0 && (!strings.ContainsAny(r.SKU, "0123456789") || strings.Contains(r.SKU, " "))
+		strange, bare := worded && shapes&shape == 0, worded && r.filled < min(fewest, 4)
+		unlike := (strange || bare) && (n > 1 || n == 0) || strange && bare // the same number as one other row says little
+		if adds && (named || unlike) || counts && strange || r.sum {
 			r.sum, run, n = true, 0, 0
 		} else if !named {
-			run, all, n = run+*r.Units, all+*r.Units, n+either(*r.Units == 0, 0, 1)
+			run, all, count, n = run+units, all+units, count+1, n+either(units == 0, 0, 1)
 			shapes, fewest = shapes|shape, min(cmp.Or(fewest, r.filled), r.filled)
 		}
 	}
@@ -111,7 +126,7 @@ func shapeOf(name string) uint64 {
 
 // sumPlaces marks the rows of a place that has, of each of its SKUs, as many as all other places.
 func (t *table) sumPlaces(rows []*Row) {
-	all, n, may, isNot := make(map[string]int64), make(map[string]int), make(map[string]bool), map[string]bool{"": true}
+	all, n, may, isNot := make(map[string]int64), make(map[string]int), make(map[string]bool), map[string]bool{"": t.column("place") == nil}
 	for _, r := range rows {
 		all[r.SKU], n[r.SKU] = all[r.SKU]+*r.Units, n[r.SKU]+1
 	}
@@ -126,15 +141,15 @@ func (t *table) sumPlaces(rows []*Row) {
 // merge makes one row of those that a SKU has. If more than one has a number, it must be chosen how.
 func (t *table) merge() error {
 	same := make(map[string][]*Row, len(t.Rows))
-	for i := range t.Rows {
-		if r := &t.Rows[i]; r.SKU != "" && r.Skipped == "" {
+	for _, r := range t.Rows {
+		if r.SKU != "" && r.Skipped == "" {
 			same[r.SKU] = append(same[r.SKU], r)
 		}
 	}
 	options, asked := []option{{Value: "add"}, {Value: "first"}}, false
-	for i := range t.Rows {
-		all := same[t.Rows[i].SKU]
-		if len(all) < 2 || all[0] != &t.Rows[i] {
+	for _, first := range t.Rows {
+		all := same[first.SKU]
+		if len(all) < 2 || all[0] != first {
 			continue
 		}
 		numbered := slices.DeleteFunc(slices.Clone(all), func(r *Row) bool { return r.Units == nil })
@@ -142,22 +157,26 @@ func (t *table) merge() error {
 		if len(numbered) > 1 && options[0].Result == "" || wrong != "" && !asked { // the question shows a SKU that it is about
 			options[0].Result, options[1].Result = fmt.Sprint(all[0].SKU, " has ", units), fmt.Sprint(all[0].SKU, " has ", *numbered[0].Units)
 		}
+		asked = asked || wrong != ""
 		for _, r := range all {
-			if asked = asked || wrong != ""; wrong != "" {
+			if wrong != "" {
 				r.refuse(wrong)
 			} else if r != all[0] {
 				all[0].join(r, t.Chosen["rows"] == "first")
 			}
 		}
 	}
-	places, whole := slices.ContainsFunc(t.Rows, func(r Row) bool { return r.place != "" }), t.Chosen["locations"] != "" && !asked
-	if places || options[0].Result != "" {
+	places, whole := slices.ContainsFunc(t.Rows, func(r *Row) bool { return r.place != "" }), t.Chosen["locations"] != "" && !asked
+	if options[0].Result != "" {
 		t.settle("rows", either(whole, "add", ""), either(whole, "the file has all places", "a SKU has several rows"), options...)
+	} else if places {
+		t.settle("rows", either(whole, "add", ""), either(whole, "the file has all places", "a SKU may have units in places that the file lacks"),
+			option{Value: "add", Result: "the file has all places"})
 	}
 	if places && t.Chosen["rows"]+t.Chosen["locations"] == "" {
 		return errorf("has a row for each place (column %q). If it has all places of its SKUs they can be added up: choose with locations=all", t.column("place").name())
 	}
-	t.Rows = slices.DeleteFunc(t.Rows, func(r Row) bool { return r.Lines == nil })
+	t.Rows = slices.DeleteFunc(t.Rows, func(r *Row) bool { return r.Lines == nil })
 	return nil
 }
 

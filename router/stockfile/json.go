@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 
@@ -16,41 +17,35 @@ import (
 // mostDepth is how deep objects are looked for.
 const mostDepth = 6
 
-// item is a value of a file that should be a row, or what is wrong in its place.
+// item is an object of a file that should be a row, or what is wrong in its place.
 type item struct {
-	line  int
-	value string
-	wrong []api.FieldError
+	line   int
+	object string
+	wrong  []api.FieldError
 }
 
 // readJSON reads objects: one on each line, or one after the other, or in an array, wherever that is in the answer of a shop's
 // API. What is wrong with one line does not keep the others.
 func (t *table) readJSON(text string) error {
-	items, err := t.items(nil, text, 1)
+	items, err := t.items(text)
 	if trimmed := strings.TrimSpace(text); err != nil && (trimmed[0] == '[' || strings.HasPrefix(trimmed, "{\n")) {
 		return errorf("is no valid JSON in line %d: %v", 1+strings.Count(text[:min(int(err.ByteOffset), len(text)-1)], "\n"), why(err))
-	}
-	for number, broken := 1, err != nil; broken && text != "" && (t.Large || len(items) <= MaxRows); number++ {
-		var line string
-		line, text, _ = strings.Cut(text, "\n")
-		if items, err = t.items(items, line, number); err != nil {
-			detail := fmt.Sprintf("is not valid JSON at byte %d of the line: %v", err.ByteOffset, why(err))
-			twice := errors.Is(err, jsontext.ErrDuplicateName)
-			items = append(items, item{number, "{}", []api.FieldError{either(twice, api.FieldAt(string(err.JSONPointer), "is given twice"), api.FieldAt("", detail))}})
-		}
+	} else if err != nil {
+		items = t.lines(text)
 	}
 	var names []string
 	places := make(map[string]int) // from 1
 	for _, it := range items {
-		flat("", it.value, 0, func(name, _ string) {
-			if places[strings.ToLower(name)] == 0 && len(names) < mostColumns/2 {
-				names = append(names, name)
-				places[strings.ToLower(name)] = len(names)
+		for _, m := range flat(nil, "", it.object, 0) {
+			if places[strings.ToLower(m[0])] == 0 && len(names) < mostColumns/2 {
+				names = append(names, m[0])
+				places[strings.ToLower(m[0])] = len(names)
 			}
-		})
+		}
 	}
 	t.typed, t.own = true, slices.Contains(names, "on_hand") || slices.Contains(names, "booked")
-	if t.findColumns(names, nil); t.column("sku") == nil { // each object lacks it
+	t.findColumns(names, nil)
+	if t.column("sku") == nil { // each object lacks it
 		t.findColumns(append(names, "sku"), nil)
 	}
 	return t.keep(t.head(t.objects(items, places)), t.objects(items, places))
@@ -60,23 +55,91 @@ func why(err *jsontext.SyntacticError) string {
 	return either(errors.Is(err, io.ErrUnexpectedEOF), "it ends too early", err.Err.Error())
 }
 
-// objects makes rows of items, with a cell for each name; null is an empty one.
+// tooMany reports whether nothing more needs to be read, since the file will be refused.
+func (t *table) tooMany(items []item) bool { return len(items) > MaxRows && !t.Large }
+
+// lines reads each line of a text by itself.
+func (t *table) lines(text string) (all []item) {
+	for number := 1; text != "" && !t.tooMany(all); number++ {
+		var line string
+		line, text, _ = strings.Cut(text, "\n")
+		some, err := t.items(line)
+		if err != nil && errors.Is(err, jsontext.ErrDuplicateName) {
+			some = wrongItem(string(err.JSONPointer), "is given twice")
+		} else if err != nil {
+			some = wrongItem("", fmt.Sprintf("is not valid JSON at byte %d of the line: %v", err.ByteOffset, why(err)))
+		}
+		for _, it := range some {
+			it.line = number
+			all = append(all, it)
+		}
+	}
+	return all
+}
+
+func wrongItem(pointer, detail string) []item {
+	return []item{{object: "{}", wrong: []api.FieldError{api.FieldAt(pointer, detail)}}}
+}
+
+// items reads a text with nothing but JSON values. In a list they are numbered, others have the line on which they begin.
+func (t *table) items(text string) (all []item, _ *jsontext.SyntacticError) {
+	d := jsontext.NewDecoder(strings.NewReader(text), jsontext.AllowInvalidUTF8(true))
+	for line, seen := 1, 0; ; {
+		raw, err := d.ReadValue()
+		if syntax, _ := errors.AsType[*jsontext.SyntacticError](err); err != nil {
+			return all, syntax // nil at the end
+		}
+		begin := int(d.InputOffset()) - len(raw)
+		line, seen = line+strings.Count(text[seen:begin], "\n"), begin
+		value := text[begin:d.InputOffset()]
+		for _, top := range either(value[0] == '[', parts(value), maps.All(map[string]string{"": value})) {
+			found := t.within(top, 0)
+			if found == nil {
+				found = either(top[0] == '{', []item{{object: top}}, wrongItem("", "must be an object"))
+			}
+			for _, it := range found {
+				it.line = either(value[0] == '[' || len(found) > 1, len(all)+1, line)
+				if all = append(all, it); t.tooMany(all) {
+					return all, nil
+				}
+			}
+		}
+	}
+}
+
+// within finds the outermost objects that have a SKU, or else their variants. One with only a "reference" may be the order whose
+// lines they are.
+func (t *table) within(value string, depth int) (found []item) {
+	var variants []item
+	best := 0
+	for name, part := range parts(value) {
+		if field, rank := t.means(name, ""); field == "sku" && !strings.ContainsAny(part[:1], "{[tf") {
+			best = max(best, rank)
+		} else if depth < mostDepth && kinds[name] != isObject && !t.tooMany(found) {
+			inner := t.within(part, depth+1)
+			found, variants = append(found, inner...), either(name == "variants", inner, variants)
+		}
+	}
+	if best > 1 {
+		found = variants
+	}
+	return either(found == nil && best > 0, []item{{object: value}}, found)
+}
+
+// objects makes rows of items, with a cell for each name.
 func (t *table) objects(items []item, places map[string]int) source {
-	return func(yield func(Row, []string) bool) {
+	return func(yield func(*Row, []string) bool) {
 		for _, it := range items {
-			r, cells := Row{Lines: []int{it.line}, Errors: it.wrong}, make([]string, len(t.columns))
-			flat("", it.value, 0, func(name, value string) {
-				at := places[strings.ToLower(name)] - 1
+			r, cells := &Row{Lines: []int{it.line}, Errors: it.wrong}, make([]string, len(t.columns))
+			for _, m := range flat(nil, "", it.object, 0) {
+				at := places[strings.ToLower(m[0])] - 1
+				if at >= 0 {
+					cells[at] = cellOf(m[1], kinds[t.columns[at].Field])
+				}
 				if t.own && (at < 0 || !t.columns[at].meant()) && t.Chosen["columns"] == "" { // in the API's own form that is a mistake
-					r.Errors = append(r.Errors, api.FieldAt(string(jsontext.Pointer("").AppendToken(name)), "is unknown: leave it out"))
+					r.Errors = append(r.Errors, api.FieldAt(string(jsontext.Pointer("").AppendToken(m[0])), "is unknown: leave it out"))
 				}
-				if at >= 0 && value[0] == '"' {
-					text, _ := jsontext.AppendUnquote(nil, value) // what is not UTF-8 is replaced
-					cells[at] = string(text)
-				} else if at >= 0 && value != "null" {
-					cells[at] = either(kinds[t.columns[at].Field] == isText, value, exact(value))
-				}
-			})
+			}
 			if !yield(r, cells) {
 				return
 			}
@@ -84,42 +147,20 @@ func (t *table) objects(items []item, places map[string]int) source {
 	}
 }
 
-// items adds those of a text with nothing but JSON values. In a list they are numbered, others have the line on which they begin.
-func (t *table) items(had []item, text string, line int) ([]item, *jsontext.SyntacticError) {
-	d, all := jsontext.NewDecoder(strings.NewReader(text), jsontext.AllowInvalidUTF8(true)), had
-	for seen := 0; t.Large || len(all) <= MaxRows; {
-		raw, err := d.ReadValue()
-		if syntax, _ := errors.AsType[*jsontext.SyntacticError](err); err != nil {
-			return either(syntax == nil, all, had), syntax
-		}
-		begin := int(d.InputOffset()) - len(raw)
-		line, seen = line+strings.Count(text[seen:begin], "\n"), begin
-		for _, top := range parts(either(raw[0] == '[', string(raw), "["+string(raw)+"]")) {
-			found := t.within(top, 0)
-			for _, value := range either(found == nil, []string{top}, found) {
-				if t.Large || len(all) <= MaxRows {
-					wrong := either(value[0] == '{', nil, []api.FieldError{api.FieldAt("", "must be an object")})
-					all = append(all, item{either(raw[0] == '[' || len(found) > 1, len(all)+1, line), either(wrong == nil, value, "{}"), wrong})
-				}
-			}
-		}
+// cellOf gives a value as a cell. Odoo writes false for a text that is empty.
+func cellOf(value string, k kind) string {
+	switch {
+	case value == "null" || value == "false" && k == isText:
+		return ""
+	case value[0] == '"' && strings.Contains(value, `\`):
+		text, _ := jsontext.AppendUnquote(nil, value) // what is not UTF-8 is replaced
+		return string(text)
+	case value[0] == '"':
+		return value[1 : len(value)-1]
+	case k != 0 && k <= isNumber:
+		return unambiguous(value)
 	}
-	return all, nil
-}
-
-// within finds the outermost objects that have a SKU. One with only a "reference" may be the order whose lines they are.
-func (t *table) within(value string, depth int) (found []string) {
-	best := 0
-	for name, part := range parts(value) {
-		if field, rank := t.means(name, ""); field == "sku" && !strings.ContainsAny(part[:1], "{[tf") && rank > 1 {
-			return []string{value}
-		} else if field == "sku" {
-			best = rank
-		} else if depth < mostDepth && kinds[name] != isObject {
-			found = append(found, t.within(part, depth+1)...)
-		}
-	}
-	return either(found == nil && best > 0, []string{value}, found)
+	return value
 }
 
 // parts are the names and values in an object, or the values in an array. The JSON is valid.
@@ -142,13 +183,16 @@ func parts(value string) iter.Seq2[string, string] {
 	}
 }
 
-// flat visits the members of an object. Those of an object in it are named outer.inner.
-func flat(outer, object string, depth int, visit func(name, value string)) {
+// flat adds the names and values of an object to members, as many as a table has columns. Those of an object in it are named outer.inner.
+func flat(members [][2]string, outer, object string, depth int) [][2]string {
 	for name, value := range parts(object) {
-		if value[0] == '{' && kinds[name] != isObject && depth < mostDepth {
-			flat(outer+name+".", value, depth+1, visit)
+		if len(members) >= mostColumns {
+			break
+		} else if value[0] == '{' && kinds[name] != isObject && depth < mostDepth {
+			members = flat(members, outer+name+".", value, depth+1)
 		} else {
-			visit(outer+name, value)
+			members = append(members, [2]string{outer + name, value})
 		}
 	}
+	return members
 }

@@ -22,9 +22,9 @@ var noSKU = []struct {
 	{regexp.MustCompile(`^"[^"]*$`), "with a quote that is not closed: close it, or delete it"},
 }
 
-// doubt says why a cell is no SKU; "": it is one. Only the first two reasons hold for one that is marked as a text.
-func doubt(text string, literal bool) string {
-	for i, no := range either(literal, noSKU[:2], noSKU) {
+// doubt says why a cell is no SKU; "": it is one. Only the first reason holds in JSON, and two for a cell that is marked as a text.
+func (t *table) doubt(text string, literal bool) string {
+	for i, no := range either(t.typed, noSKU[:1], either(literal, noSKU[:2], noSKU)) {
 		if no.MatchString(text) {
 			return no.why + either(i < 3, "", ". If it is a SKU, write ' before it")
 		}
@@ -42,7 +42,7 @@ func clean(cell string) string {
 }
 
 func trim(s string) string {
-	return strings.Trim(s, " \x00\t\n\u00A0\u202F\u2007\u3000\uFEFF\u200B\u200E\u200F")
+	return strings.Trim(s, " \t\n\u00A0\u202F\u2007\u3000\uFEFF\u200B\u200E\u200F")
 }
 
 // visible is a text without what nobody sees in it. Text from web pages has such spaces and marks.

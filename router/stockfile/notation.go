@@ -39,14 +39,17 @@ func (t *table) settleNotation(n notation, columns []*column) {
 	way, reason := "", "no other cell shows how "+doubted+" is meant"
 	commas := n.parameter == "decimal" && !points && !first && !second
 	plainToo := commas && slices.ContainsFunc(columns, func(c *column) bool { return c.units() && c.some(small.MatchString) })
+	unopposed := func(way string) bool { // by a column that means nothing, such as prices
+		return commas && !slices.ContainsFunc(t.columns, func(c *column) bool { return c.number != "" && figure(c.number, way) == "" })
+	}
 	switch {
 	case doubted == "":
 		return
 	case first != second:
 		way, reason = either(first, n.first, n.second), "other cells of the file can only be read so"
-	case commas && t.separator == "semicolon" && !plainToo:
+	case unopposed("comma") && t.separator == "semicolon" && !plainToo:
 		way, reason = "comma", "semicolons separate the columns"
-	case commas && t.separator != "semicolon" && (plainToo || t.separator == "comma" && leftover):
+	case unopposed("point") && t.separator != "semicolon" && (plainToo || t.separator == "comma" && leftover):
 		way, reason = "point", "only numbers of four digits and more have a comma"
 	}
 	t.ways[n.parameter] = t.settle(n.parameter, way, reason,
@@ -89,13 +92,18 @@ func figure(text, decimal string) string {
 
 func isFigure(text string) bool { return figure(text, "point") != "" || figure(text, "comma") != "" }
 
-// exact is a number that a program has stored, without the noise of its arithmetic, and so that its point can't divide thousands.
+// exact is a number that a program has stored, without the noise of its arithmetic.
 func exact(number string) string {
 	if f, err := strconv.ParseFloat(number, 64); err == nil && max(f, -f) < 1<<53 && strings.ContainsAny(number, ".eE") {
-		number = figure(strconv.FormatFloat(f, 'f', 9, 64), "point")
-		return either(cmp.Or(figure(number, "comma"), number) == number, number, number+"0")
+		return figure(strconv.FormatFloat(f, 'f', 9, 64), "point")
 	}
 	return number
+}
+
+// unambiguous writes a stored number so that its point can't be taken for a divider of thousands.
+func unambiguous(number string) string {
+	number = exact(number)
+	return either(strings.Contains(number, ".") && figure(number, "comma") != "", number+"0", number)
 }
 
 // number gives a cell as a whole number, or says what is wrong with it.
@@ -114,7 +122,7 @@ func (t *table) number(text string) (digits, wrong string) {
 }
 
 var (
-	dated   = regexp.MustCompile(`^(\d+[-/.]\d+[-/.]\d+)(?:,?[T ]+(.+))?$`)
+	dated   = regexp.MustCompile(`^(\d+[-/.]\d+[-/.]\d+|\d+[ -]\pL+[ -]\d{4}|\pL+ \d+, \d{4})(?:,?[T ]+(.+))?$`)
 	century = regexp.MustCompile(`^(\d\d?[/.]\d+[/.])(\d\d)$`)
 	serial  = regexp.MustCompile(`^\d{5}([.,]\d+)?$`) // days, as spreadsheets count them
 	clocks  = strings.NewReplacer(" ", "", "\u202F", "", "UTC+", "+", "UTC", "Z", "GMT+", "+", "GMT", "Z", "UHR", "")
@@ -123,7 +131,8 @@ var (
 // day reads the day of a time, whose order matters where it has slashes or dashes and the year is last.
 func day(text, order string) string {
 	text = century.ReplaceAllString(dated.ReplaceAllString(text, "$1"), "${1}20$2")
-	for layout := range strings.FieldsSeq("2006-1-2 2006/1/2 2006.1.2 2.1.2006 " + either(order == "dmy", "2/1/2006 2-1-2006", "1/2/2006 1-2-2006")) {
+	const always = "2006-1-2|2006/1/2|2006.1.2|2.1.2006|2 Jan 2006|2-Jan-2006|2 January 2006|Jan 2, 2006|January 2, 2006|"
+	for layout := range strings.SplitSeq(always+either(order == "dmy", "2/1/2006|2-1-2006", "1/2/2006|1-2-2006"), "|") {
 		if at, err := time.Parse(layout, text); err == nil {
 			return at.Format("2 January 2006")
 		}

@@ -36,7 +36,7 @@ type Options struct {
 // File is what was read.
 type File struct {
 	Reading api.ImportReading
-	Rows    []Row
+	Rows    []*Row
 	Sheets  []string // those of a workbook that were not read
 }
 

@@ -107,11 +107,11 @@ func TestShape(t *testing.T) {
 		{"empty cells at the end are left out", "sku,on_hand,note,watch\nA,5\nB,6,new\n", "", "A=5; B=6"},
 		{"two rows of headings", "SKU,Stock,,\n,Ulm,Graz,Linz\nA,5,6,7\n", "", "the file …; columns? [{on_hand=Stock Ulm 5} {on_hand=Stock Graz 6}]"},
 		{"their places are added up", "SKU,Stock,\n,Ulm,Graz\nA,5,6\n", "columns=on_hand=Stock Ulm,on_hand=Stock Graz", "A=11"},
-		{"without headings", "A,40\nB,5\n", "", `the file has no column that is known to have SKUs, only "A, 40": choose with columns=sku=HEADING,on_hand=HEADING; columns? []`},
+		{"without headings", "A,40\nB,5\n", "", `the file has no column that is known to have SKUs, only A, 40: choose with columns=sku=HEADING,on_hand=HEADING; columns? []`},
 		{"its columns by their numbers", "SKU-1,40\nSKU-2,5\n", "columns=sku=#1,on_hand=#2", "SKU-1=40; SKU-2=5"},
 		{"an error is no heading", "Indeks,Stan\nA,5\n#REF!,2\nB,6\n", "columns=sku=#1,on_hand=#2", "A=5; #REF!! …; B=6"},
 		{"headings in a chosen line", "sku,qty\nA,1\nsku,x,qty\nB,1,2\n", "heading=3", "B=2"},
-		{"a footer, and a zero byte", "sku,name,qty\nA,Jug\x00,5\n(1 row)\n", "", "A=5; ((1 row))"},
+		{"a footer, and a zero byte", "sku,name,qty\n\"A\"\x00,Jug,5\n(1 row)\n", "", "A=5; ((1 row))"},
 		{"only a hint", "sep=", "heading=0", "the file …; columns? []"},
 		{"without line ends", "sku,on_handA,40B,5", "", "the file has only one line…"},
 		{"without rows", "sku,on_hand\n,\n", "", "the file has no rows below its headings"},
@@ -133,6 +133,7 @@ func TestColumns(t *testing.T) {
 		{"a delivery is one column", "sku,Available,Qty received,Reserved\nA,100,7,2\n", "delivery=1&columns=on_hand=Qty received", "A=7"},
 		{"unknown headings", "Indeks;Cena;Stan\nA;9;5\n", "", "the file has no column that is known to have SKUs…; columns? []"},
 		{"they are pointed at", "Indeks;Cena;Stan, szt.\nA;9;5\n", "columns=on_hand=Stan, szt.,sku=indeks", "A=5"},
+		{"a heading like a place", "sku,#qty,stock\nA,5,9\n", "columns=on_hand=#qty", "A=5"},
 		{"one that is not there", "sku,qty\nA,5\n", "columns=on_hand=Stock", `the file has no column "Stock", only sku, qty…; columns? []`},
 		{"a column twice", "sku,on_hand,on_hand\nA,40,5\n", "", "the file …; columns? [{on_hand=#2 40} {on_hand=#3 5}]"},
 		{"two columns for one thing", "sku,Stock,Quantity\nA,40,5\n", "", "the file …; columns? [{on_hand=Stock 40} {on_hand=Quantity 5}]"},
@@ -143,6 +144,7 @@ func TestColumns(t *testing.T) {
 		{"it is said", "sku,available,on hand\nA,1,12\n", "columns=available=", "A=12"},
 		{"an export of what is sold out", "sku,available,on_hand,booked\nA,0,12,12\n", "", "A=0"},
 		{"promised and damaged units", "sku,On hand,Qty reserved,Damaged\nA,40,15,2\nB,1,3,\n", "", "A=23; B=0"},
+		{"in other words", "sku,On hand,Qty reserved for orders,Sperrbestand,Reserve price\nA,40,15,2,9\n", "", "A=23"},
 		{"that are not among the available", "sku,Unrestricted,Blocked,Reserved\nA,40,15,2\n", "columns=on_hand=Unrestricted", "A=40"},
 		{"what was delivered, or ordered", "sku,Quantity,Delivered\nA,10,8\n", "delivery=1", "the file …; columns? [{on_hand=Quantity 10} {on_hand=Delivered 8}]"},
 		{"the words of the page", "SKU,Units,Units per buyer,Kept back,Opens\nA,9,2,1,5.1.2031 20:00\n", "time_zone=Europe/Berlin", `A=9,"max_per_buyer":2,"safety_stock":1,"sale_starts_at":"2031-01-05T19:00:00.000Z"`},
@@ -165,6 +167,8 @@ func TestGoods(t *testing.T) {
 		{"rows for languages", "sku,view,name,qty\nA,de,Krug,\nA,,Jug,12\n", "", "A=12"},
 		{"places that are no stock", "sku,location,qty\nA,WH/Stock,12\nA,Partners/Customers,5\nA,Scrap,2\n", places, "A=12; (A); (A)"},
 		{"conditions", "sku,status,qty\nA,good,12\nA,Damaged,5\nB,UNSELLABLE,2\n", "", "A=12; (A); (B)"},
+		{"in other words", "sku,status,qty\nA,Not for sale,1\nB,Sold,2\nC,Sold out,0\nD,not reserved,4\n", "", "(A); (B); C=0; D=4"},
+		{"below a title", "sku,qty\nA,5\nDamaged - do not sell\nB,3\nShop\nC,4\n", "", "A=5; (Damaged - do not sell); (B); (Shop); C=4"},
 		{"they are chosen", "sku,status,qty\nA,\"B, used\",12\nB,Damaged,5\n", `skip=none,"b, used"`, "(A); B=5"},
 		{"or added", "sku,status,qty\nA,used,12\nB,Damaged,5\nC,not damaged,6\nD,undamaged,7\n", "skip=used", "(A); (B); C=6; D=7"},
 		{"marked as a text", "sku,qty\n'1-May,5\nNULL,6\n10012.0,7\n", "", "1-May=5; NULL! …; 10012.0! …"},
@@ -174,10 +178,15 @@ func TestGoods(t *testing.T) {
 		{"subtotals", "sku,on_hand\nA,5\nSubtotal jugs,5\nB,7\nC,1\nSubtotal cups,8\nTotal,13\n", "", "A=5; (Subtotal jugs); B=7; C=1; (Subtotal cups); (Total)"},
 		{"in another language", "sku,qty\nA-1,5\nB-2,6\nYhteensä,11\n", "", "A-1=5; B-2=6; Yhteensä! …; sums? [{skip Yhteensä is left out} {goods Yhteensä has 11}]"},
 		{"groups above their rows", "sku,qty\nJugs,11\nA-1,5\nA-2,6\nCups,3\nB-1,1\nB-2,2\n", "sums=skip", "(Jugs); A-1=5; A-2=6; (Cups); B-1=1; B-2=2"},
+		{"a group of one", "sku,name,qty\nJugs (2),,11\nA,Jug,5\nB,Jug,6\nCups (1),,3\nC,Cup,3\n", "sums=skip", "(Jugs (2)); A=5; B=6; (Cups (1)); C=3"},
+		{"a parent above its variants", "sku,qty\nTEE,11\nTEE-S,5\nTEE-M,6\nCAP,4\nCAP-S,1\nCAP-M,1\n", "sums=skip", "(TEE); TEE-S=5; TEE-M=6; CAP=4; CAP-S=1; CAP-M=1"},
+		{"a count of rows", "sku,qty\nA,5\nB,7\nRecord count,2\n", "sums=skip", "A=5; B=7; (Record count)"},
+		{"a sum of those that are taken", "sku,status,qty\nA,,5\nB,Damaged,7\nC,,4\nShown,,9\n", "sums=skip", "A=5; (B); C=4; (Shown)"},
 		{"goods that add up by chance", "sku,qty\nA,1\nB,2\nC,3\n", "", "A=1; B=2; C=3"},
 		{"an average", "sku,qty\nA,4\nAverage Joe,8\nTotal,12\nAverage,6\n", "", "A=4; Average Joe=8; (Total); Average! …sums=skip…; sums? …"},
 		{"a total that is none", "sku,qty\nA,5\nTotal Gym,4\n", "sums=goods", "A=5; Total Gym=4"},
 		{"a total of each SKU", "sku,store,qty\nA,Ulm,5\nA,Graz,6\nA,Total,11\n", places, "A=11; (A)"},
+		{"without a name", "sku,store,qty\nA,Ulm,5\nA,Graz,6\nA,,11\n", places + "&sums=skip", "A=11; (A)"},
 		{"by another name", "sku,store,qty\nA,Ulm,5\nA,Graz,6\nA,Alle,11\nB,Ulm,1\nB,Alle,1\n", places + "&sums=skip", "A=11; (A); B=1; (B)"},
 	})
 }
@@ -217,6 +226,11 @@ func TestJSON(t *testing.T) {
 			`! …at byte 22 of the line: it ends too early; B! is "6.1250", but must be a whole number; ! must be an object; ! is given twice; E! is unknown: leave it out; ! is missing`},
 		{"a shop's fields", `[{"id":1,"sku":"A","price":"20","stock_quantity":12,"tags":[{"id":2}],"stock_status":"instock"}]`, "", "A=12"},
 		{"a list within", `{"products":[{"title":"Tee","variants":[{"sku":"A","inventory_quantity":5},{"sku":"B","inventory_quantity":6}]}],"page":1}`, "", "A=5; B=6"},
+		{"in a list that is named after them", `{"by_sku":true,"sku_list":[{"sku":"A","qty":5}]}`, "", "A=5"},
+		{"variants with a parent", `[{"sku":"T","qty":11,"variants":[{"sku":"T-S","qty":5}]},{"sku":"A","qty":1,"variants":[]}]`, "", "T-S=5; A=1"},
+		{"false for no SKU", `[{"default_code":false,"qty":7}]`, "", "! is missing"},
+		{"in a code page", "{\"sku\":\"M\xFCtze\",\"on_hand\":5}", "", "Mütze=5"},
+		{"as deep as JSON may be", `{"sku":"A","qty":5,"x":` + strings.Repeat("[", 9999) + strings.Repeat("]", 9999) + "}", "", "A=5"},
 		{"a field within", `{"items":[{"sku":"A","more":{"stock":{"left":5}}}]}`, "columns=on_hand=more.stock.left", "A=5"},
 		{"no SKU, but components", `{"on_hand":0,"components":[{"sku":"A","quantity":2}]}`, "", "! is missing"},
 		{"a broken array", `[{"sku":"A"`, "", "the file is no valid JSON in line 1: it ends too early"},
@@ -259,6 +273,7 @@ func TestCodePages(t *testing.T) {
 		{"Russian that would be German", in("windows-1251", "Д-1"), "", "Ä-1! …; CUP=6; encoding? [{windows-1252 Ä-1} {windows-1251 Д-1}]"},
 		{"Japanese", in("shift_jis", "Tシャツ"), "language=ja", "Tシャツ! …; CUP=6; encoding? [{shift_jis Tシャツ} …"},
 		{"headings", "\xC0\xF0\xF2;qty\nA;5\n", "language=ru", "the file has headings that are not UTF-8…; columns? []; encoding? [{windows-1251 Арт} …"},
+		{"a heading that is chosen", "sku;Ilo\x9C\xE6\nA;5\n", "columns=on_hand=Ilość", "the file has headings that are not UTF-8…; columns? []; encoding? …"},
 		{"one that was replaced before", "sku,qty,name\nKÜ,5,Gr\uFFFD\uFFFDe\n", "", "KÜ=5"},
 		{"one wrong byte", "sku,qty,name\nMÜTZE,5,Mütze\nCUP,6,caf\xE9\n", "charset=iso-8859-1", "MÜTZE=5; CUP=6"},
 		{"in a SKU", "\uFEFFsku,qty\nCAF\xC9,6\n", "", "CAF\uFFFD! …no character…"},
@@ -338,6 +353,8 @@ func TestDecimalComma(t *testing.T) {
 		{"three decimals", "sku;qty\nA;12,000\nB;2,500\nC;0\n", "", `A=12; B! is "2,500", but must be a whole number…decimal=point; C=0`},
 		{"beside plain numbers", "sku;qty\nA;12,000\nB;15\n", "", "A! …; B=15; decimal? [{point 12,000 is 12000} {comma 12,000 is 12}]"},
 		{"with tabs", "sku\tqty\nA\t12,000\nB\t2,500\n", "", "A! …; B! …; decimal? …"},
+		{"prices speak against thousands", "sku\tqty\tprice\nA\t12,000\t19,99\nB\t850\t5\n", "", "A! …; B=850; decimal? …"},
+		{"or for them", "sku;qty;price\nA;12,000;19.99\n", "", "A! …; decimal? …"},
 		{"with commas", "sku,qty\nA,\"12,000\"\nB,\"2,500\"\n", "", "A=12000; B=2500"},
 		{"chosen", "sku;qty\nA;1.200\n", "decimal=comma", "A=1200"},
 	})
@@ -349,6 +366,7 @@ func TestTimes(t *testing.T) {
 	for _, row := range [][3]string{
 		{"2027-01-05T09:00:00Z", "", ten}, {"2027-01-05 10:00:00+01:00", "time_zone=Asia/Tokyo", ten}, {"2027-01-05T10:00+0100", "", ten}, {"05.01.2027 9:00 UTC", "", ten},
 		{"2027-01-05 10:00", berlin, ten}, {"5.1.27, 10:00 Uhr", berlin, ten}, {"46392.4166666667", berlin, ten}, {"1/5/2027 10:00 am", berlin + "&dates=mdy", ten},
+		{"5 Jan 2027, 10:00", berlin, ten}, {"January 5, 2027 10:00 AM", berlin, ten},
 		{"12/23/2026 8:00 PM", berlin, "2026-12-23T19:00:00.000Z"},
 		{"2027-01-05 10:00", "", "has no time zone"},
 		{"2027-01-05", berlin, "a day without a time"},
@@ -386,7 +404,7 @@ func TestLarge(t *testing.T) {
 }
 
 // aSKU makes names as shops have them, but for those that are refused as no SKUs, such as 100.0.
-var aSKU = rapid.StringMatching(`[A-Za-zäöüÉß0-9][A-Za-z0-9äöü ._:/#|();"-]{0,20}[A-Za-z0-9)]`).Filter(func(sku string) bool { return doubt(sku, false) == "" })
+var aSKU = rapid.StringMatching(`[A-Za-zäöüÉß0-9][A-Za-z0-9äöü ._:/#|();"-]{0,20}[A-Za-z0-9)]`).Filter(func(sku string) bool { return new(table).doubt(sku, false) == "" })
 
 // TestAnyDialect writes tables in the ways that people's programs do, and gets them back.
 func TestAnyDialect(t *testing.T) {

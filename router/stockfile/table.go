@@ -1,7 +1,6 @@
 package stockfile
 
 import (
-	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -28,7 +27,7 @@ type table struct {
 }
 
 // source gives the rows of a text, of a sheet or of JSON, each with all its cells.
-type source = iter.Seq2[Row, []string]
+type source = iter.Seq2[*Row, []string]
 
 // So many rows may be above the headings: titles, dates, notes. So many columns a table has at most, and so many that mean something.
 const headingWithin, mostColumns, mostMeant = 50, 2000, 64
@@ -69,8 +68,7 @@ func (t *table) headingIn(head [][]string) (line, best int) {
 	return line, best
 }
 
-// load finds the headings in the first rows, and keeps all below them. A row of words without a SKU goes on with the headings, as
-// places do below "Stock".
+// load finds the headings in the first rows, and keeps all below them.
 func (t *table) load(first, all source) error {
 	head := t.head(first)
 	line, _ := t.headingIn(head)
@@ -78,16 +76,23 @@ func (t *table) load(first, all source) error {
 	if t.heading > len(head) || len(head) == 0 {
 		return errorf("has no rows")
 	}
-	head = slices.Concat([][]string{make([]string, len(head[0]))}, head, [][]string{nil}) // by line, with one above and one below
-	headings, next := head[t.heading], head[t.heading+1]
+	headings := make([]string, len(head[0]))
+	if t.heading > 0 {
+		headings = head[t.heading-1]
+	}
 	t.findColumns(headings, nil)
-	words := slices.DeleteFunc(slices.Clone(next), func(cell string) bool { return plain(cell) == "" })
-	if sku := t.column("sku"); t.heading > 0 && sku != nil && cmp.Or(cellAt(next, sku.at), sku.Heading) == sku.Heading &&
-		!slices.ContainsFunc(words, isFigure) && (len(words) > 1 || plain(cellAt(next, t.unitsAt())) != "") {
-		t.findColumns(headings, next)
+	if t.heading > 0 && t.heading < len(head) && t.continues(head[t.heading]) {
+		t.findColumns(headings, head[t.heading])
 		t.heading++
 	}
-	return t.keep(head[t.heading+1:], all)
+	return t.keep(head[t.heading:], all)
+}
+
+// continues reports whether a row is a second one of headings, such as places below "Stock".
+func (t *table) continues(row []string) bool {
+	sku, words := t.column("sku"), slices.DeleteFunc(slices.Clone(row), func(cell string) bool { return plain(cell) == "" })
+	return sku != nil && (cellAt(row, sku.at) == "" || cellAt(row, sku.at) == sku.Heading) &&
+		!slices.ContainsFunc(words, isFigure) && (len(words) > 1 || plain(cellAt(row, t.unitsAt())) != "")
 }
 
 // keep takes the rows below the headings, but for those that have nothing, or the headings once more as on each page of a report.
@@ -111,8 +116,8 @@ func (t *table) keep(first [][]string, rows source) error {
 			if strings.TrimSpace(cell) != "" {
 				r.filled, r.beyond = r.filled+1, at >= len(t.columns)
 			}
-			if at < len(t.columns) && !t.columns[at].meant() && len(cell) < 20 {
-				t.columns[at].numeric = t.columns[at].numeric || isFigure(cell)
+			if at < len(t.columns) && !t.columns[at].meant() && len(cell) < 20 && !strings.ContainsAny(t.columns[at].number, ".,") && isFigure(cell) {
+				t.columns[at].number = strings.Clone(cell)
 			}
 		}
 		for _, c := range meant {
@@ -127,13 +132,12 @@ func (t *table) keep(first [][]string, rows source) error {
 // checkShape refuses the rows of a text that have more or fewer cells than there are headings. Only empty cells at the end may be
 // too many or left out, and only if no other number can have slipped into the place of the units.
 func (t *table) checkShape() {
-	alike := !slices.ContainsFunc(t.Rows, func(r Row) bool { return r.width != t.Rows[0].width || r.beyond })
+	alike := !slices.ContainsFunc(t.Rows, func(r *Row) bool { return r.width != t.Rows[0].width || r.beyond })
 	width, units := len(t.columns), t.unitsAt()
-	before := t.separator == "comma" && units > 0 && t.columns[units-1].numeric
-	for i := range t.Rows {
-		r := &t.Rows[i]
+	before := t.separator == "comma" && units > 0 && t.columns[units-1].number != ""
+	for _, r := range t.Rows {
 		more := r.width - width
-		after := slices.ContainsFunc(t.columns[units+1:min(width, units+1+max(more, -more))], func(c *column) bool { return c.numeric })
+		after := slices.ContainsFunc(t.columns[units+1:min(width, units+1+max(more, -more))], func(c *column) bool { return c.number != "" })
 		switch {
 		case t.separator == "" || more == 0:
 		case more > 0 && !r.beyond && (!before && !after || alike && before != after):

@@ -27,16 +27,20 @@ type text struct {
 	ahead            string
 	err              error
 	separator, quote string
+	binary           bool // it has a zero byte in its first line, or many
 }
 
-// fill reads so many bytes, and on to the end of a line.
+// fill reads so many bytes, and on to the end of a line if that is near.
 func (x *text) fill(size int64) {
 	piece, err := io.ReadAll(io.LimitReader(x.in, size))
-	end, last := x.in.ReadString('\n')
-	if err = cmp.Or(err, last); err != nil {
+	end, last := x.in.ReadSlice('\n')
+	if err = cmp.Or(err, last); err != nil && !errors.Is(err, bufio.ErrBufferFull) {
 		x.in, x.err = nil, either(errors.Is(err, io.EOF), nil, err)
 	}
-	x.ahead += strings.ReplaceAll(strings.ReplaceAll(string(piece)+end, "\r\n", "\n"), "\r", "\n")
+	more := string(append(piece, end...))
+	first, _, _ := strings.Cut(more, "\n")
+	x.binary = strings.Contains(first, "\x00") || strings.Count(more, "\x00") > 8+len(more)/500
+	x.ahead += strings.ReplaceAll(strings.ReplaceAll(strings.ReplaceAll(more, "\x00", ""), "\r\n", "\n"), "\r", "\n")
 }
 
 // readText reads a table in text, or JSON. The separator is the one with which the headings make most sense.
@@ -45,17 +49,17 @@ func (t *table) readText(in io.Reader) error {
 	x.fill(2 * longestRow)
 	x.ahead = strings.TrimPrefix(x.ahead, "\uFEFF")
 	all := strings.TrimSpace(x.ahead)
-	switch first, _, several := strings.Cut(all, "\n"); {
-	case x.err != nil || all == "":
+	switch {
+	case x.err != nil || all == "" && !x.binary:
 		return cmp.Or(x.err, errorf("is empty"))
-	case strings.Contains(first, "\x00") || strings.Count(all, "\x00") > 8+len(all)/500 || all[0] == '<' && strings.Contains(all, "</"):
+	case x.binary || all[0] == '<' && strings.Contains(all, "</"):
 		return errorf("is no table that can be read: unpack it, or open it in a spreadsheet and save it as .xlsx or .csv, without a password")
 	case beginsJSON.MatchString(all):
 		if x.in != nil {
 			x.fill(math.MaxInt64)
 		}
 		return cmp.Or(x.err, t.readJSON(x.ahead))
-	case !several && t.Chosen["heading"] != "0":
+	case !strings.Contains(all, "\n") && t.Chosen["heading"] != "0":
 		return ErrOneLine
 	}
 	names, best := []string{"comma", "semicolon", "tab", "|", "^", "~", "spaces"}, -1
@@ -74,8 +78,9 @@ func (t *table) readText(in io.Reader) error {
 	}
 	t.separator = t.settle("separator", t.separator, "with it the headings make most sense", options...)
 	x.separator = cmp.Or(separators[t.separator], t.separator)
+	foreign := strings.Clone(beyondASCII.FindString(all[:min(len(all), 16<<10)])) // a heading, if one is not ASCII
 	err := t.load(x.sample(t.separator, t), x.rows(t))
-	if t.column("sku") == nil && t.guess != "" && t.settleGuess([]string{short(beyondASCII.FindString(all), 100)}) {
+	if err != nil && t.Rows == nil && t.guess != "" && t.settleGuess([]string{foreign}) {
 		return errorf("has headings that are not UTF-8, and read differently in each encoding: choose with encoding=NAME")
 	}
 	return cmp.Or(x.err, err)
@@ -93,7 +98,7 @@ func (x *text) rows(t *table) source {
 		cells, _ := x.split(line, false)
 		return line != "" && (len(cells) != len(t.columns) || !isFigure(cellAt(cells, t.unitsAt())))
 	}
-	return func(yield func(Row, []string) bool) {
+	return func(yield func(*Row, []string) bool) {
 		for line := 1; x.ahead != ""; line++ {
 			cells, rest := x.split(x.ahead, false)
 			row := strings.TrimSuffix(x.ahead[:len(x.ahead)-len(rest)], "\n")
@@ -107,7 +112,7 @@ func (x *text) rows(t *table) source {
 			if x.ahead = rest; x.in != nil && len(rest) < longestRow {
 				x.fill(2 * longestRow)
 			}
-			if !yield(Row{Lines: []int{line}}, cells) {
+			if !yield(&Row{Lines: []int{line}}, cells) {
 				return
 			}
 		}
@@ -117,19 +122,22 @@ func (x *text) rows(t *table) source {
 // split gives the cells of the first row of a text.
 func (x *text) split(text string, loose bool) (cells []string, rest string) {
 	blank := strings.ReplaceAll(" \t", x.separator, "")
-	for behind, more := math.MaxInt, true; more; text, more = strings.CutPrefix(rest, x.separator) {
-		if text = strings.TrimLeft(text, blank); behind > len(text) { // a new line, whose end is looked for once
+	behind := math.MaxInt // how much of text is behind this line
+	for {
+		if text = strings.TrimLeft(text, blank); behind > len(text) {
 			line, _, _ := strings.Cut(text, "\n")
 			behind = len(text) - len(line)
 		}
-		var cell string
-		if cell, rest, more = x.quoted(text, blank, loose); !more {
+		cell, after, ok := x.quoted(text, blank, loose)
+		if !ok {
 			cell, _, _ = strings.Cut(text[:len(text)-behind], x.separator)
-			rest = text[len(cell):]
+			after = text[len(cell):]
 		}
 		cells = append(cells[:min(len(cells), mostColumns)], cell)
+		if text, ok = strings.CutPrefix(after, x.separator); !ok {
+			return cells, strings.TrimPrefix(after, "\n")
+		}
 	}
-	return cells, strings.TrimPrefix(rest, "\n")
 }
 
 // quoted reads a cell in quotes. It is none if a single quote in it is not at its end; loose: then that is a character, and so is one

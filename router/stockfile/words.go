@@ -38,8 +38,8 @@ var words = map[string]string{
 		"codicearticolo codearticle artikelcode",
 	"name":    "title productname itemname bezeichnung artikelname produktname artikel designation nom nombre nome naam",
 	"on_hand": "afnwarehousequantity quantityonhand onhandquantity qtyonhand onhandqty qtyavailable stockonhand",
-	"available": "forsale unrestricted availablenoteditable availablequantity quantityavailable availableqty availablestock availableforsale freetousequantity freeqty afnfulfillablequantity " +
-		"salablequantity verfugbar verfugbarerbestand disponible stockdisponible quantitedisponible disponibile beschikbaar",
+	"available": "forsale unrestricted availablenoteditable availablequantity quantityavailable availableqty availablestock availableforsale freetousequantity freeqty " +
+		"quantityfree freestock afnfulfillablequantity salablequantity verfugbar verfugbarerbestand disponible stockdisponible quantitedisponible disponibile beschikbaar",
 	"stock": "quantity qty stockquantity stocklevel stockqty instockquantity inventory inventoryquantity inventorylevel inventoryqty variantinventoryqty units quantityonstock " +
 		"bestand lagerbestand menge anzahl lager quantite quantiteenstock cantidad existencias quantita giacenza voorraad aantal",
 	"counted": "onhandnew countedquantity quantitycounted newquantity gezahlt", "was": "onhandcurrent",
@@ -63,7 +63,9 @@ var kinds, meanings = func() (map[string]kind, map[string]string) {
 	return kinds, meanings
 }()
 
-const amount = `(qty|quantit[yea]|cantidad|aantal|stock|units|menge|bestand|er)*`
+const promised = `(ge)?reserv(ed|ee|eerd|iert|ad[oa])|stockreserve|riservat[oa]|rezerwacja|allocated|committed|promised|impegnat[oa]|onsalesorder|onhold|unavailable`
+
+const amount = `(qty|quantit[yea]|cantidad|aantal|stock|units|menge|bestand|inventory|for|to|sales|orders?|davon|er?)*`
 
 var (
 	// fillers say nothing of what a column has.
@@ -73,8 +75,8 @@ var (
 
 	patterns = map[string]*regexp.Regexp{
 		"sku":            regexp.MustCompile(`^(reference|ref|codigo|codice)$`), // beside another one they are for something else
-		"reserved":       regexp.MustCompile(`^` + amount + `((ge)?reserv(ed|ee|eerd|iert|ad[oa])|allocated|committed|promised|impegnat[oa]|onsalesorder)` + amount + `(noteditable)?$`),
-		"unsellable":     regexp.MustCompile(`^` + amount + `(unsellable|damaged|defective|defekt|beschadigt|gesperrt|blocked|quarantined?|expired)` + amount + `$`),
+		"reserved":       regexp.MustCompile(`^` + amount + `(` + promised + `)` + amount + `(noteditable)?$`),
+		"unsellable":     regexp.MustCompile(`^` + amount + `(unsellable|damaged|defective|defekt|beschadigt|gesperrt|sperr|blocked|quarantined?|expired)` + amount + `$`),
 		"sale_starts_at": regexp.MustCompile(`^start$`),
 		"condition":      regexp.MustCompile(`condition|disposition|status$|zustand|quality|^state$|^etat$|(stock|inventory|location)type|bestandsart`),
 	}
@@ -82,9 +84,11 @@ var (
 	delivered = regexp.MustCompile(`^` + amount + `(delivered|received|shipped|geliefert|liefer)` + amount + `$`)
 
 	// noStock are places and conditions whose units can't be sold.
-	noStock = regexp.MustCompile(`(?i)(^|[^\pL])(unsellable|unfulfillable|not sellable|damaged?|defective|defe[ck]t|broken|expired|quarant\pL+|blocked|on hold|recalled|scrap(ped)?|` +
-		`(customers|vendors|suppliers|returns)$|partners|virtual locations|transit|gesperrt|sperrlager|ausschuss|schrott|beschädigt|retouren?|endommagée?)($|[^\pL])`)
-	negated = regexp.MustCompile(`(?i)^(not?|nicht|non)[ _-][^s]`)
+	noStock = regexp.MustCompile(`(?i)(^|[^\pL])(unsellable|unfulfillable|damaged?|defective|defe[ck]t|broken|faulty|expired|quarant\pL+|blocked|(on|qc) hold|recalled|` +
+		`rejected|lost|writ(e|ten).off|scrap(ped)?|(customers|vendors|suppliers|returns|reserved|sold)$|` +
+		`partners|virtual locations|transit|gesperrt|sperrlager|ausschuss|schrott|beschädigt|retouren?|endommagée?)($|[^\pL])`)
+	negated   = regexp.MustCompile(`(?i)^(not?|nicht|non)[ _-]`)
+	forbidden = regexp.MustCompile(`(?i)not (sellable|for sale|sell\b)`)
 
 	// What spreadsheets and people write for yes and no.
 	yes = regexp.MustCompile(`(?i)^(true|1|yes|y|wahr|ja|vrai|oui|verdadero|s[ií]|vero|waar|x|on|✓|✔|☑)$`)
@@ -97,7 +101,9 @@ var (
 
 func isTick(cell string) bool { return yes.MatchString(cell) || no.MatchString(cell) }
 
-func unsellable(label string) bool { return noStock.MatchString(label) && !negated.MatchString(label) }
+func unsellable(label string) bool {
+	return noStock.MatchString(label) && !negated.MatchString(label) || forbidden.MatchString(label)
+}
 
 // meaning gives the field of a heading, "" if it has none, and a rank: of two columns for one field the higher one counts.
 func meaning(heading string) (field string, rank int) {

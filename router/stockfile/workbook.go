@@ -24,15 +24,16 @@ var (
 	formula      = regexp.MustCompile(`(<c(?: r="\w+")?)([^>]*[^>/])?>\s*<f(?:\s[^>]*)?(?:/>|>[^<]*</f>)\s*(<v\s*/>|<v>0?</v>)?\s*</c>`)
 	hiddenColumn = regexp.MustCompile(`<col [^>]*hidden="(1|true)"`)
 	explains     = regexp.MustCompile(`(?i)instruction|how ?to|guide|example|sample|read ?me|help|anleitung|beispiel`)
+	noUnits      = regexp.MustCompile(`[%\p{Sc}]`) // a share or a price
 	noDigits     = regexp.MustCompile(`\D`)
 )
 
 // workbook is a file of a spreadsheet.
 type workbook struct {
 	*excelize.File
-	from1904 bool // it counts days from then
-	laidOut  bool // it has hidden columns or merged cells, for which the library needs a whole sheet in memory
-	err      error
+	from1904      bool // it counts days from then
+	hides, merges bool // it has hidden columns, merged cells: the library needs a whole sheet in memory for these
+	err           error
 }
 
 // readWorkbook reads the first visible sheet that has SKUs with units; those that explain come last. It asks if another one has as
@@ -58,7 +59,10 @@ func (t *table) readWorkbook(in io.Reader) error {
 		wrong, goods := s.load(book.rows(name, s), book.rows(name, s)), s.goods()
 		options = append(options, option{Value: name, Result: strconv.Itoa(len(goods)) + " SKUs with units"})
 		for sku := range goods {
-			asked = asked || most[sku] || len(most) > 0 && len(goods) >= len(most) || explains.MatchString(name) && t.column("sku") != nil
+			asked = asked || most[sku]
+		}
+		if len(most) > 0 && len(goods) >= len(most) || len(goods) > 0 && explains.MatchString(name) && len(t.columns) > 0 {
+			asked = true
 		}
 		if sheet == "" || len(goods) > len(most) || len(most) == 0 && len(s.Rows) > len(t.Rows) {
 			*t, sheet, most, err = *s, name, goods, wrong
@@ -66,10 +70,12 @@ func (t *table) readWorkbook(in io.Reader) error {
 	}
 	t.Sheets = slices.DeleteFunc(names, func(name string) bool { return name == sheet })
 	t.settle("sheet", either(asked, "", sheet), either(asked, "several sheets may be meant", "it is the first visible one with SKUs, and has most"), options...)
-	if asked || sheet == "" {
+	if book.err != nil {
+		return errorf("can't be read: %v", book.err)
+	} else if asked || sheet == "" {
 		return errorf("has %s: %s", either(asked, "several sheets that may be meant", "no such sheet, or none that is visible"), choose("sheet", options))
 	}
-	return either(book.err != nil, errorf("can't be read: %v", book.err), err)
+	return err
 }
 
 // goods are the SKUs of a sheet that have a number of units.
@@ -91,7 +97,9 @@ func prepared(file *excelize.File) *workbook {
 	book, stale := &workbook{File: file, from1904: *cmp.Or(props.Date1904, new(false))}, *cmp.Or(calc.FullCalcOnLoad, new(false))
 	for path, content := range file.Pkg.Range {
 		xml, _ := content.([]byte)
-		if book.laidOut = book.laidOut || bytes.Contains(xml, []byte("<mergeCell ")) || hiddenColumn.Match(xml); !bytes.Contains(xml, []byte("</f>")) {
+		book.merges = book.merges || bytes.Contains(xml, []byte("<mergeCell "))
+		book.hides = book.hides || hiddenColumn.Match(xml)
+		if !bytes.Contains(xml, []byte("</f>")) {
 			continue
 		}
 		file.Pkg.Store(path, formula.ReplaceAllFunc(xml, func(cell []byte) []byte {
@@ -107,40 +115,61 @@ func prepared(file *excelize.File) *workbook {
 
 // rows reads a sheet twice at the same time: as it is stored, for numbers are exact there, and as it is shown.
 func (b *workbook) rows(sheet string, t *table) source {
-	return func(yield func(Row, []string) bool) {
+	return func(yield func(*Row, []string) bool) {
 		values, err := b.Rows(sheet)
 		looks, failed := b.Rows(sheet)
 		if b.err = errors.Join(b.err, err, failed); b.err != nil {
 			return
 		}
 		defer func() { b.err = errors.Join(b.err, values.Error(), values.Close(), looks.Close()) }()
+		spans, above := b.spans(sheet, t), []string(nil)
 		for line := 1; values.Next() && looks.Next(); line++ {
-			r := Row{Lines: []int{line}, labels: either(values.GetRowOpts().Hidden, []string{"hidden"}, nil)}
+			r := &Row{Lines: []int{line}, labels: either(values.GetRowOpts().Hidden, []string{"hidden"}, nil)}
 			cells, err := values.Columns(excelize.Options{RawCellValue: true})
 			texts, failed := looks.Columns()
 			for i, stored := range cells {
 				cells[i] = cellAt(texts, i)
-				letters, _ := excelize.ColumnNumberToName(i + 1)
 				switch {
-				case t.columns == nil && b.laidOut && cells[i] != "":
+				case t.columns == nil && b.hides && cells[i] != "":
+					letters, _ := excelize.ColumnNumberToName(i + 1)
 					visible, _ := b.GetColVisible(sheet, letters)
 					cells[i] += either(visible, "", " (hidden)") // so its heading means nothing, unless it is chosen
 				case i >= len(t.columns) || !t.columns[i].meant():
-				case t.columns[i].Field != "sku":
-					cells[i] = b.cell(cells[i], stored, kinds[t.columns[i].Field])
-				case stored == "" && b.laidOut: // it may span several rows
-					cells[i], _ = b.GetCellValue(sheet, letters+strconv.Itoa(line))
-				case isDate(cells[i], stored):
+				case t.columns[i].Field == "sku" && isDate(cells[i], stored):
 					r.Errors = append(r.Errors, t.fault(t.columns[i], "is "+quoted(cells[i])+", "+becameDate))
 				default:
-					cells[i] = b.cell(cells[i], stored, isText)
+					cells[i] = b.cell(cells[i], stored, kinds[t.columns[i].Field])
 				}
 			}
+			for _, at := range spans[line] {
+				cells = append(cells, make([]string, max(0, at+1-len(cells)))...)
+				cells[at] = cellAt(above, at)
+			}
+			above = cells
 			if b.err = errors.Join(b.err, err, failed); b.err != nil || !yield(r, cells) {
 				return
 			}
 		}
 	}
+}
+
+// spans gives, by line, the cells that are merged with the one above. They say the same, but units are there only once.
+func (b *workbook) spans(sheet string, t *table) map[int][]int {
+	if !b.merges || t.columns == nil {
+		return nil
+	}
+	all := make(map[int][]int)
+	merged, _ := b.GetMergeCells(sheet, true) // an error comes again
+	for _, span := range merged {
+		column, from, _ := excelize.CellNameToCoordinates(span.GetStartAxis())
+		_, to, _ := excelize.CellNameToCoordinates(span.GetEndAxis())
+		if at := column - 1; from > t.heading && at >= 0 && at < len(t.columns) && t.columns[at].meant() && t.columns[at].apiName() != "on_hand" {
+			for line := from + 1; line <= min(to, from+MaxRows); line++ {
+				all[line] = append(all[line], at)
+			}
+		}
+	}
+	return all
 }
 
 // cell gives a name as it is shown, and a number or a time as it is stored.
@@ -152,10 +181,14 @@ func (b *workbook) cell(shown, stored string, k kind) string {
 		return strings.TrimSuffix(dateOf(days, b.from1904).Format(time.DateTime), either(strings.Contains(shown, ":"), "", " 00:00:00"))
 	case err != nil || shown == stored: // such as a text, which may have any mark
 		return stored
+	case shown == "TRUE" || shown == "FALSE" || k == isUnits && noUnits.MatchString(shown):
+		return shown
+	case !name:
+		return unambiguous(stored)
 	case shown == "" || exponent.MatchString(shown) || isFigure(shown) && shown[0] != '0' && strings.Contains(noDigits.ReplaceAllString(shown, ""), number):
 		return number
 	}
-	return either(name || shown == "TRUE" || shown == "FALSE", shown, number)
+	return shown
 }
 
 // isDate reports whether a number is shown without its digits, as a day is.

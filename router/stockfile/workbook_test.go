@@ -72,6 +72,12 @@ func TestWorkbooks(t *testing.T) {
 		{"a later one with more", sheets(t, "Stock", head, a, "Ordered", head, b, c), "", "the file has several sheets…; sheet? …"},
 		{"a text with a point", sheets(t, head, []any{"A", "12.000"}, []any{formatted{10.1, "0.00"}, 5}), "decimal=comma", "A=12000; 10.10=5"},
 		{"a SKU over two rows", sheets(t, head, a, []any{nil, 7}, func(f *excelize.File) error { return f.MergeCell("Sheet1", "A2", "A3") }), "rows=add", "A=12"},
+		{"other cells over two rows", sheets(t, []any{"SKU", "On hand", "Status", "Units per buyer"}, []any{"A", 5, nil, 2}, b, []any{"C", 9, "Damaged"}, []any{"D", 1}, func(f *excelize.File) error {
+			return errors.Join(f.MergeCell("Sheet1", "D2", "D3"), f.MergeCell("Sheet1", "C4", "C5"))
+		}), "", `A=5,"max_per_buyer":2; B=6,"max_per_buyer":2; (C); (D)`},
+		{"a text over two columns is no SKU", sheets(t, []any{"Name", "SKU", "Qty"}, []any{"Jug", "A", 5}, []any{"Box", nil, 7}, func(f *excelize.File) error { return f.MergeCell("Sheet1", "A3", "B3") }), "", "A=5; ! is empty…"},
+		{"prices and shares", sheets(t, head, []any{"A", formatted{20, `"$"0.00`}}, []any{"B", formatted{1, "0%"}}), "", "A! …no number; B! …no number"},
+		{"an example beside unknown headings", sheets(t, []any{"Indeks", "Stan"}, a, "Example", head, c), "", "the file has several sheets…; sheet? …"},
 		{"hidden rows", sheets(t, head, a, b, func(f *excelize.File) error { return f.SetRowVisible("Sheet1", 2, false) }), "", "(A); B=6"},
 		{"a hidden column", sheets(t, []any{"SKU", "Stock", "Qty"}, []any{"A", 9, 5}, func(f *excelize.File) error { return f.SetColVisible("Sheet1", "B", false) }), "", "A=5"},
 		{"half of it", whole[:len(whole)/2], "", "the file can't be read as a workbook…"},

@@ -43,7 +43,7 @@ export function importer(/** @type {() => void} */ done) {
     if (turn !== latest) return; // something else was chosen meanwhile
     if (read.recall(s?.reading ?? error.problem?.reading)) { await look(); return; }
     plan = s;
-    read.show(s?.reading ?? error.problem?.reading, !s || s.reasons.some((r) => r.detail.includes('columns=')));
+    read.show(s?.reading ?? error.problem?.reading, !s || s.reasons.some((r) => r.detail.includes('choose with')));
     found.replaceChildren(...(s ? goods(s) : [el('p.wrong.bad', {}, inWords(error.message.replace(/^(?=[a-z])/, 'It ')))]));
     const lacks = !reference.hidden && !form.elements.delivery.value.trim();
     text(fate, lacks ? 'The delivery needs its reference.' : s ? fateOf(s) : '');

@@ -14,7 +14,8 @@ const PARTS = {
 const VALUES = {add: 'add them up', first: 'take the first', dmy: 'day first', mdy: 'month first', skip: 'leave them out', goods: 'they are goods'};
 const KEPT = ['encoding', 'separator', 'sheet', 'heading', 'columns', 'decimal', 'dates', 'time_zone', 'rows', 'skip'];
 
-const formOf = (r) => `reading ${JSON.stringify(r.columns.map((c) => c.heading))}`;
+const sheetsOf = (r) => r.parts?.find((p) => p.parameter === 'sheet' && p.asked)?.options.map((o) => o.value) ?? []; // with a new one it asks again
+const formOf = (r) => `reading ${JSON.stringify([...r.columns.map((c) => c.heading), ...sheetsOf(r)])}`;
 const listed = (text) => [...text.matchAll(/"((?:[^"]|"")*)"|[^,]+/g)].map((m) => m[1]?.replaceAll('""', '"') ?? m[0]).filter((v) => v !== 'none');
 const joined = (values) => ['none', ...new Set(values)].map((v) => (/[,"]/.test(v) ? `"${v.replaceAll('"', '""')}"` : v)).join(','); // these, and no others
 
@@ -85,7 +86,7 @@ export function reading(/** @type {() => void} */ changed) {
       const asked = (r.parts ?? []).some((p) => p.asked);
       const taken = (r.columns ?? []).flatMap((c, i) => (c.field ? [`${FIELDS[c.field] ?? c.field} from “${c.heading || `column ${i + 1}`}”`] : []));
       summary.replaceChildren(el('b', {}, asked ? 'How shall it be read?' : kept ? 'Read as the last such file' : 'How it is read'), ` ${taken.join(', ')}`);
-      element.open ||= asked || open;
+      element.open ||= asked || open || kept;
       body.replaceChildren(...[r.columns && columns(r), el('div.parts', {}, ...parts.map(part)),
         kept && el('button', {onclick() { localStorage.removeItem(form); [chosen, kept] = [{}, false]; changed(); }}, 'Forget what was chosen')].filter(Boolean));
       if (focus) body.querySelector(`[name=${focus}]`)?.focus();

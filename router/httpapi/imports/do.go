@@ -114,13 +114,13 @@ func (im *Import) Results() []api.ImportResult {
 
 // Unfit gives the result of a row that is not taken, whatever there is of its SKU; false: it is no such row.
 func (im *Import) Unfit(row int) (api.ImportResult, bool) {
-	s := step{err: im.wrong(&im.File.Rows[row])}
+	s := step{err: im.wrong(im.File.Rows[row])}
 	return im.result(row, &s), s.err != nil
 }
 
 // Adopt puts the result that a finished row had elsewhere into the terms of the file: its line, and its headings.
 func (im *Import) Adopt(row int, r api.ImportResult) api.ImportResult {
-	of := &im.File.Rows[row]
+	of := im.File.Rows[row]
 	if r.Problem != nil && r.Problem.Code == problems.Invalid {
 		errs := r.Problem.Errors
 		for i, e := range errs {
@@ -140,7 +140,7 @@ func (im *Import) Adopt(row int, r api.ImportResult) api.ImportResult {
 }
 
 func (im *Import) result(i int, s *step) api.ImportResult {
-	row, r := &im.File.Rows[i], s.ImportResult
+	row, r := im.File.Rows[i], s.ImportResult
 	if r.Line, r.SKU, r.Status = row.Lines[0], row.SKU, http.StatusOK; r.Outcome == api.ImportCreated {
 		r.Status = http.StatusCreated
 	}

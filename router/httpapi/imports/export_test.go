@@ -40,7 +40,7 @@ func TestExport(t *testing.T) {
 		if err != nil || len(f.Rows) != 1 || len(f.Rows[0].Errors) > 0 || slices.ContainsFunc(f.Reading.Columns, unknown) {
 			t.Fatalf("%s: %+v, %v", text.String(), f, err)
 		}
-		r := &f.Rows[0]
+		r := f.Rows[0]
 		var got api.ImportSKU
 		if err := json.Unmarshal(r.Finished(nil, false), &got); err != nil || got.SKU != name || *r.Units != 100 || *r.Counted != 130 || *r.Booked != 120 {
 			t.Errorf("%s: %s, %v", name, r.Finished(nil, false), err)

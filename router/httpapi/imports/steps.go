@@ -46,7 +46,7 @@ func New(parameter func(name string) string) (im *Import, wrong []api.FieldError
 	existing := parameter("existing")
 	im = &Import{
 		Policy: strings.Contains(existing, "policy"), Count: strings.Contains(existing, "count"), BookedNow: parameter("booked") != "",
-		Delivery: parameter("delivery"), Paused: parameter("paused") == "1" || parameter("paused") == "true",
+		Delivery: cmp.Or(strings.TrimSpace(parameter("delivery")), parameter("delivery")), Paused: parameter("paused") == "1" || parameter("paused") == "true",
 	}
 	_ = im.CountedAt.UnmarshalText([]byte(parameter("counted_at"))) // or there is none
 	_ = im.OpensAt.UnmarshalText([]byte(parameter("opens_at")))
@@ -94,7 +94,7 @@ func (im *Import) Prepare(ctx context.Context, dry bool) error {
 	}
 	im.steps = make([]step, len(im.File.Rows))
 	for i := range im.steps {
-		row, s := &im.File.Rows[i], &im.steps[i]
+		row, s := im.File.Rows[i], &im.steps[i]
 		if s.err = im.wrong(row); s.err != nil {
 			continue
 		}

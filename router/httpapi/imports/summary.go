@@ -23,7 +23,7 @@ func (im *Import) Plan(results []api.ImportResult) string {
 	all := sha256.New()
 	fmt.Fprintf(all, "%q %t %d\n", im.Delivery, im.Paused, im.OpensAt)
 	for i := range results {
-		r, row := &results[i], &im.File.Rows[i]
+		r, row := &results[i], im.File.Rows[i]
 		fmt.Fprintf(all, "%q %s %d %s %s %s %s %d\n", row.SKU, r.Outcome, r.Status, given(row.Units), given(row.Counted), given(row.Booked), row.Fields, cmp.Or(row.Time, im.CountedAt))
 	}
 	plan := hex.EncodeToString(all.Sum(nil)[:8])
@@ -148,7 +148,7 @@ func (im *Import) goods(s *api.ImportSummary, results []api.ImportResult) {
 				break
 			}
 			all = slices.DeleteFunc(all, func(other int) bool { return other == i })
-			row := &im.File.Rows[i]
+			row := im.File.Rows[i]
 			s.New = append(s.New, api.ImportNew{SKU: row.SKU, Name: row.Name, Units: results[i].After, Rules: results[i].Rules, Why: kind.why})
 		}
 	}
