@@ -30,6 +30,9 @@ func (t *table) settleNotation(n notation, columns []*column) {
 	for _, c := range columns {
 		for _, cell := range c.cells {
 			a, b := n.read(cell, n.first), n.read(cell, n.second)
+			if t.separator == "" && cell == unambiguous(a) { // a stored number does not tell how texts beside it are written
+				continue
+			}
 			first, second = first || a != "" && b == "", second || a == "" && b != ""
 			if a != b && a != "" && b != "" {
 				doubted, points, leftover = cell, points || strings.Contains(cell, "."), leftover || strings.Contains(b, ".")

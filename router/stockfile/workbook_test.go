@@ -71,6 +71,7 @@ func TestWorkbooks(t *testing.T) {
 		{"one is chosen", twice, "sheet=2027", "A=1"},
 		{"a later one with more", sheets(t, "Stock", head, a, "Ordered", head, b, c), "", "the file has several sheets…; sheet? …"},
 		{"a text with a point", sheets(t, head, []any{"A", "12.000"}, []any{formatted{10.1, "0.00"}, 5}), "decimal=comma", "A=12000; 10.10=5"},
+		{"a number beside it", sheets(t, head, []any{"A", "1.000"}, []any{"B", 2.5}), "", "A! …may be 1 or 1000…; B! …; decimal? …"},
 		{"a SKU over two rows", sheets(t, head, a, []any{nil, 7}, func(f *excelize.File) error { return f.MergeCell("Sheet1", "A2", "A3") }), "rows=add", "A=12"},
 		{"other cells over two rows", sheets(t, []any{"SKU", "On hand", "Status", "Units per buyer"}, []any{"A", 5, nil, 2}, b, []any{"C", 9, "Damaged"}, []any{"D", 1}, func(f *excelize.File) error {
 			return errors.Join(f.MergeCell("Sheet1", "D2", "D3"), f.MergeCell("Sheet1", "C4", "C5"))
