@@ -49,7 +49,9 @@ func (t *table) skip() {
 // don't look like the goods beside them.
 func (t *table) findSums() {
 	rows := slices.DeleteFunc(slices.Clone(t.Rows), func(r *Row) bool { return r.Units == nil || r.Skipped == theSum })
-	t.sumPlaces(rows)
+	if t.column("place") != nil {
+		findTotalPlaces(rows)
+	}
 	findParents(rows)
 	upwards := slices.Clone(rows)
 	slices.Reverse(upwards)
@@ -124,9 +126,9 @@ func shapeOf(name string) uint64 {
 	return 1 << shape
 }
 
-// sumPlaces marks the rows of a place that has, of each of its SKUs, as many as all other places.
-func (t *table) sumPlaces(rows []*Row) {
-	all, n, may, isNot := make(map[string]int64), make(map[string]int), make(map[string]bool), map[string]bool{"": t.column("place") == nil}
+// findTotalPlaces marks the rows of a place that has, of each of its SKUs, as many as all other places.
+func findTotalPlaces(rows []*Row) {
+	all, n, may, isNot := make(map[string]int64), make(map[string]int), make(map[string]bool), make(map[string]bool)
 	for _, r := range rows {
 		all[r.SKU], n[r.SKU] = all[r.SKU]+*r.Units, n[r.SKU]+1
 	}
