@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"stockade/allocator"
 	"stockade/router/api"
 )
 
@@ -128,6 +129,9 @@ func (o *order) request(cart []api.Line) message {
 
 // place sends the first request of an order, which may have been sent before.
 func (s *smallShop) place(o *order) {
+	if o.cart[0].InParts() { // it is filled by the numbers of refusals, which may be this old
+		<-time.After(allocator.MaxCutAge * time.Millisecond)
+	}
 	got := s.ask(o.request(o.cart))
 	switch {
 	case s.failed:
