@@ -36,7 +36,7 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 CC ?= cc
 
 .DEFAULT_GOAL := help
-.PHONY: help test check cc deps lint systems model sim chaos soak alerts failover members console manifests test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers growth build release fmt clean
+.PHONY: help test check check-waiting check-computing cc deps lint lint-clients lint-go systems model sim chaos soak alerts failover members console manifests test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers growth build release fmt clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -49,13 +49,19 @@ TEST = $(GO) test -vet=off
 test: cc ## what to run before a change, with the race detector (three minutes, more with empty caches)
 	@CGO_ENABLED=1 $(TEST) -race -short -timeout 30m -p $$((2 * $$(getconf _NPROCESSORS_ONLN))) ./...
 
-check: test deps lint manifests test-packages test-containers ## everything CI runs: the tests, linter, models, simulators, real processes, containers and deployment files
-	@cd shard/model && sha256sum --quiet --check checked 2>/dev/null || $(MAKE) -C ../.. --no-print-directory model
-	@$(MAKE) --no-print-directory sim SEEDS=1500 MOMENTS=40 CLUSTERS=4 TIMEOUT=8m
-	@$(TEST) -timeout 15m ./allocator/... ./cmd/stockade
+# Tests of real processes wait most of the time. What only computes runs beside them, on the processor time that they leave.
+check: test deps lint-clients test-packages test-containers ## everything CI runs: the tests, linter, models, simulators, real processes, containers and deployment files
+	@$(MAKE) --no-print-directory -j2 --output-sync=recurse -o deps check-waiting check-computing
+
+check-waiting:
+	@$(TEST) -timeout 15m ./cmd/stockade
 	@$(TEST) ./bench ./deploy/dashboards
-	@$(MAKE) --no-print-directory console
-	@$(MAKE) --no-print-directory systems
+	@$(MAKE) -o deps console
+
+check-computing:
+	@nice -n 19 $(MAKE) -o deps lint-go manifests sim systems SEEDS=1500 MOMENTS=40 CLUSTERS=4 TIMEOUT=15m
+	@nice -n 19 $(TEST) -timeout 15m ./allocator/...
+	@cd shard/model && sha256sum --quiet --check checked 2>/dev/null || nice -n 19 $(MAKE) -o deps -C ../.. model
 
 # install COMMAND:PACKAGES…: installs packages of Debian whose command is not there.
 define install
@@ -79,11 +85,15 @@ deps: cc ## install what else check needs (curl, spin, strace, Prometheus, HAPro
 	$(call install,chromium:chromium curl:curl spin:spin strace:strace promtool:prometheus haproxy:haproxy pgbouncer:pgbouncer systemd-analyze:systemd \
 	  $(PACKERS) php:php-cli+php-curl+php-zip composer:composer phpcs:php-codesniffer)
 
-lint: deps ## golangci-lint with .golangci.yml, and the linters of the clients' languages; the first run builds the linter (about two minutes)
+lint: lint-clients lint-go ## golangci-lint with .golangci.yml, and the linters of the clients' languages; the first run builds the linter (about two minutes)
+
+lint-clients: deps
 	@npx --yes @biomejs/biome@2.6.9 lint --error-on-warnings router/client
 	@cd router/client/typescript && npm install --silent --no-audit --no-fund --prefix worker && worker/node_modules/.bin/tsc
 	@npx --yes pyright@1.1.414 -p router/client/python
 	@phpcs --standard=PSR12 -n router/client/php
+
+lint-go:
 	@$(LINT) run ./...
 	@cd bench/peers && $(GO) vet ./...
 	@cd bench/browser && $(GO) vet ./...
