@@ -20,7 +20,7 @@ func (t *table) skip() {
 	var title []string
 	for _, r := range t.Rows {
 		if text := r.SKU + r.Name; r.filled == 1 && r.Units == nil && !t.typed {
-			title = either(unsellable(text) && !strings.ContainsAny(text, "0123456789"), []string{text}, nil)
+			title = either(unsellable(text) && !code.MatchString(text), []string{text}, nil)
 		}
 		r.labels = append(r.labels, title...)
 		for _, label := range r.labels {

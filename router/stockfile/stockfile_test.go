@@ -169,6 +169,8 @@ func TestGoods(t *testing.T) {
 		{"conditions", "sku,status,qty\nA,good,12\nA,Damaged,5\nB,UNSELLABLE,2\n", "", "A=12; (A); (B)"},
 		{"in other words", "sku,status,qty\nA,Not for sale,1\nB,Sold,2\nC,Sold out,0\nD,not reserved,4\n", "", "(A); (B); C=0; D=4"},
 		{"below a title", "sku,qty\nA,5\nDamaged - do not sell\nB,3\nShop\nC,4\n", "", "A=5; (Damaged - do not sell); (B); (Shop); C=4"},
+		{"a SKU without a number is no title", "sku,qty\nBROKEN-HEART,\nB,3\n", "", "BROKEN-HEART=-; B=3"},
+		{"a place whose name begins so", "sku,store,qty\nA,Lost Hills,3\nA,Lost,2\n", places, "A=3; (A)"},
 		{"they are chosen", "sku,status,qty\nA,\"B, used\",12\nB,Damaged,5\n", `skip=none,"b, used"`, "(A); B=5"},
 		{"or added", "sku,status,qty\nA,used,12\nB,Damaged,5\nC,not damaged,6\nD,undamaged,7\n", "skip=used", "(A); (B); C=6; D=7"},
 		{"marked as a text", "sku,qty\n'1-May,5\nNULL,6\n10012.0,7\n", "", "1-May=5; NULL! …; 10012.0! …"},

@@ -85,10 +85,13 @@ var (
 
 	// noStock are places and conditions whose units can't be sold.
 	noStock = regexp.MustCompile(`(?i)(^|[^\pL])(unsellable|unfulfillable|damaged?|defective|defe[ck]t|broken|faulty|expired|quarant\pL+|blocked|(on|qc) hold|recalled|` +
-		`rejected|lost|writ(e|ten).off|scrap(ped)?|(customers|vendors|suppliers|returns|reserved|sold)$|` +
+		`rejected|writ(e|ten).off|scrap(ped)?|(customers|vendors|suppliers|returns|reserved|sold|lost)$|` +
 		`partners|virtual locations|transit|gesperrt|sperrlager|ausschuss|schrott|beschädigt|retouren?|endommagée?)($|[^\pL])`)
 	negated   = regexp.MustCompile(`(?i)^(not?|nicht|non)[ _-]`)
 	forbidden = regexp.MustCompile(`(?i)not (sellable|for sale|sell\b)`)
+
+	// code is a text that looks like a SKU, and not like words.
+	code = regexp.MustCompile(`\d|\S[-_]\S`)
 
 	// What spreadsheets and people write for yes and no.
 	yes = regexp.MustCompile(`(?i)^(true|1|yes|y|wahr|ja|vrai|oui|verdadero|s[ií]|vero|waar|x|on|✓|✔|☑)$`)
