@@ -215,14 +215,20 @@ func TestChangeBesideASilentMachine(t *testing.T) {
 		if leader := c.leader(0).ID(); leader != "n3" {
 			t.Fatalf("%s leads, and would be asked before n1", leader)
 		}
-		c.net.Swallow("n1", 1)
+		c.stop("n1")
+		silent, err := c.net.Host("n1").Listen("n1") // and accepts nobody
+		check(t, err)
+		defer silent.Close()
 		asked := c.nodes["n2"]
 		eventually(t, "n1 is missed", func() bool { // also by the leader, which decides
 			return !slices.Contains(asked.peers.reached(), "n1") && !slices.Contains(c.leader(0).peers.reached(), "n1")
 		})
+		for shard := range allocator.ShardID(6) { // the first change needs all of them led
+			eventually(t, "another node leads", func() bool { return asked.replica(shard).ready() || c.nodes["n3"].replica(shard).ready() })
+		}
 		ctx, cancel := context.WithTimeout(t.Context(), shardrpc.DefaultTimeout/2) // the router has looked at the cluster before
 		defer cancel()
-		_, err := asked.Change(ctx, formation.Change{Op: formation.Replace, Node: "n1"})
+		_, err = asked.Change(ctx, formation.Change{Op: formation.Replace, Node: "n1"})
 		check(t, err)
 	})
 }
