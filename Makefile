@@ -49,7 +49,7 @@ TEST = $(GO) test -vet=off
 test: cc ## what to run before a change, with the race detector (three minutes, more with empty caches)
 	@CGO_ENABLED=1 $(TEST) -race -short -timeout 30m -p $$((2 * $$(getconf _NPROCESSORS_ONLN))) ./...
 
-# Tests of real processes wait most of the time. What only computes runs beside them, on the processor time that they leave.
+# Tests of real processes often wait. What only computes runs beside them, on the processor time that they leave.
 check: test deps lint-clients test-packages test-containers ## everything CI runs: the tests, linter, models, simulators, real processes, containers and deployment files
 	@$(MAKE) --no-print-directory -j2 --output-sync=recurse -o deps check-waiting check-computing
 

@@ -159,8 +159,10 @@ func (r *Row) describe() {
 // object gives a cell as a JSON object in canonical form; anything else becomes a text, which the API refuses.
 func object(text string) string {
 	value := jsontext.Value(text)
-	err := value.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false))
-	return either(err == nil, string(value), quote(text))
+	if value.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false)) != nil {
+		return quote(text)
+	}
+	return string(value)
 }
 
 // quote is a text as JSON.

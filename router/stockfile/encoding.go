@@ -2,7 +2,6 @@ package stockfile
 
 import (
 	"bytes"
-	"cmp"
 	"io"
 	"regexp"
 	"slices"
@@ -105,8 +104,11 @@ func (t *table) settleGuess(texts []string) (asked bool) {
 	case len(existing) == 1:
 		t.guess = t.settle("encoding", existing[0].Value, "so its SKUs are those that exist", options...)
 	default:
-		t.guess = cmp.Or(append(options, option{})[0].Value, t.guess)
-		return t.settle("encoding", "", "it is not UTF-8, and reads differently in each encoding", options...) == ""
+		if len(options) > 0 { // refusals show a SKU in the first that makes sense
+			t.guess = options[0].Value
+		}
+		t.settle("encoding", "", "it is not UTF-8, and reads differently in each encoding", options...)
+		return true
 	}
 	return false
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"maps"
 	"slices"
 	"strings"
 
@@ -92,10 +91,12 @@ func (t *table) items(text string) (all []item, _ *jsontext.SyntacticError) {
 		begin := int(d.InputOffset()) - len(raw)
 		line, seen = line+strings.Count(text[seen:begin], "\n"), begin
 		value := text[begin:d.InputOffset()]
-		for _, top := range either(value[0] == '[', parts(value), maps.All(map[string]string{"": value})) {
+		for _, top := range elements(value) {
 			found := t.within(top, 0)
-			if found == nil {
-				found = either(top[0] == '{', []item{{object: top}}, wrongItem("", "must be an object"))
+			if found == nil && top[0] == '{' {
+				found = []item{{object: top}}
+			} else if found == nil {
+				found = wrongItem("", "must be an object")
 			}
 			for _, it := range found {
 				it.line = either(value[0] == '[' || len(found) > 1, len(all)+1, line)
@@ -123,7 +124,10 @@ func (t *table) within(value string, depth int) (found []item) {
 	if best > 1 {
 		found = variants
 	}
-	return either(found == nil && best > 0, []item{{object: value}}, found)
+	if found == nil && best > 0 {
+		return []item{{object: value}}
+	}
+	return found
 }
 
 // objects makes rows of items, with a cell for each name.
@@ -161,6 +165,14 @@ func cellOf(value string, k kind) string {
 		return unambiguous(value)
 	}
 	return value
+}
+
+// elements are the values in an array, or else the value itself.
+func elements(value string) iter.Seq2[string, string] {
+	if value[0] == '[' {
+		return parts(value)
+	}
+	return func(yield func(name, part string) bool) { yield("", value) }
 }
 
 // parts are the names and values in an object, or the values in an array. The JSON is valid.

@@ -86,7 +86,10 @@ func figure(text, decimal string) string {
 		return text
 	}
 	text = spaces.Replace(norm.NFKC.String(strings.TrimSpace(text))) // full-width digits, and spaces of any kind
-	m := pointed.FindStringSubmatch(either(decimal == "comma", swapped.Replace(text), text))
+	if decimal == "comma" {
+		text = swapped.Replace(text)
+	}
+	m := pointed.FindStringSubmatch(text)
 	if m == nil {
 		return ""
 	}

@@ -93,7 +93,7 @@ type (
 	option = api.ImportOption
 )
 
-// either is the first value if a condition holds, else the second.
+// either is the first value if a condition holds, else the second. Both are computed.
 func either[T any](holds bool, first, second T) T {
 	if holds {
 		return first
