@@ -87,9 +87,6 @@ func TestOpenAPIHasEveryRoute(t *testing.T) {
 			}
 			seen[r.method+" "+docPath(r.path)] = true
 			checkOperation(t, doc, &r, op.(map[string]any))
-			if !slices.Contains(ports(doc, pointer, r.method), map[bool]string{true: "data port", false: "ops port"}[data]) {
-				t.Errorf("%s: the document has it on another port", r.path)
-			}
 		}
 	}
 	for path, item := range doc.Root["paths"].(map[string]any) {
@@ -101,19 +98,74 @@ func TestOpenAPIHasEveryRoute(t *testing.T) {
 	}
 }
 
-// ports names the servers of an operation: its own, or else those of its path or of the document.
-func ports(doc *openapitest.Document, path, method string) (names []string) {
-	for _, at := range []string{path + "/" + strings.ToLower(method), path, ""} {
-		servers, _ := doc.At(at + "/servers")
-		if servers == nil {
+// documentedOperation is an operation under paths in the document.
+type documentedOperation struct {
+	name     string         // the method and the path, such as "GET /v1/skus"
+	fields   map[string]any // the operation object
+	pathItem map[string]any
+}
+
+// documentedOperations lists the operations under paths, in no particular order.
+func documentedOperations() (all []documentedOperation) {
+	for path, item := range loadDoc().Root["paths"].(map[string]any) {
+		pathItem := item.(map[string]any)
+		for method, op := range pathItem {
+			if method != "servers" {
+				all = append(all, documentedOperation{strings.ToUpper(method) + " " + path, op.(map[string]any), pathItem})
+			}
+		}
+	}
+	return all
+}
+
+// TestOpenAPIStatesThePorts checks that each operation, or its path, lists exactly the ports that serve it.
+func TestOpenAPIStatesThePorts(t *testing.T) {
+	served := make(map[string][]any)
+	for _, port := range []struct {
+		data   bool
+		server map[string]any
+	}{
+		{true, map[string]any{"url": "http://127.0.0.1:8400", "description": "Data port"}},
+		{false, map[string]any{"url": "http://127.0.0.1:8401", "description": "Admin port"}},
+	} {
+		for _, r := range allRoutes(port.data) {
+			name := r.method + " " + docPath(r.path)
+			served[name] = append(served[name], port.server)
+		}
+	}
+	for _, op := range documentedOperations() {
+		servers, ok := op.fields["servers"]
+		if !ok {
+			servers = op.pathItem["servers"]
+		}
+		if !reflect.DeepEqual(servers, served[op.name]) {
+			t.Errorf("%s: the document lists the servers %v, want %v", op.name, servers, served[op.name])
+		}
+	}
+}
+
+// TestOpenAPITags checks that each operation has exactly one declared tag, and that each tag is used.
+func TestOpenAPITags(t *testing.T) {
+	used := make(map[any]bool)
+	for _, tag := range loadDoc().Root["tags"].([]any) {
+		used[tag.(map[string]any)["name"]] = false
+	}
+	for _, op := range documentedOperations() {
+		tags, _ := op.fields["tags"].([]any)
+		if len(tags) != 1 {
+			t.Errorf("%s has the tags %v, want exactly one", op.name, tags)
 			continue
 		}
-		for _, s := range servers.([]any) {
-			names = append(names, s.(map[string]any)["description"].(string))
+		if _, declared := used[tags[0]]; !declared {
+			t.Errorf("%s has the undeclared tag %q", op.name, tags[0])
 		}
-		break
+		used[tags[0]] = true
 	}
-	return names
+	for tag, isUsed := range used {
+		if !isUsed {
+			t.Errorf("no operation has the tag %q", tag)
+		}
+	}
 }
 
 // checkOperation compares an operation's name, the role that it needs, and its query parameters.
