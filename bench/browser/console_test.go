@@ -52,7 +52,9 @@ var pages = []struct{ name, path, ready string }{
 	{"diary", "/#/diary", `document.querySelectorAll('.diary tbody tr').length > 2`},
 	{"find", "/#/find", `document.querySelector('input[name=who]')`},
 	{"totals", "/#/totals", `document.querySelector('.totals tbody tr')`},
-	{"runbook", "/#/docs/runbooks/StockadeDown", `document.querySelector('.docs pre')?.textContent.includes('--ops-url http://127.0.0.1:') && document.querySelector('.docs a[href="#/docs/operations?when-a-node-dies"]')`},
+	{"runbook", "/#/docs/runbooks/StockadeDown", `document.querySelector('.docs pre')?.textContent.includes('--ops-url http://127.0.0.1:') && document.querySelector('.docs a[href^="#/docs/operations/recovery"]')`},
+	{"manual", "/#/docs/README", `document.querySelector('.docs a[href="#/docs/console"]')`},
+	{"help", "/#/docs/console", `document.querySelector('.docs table')`},
 	{"wall", "/#/wall/" + demoSKU + "/demo", `document.querySelectorAll('.tiles .number:not(:empty)').length === 2`},
 }
 
@@ -85,7 +87,7 @@ func TestConsole(t *testing.T) {
 func TestQuiet(t *testing.T) {
 	b := open(t, startDemo(t))
 	b.view("light", 1280, 900)
-	b.visit("/#/", `document.querySelector('.empty h1').textContent === 'Nothing sells at the moment'`)
+	b.visit("/#/", `document.querySelector('.empty h1').textContent === 'No sales activity right now'`)
 	b.picture("light-quiet")
 	b.accessible("quiet")
 }
@@ -127,7 +129,7 @@ func (b *browser) after() {
 		b.t.Fatalf("the API says %+v", sale)
 	}
 	b.visit("/#/after/demo", fmt.Sprintf(`document.querySelector('.facts dd')?.textContent === '%d' && document.querySelector('.funnel b').textContent === '2'`, sale.Data[0].Sold))
-	b.wait(`['paused', 'sells again'].every((what) => [...document.querySelectorAll('.diary td')].some((e) => e.textContent === what))`)
+	b.wait(`['Paused', 'Resumed'].every((what) => [...document.querySelectorAll('.diary td')].some((e) => e.textContent === what))`)
 	b.wait(`[...document.querySelectorAll('.after p')].some((e) => e.textContent.startsWith('Every unit is accounted for'))`)
 }
 
@@ -138,13 +140,13 @@ func (b *browser) preorders() {
 	b.api("POST", b.selling+"/v1/reservations", `{"sku":"game","quantity":1}`, &order)
 	b.api("POST", b.selling+"/v1/reservations/"+order.ID+"/confirm", "", nil)
 	b.visit("/#/sku/game", `document.querySelector('.preorders button')`)
-	b.press("Still waiting")
-	b.wait(`document.querySelector('.preorders [role=status]').textContent.startsWith('1 order still waiting')`)
+	b.press("Awaiting stock")
+	b.wait(`document.querySelector('.preorders [role=status]').textContent.startsWith('1 pre-order awaiting stock')`)
 	b.press("Restock")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=quantity]`), "1\r"))
 	b.wait(`!document.querySelector('dialog[open]') && document.querySelector('.hero .number').textContent === '3'`)
-	b.press("Can go out")
-	b.wait(`document.querySelector('.preorders [role=status]').textContent.startsWith('1 order can go out')`)
+	b.press("Ready to ship")
+	b.wait(`document.querySelector('.preorders [role=status]').textContent.startsWith('1 pre-order ready to ship')`)
 	b.picture("light-preorders")
 	b.accessible("pre-orders")
 }
@@ -181,9 +183,9 @@ func (b *browser) keyboard() {
 func (b *browser) handoff() {
 	b.visit("/#/cluster", pages[3].ready)
 	label := eval[string](b, `(() => { const e = document.querySelector('.follows'); const label = e.ariaLabel; e.click(); return label })()`)
-	b.press("Hand it over")
+	b.press("Transfer leadership")
 	var node, shard string
-	if _, err := fmt.Sscanf(label, "Let %s lead shard %s", &node, &shard); err != nil {
+	if _, err := fmt.Sscanf(label, "Make %s the leader of shard %s", &node, &shard); err != nil {
 		b.t.Fatalf("%q: %v", label, err)
 	}
 	b.wait(fmt.Sprintf(`document.querySelector('[aria-label="%s leads shard %s"]')`, node, shard))
@@ -192,7 +194,7 @@ func (b *browser) handoff() {
 // changes makes a SKU, restocks it and changes its rules, and looks at one that consists of it; then a node is drained and taken back.
 func (b *browser) changes() {
 	b.visit("/#/skus", pages[2].ready)
-	b.press("New SKU")
+	b.press("Create SKU")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=sku]`), "hat"), chromedp.SendKeys(chromedp.CSS(`dialog input[name=on_hand]`), "5\r"))
 	b.wait(`document.querySelector('.hero .number')?.textContent === '5'`)
 	// The answer is lost: the page sends the request again, and the units come in once.
@@ -209,19 +211,19 @@ func (b *browser) changes() {
 	b.press("Restock")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=quantity]`), "-2\r")) // they broke
 	b.wait(`document.querySelector('.hero .number').textContent === '10'`)
-	b.press("Change the rules")
+	b.press("Edit policy")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=low_at]`), "2"), chromedp.SendKeys(chromedp.CSS(`dialog input[name=limit_group]`), "hats"),
 		chromedp.SendKeys(chromedp.CSS(`dialog input[name=max_per_buyer]`), "3\r"))
-	b.wait(`document.querySelectorAll('.policy dd')[1].textContent === '3 of all in the group hats'`)
+	b.wait(`document.querySelectorAll('.policy dd')[1].textContent === '3 across limit group hats'`)
 	b.api("PUT", b.url+"/v1/skus/hats", `{"components":[{"sku":"hat","quantity":5}]}`, nil)
 	b.visit("/#/sku/hats", `document.querySelector('.hero .number')?.textContent === '2' && [...document.querySelectorAll('main li')].some((e) => e.textContent === '5 hat')`)
 	b.visit("/#/cluster", pages[3].ready)
 	b.press("Drain")
-	b.press("Drain it")
+	b.press("Drain node")
 	b.wait(`document.querySelectorAll('.matrix .leads').length === 4 && !document.querySelector('.matrix tbody tr').querySelector('.leads')`)
-	b.press("Take back")
-	b.press("Take it back")
-	b.wait(`![...document.querySelectorAll('.matrix button')].some((e) => e.textContent === 'Take back')`)
+	b.press("Undrain")
+	b.press("Undrain node")
+	b.wait(`![...document.querySelectorAll('.matrix button')].some((e) => e.textContent === 'Undrain')`)
 }
 
 // press clicks the first button with a text.
@@ -236,23 +238,23 @@ func (b *browser) kill() {
 	b.visit("/#/", pages[0].ready)
 	b.wait(`Number(document.querySelector('.value').textContent) > 50`)
 	b.do(chromedp.Click(chromedp.CSS(`.nodes button:not([hidden])`)))
-	b.wait(`document.querySelector('#health').className === 'health warning' && document.querySelector('.nodes .bad')?.textContent === 'does not answer'`)
+	b.wait(`document.querySelector('#health').className === 'health warning' && document.querySelector('.nodes .bad')?.textContent === 'unreachable'`)
 	b.wait(`Number(document.querySelector('.value').textContent) > 50`)
 	b.picture("light-killed")
 	b.accessible("killed")
 	b.wait(`[...document.querySelectorAll('.audit dd')].map((e) => e.textContent).join() === '0,0'`)
 	b.press("Kill n3")
-	b.wait(`document.querySelector('.how').textContent.match(/^Counted .* ago: .* leader$/) && [...document.querySelectorAll('.audit dd')].map((e) => e.textContent).join() === '–,–'`)
+	b.wait(`document.querySelector('.how').textContent.match(/^Updated .* ago: .* leader$/) && [...document.querySelectorAll('.audit dd')].map((e) => e.textContent).join() === '–,–'`)
 	b.picture("light-outage")
 	b.accessible("outage")
 	b.press("Start n2")
 	b.press("Start n3")
-	b.wait(`document.querySelector('#health').className === 'health ' && document.querySelector('.how').textContent.startsWith('Sold out')`)
+	b.wait(`document.querySelector('#health').className === 'health ' && document.querySelector('.how').textContent.match(/^(Sells|Sold) out/)`)
 }
 
 // token: as soon as the cluster has a token, the page asks for one.
 func (b *browser) token() {
-	secret, err := exec.Command(b.program, "token", "make", "boss", "--role", "admin", "--ops-url", b.url).Output()
+	secret, err := exec.Command(b.program, "token", "create", "boss", "--role", "admin", "--ops-url", b.url).Output()
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -264,20 +266,20 @@ func (b *browser) token() {
 	b.wait(pages[2].ready)
 	// A link for the wall has a token of its own, which only reads: who wants more is asked for another one.
 	b.visit("/#/wall/demo", `document.querySelector('.tiles .number')?.textContent`)
-	b.press("A link that only reads")
+	b.press("Create read-only link")
 	b.wait(`document.querySelector('main input')?.value.includes('token=')`)
 	link := eval[string](b, `(() => { sessionStorage.clear(); return document.querySelector('main input').value })()`)
 	b.visit(strings.TrimPrefix(link, b.url), `document.querySelector('.tiles .number')?.textContent`)
 	b.visit("/#/sku/demo", `document.querySelector('.hero .number')?.textContent`)
-	b.shows(", role read")
-	if says := eval[string](b, `getComputedStyle(document.querySelector('.hero button'), '::after').content`); !strings.Contains(says, "needs admin") {
+	b.shows(" (read)")
+	if says := eval[string](b, `getComputedStyle(document.querySelector('.hero button'), '::after').content`); !strings.Contains(says, "requires admin") {
 		b.t.Errorf("Pause says %s before the click", says)
 	}
 	b.glance("light-reads")
 	b.press("Pause demo")
-	b.wait(`document.querySelector('#token').open && document.querySelector('#token-refused').textContent.startsWith('This needs a token with the role admin')`)
+	b.wait(`document.querySelector('#token').open && document.querySelector('#token-refused').textContent.startsWith('This action requires the admin role')`)
 	b.do(chromedp.SendKeys(chromedp.CSS(`#token input`), strings.TrimSpace(string(secret))+"\r"))
-	b.shows("boss, role admin")
+	b.shows("Signed in as boss (admin)")
 	b.press("Pause demo")
 	b.wait(`document.querySelector('.how').textContent.startsWith('Paused')`)
 	b.press("Sign out")

@@ -28,23 +28,23 @@ func (b *browser) find() {
 	b.api("POST", b.selling+"/v1/reservations/"+paid+"/ship", "", nil)
 	b.order(`{"sku":"scarf","quantity":2,"reference":"order-4711"}`)
 	for _, c := range [][2]string{
-		{"#w-10023", "Expired: it was not paid by then"}, {"w-10024", "Shipped: 2 × scarf"}, {strings.ToUpper(paid), "Paid"}, {"Mueller, Anna", "W-10024"}, {"w 10023", "Expired"},
-		{"W-99", "That does not mean that there was no such order"}, {"order-4711", "2 units held"},
+		{"#w-10023", "Expired without confirmation"}, {"w-10024", "Shipped: 2 × scarf"}, {strings.ToUpper(paid), "Confirmed"}, {"Mueller, Anna", "W-10024"}, {"w 10023", "Expired"},
+		{"W-99", "The order may be too old to find here"}, {"order-4711", "2 units reserved"},
 	} {
 		b.visit("/#/find/"+url.PathEscape(c[0]), fmt.Sprintf(`document.querySelector('main').innerText.includes(%q)`, c[1]))
 	}
-	b.press("Free")
+	b.press("Release")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=reason]`), "a call\r"))
 	b.shows("Canceled.")
-	b.visit("/#/find/"+url.PathEscape("Anna.Müller@example.org"), `document.querySelector('main').innerText.includes('2 of 2 used, 0 left')`)
+	b.visit("/#/find/"+url.PathEscape("Anna.Müller@example.org"), `document.querySelector('main').innerText.includes('2 of 2 used, 0 remaining')`)
 	b.glance("light-story")
 	b.accessible("a story")
-	b.press("Allow more")
-	b.press("Allow it")
-	b.shows("0 of 2 used, 2 left")
-	b.press("Forget")
-	b.press("Forget for good")
-	b.shows("Nothing is known here")
+	b.press("Reset limit")
+	b.press("Reset")
+	b.shows("0 of 2 used, 2 remaining")
+	b.press("Erase personal data")
+	b.press("Erase permanently")
+	b.shows("No orders found")
 }
 
 // TestEvening makes up one with known answers: of SKU i there are 1 + i%5 units, and i%7 buyers want one each. Then each tenth gets a delivery of 4, of which
@@ -83,7 +83,7 @@ func TestEvening(t *testing.T) {
 			wall += "/" + sku
 		}
 	}
-	lead := fmt.Sprintf("%d sold, %d of %d SKUs sold out, %d requests came too late.", sold, gone, len(want), late)
+	lead := fmt.Sprintf("%d units sold, %d of %d SKUs sold out, %d requests rejected as out of stock.", sold, gone, len(want), late)
 	b.view("light", 1280, 900)
 	b.visit("/#/totals", fmt.Sprintf(`document.querySelector('.lead').textContent === %q`, lead))
 	eval[any](b, `new Promise((later) => setTimeout(later, 1000))`) // the history has seconds
@@ -107,7 +107,7 @@ func TestEvening(t *testing.T) {
 	b.visit("/#/after/E-020", `document.querySelector('.lead').textContent.startsWith('Sold out at') && document.querySelector('.facts dd').textContent === '1'`)
 	b.visit("/#/", fmt.Sprintf(`document.querySelector('.together').textContent.includes(%q)`, lead))
 
-	b.visit("/#/wall"+wall, `document.body.innerText.match(/Counted at .* page 1 of 7/)`)
+	b.visit("/#/wall"+wall, `document.body.innerText.match(/Updated .* page 1 of 7/)`)
 	b.glance("light-wall-forty")
 	if more := eval[int](b, `document.documentElement.scrollHeight - innerHeight`); more > 0 {
 		t.Errorf("the wall is %d pixels too high", more)
@@ -117,7 +117,7 @@ func TestEvening(t *testing.T) {
 	b.speak("de-DE", "Asia/Tokyo")
 	b.api("PATCH", b.url+"/v1/skus/demo", `{"sale_ends_at":"2031-03-05T11:00:00Z"}`, nil)
 	b.visit("/#/sku/demo", `document.querySelector('.hero .number')?.textContent === '1.000' && /5\. März 2031.*20:00/.test(document.querySelector('.policy').textContent)`)
-	b.visit("/#/diary", `/Ends: .*5\. März 2031.*20:00/.test(document.querySelector('.diary').textContent)`)
+	b.visit("/#/diary", `/Sale ends at: .*5\. März 2031.*20:00/.test(document.querySelector('.diary').textContent)`)
 
 	// A row keeps the focus when it moves.
 	if !eval[bool](b, `import('./console/ui.js').then(({el, keyed}) => {

@@ -165,13 +165,13 @@ func (b *browser) imports() {
 	for column, field := range []string{"sku", "name", "", "on_hand"} {
 		b.choose(fmt.Sprint("column", column), field)
 	}
-	says("300 SKUs will be on sale at once.")
+	says("300 SKUs will be on sale immediately.")
 	b.glance("light-import")
 	b.accessible("the first look")
 	b.choose("opens_at", "2031-01-05T20:00")
-	says("300 SKUs will open Sun, 5 Jan 2031, 20:00")
+	says("300 SKUs will go on sale Sun, 5 Jan 2031, 20:00")
 	b.press("Import 300 SKUs")
-	says("300 SKUs created, 1 refused")
+	says("300 SKUs created, 1 rejected")
 	b.glance("light-imported")
 	var sku struct {
 		State string `json:"status"`
@@ -179,14 +179,14 @@ func (b *browser) imports() {
 	if b.api("GET", b.url+"/v1/skus/TEE-007/availability", "", &sku); sku.State != "not_open" {
 		b.t.Errorf("before eight it is %q", sku.State)
 	}
-	for _, then := range []string{"1 SKU to change", "1 SKU as they are"} {
+	for _, then := range []string{"1 SKU to update", "1 SKU unchanged"} {
 		b.drop("note.csv", headings+"TEE-000;Shirt;19,99;5;2\n")
 		b.choose("numbers", "delivery")
 		b.choose("delivery", "DN-1")
-		if says(then); strings.HasSuffix(then, "change") {
+		if says(then); strings.HasSuffix(then, "update") {
 			says("20 → 25")
 			b.press("Import 1 SKU")
-			says("1 SKU changed")
+			says("1 SKU updated")
 		}
 	}
 	b.drop("count.csv", "SKU,Stock\nTEE-000,90\n")
@@ -194,6 +194,6 @@ func (b *browser) imports() {
 	b.choose("column1", "on_hand")
 	b.choose("booked", "on")
 	b.press("Import 1 SKU")
-	says("1 SKU changed")
+	says("1 SKU updated")
 	b.press("Export")
 }

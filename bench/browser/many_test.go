@@ -38,9 +38,9 @@ func (b *browser) total(query string, want int) {
 // chooseAll chooses all pages of the list.
 func (b *browser) chooseAll(n string) {
 	b.t.Helper()
-	b.shows("The first 100 of " + n + " SKUs")
+	b.shows("Showing 100 of " + n + " SKUs")
 	eval[any](b, `document.querySelector('thead input').click()`)
-	b.press("Choose all " + n)
+	b.press("Select all " + n)
 }
 
 // TestBeforeTheOpening: a merchandiser gives 300 SKUs a limit and an opening, checks that none was forgotten, and takes a mistake back in the diary.
@@ -55,27 +55,27 @@ func TestBeforeTheOpening(t *testing.T) {
 	b.visit("/#/skus", pages[2].ready)
 	b.fill("[name=search]", "sneaker")
 	b.chooseAll("300")
-	b.press("Limit")
+	b.press("Set limit")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=most]`), "2\r"))
-	b.shows("300 SKUs limited to 2 for each buyer")
-	b.press("Opens")
+	b.shows("300 SKUs limited to 2 per buyer")
+	b.press("Set start")
 	b.fill("dialog [name=at]", "2031-01-05T20:00")
-	b.press("Set the time")
-	b.shows("300 SKUs will open Sun, 5 Jan 2031, 20:00")
+	b.press("Save")
+	b.shows("300 SKUs scheduled to start Sun, 5 Jan 2031, 20:00")
 	b.press("Resume 300 SKUs")
 	b.shows("300 SKUs resumed")
-	b.wait(`/Sneaker size 36.*not open5 Jan.*20:00–2 a buyer/.test(document.querySelector('.names tbody tr').textContent)`)
+	b.wait(`/Sneaker size 36.*Scheduled5 Jan.*20:00–2 per buyer/.test(document.querySelector('.names tbody tr').textContent)`)
 	b.accessible("the plan")
 	b.glance("light-plan")
 	for _, filter := range []string{"not_limited", "not_opens"} {
 		b.fill("[name=filter]", filter)
-		b.shows("No SKU is like that")
+		b.shows("No SKUs found")
 	}
 	b.visit("/#/diary", `document.querySelectorAll('.diary button').length === 3`)
 	b.glance("light-plan-diary")
-	b.do(chromedp.Click(chromedp.Search(`//td[contains(., "Units per buyer: 2")]/button`)))
-	b.press("Undo it")
-	b.shows("300 SKUs as before")
+	b.do(chromedp.Click(chromedp.Search(`//td[contains(., "Max per buyer: 2")]/button`)))
+	b.press("Undo change")
+	b.shows("300 SKUs reverted")
 	b.total("filter=not_limited,opens", 300)
 }
 
@@ -113,23 +113,23 @@ func TestLargeCatalogue(t *testing.T) {
 	b.visit("/#/skus", pages[2].ready)
 	b.fill("[name=search]", "art")
 	b.chooseAll("20,000")
-	b.press("Limit")
+	b.press("Set limit")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=most]`), "2\r"))
-	b.shows("of 20,000 SKUs …")
+	b.shows("of 20,000 SKUs. The change continues")
 	b.visit("/#/diary", `document.querySelector('.diary')`)
-	b.shows("20,000 SKUs: new rules: Units per buyer: 2")
+	b.shows("Updated policy for 20,000 SKUs (Max per buyer: 2)")
 	b.total("search=art&filter=limited", 20_000)
 
 	b.visit("/#/skus", pages[2].ready)
 	b.press("Stop all sales")
 	b.do(chromedp.Click(chromedp.CSS(`dialog[open] .main`)))
-	b.shows("All sales are stopped, since")
+	b.shows("All sales are stopped. Stopped at")
 	if status := b.reserve(t.Context(), "ART-174999-XL"); status != http.StatusConflict {
 		t.Errorf("the last SKU is answered with %d", status)
 	}
 	for _, path := range []string{"/#/wall/demo", "/#/cluster"} {
-		b.visit(path, `document.body.innerText.includes('All sales are stopped, since')`)
-		if eval[bool](b, `document.body.innerText.includes('only reads')`) {
+		b.visit(path, `document.body.innerText.includes('All sales are stopped. Stopped at')`)
+		if eval[bool](b, `document.body.innerText.includes('read-only link')`) {
 			t.Error("without tokens no link only reads")
 		}
 	}
@@ -137,7 +137,7 @@ func TestLargeCatalogue(t *testing.T) {
 	b.glance("phone-stopped")
 	b.press("Resume")
 	b.press("Resume all sales")
-	b.shows("Sales are resumed")
+	b.shows("Sales resumed")
 	if status := b.reserve(t.Context(), "ART-174999-XL"); status != http.StatusCreated {
 		t.Errorf("after resuming: %d", status)
 	}

@@ -29,15 +29,15 @@ func stockProblems(s *api.BusySKU) (all []api.Trouble) {
 	if s.Oversold > 0 {
 		all = append(all, api.Trouble{
 			Severe: true, Command: audit, Runbook: "StockadeInvariantViolated",
-			What: fmt.Sprintf("Some may have bought what is not there: %d units of %s are accounted for that never came in.", s.Oversold, s.SKU),
-			Do:   "Pause the SKU, and keep the audit: this is a bug.",
+			What: fmt.Sprintf("SKU %s may be oversold: its stock levels exceed the stock received by %s.", s.SKU, count(s.Oversold, "unit")),
+			Do:   "This is a bug in Stockade. Pause the SKU and save the output of the stock reconciliation.",
 		})
 	}
 	if s.Stranded > 0 {
 		all = append(all, api.Trouble{
 			Command: audit, Runbook: "StockadeStockStranded",
-			What: fmt.Sprintf("%d units of %s can't be bought yet: they have been on their way between two shards for more than %.0f s.", s.Stranded, s.SKU, strandedAfter.Seconds()),
-			Do:   "They are not lost, and arrive when the shard that waits for them has a leader again.",
+			What: fmt.Sprintf("SKU %s has %s stranded in a transfer between shards for more than %.0f s.", s.SKU, count(s.Stranded, "unit"), strandedAfter.Seconds()),
+			Do:   "Stranded stock is not lost. It can be sold again once the receiving shard has a leader.",
 		})
 	}
 	return all
@@ -55,7 +55,7 @@ func requestProblems(seconds []api.Second) []api.Trouble {
 	}
 	return []api.Trouble{{
 		Command: "stockade doctor", Runbook: "StockadeErrorsNow",
-		What: fmt.Sprintf("%d of %d reservations in the last %d s could not be decided in time.", failed, all, failing),
-		Do:   "Clients that send them again with the same key lose nothing.",
+		What: fmt.Sprintf("%d of %s failed or timed out in the last %d s.", failed, count(int64(all), "reservation request"), failing),
+		Do:   "Clients can safely retry with the same idempotency key.",
 	}}
 }

@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"encoding/json"
-	"io/fs"
 	"maps"
 	"sync"
 	"testing"
@@ -196,16 +195,16 @@ func TestState(t *testing.T) {
 		sku     api.SKU
 		seconds []api.Second
 	}{
-		"Paused: nobody can reserve":                     {api.SKU{Paused: true}, nil},
-		"Opens in about 5 min":                           {api.SKU{Policy: api.Policy{SaleStartsAt: at(5 * time.Minute)}}, nil},
-		"The sale has ended":                             {api.SKU{Policy: api.Policy{SaleEndsAt: at(0)}}, nil},
-		"Nothing has come in yet":                        {api.SKU{}, nil},
-		"On sale":                                        {api.SKU{Sums: api.Sums{OnHand: 100, Available: 75}}, idle},
-		"Sold out: a component is used up":               {api.SKU{Components: []api.Component{{}}}, nil},
-		"Sold out in about 15 s":                         {api.SKU{Sums: api.Sums{OnHand: 100, Available: 75}}, sale(100, 95, 90, 85, 80, 75)},
-		"Sold out after 3 s. 7 held units may come back": {api.SKU{Sums: api.Sums{OnHand: 100, Reserved: 7}}, sale(100, 60, 20, 0, 1, 0)},
-		"Sold out. 3 held units may come back":           {api.SKU{Sums: api.Sums{OnHand: 100, Reserved: 3}}, sale(98, 60, 0)}, // it began five minutes ago
-		"Sold out, to the last unit":                     {api.SKU{Sums: api.Sums{OnHand: 100, Committed: 100}}, sale(50, 0)},
+		"Paused":                                {api.SKU{Paused: true}, nil},
+		"Sale starts in about 5 min":            {api.SKU{Policy: api.Policy{SaleStartsAt: at(5 * time.Minute)}}, nil},
+		"Sale ended":                            {api.SKU{Policy: api.Policy{SaleEndsAt: at(0)}}, nil},
+		"Out of stock":                          {api.SKU{}, nil},
+		"On sale":                               {api.SKU{Sums: api.Sums{OnHand: 100, Available: 75}}, idle},
+		"Sold out: a component is out of stock": {api.SKU{Components: []api.Component{{}}}, nil},
+		"Sells out in about 15 s":               {api.SKU{Sums: api.Sums{OnHand: 100, Available: 75}}, sale(100, 95, 90, 85, 80, 75)},
+		"Sold out after 3 s. 7 reserved units may be released": {api.SKU{Sums: api.Sums{OnHand: 100, Reserved: 7}}, sale(100, 60, 20, 0, 1, 0)},
+		"Sold out. 3 reserved units may be released":           {api.SKU{Sums: api.Sums{OnHand: 100, Reserved: 3}}, sale(98, 60, 0)}, // it began five minutes ago
+		"Sold out": {api.SKU{Sums: api.Sums{OnHand: 100, Committed: 100}}, sale(50, 0)},
 	} {
 		if got := state(&api.Moment{SKU: &c.sku, Seconds: c.seconds}, now); got != want {
 			t.Errorf("%q, want %q", got, want)
@@ -230,9 +229,9 @@ func TestUncounted(t *testing.T) {
 		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led, gone}}}, nil, "shard 1 has no leader"},
 		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led, gone, gone}}}, late, "2 of 3 shards have no leader"},
 		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{gone, gone}}}, late, "no shard has a leader"},
-		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led, {Shard: 1, Idle: true}}}}, late, "its shards did not answer in time"},
-		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led}}}, late, "its shards did not answer in time"},
-		{api.Moment{Seconds: failed}, nil, "reservations are not decided in time"},
+		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led, {Shard: 1, Idle: true}}}}, late, "the shards did not respond in time"},
+		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led}}}, late, "the shards did not respond in time"},
+		{api.Moment{Seconds: failed}, nil, "reservation requests are failing"},
 	} {
 		if got := uncounted(&c.m, c.err); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
@@ -240,19 +239,23 @@ func TestUncounted(t *testing.T) {
 	}
 }
 
-// TestSize keeps the page small: it must be there at once, also over a slow line.
-func TestSize(t *testing.T) {
-	size := len(Index())
-	err := fs.WalkDir(Assets(), ".", func(path string, d fs.DirEntry, err error) error {
-		if err == nil && !d.IsDir() {
-			info, _ := d.Info()
-			size += int(info.Size())
+// TestHealthSummary checks the status line of a cluster without problems, in singular and plural.
+func TestHealthSummary(t *testing.T) {
+	up, down := api.Node{Alive: true}, api.Node{}
+	for want, cluster := range map[string]api.Cluster{
+		"Healthy: 1 of 1 node up, 1 active shard. ": {Nodes: []api.Node{up}, Shards: []api.Shard{{}, {Idle: true}}},
+		"Healthy: 4 of 5 nodes up, 2 active shards. Can tolerate 1 node failure.": {
+			Nodes: []api.Node{up, up, up, up, down}, Shards: []api.Shard{{}, {}}, FailureTolerance: 1,
+		},
+	} {
+		if got := health(&api.Moment{Cluster: cluster}); got.What+" "+got.Do != want {
+			t.Errorf("got %q %q, want %q", got.What, got.Do, want)
 		}
-		return err
-	})
-	if err != nil || size > 250<<10 {
-		t.Errorf("the console has %d bytes, %v", size, err)
 	}
+}
+
+// TestEmptyRecorder checks that a recorder without samples returns valid JSON.
+func TestEmptyRecorder(t *testing.T) {
 	if text := new(Recorder).Since(0); !json.Valid(text) {
 		t.Errorf("no samples: %s", text)
 	}

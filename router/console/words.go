@@ -25,25 +25,25 @@ func state(m *api.Moment, now time.Time) string {
 	case m.Cluster.SalesStopped != nil:
 		return "All sales are stopped"
 	case v.Paused:
-		return "Paused: nobody can reserve"
+		return "Paused"
 	case v.SaleStartsAt > at:
-		return "Opens in " + about(v.SaleStartsAt.Time().Sub(now))
+		return "Sale starts in " + about(v.SaleStartsAt.Time().Sub(now))
 	case v.SaleEndsAt != 0 && v.SaleEndsAt <= at:
-		return "The sale has ended"
+		return "Sale ended"
 	case v.Available+v.InTransit > 0:
 		if left, ok := untilSoldOut(m.Seconds); ok && (v.SaleEndsAt == 0 || now.Add(left).Before(v.SaleEndsAt.Time())) {
 			m.GoneAt = at + api.Time(left.Milliseconds())
-			return "Sold out in " + about(left)
+			return "Sells out in " + about(left)
 		}
 		return "On sale"
 	case len(v.Components) > 0:
-		return "Sold out: a component is used up"
+		return "Sold out: a component is out of stock"
 	case v.OnHand == 0:
-		return "Nothing has come in yet"
+		return "Out of stock"
 	case v.Reserved > 0:
-		return fmt.Sprintf("Sold out%s. %s may come back", after(m.Seconds), count(v.Reserved, "held unit"))
+		return fmt.Sprintf("Sold out%s. %s may be released", after(m.Seconds), count(v.Reserved, "reserved unit"))
 	}
-	return "Sold out" + after(m.Seconds) + ", to the last unit"
+	return "Sold out" + after(m.Seconds)
 }
 
 // uncounted says why what sells can't be counted now; "" if it can. err is what came of reading the SKU that is
@@ -67,9 +67,9 @@ func uncounted(m *api.Moment, err error) string {
 	case len(without) > 1:
 		return fmt.Sprintf("%d of %s have no leader", len(without), count(int64(len(used)), "shard"))
 	case err != nil:
-		return "its shards did not answer in time"
+		return "the shards did not respond in time"
 	case len(requestProblems(m.Seconds)) > 0:
-		return "reservations are not decided in time"
+		return "reservation requests are failing"
 	}
 	return ""
 }
@@ -111,19 +111,24 @@ func health(m *api.Moment) api.Trouble {
 	if all := len(m.Problems); all > 0 && !m.Problems[0].Note {
 		worst := m.Problems[0]
 		if all > 1 && !m.Problems[1].Note {
-			worst.Do += " There is more: look at the cluster."
+			worst.Do += " The console's Cluster page lists more problems."
 		}
 		return worst
 	}
 	v := &m.Cluster
-	p := api.Trouble{What: fmt.Sprintf("%s and %s work.", count(int64(len(v.Nodes)), "node"), count(int64(len(findings.Selling(v))), "shard"))}
+	up := 0
+	for i := range v.Nodes {
+		if v.Nodes[i].Alive {
+			up++
+		}
+	}
+	nodes, shards := count(int64(len(v.Nodes)), "node"), count(int64(len(findings.Selling(v))), "active shard")
+	p := api.Trouble{What: fmt.Sprintf("Healthy: %d of %s up, %s.", up, nodes, shards)}
 	switch {
 	case len(m.Operations.Operations) > 0:
-		p.Do = count(int64(len(m.Operations.Operations)), "change") + " under way."
-	case v.FailureTolerance == 1:
-		p.Do = "Any one of the nodes may fail, and every sale goes on."
-	case v.FailureTolerance > 1:
-		p.Do = fmt.Sprintf("Any %d of the nodes may fail, and every sale goes on.", v.FailureTolerance)
+		p.Do = count(int64(len(m.Operations.Operations)), "cluster operation") + " in progress."
+	case v.FailureTolerance > 0:
+		p.Do = "Can tolerate " + count(int64(v.FailureTolerance), "node failure") + "."
 	}
 	return p
 }

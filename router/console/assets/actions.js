@@ -15,83 +15,87 @@ async function begin(path, body, done, key) {
   return {ended: follow(answer, done)};
 }
 
-const LOST = 'The connection was lost, so a part of it may be done. Send it again as it is: that does the rest, and nothing twice.';
+const LOST = 'The connection was lost, so the change may be partly applied. Submit the same change again to finish it. No SKU will be changed twice.';
 
 async function follow(answer, done) {
   let r;
   try {
-    for await (r of lines(answer)) if (!r.done && r.total > 1) say(`${count(r.changed + r.same + r.refused)} of ${units(r.total, 'SKU')} … It goes on if you close this page.`);
+    for await (r of lines(answer)) if (!r.done && r.total > 1) say(`Processed ${count(r.changed + r.same + r.refused)} of ${units(r.total, 'SKU')}. The change continues if you close this page.`);
   } catch { /* see below */ }
   if (r?.done) tell(r, done); else say(LOST, true);
   return Boolean(r?.done);
 }
 
+// pendingShards returns the message for shards that have not applied a change yet.
+export const pendingShards = (/** @type {number[]} */ shards) => `${shards.length === 1 ? 'Shard' : 'Shards'} ${shards.join(', ')} did not respond and will apply the change when reachable.`;
+
 // tell says what became of a change.
 export function tell(/** @type {object} */ r, /** @type {string} */ done) {
   const what = (n) => (r.total === 1 ? r.skus[0] : units(n, 'SKU'));
   const said = [
-    r.changed && `${what(r.changed)} ${done}.`, r.same && `${what(r.same)} ${r.same === 1 ? 'was' : 'were'} like that already.`, r.refused && `${what(r.refused)} refused.`, ...r.reasons.map((why) => inRuleWords(why.detail)),
-    r.pending_shards && `No answer from shard ${r.pending_shards.join(', ')} yet.`, !r.total && 'No SKU is selected.',
+    r.changed && `${what(r.changed)} ${done}.`, r.same && `${what(r.same)} needed no change.`, r.refused && `${what(r.refused)} could not be changed.`, ...r.reasons.map((why) => inRuleWords(why.detail)),
+    r.pending_shards && pendingShards(r.pending_shards), !r.total && 'No SKUs selected.',
   ];
   say(said.filter(Boolean).join(' '), r.refused > 0, r.id && r.changed ? () => undo(r.id) : null);
   dispatchEvent(new Event('changed'));
 }
 
-export const undo = (/** @type {string} */ id) => begin('v1/bulk/undo', {id}, 'as before').catch((error) => say(error.message, true));
+export const undo = (/** @type {string} */ id) => begin('v1/bulk/undo', {id}, 'reverted').catch((error) => say(error.message, true));
 
 const change = (target, act, done, key) => begin('v1/bulk', {...target.select, ...act}, done, key);
 
 const restock = (target, key = newKey()) => ask({
-  title: `Restock ${target.name}`, send: 'Change the stock', fields: [
-    field(target.one ? 'Units' : 'Units for each', {name: 'quantity', type: 'number', min: -1e9, max: 1e9, required: true}, 'That came in. With a minus: that are gone, such as -3 when three broke.'),
-    field('Reference', {name: 'reference', maxLength: 255}, 'Such as the number of a delivery, or a reason. It can be left out.'),
+  title: `Restock ${target.name}`, send: 'Update stock', fields: [
+    field(target.one ? 'Units to add' : 'Units to add to each SKU', {name: 'quantity', type: 'number', min: -1e9, max: 1e9, required: true}, 'Enter a negative number to remove stock, for example -3 for three damaged units.'),
+    field('Reference (optional)', {name: 'reference', maxLength: 255}, 'For example, a purchase order number or the reason for an adjustment.'),
   ],
   async done({quantity, reference}) { // the dialog has the key, so it stays until the end is known
     const n = Number(quantity);
-    const {ended} = await change(target, {delta: n, reference}, n < 0 ? `corrected: ${units(-n)} taken away` : `restocked: ${units(n)} came in${target.one ? '' : ' for each'}`, key);
+    const {ended} = await change(target, {delta: n, reference}, n < 0 ? `adjusted: ${units(-n)} removed${target.one ? '' : ' from each'}` : `restocked: ${units(n)} added${target.one ? '' : ' to each'}`, key);
     if (!await ended) throw new Error(LOST);
   },
 });
 
 const limit = (target) => ask({
-  title: `Limit ${target.name}`, send: 'Set the limit', text: 'How many units one buyer can have in all. An empty field is no limit. It holds for reservations in which the shop names the buyer.',
-  fields: [field('Units per buyer', {name: 'most', type: 'number', min: 1, value: target.one?.max_per_buyer || ''})],
-  done: ({most}) => change(target, {rules: {max_per_buyer: Number(most) || null}}, most ? `limited to ${count(Number(most))} for each buyer` : 'without a limit'),
+  title: `Set per-buyer limit for ${target.name}`, send: 'Save', text: 'The limit is the total number of units that one buyer can reserve and buy. It applies only to reservations that include a buyer ID.',
+  fields: [field('Max per buyer', {name: 'most', type: 'number', min: 1, value: target.one?.max_per_buyer || ''}, 'Leave empty to remove the limit.')],
+  done: ({most}) => change(target, {rules: {max_per_buyer: Number(most) || null}}, most ? `limited to ${count(Number(most))} per buyer` : 'updated: per-buyer limit removed'),
 });
 
 // timed sets when a sale opens or ends. To take that away is a choice of its own: half a time must not open a sale.
 const timed = (key, verb, without) => (target) => ask({
-  title: `When ${target.one ? 'does' : 'do'} ${target.name} ${verb}?`, send: 'Set the time', fields: [
-    field(`Time, in ${Intl.DateTimeFormat().resolvedOptions().timeZone}`, {name: 'at', type: 'datetime-local', value: target.one?.[key] ? local(target.one[key]).slice(0, 16) : ''}),
+  title: `Set sale ${verb} for ${target.name}`, send: 'Save', fields: [
+    field(`Date and time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`, {name: 'at', type: 'datetime-local', value: target.one?.[key] ? local(target.one[key]).slice(0, 16) : ''}),
     el('label', {}, el('input', {name: 'none', type: 'checkbox'}), ` ${without}`),
   ],
   done({at, none}) {
-    if (!at && !none) throw new Error('Give a day and a time.');
-    if (!none && new Date(at) < new Date()) throw new Error(`${when(at)} is over.`);
-    return change(target, {rules: {[key]: none ? null : new Date(at).toISOString()}}, none ? `changed: ${without.toLowerCase()}` : `will ${verb} ${when(at)}`);
+    if (!at && !none) throw new Error('Enter a date and a time.');
+    if (!none && new Date(at) < new Date()) throw new Error(`${when(at)} is in the past. Enter a future time.`);
+    return change(target, {rules: {[key]: none ? null : new Date(at).toISOString()}}, none ? `updated: ${without.toLowerCase()}` : `scheduled to ${verb} ${when(at)}`);
   },
 });
 
 // shipped tells that what was sold has left the house: before that nobody can say what a count has counted.
 const shipped = (target) => ask({
-  title: `Everything of ${target.name} shipped?`, send: 'It has left', text: 'All units that were sold until now have left the house. This can’t be taken back.',
-  done: () => change(target, {sold_before: new Date().toISOString()}, 'shipped: what was sold has left the house'),
+  title: `Mark ${target.name} as shipped?`, send: 'Mark as shipped', text: 'All units sold so far are marked as shipped and no longer count as on hand. This can’t be undone.',
+  done: () => change(target, {sold_before: new Date().toISOString()}, 'marked as shipped'),
 });
 
-const DIALOGS = {Restock: restock, Limit: limit, Opens: timed('sale_starts_at', 'open', 'No opening, on sale at once'), Ends: timed('sale_ends_at', 'end', 'No end'), Shipped: shipped};
+const DIALOGS = {Restock: restock, Limit: limit, Opens: timed('sale_starts_at', 'start', 'No start time (on sale immediately)'), Ends: timed('sale_ends_at', 'end', 'No end time'), Shipped: shipped};
+const BUTTON_LABELS = {Restock: 'Restock', Limit: 'Set limit', Opens: 'Set start', Ends: 'Set end', Shipped: 'Mark as shipped'};
 
 const SETTLE = 2000; // milliseconds for which buttons do nothing after the page has turned to another SKU by itself
 
 // buttons are Pause and Resume, and those of some dialogs. They act on the target that was shown last, which they name.
 export function buttons(/** @type {string[]} */ dialogs = ['Restock', 'Limit']) {
   let [target, paused, waits] = [null, false, 0];
-  const guarded = (act) => () => (Date.now() < waits ? say(`The page has just turned to ${target.name}, so nothing was done.`, true) : act());
+  const guarded = (act) => () => (Date.now() < waits ? say(`Nothing was changed because the page just switched to ${target.name}. Check the SKU and try again.`, true) : act());
   const pausing = (wanted) => {
-    const b = el('button.as-admin', {onclick: guarded(() => attempt(b, async () => (await change(target, {paused: wanted()}, wanted() ? 'paused: nobody can reserve' : 'resumed')).ended))});
+    const b = el('button.as-admin', {onclick: guarded(() => attempt(b, async () => (await change(target, {paused: wanted()}, wanted() ? 'paused' : 'resumed')).ended))});
     return b;
   };
   const [toggle, resume] = [pausing(() => !paused), pausing(() => false)];
-  const element = el('p.actions.no-print', {}, toggle, resume, ...dialogs.map((name) => el(`button.as-${name === 'Shipped' ? 'stock' : 'admin'}`, {onclick: guarded(() => DIALOGS[name](target))}, name)));
+  const element = el('p.actions.no-print', {}, toggle, resume, ...dialogs.map((name) => el(`button.as-${name === 'Shipped' ? 'stock' : 'admin'}`, {onclick: guarded(() => DIALOGS[name](target))}, BUTTON_LABELS[name])));
   return {element, update(now, turned = false) {
     if (turned) waits = Date.now() + SETTLE;
     [target, paused, resume.hidden] = [now, Boolean(now.one?.paused), Boolean(now.one)];

@@ -5,19 +5,20 @@ import {concernsSales, notes} from './diary.js';
 import {parts} from './stock.js';
 
 // reasons are what buyers were told, in their order on the way to a unit. What is not here is one of the last kind.
+// name is the label on the page. heading is the column heading in the CSV file, which must not change.
 const reasons = [
-  {name: 'got units', color: 'sold', codes: ['ok']},
-  {name: 'were too late: sold out', color: 'none', codes: ['insufficient-stock']},
-  {name: 'wanted more than their limit', color: 'rule', codes: ['buyer-limit-exceeded', 'quantity-limit-exceeded']},
-  {name: 'came while it was paused or closed', color: 'held', codes: ['sku-paused', 'sale-not-open']},
-  {name: 'got no answer in time', color: 'bad', codes: ['outcome-unknown', 'shard-unavailable', 'stock-unreachable', 'memory-full', 'overloaded', 'deadline-exceeded', 'not-ready', 'client-gone', 'internal-error']},
-  {name: 'were refused otherwise', color: 'half', codes: null},
+  {name: 'reserved', heading: 'got units', color: 'sold', codes: ['ok']},
+  {name: 'rejected: out of stock', heading: 'were too late: sold out', color: 'none', codes: ['insufficient-stock']},
+  {name: 'rejected: over the purchase limit', heading: 'wanted more than their limit', color: 'rule', codes: ['buyer-limit-exceeded', 'quantity-limit-exceeded']},
+  {name: 'rejected: paused or outside the sale window', heading: 'came while it was paused or closed', color: 'held', codes: ['sku-paused', 'sale-not-open']},
+  {name: 'failed or timed out', heading: 'got no answer in time', color: 'bad', codes: ['outcome-unknown', 'shard-unavailable', 'stock-unreachable', 'memory-full', 'overloaded', 'deadline-exceeded', 'not-ready', 'client-gone', 'internal-error']},
+  {name: 'rejected: other reasons', heading: 'were refused otherwise', color: 'half', codes: null},
 ];
 
 const answered = (answers, why) => Object.entries(answers).reduce((n, [code, some]) => n + (reasons.find((r) => r.codes?.includes(code) ?? true) === why ? some : 0), 0);
 
 const levels = parts.slice(0, 3).map((p, i) => ({color: p.color, name: p.name, of: (r) => [r.committed, r.reserved, r.available][i]}));
-const flows = [{color: 'sold', name: 'sold', of: (r) => r.sold}, {color: 'none', name: 'refused', of: (r) => refused(r)}];
+const flows = [{color: 'sold', name: 'sold', of: (r) => r.sold}, {color: 'none', name: 'rejected', of: (r) => refused(r)}];
 const refused = (r) => Object.entries(r.answers).reduce((n, [code, some]) => n + (code === 'ok' ? 0 : some), 0);
 
 const STILL = 60_000; // milliseconds without a request after which a sale has ended
@@ -41,24 +42,24 @@ function filled(h) {
 export function after(name, query = '') {
   const asked = new URLSearchParams(query);
   const source = {seconds: [], notes: [], name};
-  const [title, when, lead] = [el('h1', {}, el('a', {href: skuLink(name)}, name)), el('p.note'), el('p.lead', {role: 'status'}, 'Loading …')];
+  const [title, when, lead] = [el('h1', {}, el('a', {href: skuLink(name)}, name)), el('p.note'), el('p.lead', {role: 'status'}, 'Loading…')];
   const facts = el('dl.facts');
   const [funnel, lost] = [el('ul.funnel'), el('p.note')];
   const proof = el('p');
   const list = notes();
-  const curve = chart({height: 300, label: 'Stock over time', format: brief, layers: levels, source, top: () => Math.max(...source.seconds.map((r) => r.on_hand))});
-  const pace = chart({height: 170, label: 'Sold and refused over time', format: brief, layers: flows, source});
+  const curve = chart({height: 300, label: 'Stock levels over time', format: brief, layers: levels, source, top: () => Math.max(...source.seconds.map((r) => r.on_hand))});
+  const pace = chart({height: 170, label: 'Units sold and requests rejected over time', format: brief, layers: flows, source});
   const [left, right] = [legend(levels.map((l) => ({...l, show: (r) => count(l.of(r))}))), legend(flows.map((l) => ({...l, show: (r) => count(l.of(r))})))];
   const steps = el('h2');
   const there = el('div', {hidden: true}, facts,
-    el('section.figure', {}, el('h2', {}, 'Stock'), left.element, curve.element),
-    el('div.halves', {}, el('section.figure', {}, steps, right.element, pace.element), el('section', {}, el('h2', {}, 'Who asked for it'), funnel, lost)),
-    el('section', {}, el('h2', {}, 'Audit'), proof), el('section', {}, el('h2', {}, 'What was changed'), list.element));
+    el('section.figure', {}, el('h2', {}, 'Stock levels'), left.element, curve.element),
+    el('div.halves', {}, el('section.figure', {}, steps, right.element, pace.element), el('section', {}, el('h2', {}, 'Reservation requests by outcome'), funnel, lost)),
+    el('section', {}, el('h2', {}, 'Stock reconciliation'), proof), el('section', {}, el('h2', {}, 'Changes'), list.element));
   const times = el('form.search.no-print', {onsubmit(event) {
     event.preventDefault();
     const values = new FormData(times);
     location.hash = link(name, ...['since', 'until'].map((k) => values.get(k) && new Date(values.get(k)).toISOString()));
-  }}, field('From', {name: 'since', type: 'datetime-local', step: 1}), field('To', {name: 'until', type: 'datetime-local', step: 1}), el('button', {}, 'Show'));
+  }}, field('From', {name: 'since', type: 'datetime-local', step: 1}), field('To', {name: 'until', type: 'datetime-local', step: 1}), el('button', {}, 'Apply'));
   let shown;
   const read = (since, until) => json('GET', skuPath(name, `/history?${new URLSearchParams({...(since && {since}), ...(until && {until})})}`));
   const load = async () => {
@@ -69,7 +70,7 @@ export function after(name, query = '') {
       if (end) h = await read(new Date(end - DAY).toISOString(), new Date(end).toISOString());
     }
     if (!h.data.length) {
-      text(lead, `Nothing was asked for from ${stamp(h.since)} to ${stamp(h.until)}.`);
+      text(lead, `No reservation requests from ${stamp(h.since)} to ${stamp(h.until)}.`);
       if (!asked.has('until')) again = setTimeout(start, 5000);
       return;
     }
@@ -80,7 +81,7 @@ export function after(name, query = '') {
     shown = h;
     show(h);
     const audit = await json('GET', skuPath(name, '/audit'));
-    text(proof, audit.balanced ? `Every unit is accounted for: of ${units(audit.on_hand)} ${count(audit.committed)} are sold, ${count(audit.reserved)} held and ${count(audit.available)} for sale. None was sold twice.` : `The units don't add up: ${audit.problems.join('; ')}`);
+    text(proof, audit.balanced ? `Every unit is accounted for, and nothing is oversold. Current stock: ${count(audit.on_hand)} on hand, ${count(audit.committed)} committed, ${count(audit.reserved)} reserved, ${count(audit.available)} available.` : `Reconciliation failed: ${audit.problems.join('; ')}`);
     proof.className = audit.balanced ? '' : 'bad';
   };
   const show = (h) => {
@@ -93,44 +94,44 @@ export function after(name, query = '') {
     for (const r of h.data) for (const [code, n] of Object.entries(r.answers)) answers[code] = (answers[code] ?? 0) + n;
     there.hidden = false;
     [times.since.value, times.until.value] = [local(h.since), local(h.until)];
-    text(when, `${stamp(h.since)} to ${stamp(h.until)}${h.silent.length ? `. ${h.silent.join(', ')} did not answer: something may be missing` : ''}`);
+    text(when, `${stamp(h.since)} to ${stamp(h.until)}${h.silent.length ? `. ${h.silent.join(', ')} did not respond, so the data may be incomplete.` : ''}`);
     const goes = Date.now() - 1000 * (last.at + h.step_seconds) < STILL;
     const took = Date.parse(h.sold_out_at) - 1000 * first.at;
-    text(lead, h.sold_out_at ? `Sold out at ${stamp(h.sold_out_at)}${took > (h.step_seconds > 1 ? 10_000 * h.step_seconds : 0) ? `, after ${duration(took)}` : ''}.` : `${units(last.available)} ${goes ? 'are left' : 'were left in the end'}.`);
+    text(lead, h.sold_out_at ? `Sold out at ${stamp(h.sold_out_at)}${took > (h.step_seconds > 1 ? 10_000 * h.step_seconds : 0) ? `, after ${duration(took)}` : ''}.` : `${units(last.available)} ${goes ? 'available' : 'available at the end of this period'}.`);
     const step = duration(1000 * h.step_seconds);
     const most = h.data.reduce((a, b) => (b.held > a.held ? b : a));
-    const rows = [['Sold', count(sum((r) => r.sold))], [goes ? 'Held' : 'Held in the end', count(last.reserved)], ['Came back', count(sum((r) => r.freed))], [goes ? 'Left' : 'Left in the end', count(last.available)],
-      [`Most in ${h.step_seconds === 1 ? 'a second' : step}`, count(most.held)]];
+    const rows = [['Units sold', count(sum((r) => r.sold))], [goes ? 'Reserved' : 'Reserved at end', count(last.reserved)], ['Canceled or expired', count(sum((r) => r.freed))], [goes ? 'Available' : 'Available at end', count(last.available)],
+      [`Peak reserved per ${h.step_seconds === 1 ? 'second' : step}`, count(most.held)]];
     facts.replaceChildren(...rows.map(([k, v]) => el('div', {}, el('dt', {}, k), el('dd', {}, v))));
-    text(steps, `Units sold and buyers refused, each ${h.step_seconds === 1 ? 'second' : step}`);
+    text(steps, `Units sold and requests rejected per ${h.step_seconds === 1 ? 'second' : step}`);
     const all = Object.values(answers).reduce((a, b) => a + b, 0);
     const groups = reasons.map((r) => ({...r, n: answered(answers, r)}));
-    keyed(funnel, [{name: 'requests', color: 'ink', n: all}, ...groups.filter((g) => g.n)], (g) => g.name, (g) => {
+    keyed(funnel, [{name: 'total', color: 'ink', n: all}, ...groups.filter((g) => g.n)], (g) => g.name, (g) => {
       const bar = el(`i.${g.color}`);
       bar.style.width = `${all ? 100 * g.n / all : 0}%`;
       return {element: el('li', {}, el('span', {}, el('b', {}, count(g.n)), ` ${g.name}`), el('span.track', {}, bar))};
     });
     const down = [...new Set(h.notes.filter((n) => n.operation === 'node_down').map((n) => n.target.node))];
-    text(lost, down.length ? `${down.join(' and ')} went down meanwhile. What was answered there in the ten seconds before may be missing here; units never are.` : '');
+    text(lost, down.length ? `${down.join(' and ')} went down during this period. Request counts may be missing for the 10 seconds before a node went down. Unit counts are complete.` : '');
     curve.update(lead.textContent);
     pace.update(`${count(sum((r) => r.sold))} sold`);
     left.update(last, '');
-    right.update(h.data.reduce((a, r) => ({sold: a.sold + r.sold, answers: {no: a.answers.no + refused(r)}}), {sold: 0, answers: {no: 0}}), 'in all');
+    right.update(h.data.reduce((a, r) => ({sold: a.sold + r.sold, answers: {no: a.answers.no + refused(r)}}), {sold: 0, answers: {no: 0}}), 'in total');
     list.update(h.notes.filter(concernsSales));
   };
-  const save = () => shown && csv(`${name}.csv`, ['at', 'held', 'sold', 'freed', 'available', 'reserved', 'committed', 'on_hand', ...reasons.map((r) => r.name)],
+  const save = () => shown && csv(`${name}.csv`, ['at', 'held', 'sold', 'freed', 'available', 'reserved', 'committed', 'on_hand', ...reasons.map((r) => r.heading)],
     shown.data.map((r) => [sheetTime(r.at), r.held, r.sold, r.freed, r.available, r.reserved, r.committed, r.on_hand, ...reasons.map((why) => answered(r.answers, why))]));
   const copy = el('button', {onclick: () => attempt(copy, async () => {
     history.replaceState(null, '', shown ? link(name, shown.since, shown.until) : location.hash);
     await navigator.clipboard.writeText(location.href);
     text(copy, 'Copied');
-  }, () => text(copy, 'It is in the address'))}, 'Copy the link');
+  }, () => text(copy, 'Copy the link from the address bar'))}, 'Copy link');
   let again;
   const start = () => load().catch((e) => text(lead, e.message));
   start();
   return {
-    title: `After the sale of ${name}`, sku: name,
-    element: el('div.after', {}, el('div.headline', {}, title, el('button', {onclick: () => print()}, 'Print'), el('button', {onclick: save}, 'CSV'), copy), when, lead, times, there),
+    title: `Sale report for ${name}`, sku: name,
+    element: el('div.after', {}, el('div.headline', {}, title, el('button', {onclick: () => print()}, 'Print'), el('button', {onclick: save}, 'Export'), copy), when, lead, times, there),
     update() {}, close() { clearTimeout(again); curve.close(); pace.close(); },
   };
 }

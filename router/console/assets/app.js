@@ -52,7 +52,7 @@ function show(event) {
   main.replaceChildren(page.element);
   document.title = `${page.title} · Stockade`;
   for (const link of document.querySelectorAll('nav a')) {
-    const here = link.hash.replace(/^#\/?/, '') === path.split(/[/?]/)[0].replace(/^(sku|after)$/, 'skus').replace(/^docs$/, 'cluster');
+    const here = link.hash.replace(/^#\/?/, '') === path.replace(/^docs\/runbooks\b/, 'cluster').split(/[/?]/)[0].replace(/^(sku|after)$/, 'skus');
     if (here) link.setAttribute('aria-current', 'page'); else link.removeAttribute('aria-current');
   }
   if (event) { main.focus({preventScroll: true}); scrollTo(0, 0); }
@@ -76,10 +76,10 @@ function news() {
   showViewer(m.viewer);
   health.hidden = !old && page.title === 'Cluster' && m.problems.some((p) => !p.note); // that page has them all
   if (old) {
-    text(state, `No news since ${clock(live.heard)}`);
+    text(state, `Last updated ${clock(live.heard)}`);
     const other = m.cluster.nodes.find((n) => n.id !== m.node && n.alive);
     health.href = other ? `${location.protocol}//${other.ops}/` : '#/cluster';
-    sentence('severe', {what: `${m.node || 'This router'} does not answer. The figures are from ${clock(live.heard)}.`, do: other ? `${other.id} has this page too: go there.` : ''});
+    sentence('severe', {what: `${m.node || 'This router'} is not responding. Showing data from ${clock(live.heard)}.`, do: other ? `Open the console on ${other.id} instead.` : ''});
     return;
   }
   text(state, m.node ? `Live from ${m.node}` : 'Live');

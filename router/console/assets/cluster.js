@@ -4,11 +4,11 @@ import {stopButton} from './sales.js';
 
 // doing says what is under way. Nodes that are awaited are a problem, and told as one.
 const doing = {
-  fills: (o) => `${o.node} gets a replica of shard ${o.shard}: ${o.percent} %`,
-  drops: (o) => `shard ${o.shard} gives up its old replica on ${o.node}`,
-  leads: (o) => `${o.node} is to lead shard ${o.shard}`,
-  leaves: (o) => `${o.node} leaves the cluster`,
-  missing: (o) => `${o.node} has lost its data, and waits for a new node`,
+  fills: (o) => `Copying shard ${o.shard} to ${o.node}: ${o.percent}%`,
+  drops: (o) => `Removing the old replica of shard ${o.shard} from ${o.node}`,
+  leads: (o) => `Transferring leadership of shard ${o.shard} to ${o.node}`,
+  leaves: (o) => `Removing ${o.node} from the cluster`,
+  missing: (o) => `Waiting for a new node to replace ${o.node}, which lost its data`,
 };
 
 export function cluster() {
@@ -20,7 +20,7 @@ export function cluster() {
     title: 'Cluster', sku: '',
     element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Cluster'), stopButton()), problems, under,
       el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Nodes and shards'}, el('table.matrix', {}, el('thead', {}, heads), rows)),
-      el('p.legend', {}, el('span', {}, el('i.leads'), 'leads the shard'), el('span', {}, el('i.follows'), 'has a copy'), el('span', {}, el('i.behind'), 'is behind, by so many log entries'))),
+      el('p.legend', {}, el('span', {}, el('i.leads'), 'Leader'), el('span', {}, el('i.follows'), 'Follower'), el('span', {}, el('i.behind'), 'Lagging follower (log entries behind)'))),
     update(m) {
       const {nodes, shards} = m.cluster;
       keyed(problems, m.problems, (p) => JSON.stringify(p), (p) => ({element: el(`li${p.severe ? '.severe' : p.note ? '.known' : ''}`, {}, ...trouble({...p, demo: m.demo}))}));
@@ -31,7 +31,7 @@ export function cluster() {
       keyed(heads, ['node', ...shards, 'do'], (h) => h.shard ?? h, (h) => {
         const term = el('span.note');
         return h.term === undefined ? {element: h === 'node' ? el('th', {scope: 'col'}, 'Node') : el('td')}
-          : {element: el('th', {scope: 'col'}, `Shard ${h.shard}`, term), update: (s) => text(term, s.idle ? 'not in use' : '')};
+          : {element: el('th', {scope: 'col'}, `Shard ${h.shard}`, term), update: (s) => text(term, s.idle ? 'inactive' : '')};
       });
       keyed(rows, nodes, (n) => n.id, (n) => row(n.id, m));
       for (const r of rows.kept.values()) r.fill(m);
@@ -46,11 +46,11 @@ function row(id) {
     const {way} = drain;
     const out = way === 'drain';
     ask({
-      title: out ? `Drain ${id}?` : `Take ${id} back?`, send: out ? 'Drain it' : 'Take it back',
-      text: out ? `Other nodes lead its shards then, and ${id} can be restarted without being missed. Sales go on.` : `${id} leads shards again.`,
+      title: out ? `Drain ${id}?` : `Undrain ${id}?`, send: out ? 'Drain node' : 'Undrain node',
+      text: out ? `Node ${id} transfers leadership of its shards to other nodes, so that you can restart it without interrupting sales.` : `Node ${id} will be able to lead shards again.`,
       done: async () => {
         await json('POST', `v1/cluster/nodes/${encodeURIComponent(id)}/${way}`);
-        say(out ? `${id} hands its shards over. Restart it when nothing is under way any more.` : `${id} leads shards again.`);
+        say(out ? `Draining ${id}. Restart it when this page shows no operations in progress.` : `Node ${id} can lead shards again.`);
       },
     });
   }});
@@ -61,12 +61,12 @@ function row(id) {
   return {element, fill({cluster}) {
     const n = cluster.nodes.find((node) => node.id === id);
     if (!n) return;
-    text(state, n.alive ? (n.state === 'serving' ? '' : n.state) : 'does not answer');
+    text(state, n.alive ? (n.state === 'serving' ? '' : n.state) : 'unreachable');
     state.classList.toggle('bad', !n.alive);
     text(address, [n.ops, n.zone, n.version].filter(Boolean).join(' · '));
     drain.way = n.state === 'drained' ? 'undrain' : 'drain';
     drain.hidden = !n.alive;
-    text(drain, n.state === 'drained' ? 'Take back' : 'Drain');
+    text(drain, n.state === 'drained' ? 'Undrain' : 'Drain');
     drain.ariaLabel = `${drain.textContent} ${id}`;
     for (const shard of cluster.shards) {
       if (!cells.has(shard.shard)) {
@@ -82,10 +82,10 @@ function row(id) {
 // cell is a node's replica of a shard. One that follows can be made to lead.
 function cell(node, number) {
   const mark = el('button.as-admin', {onclick: () => ask({
-    title: `Let ${node} lead shard ${number}?`, text: 'Buyers wait for a moment while it changes hands.', send: 'Hand it over',
+    title: `Transfer leadership of shard ${number} to ${node}?`, text: 'Requests to this shard are delayed briefly during the transfer.', send: 'Transfer leadership',
     done: async () => {
       await json('POST', `v1/cluster/shards/${number}/handoff?to=${encodeURIComponent(node)}`);
-      say(`Shard ${number} goes to ${node}.`);
+      say(`Transferring leadership of shard ${number} to ${node}.`);
     },
   })});
   return {element: el('td', {}, mark), update(shard, n) {
@@ -97,7 +97,7 @@ function cell(node, number) {
     mark.hidden = kind === 'none';
     mark.disabled = leads || !n.alive;
     text(mark, kind === 'behind' ? count(behind) : '');
-    mark.title = {leads: `${node} leads shard ${number}`, follows: `Let ${node} lead shard ${number}`, behind: `${count(behind)} log entries behind`, gone: `${node} does not answer`, none: ''}[kind];
+    mark.title = {leads: `${node} leads shard ${number}`, follows: `Make ${node} the leader of shard ${number}`, behind: `${count(behind)} log entries behind`, gone: `${node} is unreachable`, none: ''}[kind];
     if (mark.getAttribute('aria-label') !== mark.title) mark.setAttribute('aria-label', mark.title);
   }};
 }

@@ -5,35 +5,39 @@ import {live} from './live.js';
 import {rulesInWords} from './rules.js';
 
 const done = {
-  node_down: (n) => [`${n.target.node} is down`, true], node_up: (n) => [`${n.target.node} is back`],
-  pause: () => ['paused'], resume: () => ['sells again'],
-  restock: (n) => [`${units(n.detail?.quantity ?? 0)} came in`],
-  adjust: (n) => [`corrected by ${count(n.detail?.delta ?? 0)}`], count: (n) => [`counted: ${count(n.detail?.counted ?? 0)}`],
-  move: (n) => [`${units(n.detail?.quantity ?? 0)} moved to ${n.detail?.to_sku}`],
-  put_sku: (n) => [n.before ? `new rules: ${changes(n)}` : 'created'], patch_sku: (n) => [`new rules: ${changes(n)}`], release: () => ['units of a buyer freed'],
-  reset_buyer: () => ['limit of a buyer reset'], ship_sku: () => ['sold units shipped'], import_skus: (n) => [`${units((n.detail?.created ?? 0) + (n.detail?.changed ?? 0), 'SKU')} ${n.detail?.delivery ? `came in with the delivery ${n.detail.delivery}` : 'imported'}`], counts_batch: (n) => [`${units(n.detail?.counts ?? 0, 'SKU')} counted`],
-  change_skus: (n) => [many(n)], undo_change: (n) => [`undone: ${many(n)}`],
-  stop_sales: (n) => [n.detail ? many(n) : 'all sales stopped', true], resume_sales: () => ['all sales resumed'],
-  drain_node: (n) => [`${n.target.node} drained`], undrain_node: (n) => [`${n.target.node} taken back`], replace_node: (n) => [`${n.target.node} is replaced`], remove_node: (n) => [`${n.target.node} removed`],
-  handoff_shard: (n) => [`shard ${n.target.shard} handed over`], put_token: (n) => [`token ${n.target.token} made or changed`], revoke_token: (n) => [`token ${n.target.token} revoked`],
-  delete_sku: () => ['deleted'], erase_buyer: () => ['a buyer forgotten'], set_returns_for: (n) => [`returns are taken for ${duration(1000 * n.detail.seconds)}`], split_cluster: () => ['all shards sell from now on'], upgrade_cluster: () => ['upgrade finished'],
-  demo: (n) => [`${n.target.node}: ${n.target.what}, for the demo`],
-  backup: () => ['backup taken'], restore: () => ['backup restored'],
+  node_down: (n) => [`Node ${n.target.node} down`, true], node_up: (n) => [`Node ${n.target.node} up`],
+  pause: () => ['Paused'], resume: () => ['Resumed'],
+  restock: (n) => [`Restocked ${units(n.detail?.quantity ?? 0)}`],
+  adjust: (n) => [`Adjusted stock by ${count(n.detail?.delta ?? 0)}`], count: (n) => [`Counted ${units(n.detail?.counted ?? 0)}`],
+  move: (n) => [`Moved ${units(n.detail?.quantity ?? 0)} to ${n.detail?.to_sku}`],
+  put_sku: (n) => [n.before ? `Updated policy (${changes(n)})` : 'Created'], patch_sku: (n) => [`Updated policy (${changes(n)})`], release: () => ['Released a reservation'],
+  reset_buyer: () => ['Reset a buyer’s limit'], ship_sku: () => ['Marked as shipped'], import_skus: (n) => [`Imported ${units((n.detail?.created ?? 0) + (n.detail?.changed ?? 0), 'SKU')}${n.detail?.delivery ? ` (restock ${n.detail.delivery})` : ''}`], counts_batch: (n) => [`Counted ${units(n.detail?.counts ?? 0, 'SKU')}`],
+  change_skus: (n) => [many(n)], undo_change: (n) => [`Undo: ${many(n)}`],
+  stop_sales: (n) => [n.detail ? many(n) : 'Stopped all sales', true], resume_sales: () => ['Resumed all sales'],
+  drain_node: (n) => [`Drained node ${n.target.node}`], undrain_node: (n) => [`Undrained node ${n.target.node}`], replace_node: (n) => [`Started replacing node ${n.target.node}`], remove_node: (n) => [`Removed node ${n.target.node}`],
+  handoff_shard: (n) => [`Transferred leadership of shard ${n.target.shard}`], put_token: (n) => [`Created or updated token ${n.target.token}`], revoke_token: (n) => [`Revoked token ${n.target.token}`],
+  delete_sku: () => ['Deleted'], erase_buyer: () => ['Erased a buyer’s personal data'], set_returns_for: (n) => [`Set the return window to ${duration(1000 * n.detail.seconds)}`], split_cluster: () => ['Activated all shards'], upgrade_cluster: () => ['Finished the upgrade'],
+  demo: (n) => [`Demo: ${n.target.what} node ${n.target.node}`],
+  backup: () => ['Created a backup'], restore: () => ['Restored a backup'],
 };
 
 const changes = (n) => rulesInWords(Object.fromEntries(Object.keys({...n.before, ...n.after}).filter((k) => k !== 'version').map((k) => [k, n.after?.[k] ?? null])));
 
 // many says what was done with one SKU or many by one request.
 function many({detail: d}) {
-  const what = d.rules ? `new rules: ${rulesInWords(d.rules)}` : d.delta > 0 ? `${units(d.delta)} came in${d.changed === 1 ? '' : ' for each'}` : d.delta ? `corrected by ${count(d.delta)}` : d.sold_before ? 'sold units shipped' : d.paused ? 'paused' : 'resumed';
-  return d.changed === 1 ? what : `${units(d.changed, 'SKU')}: ${what}`;
+  const skus = d.changed === 1 ? '' : ` ${units(d.changed, 'SKU')}`;
+  if (d.rules) return `Updated policy${skus && ` for${skus}`} (${rulesInWords(d.rules)})`;
+  if (d.delta > 0) return skus ? `Restocked${skus} with ${units(d.delta)} each` : `Restocked ${units(d.delta)}`;
+  if (d.delta) return skus ? `Adjusted${skus} by ${count(d.delta)} each` : `Adjusted stock by ${count(d.delta)}`;
+  if (d.sold_before) return `Marked${skus} as shipped`;
+  return `${d.paused ? 'Paused' : 'Resumed'}${skus}`;
 }
 
 // skuOf is the SKU that a note is about, if that is one.
 const skuOf = (n) => n.target.sku ?? (n.detail?.skus?.length === 1 ? n.detail.skus[0] : undefined);
 
 // told says in words what a note is about, why it was done if somebody said so, and whether it surely was.
-export const told = (n) => [(done[n.operation]?.(n) ?? [n.operation.replaceAll('_', ' ')])[0], n.detail?.reason || n.detail?.reference].filter(Boolean).join(': ') + (n.unknown ? ' (timed out, may not have been done)' : '');
+export const told = (n) => [(done[n.operation]?.(n) ?? [n.operation.replaceAll('_', ' ')])[0], n.detail?.reason || n.detail?.reference].filter(Boolean).join(': ') + (n.unknown ? ' (timed out, outcome unknown)' : '');
 
 // concernsSales tells whether a note is about more than who may do what.
 export const concernsSales = (n) => !/token$|^demo$/.test(n.operation);
@@ -41,7 +45,7 @@ export const concernsSales = (n) => !/token$|^demo$/.test(n.operation);
 // marks are those of notes that a chart of a SKU shows; without one, those of the cluster and of all. What has most to do
 // with it is first.
 export const marks = (notes, sku) => notes.filter((n) => concernsSales(n) && (!sku || (n.target.sku ? n.target.sku === sku : n.detail?.skus?.includes(sku) ?? true)))
-  .map((n) => ({at: Date.parse(n.at) / 1000, text: skuOf(n) && !sku ? `${skuOf(n)} ${told(n)}` : told(n), own: Boolean(skuOf(n)), bad: ['node_down', 'pause', 'stop_sales'].includes(n.operation) || n.detail?.paused === true}))
+  .map((n) => ({at: Date.parse(n.at) / 1000, text: skuOf(n) && !sku ? `${skuOf(n)}: ${told(n)}` : told(n), own: Boolean(skuOf(n)), bad: ['node_down', 'pause', 'stop_sales'].includes(n.operation) || n.detail?.paused === true}))
   .sort((a, b) => b.bad - a.bad || b.own - a.own || b.at - a.at);
 
 // about names what was changed. Of many SKUs at once not all are named.
@@ -53,7 +57,7 @@ const id = (n) => n.at + n.request_id;
 // notes is a table of them.
 export function notes() {
   const rows = el('tbody');
-  const element = el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'What was changed'}, el('table.diary', {}, el('thead', {}, el('tr', {}, ...['When', 'What', 'SKU', 'Who'].map((t) => el('th', {scope: 'col'}, t)))), rows));
+  const element = el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Audit log entries'}, el('table.diary', {}, el('thead', {}, el('tr', {}, ...['Time', 'Event', 'SKU', 'Actor'].map((t) => el('th', {scope: 'col'}, t)))), rows));
   return {element, update(all, known = all) {
     const undos = new Map(known.filter((n) => n.detail?.undo && !n.detail.refused).map((n) => [n.detail.undo, n.at]));
     element.hidden = !all.length;
@@ -65,7 +69,7 @@ export function notes() {
 
 // back offers to undo a change of many.
 const back = (n) => (/^(change_skus|stop_sales)$/.test(n.operation) && n.detail?.id ? el('button.no-print.as-admin', {onclick: () => ask({
-  title: 'Undo this?', text: `${stamp(n.at)}, ${told(n)}. ${n.detail.rules ? 'Rules that were changed again since stay as they are.' : n.detail.delta ? 'Units that buyers have by now stay, and so does a later count.' : `These SKUs ${n.detail.paused ? 'sell again' : 'are paused'}, but for those that were changed since.`}`, send: 'Undo it', done: () => undo(n.detail.id),
+  title: 'Undo this change?', text: `${told(n)} at ${stamp(n.at)}. ${n.detail.rules ? 'Undo restores the previous values. It skips any SKU where these values have been changed again.' : n.detail.delta ? 'Undo reverses the stock change. It does not remove reserved or committed units, or override a later inventory count.' : `Undo ${n.detail.paused ? 'resumes' : 'pauses'} each affected SKU, unless that SKU has been changed again.`}`, send: 'Undo change', done: () => undo(n.detail.id),
 })}, 'Undo') : null);
 
 // named is the first SKU of a note, and how many others there are.
@@ -82,8 +86,8 @@ const [PAGE, SHOWN] = [1000, 200]; // notes that are read at once, and shown unt
 
 export function diary() {
   const list = notes();
-  const found = el('p.note', {role: 'status'}, 'Loading …');
-  const search = el('input', {type: 'search', placeholder: 'SKU, person, what …', ariaLabel: 'Search the diary', oninput() { most = SHOWN; fill(); }});
+  const found = el('p.note', {role: 'status'}, 'Loading…');
+  const search = el('input', {type: 'search', placeholder: 'Search SKU, event or actor', ariaLabel: 'Search the audit log', oninput() { most = SHOWN; fill(); }});
   const more = el('button', {hidden: true, onclick() { most += SHOWN; fill(); }}, 'Show more');
   let [all, next, most] = [[], '', SHOWN]; // what was read, the newest first; the cursor of the next page, null after the last
   const matching = () => all.filter((n) => `${told(n)} ${about(n)} ${n.who}`.toLowerCase().includes(search.value.trim().toLowerCase()));
@@ -92,7 +96,7 @@ export function diary() {
     list.update(some.slice(0, most), all);
     more.hidden = some.length <= most;
     const large = search.value.trim() ? all.filter(unnamed).length : 0;
-    text(found, large ? `${units(large, 'change')} of more than 100 SKUs may be about it too: search for “SKUs”.` : some.length ? '' : next === null ? `Nobody has changed anything${search.value.trim() ? ' like that' : ''} within 60 days.` : 'Looking further back …');
+    text(found, large ? `${units(large, 'bulk change')} of more than 100 SKUs may also match, because large changes don’t list every SKU. Search for “SKUs” to see all bulk changes.` : some.length ? '' : next === null ? `No ${search.value.trim() ? 'matching ' : ''}entries in the last 60 days.` : 'Searching older entries…');
   };
   // older reads on, one page after the other, for as long as it is wanted.
   let reading;
@@ -118,8 +122,8 @@ export function diary() {
   refresh();
   const again = setInterval(refresh, 5000);
   return {
-    title: 'Diary', sku: live.sku,
-    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Diary'), search, button), list.element, found, more),
+    title: 'Audit log', sku: live.sku,
+    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Audit log'), search, button), list.element, found, more),
     update() {}, close: () => clearInterval(again),
   };
 }

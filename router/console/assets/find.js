@@ -27,32 +27,32 @@ async function search(who) {
 
 export function find(/** @type {string} */ asked = '') {
   const [stories, people] = [el('div'), el('div')];
-  const found = el('p', {role: 'status'}, 'Type what the customer can tell you.');
+  const found = el('p', {role: 'status'}, 'Search by order number, buyer ID, reservation ID or idempotency key.');
   const known = el('p.note');
-  const button = el('button.main', {}, 'Find');
-  const input = el('input', {type: 'search', name: 'who', value: asked, required: true, maxLength: 255, size: 28, ariaLabel: 'Buyer, order or reservation', placeholder: 'Buyer, order or reservation'});
+  const button = el('button.main', {}, 'Search');
+  const input = el('input', {type: 'search', name: 'who', value: asked, required: true, maxLength: 255, size: 28, ariaLabel: 'Search orders', placeholder: 'Order, buyer or reservation'});
   const look = async () => {
     const who = input.value.trim();
     if (!who) return;
     history.replaceState(null, '', `#/find/${encodeURIComponent(who)}`);
     for (const part of [stories, people]) part.replaceChildren();
-    text(found, 'Looking …');
+    text(found, 'Searching…');
     const {list, partly} = await search(who);
     stories.replaceChildren(...list.map((r) => story(r, again)));
     const sum = (status) => units(list.filter((r) => r.status === status).reduce((n, r) => n + r.lines.reduce((m, l) => m + l.quantity, 0), 0));
-    const cut = list.some((r) => r.cut) ? ` There are more than ${MOST}: these are the oldest.` : '';
-    text(found, !list.length ? `Nothing is known here by ${who}. That does not mean that there was no such order: look in the shop.`
-      : partly ? `Nothing is called ${who}, but these have it in their names.${cut}` : `In ${units(list.length, 'order')}: ${sum('reserved')} held, ${sum('confirmed')} bought.${cut}`);
+    const cut = list.some((r) => r.cut) ? ` More than ${MOST} orders match. Only the oldest are shown.` : '';
+    text(found, !list.length ? `No orders found for “${who}”. The order may be too old to find here, so check your store’s order records too.`
+      : partly ? `No exact match for “${who}”. Showing partial matches.${cut}` : `${units(list.length, 'order')} found: ${sum('reserved')} reserved, ${sum('confirmed')} sold.${cut}`);
     if (!partly) people.replaceChildren(...await buyers(list, again));
   };
   const again = () => attempt(button, look, (message) => text(found, message));
   if (asked) again();
   return {
-    title: 'Find', sku: live.sku,
+    title: 'Orders', sku: live.sku,
     update(m) {
-      text(known, `For ${duration(1000 * m.cluster.retention_seconds)} after its end an order is found by its number too. After that one that expired or was canceled is forgotten; one that was paid is found by its buyer’s whole name or its reservation, for as long as it can be returned. Requests that were refused are not kept.`);
+      text(known, `You can search by order number until ${duration(1000 * m.cluster.retention_seconds)} after an order is confirmed, is canceled or expires. After that, only confirmed orders are kept, until their return window ends. Search for those by exact buyer ID, reservation ID or idempotency key. Rejected requests are not listed.`);
     },
-    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Find a buyer')), el('form.search', {onsubmit(event) { event.preventDefault(); again(); }}, input, button), found, known, people, stories, preorders()),
+    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Orders')), el('form.search', {onsubmit(event) { event.preventDefault(); again(); }}, input, button), found, known, people, stories, preorders()),
   };
 }
 
@@ -61,17 +61,17 @@ function story(r, again) {
   const [end, expires] = [Date.parse(r.ended_at), Date.parse(r.expires_at)];
   const sold = r.status === 'confirmed';
   const steps = [
-    [r.created_at, r.status === 'waiting' ? 'On the waiting list' : sold && end === expires ? 'Held' : `Held until ${stamp(r.expires_at)}`, r.revision ? ', and changed since' : ''],
-    r.status === 'expired' && [r.ended_at, el('b', {}, 'Expired: it was not paid by then.'), ' Its units went back on sale. If the customer was charged, the shop did not confirm it, or only when the units were gone.'],
-    r.status === 'canceled' && [r.ended_at, el('b', {}, 'Canceled.'), ' Its units went back on sale.'],
-    sold && [r.ended_at, el('b', {}, end > expires ? 'Paid after the hold was over, and sold all the same' : 'Paid')],
-    r.ready_at && [r.ready_at, 'Its last unit came in'], r.backordered && [null, 'Not there yet: ', ...lines(r.backordered)],
+    [r.created_at, r.status === 'waiting' ? 'Joined the waitlist' : sold && end === expires ? 'Reserved' : `Reserved until ${stamp(r.expires_at)}`, r.revision ? ' (modified later)' : ''],
+    r.status === 'expired' && [r.ended_at, el('b', {}, 'Expired without confirmation.'), ' The units were released. If the customer was charged, your store either never confirmed the reservation or tried to confirm it too late.'],
+    r.status === 'canceled' && [r.ended_at, el('b', {}, 'Canceled.'), ' The units were released.'],
+    sold && [r.ended_at, el('b', {}, end > expires ? 'Confirmed after expiry (late payment accepted)' : 'Confirmed')],
+    r.ready_at && [r.ready_at, 'All items in stock, ready to ship'], r.backordered && [null, 'Backordered: ', ...lines(r.backordered)],
     r.shipped && [null, el('b', {}, 'Shipped: '), ...lines(r.shipped)], r.returned && [null, el('b', {}, 'Returned or exchanged: '), ...lines(r.returned)],
-    sold && !r.shipped && r.lines.some((l) => l.quantity) && [null, 'Nobody has told that it was shipped'],
+    sold && !r.shipped && r.lines.some((l) => l.quantity) && [null, 'Not marked as shipped'],
   ].filter(Boolean);
-  const free = r.status === 'reserved' && expires > Date.now() ? el('button.as-admin', {onclick: () => release(r, r.lines[0].sku, again)}, 'Free') : null;
+  const free = r.status === 'reserved' && expires > Date.now() ? el('button.as-admin', {onclick: () => release(r, r.lines[0].sku, again)}, 'Release') : null;
   return el('section.story', {}, el('h2', {}, r.reference ?? r.id), el('p', {}, ...lines(r.lines), ' ', el('span.note', {}, [r.buyer_id, r.reference && r.id].filter(Boolean).join(' · ')), ' ', free),
-    el('ol', {}, ...steps.map(([at, ...what]) => el('li', {}, el('span.note', {}, at ? stamp(at) : 'later'), el('span', {}, ...what)))));
+    el('ol', {}, ...steps.map(([at, ...what]) => el('li', {}, el('span.note', {}, at ? stamp(at) : '–'), el('span', {}, ...what)))));
 }
 
 // buyers shows what is left of their limits, and what can be done for them.
@@ -81,31 +81,31 @@ function buyers(list, again) {
     const skus = [...new Set(all.flatMap((r) => r.lines.map((l) => l.sku)))].slice(0, LIMITS);
     const limits = (await Promise.allSettled(skus.map((sku) => json('GET', path(sku))))).map((a) => a.value).filter((l) => l?.max_per_buyer);
     const allow = (l) => ask({
-      title: `Let ${buyer} buy more?`, send: 'Allow it', text: `What ${buyer} has of ${l.sku} counts no more: up to ${units(l.max_per_buyer)} can be bought on top. The limit of others stays.`,
-      async done() { await request('DELETE', path(l.sku)); say(`${buyer} can buy ${count(l.max_per_buyer)} more.`); again(); },
+      title: `Reset the limit for ${buyer}?`, send: 'Reset', text: `Earlier orders stop counting toward this buyer’s limit for ${l.sku}, so the buyer can buy up to ${units(l.max_per_buyer, 'more unit')}. Other buyers are not affected.`,
+      async done() { await request('DELETE', path(l.sku)); say(`Limit reset. ${buyer} can buy ${units(l.max_per_buyer, 'more unit')}.`); again(); },
     });
     const forget = () => ask({
-      title: `Forget ${buyer}?`, send: 'Forget for good', text: 'Its orders stay, without a buyer, and its limits begin anew. This can’t be taken back.',
+      title: `Erase personal data for ${buyer}?`, send: 'Erase permanently', text: 'The buyer ID is removed from all orders, and the buyer’s limits are reset. The orders are kept. This can’t be undone.',
       async done() {
-        if (all.some((r) => r.status === 'reserved')) throw new Error('This buyer still holds units: free them first.');
+        if (all.some((r) => r.status === 'reserved')) throw new Error('This buyer has open reservations. Release them first.');
         const {silent} = await json('POST', 'v1/buyers/erase', {body: {buyer_id: buyer}});
-        if (silent.length) throw new Error(`The orders have no buyer any more. But ${silent.join(', ')} did not answer, whose diary may have the name: press again when all nodes are there.`);
-        say('The buyer is forgotten.');
+        if (silent.length) throw new Error(`The buyer ID was removed from the orders, but it may remain in the audit log because ${silent.join(', ')} did not respond. Erase it again when all nodes are up.`);
+        say('Personal data erased.');
         again();
       },
     });
-    return el('section.story', {}, el('p.actions', {}, el('b', {}, buyer), el('button.as-admin', {onclick: forget}, 'Forget')), ...limits.map((l) => el('p.actions', {}, el('a', {href: skuLink(l.sku)}, l.sku),
-      `${count(l.counted)} of ${count(l.max_per_buyer)} used, ${count(Math.max(0, l.max_per_buyer - l.counted))} left`, l.counted ? el('button.as-admin', {onclick: () => allow(l)}, 'Allow more') : null)));
+    return el('section.story', {}, el('p.actions', {}, el('b', {}, buyer), el('button.as-admin', {onclick: forget}, 'Erase personal data')), ...limits.map((l) => el('p.actions', {}, el('a', {href: skuLink(l.sku)}, l.sku),
+      `Per-buyer limit: ${count(l.counted)} of ${count(l.max_per_buyer)} used, ${count(Math.max(0, l.max_per_buyer - l.counted))} remaining`, l.counted ? el('button.as-admin', {onclick: () => allow(l)}, 'Reset limit') : null)));
   }));
 }
 
 // release gives the units of a reservation back, after a question.
 export const release = (r, sku, done) => ask({
-  title: 'Free these units?', text: `${r.buyer_id || 'The buyer'} loses the reservation ${r.id}, and others can buy its units.`, send: 'Free them',
-  fields: [field('Reason', {name: 'reason', required: true, maxLength: 255}, 'It is kept in the diary, also when the buyer is forgotten: leave names out.')],
+  title: 'Release this reservation?', text: `Reservation ${r.id}${r.buyer_id ? ` for ${r.buyer_id}` : ''} will be canceled, and its units will become available to other buyers.`, send: 'Release reservation',
+  fields: [field('Reason', {name: 'reason', required: true, maxLength: 255}, 'Don’t include personal data. The reason stays in the audit log even if the buyer’s data is erased.')],
   done: async (body) => {
     await json('POST', skuPath(sku, `/reservations/${r.id}/release`), {body});
-    say('The units are for sale again.');
+    say('Reservation released.');
     done();
   },
 });

@@ -4,8 +4,8 @@ import {attempt, el, json, skuLink, stamp, text, units} from './ui.js';
 export const lines = (all) => all.filter((l) => l.quantity).flatMap((l, i) => [i ? ', ' : '', `${l.quantity} × `, el('a', {href: skuLink(l.sku)}, l.sku)]);
 
 const kinds = {
-  ready: {button: 'Can go out', column: 'Ready since', cell: (r) => [stamp(r.ready_at)], some: 'can go out', none: 'No order that was sold ahead is ready to go out.'},
-  waiting: {button: 'Still waiting', column: 'Still to come', cell: (r) => lines(r.backordered), some: 'still waiting', none: 'No order lacks units.'},
+  ready: {button: 'Ready to ship', column: 'Ready since', cell: (r) => [stamp(r.ready_at)], some: 'ready to ship', none: 'No pre-orders are ready to ship.'},
+  waiting: {button: 'Awaiting stock', column: 'Backordered', cell: (r) => lines(r.backordered), some: 'awaiting stock', none: 'No pre-orders are awaiting stock.'},
 };
 
 // preorders lists those of a SKU, or of all without one.
@@ -13,7 +13,7 @@ export function preorders(sku = '') {
   const rows = el('tbody');
   const last = el('th', {scope: 'col'});
   const found = el('p.note', {role: 'status'});
-  const table = el('table', {hidden: true}, el('thead', {}, el('tr', {}, ...['Sold', 'Reservation', 'What'].map((t) => el('th', {scope: 'col'}, t)), last)), rows);
+  const table = el('table', {hidden: true}, el('thead', {}, el('tr', {}, ...['Confirmed', 'Reservation', 'Items'].map((t) => el('th', {scope: 'col'}, t)), last)), rows);
   const more = el('button', {hidden: true, onclick: () => attempt(more, more.next)}, 'Show more');
   const show = async (name, cursor = '') => {
     const kind = kinds[name];
@@ -24,12 +24,12 @@ export function preorders(sku = '') {
     more.hidden = !page.next_cursor;
     table.hidden = !rows.children.length;
     text(last, kind.column);
-    text(found, rows.children.length ? `${page.next_cursor ? 'More than ' : ''}${units(rows.children.length, 'order')} ${kind.some}, the oldest first.` : kind.none);
+    text(found, rows.children.length ? `${page.next_cursor ? 'More than ' : ''}${units(rows.children.length, 'pre-order')} ${kind.some}, oldest first.` : kind.none);
   };
   const buttons = Object.entries(kinds).map(([name, kind]) => {
     const button = el('button', {onclick: () => attempt(button, () => show(name))}, kind.button);
     return button;
   });
-  return el('section.preorders', {}, el('h2', {}, 'Orders that were sold ahead'), el('p.actions', {}, ...buttons), found,
-    el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Orders that were sold ahead'}, table), more);
+  return el('section.preorders', {}, el('h2', {}, 'Pre-orders'), el('p.actions', {}, ...buttons), found,
+    el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Pre-orders'}, table), more);
 }

@@ -3,15 +3,15 @@ import {el} from './ui.js';
 import {RULES} from './rules.js';
 
 const FIELDS = {
-  '': 'Nothing', sku: 'SKU', name: 'Name', on_hand: 'Units in the house', available: 'Units for sale', stock: 'Units', reserved: 'Units that are promised', unsellable: 'Units that can’t be sold',
-  place: 'Place', condition: 'Condition', ...RULES,
+  '': 'Ignore', sku: 'SKU', name: 'Name', on_hand: 'On hand', available: 'Available', stock: 'Quantity', reserved: 'Reserved or committed', unsellable: 'Unsellable',
+  place: 'Location', condition: 'Condition', ...RULES,
 };
 const ADDED = ['on_hand', 'available', 'stock', 'reserved', 'unsellable', 'place', 'condition']; // several columns can have these
 const PARTS = {
-  encoding: 'Encoding', separator: 'Separator', sheet: 'Sheet', heading: 'Line of the headings', columns: 'Columns', decimal: 'Decimal mark', dates: 'Dates', time_zone: 'Time zone',
-  rows: 'Several rows of one SKU', skip: 'Left out', sums: 'Rows that may be sums',
+  encoding: 'Encoding', separator: 'Delimiter', sheet: 'Sheet', heading: 'Header row', columns: 'Columns', decimal: 'Decimal separator', dates: 'Date format', time_zone: 'Time zone',
+  rows: 'Multiple rows for one SKU', skip: 'Rows to skip', sums: 'Rows that look like totals',
 };
-const VALUES = {add: 'add them up', first: 'take the first', dmy: 'day first', mdy: 'month first', skip: 'leave them out', goods: 'they are goods'};
+const VALUES = {add: 'Add up the rows', first: 'Use the first row', dmy: 'Day first', mdy: 'Month first', skip: 'Skip these rows', goods: 'Import as SKUs'};
 const KEPT = ['encoding', 'separator', 'sheet', 'heading', 'columns', 'decimal', 'dates', 'time_zone', 'rows', 'skip'];
 
 const sheetsOf = (r) => r.parts?.find((p) => p.parameter === 'sheet' && p.asked)?.options.map((o) => o.value) ?? []; // with a new one it asks again
@@ -46,17 +46,17 @@ export function reading(/** @type {() => void} */ changed) {
       return el('span.choices', {}, ...options.map((o, i) => el('label', {}, el('input', {name: `skip${i}`, type: 'checkbox', checked: out.includes(o.value),
         onchange: (e) => choose(name, joined(e.target.checked ? [...out, o.value] : out.filter((v) => v !== o.value)))}), ` ${o.value}: ${o.result}`)));
     }
-    const said = (o) => [VALUES[o.value] ?? (name === 'columns' ? o.value.replace(/^\w+=$/, 'yes and no').replace(/\w+=/g, '').replaceAll(',', ' + ') : o.value), o.result].filter(Boolean).join(': ');
+    const said = (o) => [VALUES[o.value] ?? (name === 'columns' ? o.value.replace(/^\w+=$/, 'Yes/no column (ignore)').replace(/\w+=/g, '').replaceAll(',', ' + ') : o.value), o.result].filter(Boolean).join(': ');
     const all = p.asked || !value || options.some((o) => o.value === value) ? options : [{value}, ...options];
     return el('select', {name, onchange: (e) => choose(name, name === 'columns' ? [...pairs(), e.target.value].join(',') : e.target.value)},
-      p.asked ? el('option', {value: '', disabled: true, selected: true}, 'Choose …') : null, ...all.map((o) => el('option', {value: o.value, selected: !p.asked && o.value === value}, said(o))));
+      p.asked ? el('option', {value: '', disabled: true, selected: true}, 'Select…') : null, ...all.map((o) => el('option', {value: o.value, selected: !p.asked && o.value === value}, said(o))));
   };
   const part = (p) => el(p.parameter === 'skip' ? 'div.field' : 'label.field', {}, el('span', {}, PARTS[p.parameter]), control(p),
-    el(p.asked ? 'small.bad' : 'small.note', {}, p.parameter === 'time_zone' && !chosen.time_zone ? 'that of this browser' : p.reason));
-  const columns = (r) => el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Columns of the file'}, el('table.columns', {}, el('tbody', {},
+    el(p.asked ? 'small.bad' : 'small.note', {}, p.parameter === 'time_zone' && !chosen.time_zone ? 'Your browser’s time zone' : p.reason));
+  const columns = (r) => el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Column mapping'}, el('table.columns', {}, el('tbody', {},
     el('tr', {}, ...r.columns.map((c, i) => el('th', {scope: 'col'}, c.heading || `Column ${i + 1}`))),
     el('tr', {}, ...r.columns.map((c) => el('td.note', {}, c.example ?? ''))),
-    el('tr', {}, ...r.columns.map((c, i) => el('td', {}, el('select', {name: `column${i}`, ariaLabel: `What ${c.heading || `column ${i + 1}`} is`, onchange: (e) => point(r, i, e.target.value)},
+    el('tr', {}, ...r.columns.map((c, i) => el('td', {}, el('select', {name: `column${i}`, ariaLabel: `Field for ${c.heading || `column ${i + 1}`}`, onchange: (e) => point(r, i, e.target.value)},
       ...Object.entries({...FIELDS, [c.field ?? '']: FIELDS[c.field ?? ''] ?? c.field}).map(([value, name]) => el('option', {value, selected: value === (c.field ?? '')}, name)))))))));
 
   return {
@@ -85,10 +85,10 @@ export function reading(/** @type {() => void} */ changed) {
       const parts = (r.parts ?? []).filter((p) => p.parameter !== 'columns' || p.options);
       const asked = (r.parts ?? []).some((p) => p.asked);
       const taken = (r.columns ?? []).flatMap((c, i) => (c.field ? [`${FIELDS[c.field] ?? c.field} from “${c.heading || `column ${i + 1}`}”`] : []));
-      summary.replaceChildren(el('b', {}, asked ? 'How shall it be read?' : kept ? 'Read as the last such file' : 'How it is read'), ` ${taken.join(', ')}`);
+      summary.replaceChildren(el('b', {}, asked ? 'File settings (input needed)' : kept ? 'File settings (saved from your last import)' : 'File settings'), ` ${taken.join(', ')}`);
       element.open ||= asked || open || kept;
       body.replaceChildren(...[r.columns && columns(r), el('div.parts', {}, ...parts.map(part)),
-        kept && el('button', {onclick() { localStorage.removeItem(form); [chosen, kept] = [{}, false]; changed(); }}, 'Forget what was chosen')].filter(Boolean));
+        kept && el('button', {onclick() { localStorage.removeItem(form); [chosen, kept] = [{}, false]; changed(); }}, 'Reset saved settings')].filter(Boolean));
       if (focus) body.querySelector(`[name=${focus}]`)?.focus();
     },
   };

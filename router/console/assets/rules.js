@@ -2,15 +2,15 @@
 import {count, when} from './ui.js';
 
 export const RULES = {
-  max_per_buyer: 'Units per buyer', max_per_reservation: 'Units per reservation', sale_starts_at: 'Opens', sale_ends_at: 'Ends', safety_stock: 'Kept back',
-  default_ttl_seconds: 'Seconds held', max_hold_seconds: 'Seconds held at most', backorder_limit: 'Pre-order limit', expected_at: 'More expected', low_at: 'Runs low at',
-  limit_group: 'Group that shares the units per buyer',
+  max_per_buyer: 'Max per buyer', max_per_reservation: 'Max per reservation', sale_starts_at: 'Sale starts at', sale_ends_at: 'Sale ends at', safety_stock: 'Safety stock',
+  default_ttl_seconds: 'Default TTL (seconds)', max_hold_seconds: 'Max lifetime (seconds)', backorder_limit: 'Pre-order limit', expected_at: 'Restock expected', low_at: 'Low-stock threshold',
+  limit_group: 'Limit group',
 };
 
 // rulesInWords says what a merge patch of a policy sets.
 export function rulesInWords(/** @type {Record<string, unknown>} */ patch = {}) {
   return Object.entries(patch).map(([key, value]) => {
-    if (key === 'metadata') return value?.name ? `Name: ${value.name}` : 'Other metadata';
+    if (key === 'metadata') return value?.name ? `Name: ${value.name}` : 'Metadata';
     const said = typeof value === 'number' ? count(value) : key.endsWith('_at') && value ? when(value) : typeof value === 'object' && value ? 'changed' : value ?? 'none';
     return `${RULES[key] ?? key.replaceAll('_', ' ')}: ${said}`;
   }).join(' · ');

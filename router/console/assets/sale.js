@@ -11,15 +11,15 @@ import {curve, hero, list} from './stock.js';
 
 const asked = [
   {color: 'held', name: 'reserved', of: (s) => s.reserved},
-  {color: 'none', name: 'found it sold out', of: (s) => s.sold_out},
-  {color: 'rule', name: 'refused', of: (s) => s.refused},
+  {color: 'none', name: 'out of stock', of: (s) => s.sold_out},
+  {color: 'rule', name: 'rejected', of: (s) => s.refused},
   {color: 'bad', name: 'failed', of: (s) => s.failed},
 ];
 const total = (s) => s.reserved + s.sold_out + s.refused + s.failed;
 
 const took = [
-  {color: 'ink', name: '99 of 100', of: (s) => s.p99_ms || null, line: 2},
-  {color: 'half', name: 'half of them', of: (s) => s.p50_ms || null, line: 2},
+  {color: 'ink', name: 'p99', of: (s) => s.p99_ms || null, line: 2},
+  {color: 'half', name: 'p50', of: (s) => s.p50_ms || null, line: 2},
 ];
 
 // figure is a chart below its name, the value of now, and a legend that follows the cursor and says its time.
@@ -43,18 +43,18 @@ export function sale() {
   const name = el('h1');
   const act = buttons();
   const top = hero(name, act.element);
-  const whole = el('a', {}, 'The whole sale');
+  const whole = el('a', {}, 'View sale report');
   const through = curve();
-  const requests = figure('Requests for all SKUs', asked, {show: count, value: (s) => rate(total(s)), unit: 'a second', format: count, summary: (s) => (s ? `${count(total(s))} a second` : 'none')});
-  const times = figure('Time to answer', took, {show: (ms) => (ms ? duration(ms) : '–'), value: (s) => (s.p99_ms ? duration(s.p99_ms) : '–'), unit: 'for 99 of 100', format: (ms) => (ms >= 1000 ? `${ms / 1000} s` : `${ms} ms`), incrs: [0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000], summary: (s) => (s?.p99_ms ? `99 of 100 within ${duration(s.p99_ms)}` : 'nothing was asked')});
+  const requests = figure('Reservation requests, all SKUs', asked, {show: count, value: (s) => rate(total(s)), unit: 'per second', format: count, summary: (s) => (s ? `${count(total(s))} per second` : 'No requests')});
+  const times = figure('Reservation latency', took, {show: (ms) => (ms ? duration(ms) : '–'), value: (s) => (s.p99_ms ? duration(s.p99_ms) : '–'), unit: 'p99', format: (ms) => (ms >= 1000 ? `${ms / 1000} s` : `${ms} ms`), incrs: [0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000], summary: (s) => (s?.p99_ms ? `p99 ${duration(s.p99_ms)}` : 'No requests')});
   const promise = audit();
   const who = nodes();
   const others = list();
-  const also = el('section', {}, el('h2', {}, 'Also on sale'), others.element);
+  const also = el('section', {}, el('h2', {}, 'Also selling now'), others.element);
   const calm = quiet();
   const day = el('span');
-  const together = el('p.together', {}, day, ' ', el('a', {href: '#/totals'}, 'All totals'), stopButton());
-  const stop = sales({}, 30_000, ({data}) => text(day, `Last 24 hours: ${data.length ? inShort(data) : 'nothing was asked for.'}`));
+  const together = el('p.together', {}, day, ' ', el('a', {href: '#/totals'}, 'View reports'), stopButton());
+  const stop = sales({}, 30_000, ({data}) => text(day, `Last 24 hours: ${data.length ? inShort(data) : 'no reservation requests.'}`));
   const selling = el('div', {hidden: true}, top.element,
     el('div.wide-and-side', {}, el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, whole)), el('div.side', {}, promise.element, who.element)),
     el('div.halves', {}, requests.element, times.element), also);
@@ -92,17 +92,17 @@ export function sale() {
 
 // quiet is what there is to see when nothing sells.
 function quiet() {
-  const [title, why] = [el('h1', {}, 'Loading …'), el('p')];
-  return {element: el('section.empty', {}, title, why, el('p', {}, el('a', {href: '#/skus'}, 'All SKUs'))), update(m) {
-    text(title, m.uncounted ? 'What sells can’t be counted' : 'Nothing sells at the moment');
-    text(why, m.uncounted ? `Just now ${m.uncounted}. The sale shows here again as soon as it can be read.` : 'As soon as a SKU is asked for, its sale shows here by itself.');
+  const [title, why] = [el('h1', {}, 'Loading…'), el('p')];
+  return {element: el('section.empty', {}, title, why, el('p', {}, el('a', {href: '#/skus'}, 'View all SKUs'))), update(m) {
+    text(title, m.uncounted ? 'Live data is unavailable' : 'No sales activity right now');
+    text(why, m.uncounted ? `Stock levels can’t be read because ${m.uncounted}. This page updates when the cluster recovers.` : 'This page shows the busiest SKU as soon as reservation requests arrive.');
   }};
 }
 
 // audit shows the two promises: nothing is sold twice, and nothing is left lying about.
 function audit() {
   const [over, stranded, how] = [el('b'), el('b'), el('p.note')];
-  const element = el('section.audit', {}, el('h2', {}, 'Audit'),
+  const element = el('section.audit', {}, el('h2', {}, 'Stock reconciliation'),
     el('dl', {}, el('div', {}, el('dt', {}, 'Oversold'), el('dd', {}, over)), el('div', {}, el('dt', {}, 'Stranded'), el('dd', {}, stranded))), how);
   return {element, update(m) {
     const sum = (key) => m.busy.reduce((n, s) => n + s[key], 0);
@@ -112,15 +112,15 @@ function audit() {
     }
     element.classList.toggle('fine', !sum('oversold') && !sum('stranded'));
     text(how, m.busy.length
-      ? `Every unit of ${m.busy.length === 1 ? 'the SKU' : `the ${m.busy.length} SKUs`} on sale is counted each second, in all shards.`
-      : m.uncounted ? `Nothing can be counted: ${m.uncounted}.` : 'Every unit that sells is counted each second. Just now nothing sells.');
+      ? `Checked every second across all shards, for the ${units(m.busy.length, 'SKU')} selling now.`
+      : m.uncounted ? `Unavailable because ${m.uncounted}.` : 'Runs every second while a SKU is selling. No SKU is selling right now.');
   }};
 }
 
 // nodes shows who does the work. In a demo they can be killed.
 function nodes() {
   const rows = el('ul.nodes');
-  const hint = el('p.note', {hidden: true}, 'Kill one while it sells, and watch the charts.');
+  const hint = el('p.note', {hidden: true}, 'Kill a node during the sale to see failover in the charts.');
   return {element: el('section', {}, el('h2', {}, 'Nodes'), rows, hint), update(m) {
     hint.hidden = !m.demo;
     keyed(rows, m.cluster.nodes, (n) => n.id, (node) => {
@@ -128,7 +128,7 @@ function nodes() {
       const button = el('button.as-admin', {hidden: true, onclick: () => attempt(button, () => request('POST', `v1/demo/${node.id}/${button.doing}`))});
       return {element: el('li', {}, name, role, button), update(n) {
         const leads = live.moment.cluster.shards.filter((s) => s.leader === n.id && !s.idle).length;
-        text(role, n.alive ? `leads ${units(leads, 'shard')}` : 'does not answer');
+        text(role, n.alive ? `leads ${units(leads, 'shard')}` : 'unreachable');
         role.classList.toggle('bad', !n.alive);
         button.hidden = !live.moment.demo || n.id === live.moment.node;
         button.doing = n.alive ? 'kill' : 'start';

@@ -16,15 +16,15 @@ export function sku(name) {
   const shards = buckets();
   const rules = policy(name);
   const made = components();
-  const missing = el('p.empty', {}, 'Loading …');
-  const figure = el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, el('a', {href: link(name)}, 'The whole sale'), ' · ', el('a', {href: onWall([name])}, 'For the wall')));
+  const missing = el('p.empty', {}, 'Loading…');
+  const figure = el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, el('a', {href: link(name)}, 'View sale report'), ' · ', el('a', {href: onWall([name])}, 'Open wallboard')));
   const open = el('div', {}, held(name).element, preorders(name));
   const there = el('div', {hidden: true}, top.element, el('div.wide-and-side', {}, made.element, figure, rules.element), shards.element, open);
   return {
     title: name, sku: name, element: el('div', {}, there, missing),
     update(m) {
       if (m.sku?.sku !== name) {
-        if (m.name === name) text(missing, m.uncounted ? `${name} can’t be counted: ${m.uncounted}.` : `There is no SKU ${name}.`);
+        if (m.name === name) text(missing, m.uncounted ? `Stock levels for ${name} are unavailable because ${m.uncounted}.` : `SKU ${name} was not found.`);
         return;
       }
       missing.hidden = !(there.hidden = false);
@@ -40,7 +40,7 @@ export function sku(name) {
 // components shows what a SKU consists of that has no stock of its own.
 function components() {
   const list = el('ul');
-  const element = el('section', {}, el('h2', {}, 'One unit consists of'), list);
+  const element = el('section', {}, el('h2', {}, 'Bundle components'), list);
   return {element, update(sku) {
     element.hidden = !sku.components;
     keyed(list, sku.components ?? [], (c) => c.sku, (c) => {
@@ -57,9 +57,9 @@ function buckets() {
   arcs.setAttribute('aria-hidden', 'true');
   arcs.setAttribute('class', 'arcs');
   const moves = el('ol.moves');
-  const element = el('details.shards', {}, el('summary', {}, 'Shards'),
-    el('p.note', {}, 'Each shard sells its part. Where units run short, the others hand some over.'),
-    el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Units by shard'}, el('div.field-of-shards', {}, arcs, columns)), moves);
+  const element = el('details.shards', {}, el('summary', {}, 'Stock by shard'),
+    el('p.note', {}, 'Each active shard sells from its own share of the stock. When a shard runs low, other shards transfer units to it.'),
+    el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Stock by shard'}, el('div.field-of-shards', {}, arcs, columns)), moves);
   let before = null;
   let highest = 0;
   const recent = [];
@@ -70,12 +70,12 @@ function buckets() {
     keyed(columns, sku.buckets, (b) => b.shard, (first) => {
       const pieces = parts.slice(0, 3).map((p) => el(`i.${p.color}`));
       const [left, kept, leader] = [el('b'), el('span.note'), el('span.note')];
-      return {element: el('div.bucket', {}, el('div.column', {}, ...pieces.toReversed()), el('div', {}, left, `in shard ${first.shard}`, kept, leader)), update(b) {
+      return {element: el('div.bucket', {}, el('div.column', {}, ...pieces.toReversed()), el('div', {}, left, `available in shard ${first.shard}`, kept, leader)), update(b) {
         const values = [b.committed, b.reserved, b.available];
         pieces.forEach((p, i) => { p.style.height = `${100 * values[i] / highest}%`; });
         text(left, count(b.available));
-        text(kept, `${count(b.reserved)} held, ${count(b.committed)} sold`);
-        text(leader, `led by ${live.moment.cluster.shards[b.shard]?.leader ?? 'nobody'}`);
+        text(kept, `${count(b.reserved)} reserved, ${count(b.committed)} committed`);
+        text(leader, `Leader: ${live.moment.cluster.shards[b.shard]?.leader ?? 'none'}`);
       }};
     });
     const now = new Map(flows.map((f) => [`${f.from} ${f.to}`, f]));
@@ -86,7 +86,7 @@ function buckets() {
       }
     }
     before = now;
-    keyed(moves, recent.splice(3) && recent, (r) => `${r.at} ${r.from} ${r.to}`, (r) => ({element: el('li', {}, el('span.note', {}, clock(r.at)), ` ${units(r.moved)} from shard ${r.from} to ${r.to}`)}));
+    keyed(moves, recent.splice(3) && recent, (r) => `${r.at} ${r.from} ${r.to}`, (r) => ({element: el('li', {}, el('span.note', {}, clock(r.at)), ` ${units(r.moved)} transferred from shard ${r.from} to shard ${r.to}`)}));
   }};
 }
 
@@ -109,23 +109,23 @@ function arc(svg, columns, {from, to}, moved) {
 function policy(name) {
   const list = el('dl.policy');
   let now;
-  const edit = el('button.as-admin', {onclick: () => ask(rules(name, now))}, 'Change the rules');
-  return {element: el('section', {}, el('h2', {}, 'Rules'), list, el('p.actions', {}, edit)), update(sku) {
+  const edit = el('button.as-admin', {onclick: () => ask(rules(name, now))}, 'Edit policy');
+  return {element: el('section', {}, el('h2', {}, 'Policy'), list, el('p.actions', {}, edit)), update(sku) {
     now = sku;
-    const limit = (n) => (n ? count(n) : 'no limit');
+    const limit = (n) => (n ? count(n) : 'No limit');
     const rows = [
-      ['Per reservation', limit(sku.max_per_reservation)], ['Per buyer', limit(sku.max_per_buyer) + (sku.limit_group ? ` of all in the group ${sku.limit_group}` : '')],
-      ['Held for', duration(1000 * sku.default_ttl_seconds)], ['Kept back', count(sku.safety_stock)],
-      ['Who pays after the hold', sku.late_confirm === 'retake' ? 'gets units, if some are left' : 'is refused'],
+      ['Max per reservation', limit(sku.max_per_reservation)], ['Max per buyer', limit(sku.max_per_buyer) + (sku.limit_group ? ` across limit group ${sku.limit_group}` : '')],
+      ['Default TTL', duration(1000 * sku.default_ttl_seconds)], ['Safety stock', count(sku.safety_stock)],
+      ['Late payment', sku.late_confirm === 'retake' ? 'Accepted while in stock' : 'Rejected'],
     ];
-    if (sku.backorder_limit) rows.push(['Pre-orders', `up to ${count(sku.backorder_limit)}`]);
-    if (sku.low_at) rows.push(['The shop is warned', `with ${count(sku.low_at)} left`]);
-    if (sku.max_hold_seconds) rows.push(['Held at most, with extensions', duration(1000 * sku.max_hold_seconds)]);
-    if (sku.backordered) rows.push(['Still to come for buyers', count(sku.backordered)]);
-    if (sku.expected_at) rows.push(['More expected', when(sku.expected_at)]);
-    for (const b of sku.borrowed ?? []) rows.push([`Goes back to ${b.from}`, `${count(b.quantity)}, at ${when(b.back_at)}`]);
-    if (sku.sale_starts_at) rows.push(['Opens', when(sku.sale_starts_at)]);
-    if (sku.sale_ends_at) rows.push(['Ends', when(sku.sale_ends_at)]);
+    if (sku.backorder_limit) rows.push(['Pre-order limit', count(sku.backorder_limit)]);
+    if (sku.low_at) rows.push(['Low-stock threshold', count(sku.low_at)]);
+    if (sku.max_hold_seconds) rows.push(['Max lifetime', duration(1000 * sku.max_hold_seconds)]);
+    if (sku.backordered) rows.push(['Backordered', count(sku.backordered)]);
+    if (sku.expected_at) rows.push(['Restock expected', when(sku.expected_at)]);
+    for (const b of sku.borrowed ?? []) rows.push([`Allocated from ${b.from}`, `${units(b.quantity)} until ${when(b.back_at)}`]);
+    if (sku.sale_starts_at) rows.push(['Sale starts at', when(sku.sale_starts_at)]);
+    if (sku.sale_ends_at) rows.push(['Sale ends at', when(sku.sale_ends_at)]);
     keyed(list, rows, ([key]) => key, ([key]) => {
       const value = el('dd');
       return {element: el('div', {}, el('dt', {}, key), value), update: ([, v]) => text(value, v)};
@@ -139,19 +139,19 @@ function rules(name, sku) {
   const named = typeof sku.metadata?.name === 'string' ? sku.metadata.name : '';
   const moment = (label, key) => field(label, {name: key, type: 'datetime-local', step: 1, value: sku[key] ? local(sku[key]) : ''});
   return {
-    title: `Rules of ${name}`, send: 'Save', text: 'An empty field is no limit and no time. Without “Seconds held” units are held for 600.',
-    fields: [el('div.pairs', {}, number('Units per reservation', 'max_per_reservation'), number('Units per buyer', 'max_per_buyer'),
-      number('Seconds held', 'default_ttl_seconds'), number('Units kept back', 'safety_stock'),
-      number('Pre-orders', 'backorder_limit', 'Units that may be sold before they are there.'), moment('More expected', 'expected_at'), moment('Opens', 'sale_starts_at'), moment('Ends', 'sale_ends_at'),
-      number('Runs low at', 'low_at', 'With so few left the shop is warned.'), number('Seconds held at most', 'max_hold_seconds'),
-      field('Name of the product', {name: 'name', maxLength: 200, value: named}),
-      field('Group that shares the units per buyer', {name: 'limit_group', maxLength: 48, value: sku.limit_group ?? ''}))],
+    title: `Edit policy for ${name}`, send: 'Save', text: 'Leave a field empty to remove its limit or date.',
+    fields: [el('div.pairs', {}, number('Max per reservation', 'max_per_reservation'), number('Max per buyer', 'max_per_buyer'),
+      number('Default TTL (seconds)', 'default_ttl_seconds', 'Time until a reservation expires. Default: 600.'), number('Safety stock', 'safety_stock', 'Units on hand that are not offered for sale.'),
+      number('Pre-order limit', 'backorder_limit', 'Units that can be sold before they are in stock.'), moment('Restock expected', 'expected_at'), moment('Sale starts at', 'sale_starts_at'), moment('Sale ends at', 'sale_ends_at'),
+      number('Low-stock threshold', 'low_at', 'Emits a low-stock event at this level.'), number('Max lifetime (seconds)', 'max_hold_seconds', 'Longest a reservation can last, with extensions.'),
+      field('Product name', {name: 'name', maxLength: 200, value: named}),
+      field('Limit group', {name: 'limit_group', maxLength: 48, value: sku.limit_group ?? ''}, 'SKUs in a group share one per-buyer limit.'))],
     done: async ({name: product, ...values}) => {
       const body = product === named ? {} : {metadata: {name: product.trim() || null}};
       const read = (key, value) => (key === 'limit_group' ? value : key.endsWith('_at') && key !== 'low_at' ? new Date(value).toISOString() : Number(value));
       for (const [key, value] of Object.entries(values)) body[key] = value.trim() === '' ? null : read(key, value.trim());
       await json('PATCH', skuPath(name), {headers: {'If-Match': `"${sku.version}"`}, body}).catch((e) => { throw new Error(inRuleWords(e.message)); });
-      say('The rules are changed, in all shards.');
+      say('Policy saved.');
     },
   };
 }
@@ -160,13 +160,13 @@ function rules(name, sku) {
 function held(name) {
   const rows = el('tbody');
   const found = el('p.note', {role: 'status'});
-  const table = el('table', {hidden: true}, el('caption.hidden-text', {}, `Open reservations of ${name}`),
-    el('thead', {}, el('tr', {}, ...['Since', 'Expires in', 'Buyer', 'Units', 'Reference'].map((t) => el('th', {scope: 'col'}, t)), el('td'))), rows);
+  const table = el('table', {hidden: true}, el('caption.hidden-text', {}, `Open reservations for ${name}`),
+    el('thead', {}, el('tr', {}, ...['Created', 'Expires in', 'Buyer', 'Units', 'Reference'].map((t) => el('th', {scope: 'col'}, t)), el('td'))), rows);
   const more = el('button', {hidden: true, type: 'button', onclick: () => attempt(more, () => find(more.cursor))}, 'Show more');
-  const search = el('button.main', {}, 'Find');
+  const search = el('button.main', {}, 'Search');
   const form = el('form.search', {onsubmit(event) { event.preventDefault(); attempt(search, () => find()); }},
-    field('Buyer', {name: 'buyer', maxLength: 128}), search,
-    el('details', {}, el('summary', {}, 'More'), field('Idempotency-Key', {name: 'key', maxLength: 128}, 'With its buyer, if it has one.'), field('Older than, in seconds', {name: 'older_than', type: 'number', min: 0})));
+    field('Buyer ID', {name: 'buyer', maxLength: 128}), search,
+    el('details', {}, el('summary', {}, 'More filters'), field('Idempotency key', {name: 'key', maxLength: 128}, 'If the reservation has a buyer ID, enter that too.'), field('Older than (seconds)', {name: 'older_than', type: 'number', min: 0})));
   const find = async (cursor = '') => {
     const query = new URLSearchParams({limit: 25});
     for (const [key, value] of new FormData(form)) if (value) query.set(key, value);
@@ -176,13 +176,13 @@ function held(name) {
     more.cursor = page.next_cursor;
     more.hidden = !page.next_cursor;
     table.hidden = !rows.children.length;
-    text(found, rows.children.length ? `${units(rows.children.length, 'open reservation')}, the oldest first.` : 'No open reservation is like that.');
+    text(found, rows.children.length ? `${units(rows.children.length, 'open reservation')}, oldest first.` : 'No open reservations found.');
   };
   return {element: el('section', {}, el('h2', {}, 'Open reservations'), form, found, el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Open reservations'}, table), more)};
 }
 
 function row(name, r) {
-  const free = el('button.as-admin', {onclick: () => release(r, name, () => free.replaceWith('freed'))}, 'Free');
+  const free = el('button.as-admin', {onclick: () => release(r, name, () => free.replaceWith('Released'))}, 'Release');
   const left = Date.parse(r.expires_at) - Date.now();
   const here = r.lines.filter((l) => l.sku === name).reduce((n, l) => n + l.quantity, 0);
   return el('tr', {}, el('td', {}, stamp(r.created_at)), el('td', {}, left > 1000 ? duration(1000 * Math.round(left / 1000)) : 'now'),

@@ -12,10 +12,10 @@ const PACE = 300_000; // milliseconds over which the pace is measured
 const LEAST = 20; // units: with fewer it says too little
 const BUSY = 'busy'; // no filter of the API, but its list of what sells now
 const FILTERS = {
-  '': 'All SKUs', [BUSY]: 'Selling now', 'not_paused,not_opens,not_sold_out': 'Not paused, open, in stock', paused: 'Paused', sold_out: 'Sold out', opens: 'Opens later', not_opens: 'Already open',
-  ends: 'With an end', not_ends: 'Without an end', limited: 'With a limit', not_limited: 'Without a limit',
+  '': 'All SKUs', [BUSY]: 'Selling now', 'not_paused,not_opens,not_sold_out': 'Started, in stock, not paused', paused: 'Paused', sold_out: 'Sold out', opens: 'Scheduled', not_opens: 'Already started',
+  ends: 'Has end time', not_ends: 'No end time', limited: 'Has purchase limit', not_limited: 'No purchase limit',
 };
-const COLUMNS = ['SKU', 'For sale', 'State', 'Opens', 'Ends', 'Limit', 'Taken a minute', 'Gone at'];
+const COLUMNS = ['SKU', 'Available', 'Status', 'Starts', 'Ends', 'Limit', 'Units/min', 'Est. sell-out'];
 
 export function skus() {
   const known = new Map(); // by name: {seen: [[when, units for sale]], pace, gone}
@@ -24,11 +24,11 @@ export function skus() {
   let whole = null; // the list of which all pages are chosen
   let [most, latest, read, typing] = [PAGE, 0, 0, 0];
 
-  const anew = () => { most = PAGE; whole = null; latest++; text(found, 'Searching …'); choice(); clearTimeout(typing); typing = setTimeout(refresh, 150); };
-  const search = el('input', {type: 'search', name: 'search', placeholder: 'Any part of a SKU or name', ariaLabel: 'Search SKUs', maxLength: 128, oninput() { if (filter.value === BUSY) filter.value = ''; anew(); }});
-  const filter = el('select', {name: 'filter', ariaLabel: 'Which SKUs', onchange() { if (filter.value === BUSY) search.value = ''; anew(); }}, ...Object.entries(FILTERS).map(([value, name]) => el('option', {value}, name)));
+  const anew = () => { most = PAGE; whole = null; latest++; text(found, 'Searching…'); choice(); clearTimeout(typing); typing = setTimeout(refresh, 150); };
+  const search = el('input', {type: 'search', name: 'search', placeholder: 'Search by SKU or product name', ariaLabel: 'Search SKUs', maxLength: 128, oninput() { if (filter.value === BUSY) filter.value = ''; anew(); }});
+  const filter = el('select', {name: 'filter', ariaLabel: 'Filter SKUs', onchange() { if (filter.value === BUSY) search.value = ''; anew(); }}, ...Object.entries(FILTERS).map(([value, name]) => el('option', {value}, name)));
   const selection = () => Object.fromEntries(Object.entries(filter.value === BUSY ? {top: 'rate'} : {search: search.value.trim(), filter: filter.value}).filter(([, v]) => v));
-  const found = el('p.note', {role: 'status'}, 'Loading …');
+  const found = el('p.note', {role: 'status'}, 'Loading…');
   const rows = el('tbody');
   const pick = (some, on) => {
     if (some === list.rows && !on) whole = null;
@@ -39,14 +39,14 @@ export function skus() {
     }
     choice();
   };
-  const every = el('input', {type: 'checkbox', ariaLabel: 'Choose all that are shown', onchange: () => pick(list.rows, every.checked)});
+  const every = el('input', {type: 'checkbox', ariaLabel: 'Select all SKUs shown', onchange: () => pick(list.rows, every.checked)});
   const table = el('table.names.plans', {hidden: true}, el('thead', {}, el('tr', {}, el('td', {}, every), ...COLUMNS.map((t) => el('th', {scope: 'col'}, t)))), rows);
   const more = el('button', {hidden: true, onclick() { most += PAGE; refresh(); }}, 'Show more');
   const act = buttons(['Restock', 'Limit', 'Opens', 'Ends', 'Shipped']);
   const many = el('b');
   const all = el('button', {onclick() { chosen.clear(); whole = {asked: list.asked, total: list.total, except: new Set()}; choice(); }});
-  const wall = el('button', {onclick() { location.hash = onWall([...chosen.keys()]); }}, 'To the wall');
-  const bar = el('div.chosen', {hidden: true}, many, all, act.element, wall, el('button', {onclick() { whole = null; chosen.clear(); choice(); }}, 'Choose none'));
+  const wall = el('button', {onclick() { location.hash = onWall([...chosen.keys()]); }}, 'Open wallboard');
+  const bar = el('div.chosen', {hidden: true}, many, all, act.element, wall, el('button', {onclick() { whole = null; chosen.clear(); choice(); }}, 'Clear selection'));
 
   const isChosen = (s) => (whole ? !whole.except.has(s.sku) : chosen.has(s.sku));
   // choice shows what is chosen. The buttons act on just so many: if the selection has others by then, nothing is done.
@@ -57,17 +57,17 @@ export function skus() {
     every.checked = list.rows.length > 0 && list.rows.every(isChosen);
     all.hidden = Boolean(whole) || !every.checked || !list.more || !list.total || JSON.stringify(selection()) !== JSON.stringify(list.asked);
     wall.hidden = Boolean(whole);
-    text(all, `Choose all ${count(list.total ?? 0)}`);
-    text(many, `${units(n, 'SKU')} chosen`);
+    text(all, `Select all ${count(list.total ?? 0)}`);
+    text(many, `${count(n)} selected`);
     const select = whole ? {...whole.asked, all: !Object.keys(whole.asked).length, without: [...whole.except], expect: n} : {skus: [...chosen.keys()]};
     act.update(n === 1 && !whole ? single([...chosen.values()][0]) : {name: units(n, 'SKU'), select});
   };
   const show = () => {
     choice();
     [table.hidden, more.hidden] = [!list.rows.length, !list.more];
-    const none = list.asked.top ? 'Nothing sells at the moment.' : Object.keys(list.asked).length ? 'No SKU is like that.' : 'There are no SKUs yet. Make one, or drop a file here.';
-    const of = list.more ? `The first ${count(list.rows.length)}${list.total === null ? ', counting the others …' : ` of ${units(list.total, 'SKU')}.`}` : `${units(list.rows.length, 'SKU')}.`;
-    text(found, list.rows.length ? of + (list.asked.top ? ' What runs out next is on top.' : '') : none);
+    const none = list.asked.top ? 'No SKUs are selling right now.' : Object.keys(list.asked).length ? 'No SKUs found.' : 'No SKUs yet. Create a SKU or import a file.';
+    const of = list.more ? `Showing ${count(list.rows.length)}${list.total === null ? ' SKUs. Counting the rest…' : ` of ${units(list.total, 'SKU')}.`}` : `${units(list.rows.length, 'SKU')}.`;
+    text(found, list.rows.length ? of + (list.asked.top ? ' Sorted by estimated sell-out time.' : '') : none);
   };
   const refresh = async () => {
     const [turn, asked] = [++latest, selection()];
@@ -91,7 +91,7 @@ export function skus() {
   addEventListener('changed', changed);
 
   const file = el('input', {type: 'file', accept: '.csv,.tsv,.txt,.xlsx,.json,.ndjson,.jsonl', hidden: true, onchange: () => { if (file.files[0]) take(file.files[0]); file.value = ''; }});
-  const choose = el('button.as-admin', {onclick: () => file.click()}, 'Import a file');
+  const choose = el('button.as-admin', {onclick: () => file.click()}, 'Import');
   const imported = importer(changed);
   const take = (given) => attempt(choose, () => imported.plan(given));
   const save = el('button', {onclick: () => attempt(save, async () => {
@@ -101,9 +101,9 @@ export function skus() {
     ondragover(event) { event.preventDefault(); element.classList.add('over'); },
     ondragleave(event) { if (event.target === element) element.classList.remove('over'); },
     ondrop(event) { event.preventDefault(); element.classList.remove('over'); if (event.dataTransfer.files[0]) take(event.dataTransfer.files[0]); },
-  }, el('div.headline', {}, el('h1', {}, 'SKUs'), el('button.as-admin', {onclick: create}, 'New SKU'), choose, el('a', {href: 'console/template.xlsx', download: 'skus.xlsx'}, 'Template'), save, stopButton(), file),
+  }, el('div.headline', {}, el('h1', {}, 'SKUs'), el('button.as-admin', {onclick: create}, 'Create SKU'), choose, el('a', {href: 'console/template.xlsx', download: 'skus.xlsx'}, 'Download template'), save, stopButton(), file),
   imported.element, el('div.finder', {}, search, filter, found), el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'All SKUs'}, table), more, bar,
-  el('p.note.aside', {}, 'Drop the stock export of a shop, a spreadsheet or JSON anywhere on this page: first you see what it would do.'));
+  el('p.note.aside', {}, 'To import SKUs, drop a CSV, Excel or JSON file on this page. You see a preview before anything changes.'));
   refresh();
   return {
     title: 'SKUs', sku: live.sku, element, close() { latest++; clearTimeout(typing); removeEventListener('changed', changed); },
@@ -113,9 +113,9 @@ export function skus() {
 
 // create asks for a new SKU.
 const create = () => ask({
-  title: 'New SKU', send: 'Create it', fields: [
-    field('SKU', {name: 'sku', required: true, maxLength: 128}), field('Name of the product', {name: 'name', maxLength: 200}), field('Units', {name: 'on_hand', type: 'number', min: 0, max: 1e9, required: true}),
-    field('Units per buyer', {name: 'most', type: 'number', min: 1}), field('Opens', {name: 'opens', type: 'datetime-local'}, 'Without a time it is on sale at once.'),
+  title: 'Create SKU', send: 'Create', fields: [
+    field('SKU', {name: 'sku', required: true, maxLength: 128}), field('Product name', {name: 'name', maxLength: 200}), field('Units on hand', {name: 'on_hand', type: 'number', min: 0, max: 1e9, required: true}),
+    field('Max per buyer', {name: 'most', type: 'number', min: 1}), field('Sale starts at', {name: 'opens', type: 'datetime-local'}, 'Leave empty to put the SKU on sale immediately.'),
   ],
   async done({sku, name, on_hand, most, opens}) {
     const body = {on_hand: Number(on_hand), ...(name && {metadata: {name}}), ...(most && {max_per_buyer: Number(most)}), ...(opens && {sale_starts_at: new Date(opens).toISOString()})};
@@ -147,7 +147,7 @@ function measure(known, s) {
   const [went, span] = [steps.reduce((n, [a, b]) => n + a.left - b.left, 0), steps.reduce((n, [a, b]) => n + b.at - a.at, 0)];
   k.pace = span > 1000 && went > 0 ? 60_000 * went / span : null;
   const told = live.moment?.busy.find((b) => b.sku === s.sku)?.gone_at;
-  k.gone = state(s) !== 'on sale' ? null : told ? Date.parse(told) : went >= LEAST && k.pace ? now + 60_000 * s.available / k.pace : null;
+  k.gone = state(s) !== 'On sale' ? null : told ? Date.parse(told) : went >= LEAST && k.pace ? now + 60_000 * s.available / k.pace : null;
   known.set(s.sku, k);
 }
 
@@ -160,14 +160,14 @@ function byEnd(rows, known, shown) {
 // state is how the sale of a SKU stands, in the order in which buyers are refused.
 function state(s) {
   const over = (at) => Date.parse(at) <= Date.now();
-  if (s.paused || live.moment?.cluster.sales_stopped) return s.paused ? 'paused' : 'stopped';
-  return s.sale_starts_at && !over(s.sale_starts_at) ? 'not open' : over(s.sale_ends_at) ? 'ended' : s.available ? 'on sale' : 'sold out';
+  if (s.paused || live.moment?.cluster.sales_stopped) return s.paused ? 'Paused' : 'Sales stopped';
+  return s.sale_starts_at && !over(s.sale_starts_at) ? 'Scheduled' : over(s.sale_ends_at) ? 'Ended' : s.available ? 'On sale' : 'Sold out';
 }
 
 // row is a line of the table.
 function row(sku, known, isChosen, pick) {
   let now;
-  const box = el('input', {type: 'checkbox', ariaLabel: `Choose ${sku}`, onchange: () => pick([now], box.checked)});
+  const box = el('input', {type: 'checkbox', ariaLabel: `Select ${sku}`, onchange: () => pick([now], box.checked)});
   const [name, sale, of] = [el('small.note'), el('b'), el('span')];
   const [how, opens, ends, limit, pace, gone] = COLUMNS.slice(2).map(() => el('td'));
   return {element: el('tr', {}, el('td', {}, box), el('td', {}, el('a', {href: skuLink(sku)}, sku), name), el('td', {}, sale, of), how, opens, ends, limit, pace, gone), update(s) {
@@ -177,13 +177,13 @@ function row(sku, known, isChosen, pick) {
     now = s;
     text(name, s.name ?? '');
     text(sale, count(s.available ?? 0));
-    text(of, ` of ${count(s.on_hand)}`);
+    text(of, ` (${count(s.on_hand)} on hand)`);
     text(how, state(s));
     for (const [cell, at] of [[opens, s.sale_starts_at], [ends, s.sale_ends_at]]) {
       text(cell, at ? soon(at) : '–');
       cell.title = at ? when(at) : '';
     }
-    text(limit, [s.max_per_buyer && `${count(s.max_per_buyer)} a buyer`, s.max_per_reservation && `${count(s.max_per_reservation)} an order`].filter(Boolean).join(', ') || '–');
+    text(limit, [s.max_per_buyer && `${count(s.max_per_buyer)} per buyer`, s.max_per_reservation && `${count(s.max_per_reservation)} per reservation`].filter(Boolean).join(', ') || '–');
     text(pace, k.pace ? rate(k.pace) : '–');
     text(gone, k.gone && k.gone < Date.now() + 86_400_000 ? soon(k.gone) : '–');
   }};

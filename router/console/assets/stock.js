@@ -5,10 +5,10 @@ import {chart} from './charts.js';
 
 // parts are a SKU's units by what became of them. Their order and colors are the same everywhere.
 export const parts = [
-  {color: 'sold', name: 'sold', of: (s) => s.committed},
-  {color: 'held', name: 'held', of: (s) => s.reserved},
-  {color: 'left', name: 'for sale', of: (s) => s.available + s.in_transit},
-  {color: 'kept', name: 'kept back', of: (s) => s.safety_stock},
+  {color: 'sold', name: 'committed', of: (s) => s.committed},
+  {color: 'held', name: 'reserved', of: (s) => s.reserved},
+  {color: 'left', name: 'available', of: (s) => s.available + s.in_transit},
+  {color: 'kept', name: 'safety stock', of: (s) => s.safety_stock},
 ];
 
 // bar shows the parts of a stock as lengths.
@@ -21,7 +21,7 @@ export function bar(kind = 'bar') {
 }
 
 // stateOf says how the sale stands. When it will be gone is a time of day, unless that is within minutes.
-const stateOf = (m) => (Date.parse(m.gone_at) - Date.parse(m.at) > 120_000 ? `Gone at about ${soon(m.gone_at)}` : m.state);
+const stateOf = (m) => (Date.parse(m.gone_at) - Date.parse(m.at) > 120_000 ? `Sells out around ${soon(m.gone_at)}` : m.state);
 
 // hero is the head of a page about one SKU, with what can be done beside the number.
 export function hero(title, actions = null) {
@@ -38,12 +38,12 @@ export function hero(title, actions = null) {
     text(product, typeof sku.metadata?.name === 'string' ? sku.metadata.name : '');
     text(number, count(sku.available));
     number.style.setProperty('--length', number.textContent.length); // it must fit
-    text(unit, sku.components ? 'for sale' : sku.backorder_limit ? `for sale, also ahead; ${count(sku.on_hand)} in the house` : `for sale, of ${count(sku.on_hand)}`);
-    text(how, age() ? `Counted ${duration(age())} ago: ${live.moment.uncounted}` : stateOf(live.moment));
+    text(unit, sku.components ? 'available' : sku.backorder_limit ? `available including pre-orders, ${count(sku.on_hand)} on hand` : `available of ${count(sku.on_hand)} on hand`);
+    text(how, age() ? `Updated ${duration(age())} ago: ${live.moment.uncounted}` : stateOf(live.moment));
     all.element.hidden = legend.hidden = Boolean(sku.components);
     all.update(sku);
     parts.forEach((p, i) => {
-      text(values[i], count(p.name === 'for sale' ? sku.available : p.of(sku)));
+      text(values[i], count(p.name === 'available' ? sku.available : p.of(sku)));
       items[i].hidden = p.color === 'kept' && !sku.safety_stock;
     });
   }};
@@ -55,7 +55,7 @@ export function curve(height = 310) {
     height, label: 'Sell-through', format: brief, top: () => live.moment?.sku?.on_hand || null,
     layers: parts.map((p) => ({color: p.color, of: (s) => (s.stock ? p.of(s.stock) : null)})),
   });
-  return {...c, update(sku) { c.update(`${count(sku.committed)} sold, ${count(sku.reserved)} held, ${count(sku.available)} for sale of ${count(sku.on_hand)}`); }};
+  return {...c, update(sku) { c.update(`${count(sku.committed)} committed, ${count(sku.reserved)} reserved, ${count(sku.available)} available, ${count(sku.on_hand)} on hand`); }};
 }
 
 // list shows SKUs that sell, one a line.
@@ -67,8 +67,8 @@ export function list() {
       const [left, speed] = [el('span.count'), el('span.rate')];
       return {element: el('li', {}, el('a', {href: skuLink(s.sku)}, s.sku), b.element, left, speed), update(now) {
         b.update(now);
-        text(left, `${count(now.available)} for sale`);
-        text(speed, now.gone_at ? `gone at ${soon(now.gone_at)}` : `${rate(now.rate)} wanted a second`);
+        text(left, `${count(now.available)} available`);
+        text(speed, now.gone_at ? `sells out around ${soon(now.gone_at)}` : `${rate(now.rate)} units/s requested`);
       }};
     });
   }};

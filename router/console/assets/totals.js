@@ -1,13 +1,14 @@
 // The evening as a whole: each SKU that somebody has asked for, with what was sold and who got nothing. Live, and the morning after.
-import {count, csv, el, field, json, keyed, local, sheetTime, soon, text, when} from './ui.js';
+import {count, csv, el, field, json, keyed, local, sheetTime, soon, text, units, when} from './ui.js';
 import {link} from './after.js';
 import {live} from './live.js';
 
 const SHOWN = 100; // rows, until more are asked for
+// name is the label on the page. heading is the column heading in the CSV file, which must not change.
 const COLUMNS = [
-  {name: 'SKU', of: (s) => s.sku}, {name: 'Sold', of: (s) => s.sold, sum: true}, {name: 'Gone at', of: (s) => s.sold_out_at ?? '', time: true},
-  {name: 'Refused: it was gone', of: (s) => s.refused_gone, sum: true}, {name: 'Refused otherwise', of: (s) => s.refused_other, sum: true},
-  {name: 'Not paid', of: (s) => s.freed, sum: true}, {name: 'Left now', of: (s) => s.available ?? 0, sum: true},
+  {name: 'SKU', of: (s) => s.sku}, {name: 'Units sold', heading: 'Sold', of: (s) => s.sold, sum: true}, {name: 'Sold out at', heading: 'Gone at', of: (s) => s.sold_out_at ?? '', time: true},
+  {name: 'Rejected: out of stock', heading: 'Refused: it was gone', of: (s) => s.refused_gone, sum: true}, {name: 'Rejected: other', heading: 'Refused otherwise', of: (s) => s.refused_other, sum: true},
+  {name: 'Canceled or expired', heading: 'Not paid', of: (s) => s.freed, sum: true}, {name: 'Available now', heading: 'Left now', of: (s) => s.available ?? 0, sum: true},
 ];
 const sum = (all, of) => all.reduce((n, s) => n + of(s), 0);
 
@@ -32,12 +33,12 @@ export function sales(/** @type {Record<string, string>} */ span, /** @type {num
 }
 
 // inShort is the sentence of all SKUs together.
-export const inShort = (/** @type {object[]} */ all) => `${count(sum(all, (s) => s.sold))} sold, ${count(all.filter((s) => s.sold_out_at).length)} of ${count(all.length)} SKUs sold out, ${count(sum(all, (s) => s.refused_gone))} requests came too late.`;
+export const inShort = (/** @type {object[]} */ all) => `${units(sum(all, (s) => s.sold))} sold, ${count(all.filter((s) => s.sold_out_at).length)} of ${units(all.length, 'SKU')} sold out, ${units(sum(all, (s) => s.refused_gone), 'request')} rejected as out of stock.`;
 
 export function totals(/** @type {string} */ query = '') {
   const span = Object.fromEntries(new URLSearchParams(query));
   let [all, by, most] = [[], COLUMNS[3], SHOWN];
-  const [lead, period] = [el('p.lead', {role: 'status'}, 'Loading …'), el('p.note')];
+  const [lead, period] = [el('p.lead', {role: 'status'}, 'Loading…'), el('p.note')];
   const [rows, foot] = [el('tbody'), el('tr')];
   const heads = COLUMNS.map((c) => el('th', {scope: 'col'}, el('button', {onclick() { by = c; show(true); }}, c.name)));
   const more = el('button.no-print', {hidden: true, onclick() { most += SHOWN; show(true); }}, 'Show more');
@@ -53,25 +54,25 @@ export function totals(/** @type {string} */ query = '') {
         for (const [i, c] of COLUMNS.slice(1).entries()) text(cells[i], c.time ? (c.of(s) ? soon(c.of(s)) : '–') : count(c.of(s)));
       }};
     });
-    foot.replaceChildren(...COLUMNS.map((c, i) => el('td', {}, i ? (c.sum ? count(sum(all, c.of)) : '') : 'All')));
+    foot.replaceChildren(...COLUMNS.map((c, i) => el('td', {}, i ? (c.sum ? count(sum(all, c.of)) : '') : 'Total')));
     for (const [i, th] of heads.entries()) th.ariaSort = COLUMNS[i] === by ? (by.sum ? 'descending' : 'ascending') : null;
     [table.hidden, more.hidden] = [!all.length, all.length <= most];
   };
   const times = el('form.search.no-print', {onsubmit(event) {
     event.preventDefault();
     location.hash = `#/totals?${new URLSearchParams([...new FormData(times)].filter(([, v]) => v).map(([k, v]) => [k, new Date(v).toISOString()]))}`;
-  }}, ...[['From', 'since'], ['To', 'until']].map(([label, name]) => field(label, {name, type: 'datetime-local', value: span[name] ? local(span[name]).slice(0, 16) : ''})), el('button', {}, 'Show'));
-  const save = () => csv('sales.csv', ['SKU', 'Name', ...COLUMNS.slice(1).map((c) => c.name)], all.map((s) => [s.sku, s.name ?? '', ...COLUMNS.slice(1).map((c) => (c.time ? sheetTime(c.of(s)) : c.of(s)))]));
+  }}, ...[['From', 'since'], ['To', 'until']].map(([label, name]) => field(label, {name, type: 'datetime-local', value: span[name] ? local(span[name]).slice(0, 16) : ''})), el('button', {}, 'Apply'));
+  const save = () => csv('sales.csv', ['SKU', 'Name', ...COLUMNS.slice(1).map((c) => c.heading)], all.map((s) => [s.sku, s.name ?? '', ...COLUMNS.slice(1).map((c) => (c.time ? sheetTime(c.of(s)) : c.of(s)))]));
   const close = sales(span, 5000, (page) => {
     all = page.data;
-    text(lead, all.length ? inShort(all) : 'Nothing was asked for.');
-    text(period, `${span.since || span.until ? `${when(page.since)} to ${when(page.until)}` : 'The last 24 hours'}${page.silent.length ? `. ${page.silent.join(', ')} did not answer: something may be missing` : ''}`);
+    text(lead, all.length ? inShort(all) : 'No reservation requests in this period.');
+    text(period, `${span.since || span.until ? `${when(page.since)} to ${when(page.until)}` : 'Last 24 hours'}${page.silent.length ? `. ${page.silent.join(', ')} did not respond, so the data may be incomplete.` : ''}`);
     show(!rows.matches(':hover, :focus-within'));
   }, (error) => text(period, error.message));
   return {
-    title: 'Totals', sku: live.sku, close, update() {},
-    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Totals'), el('button', {onclick: () => print()}, 'Print'), el('button', {onclick: save}, 'CSV')), period, lead, times,
+    title: 'Reports', sku: live.sku, close, update() {},
+    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Reports'), el('button', {onclick: () => print()}, 'Print'), el('button', {onclick: save}, 'Export')), period, lead, times,
       el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Sales by SKU'}, table), more,
-      el('p.note.aside', {}, 'What to buy again is on top: what most people asked for when it was gone. Refusals count requests, also those for more than was left; all else counts units. Bundles count under their parts. SKUs that nobody asked for are not here.')),
+      el('p.note.aside', {}, 'By default, the SKUs with the most out-of-stock rejections come first. A request for more units than were available also counts as out of stock. The “Rejected” columns count requests, and the other columns count units. Bundles are counted under their components. SKUs without requests are not listed.')),
   };
 }

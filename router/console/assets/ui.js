@@ -105,7 +105,7 @@ export function download(name, content) {
 // trouble is what is wrong, since when, and what ends it.
 export function trouble(p) {
   const command = p.command && !p.demo ? [p.nodes ? ` On ${p.nodes.join(' and ')}: ` : ' ', el('code', {}, p.command)] : [];
-  const more = p.runbook && !p.plain ? [' ', el('a', {href: `#/docs/runbooks/${p.runbook}`}, 'What to do')] : [];
+  const more = p.runbook && !p.plain ? [' ', el('a', {href: `#/docs/runbooks/${p.runbook}`}, 'Open runbook')] : [];
   return [el('b', {}, p.what), p.since ? ` Since ${stamp(p.since)}.` : '', ` ${p.do}`, ...command, ...more];
 }
 
@@ -135,9 +135,9 @@ export async function request(method, path, {body, headers = {}, signal} = {}) {
     const no = await refusal(answer);
     if (no.code === 'outcome-unknown') {
       if (all['Idempotency-Key'] && tries < TRIES) continue; // with the same key it is done once
-      no.message = 'No answer came in time, so it may have been done or not. Look before you do it again.';
+      no.message = 'The request timed out, so the change may or may not have been applied. Check the result before you try again.';
     }
-    const other = answer.status === 401 ? (token ? 'The token was not accepted: it may have been revoked.' : '') : no.code === 'forbidden' && method !== 'GET' ? no.message : null;
+    const other = answer.status === 401 ? (token ? 'The token was not accepted. It may be mistyped, expired or revoked.' : '') : no.code === 'forbidden' && method !== 'GET' ? no.message : null;
     if (other === null || !await askToken(other)) throw no;
   }
 }
@@ -149,7 +149,7 @@ async function refusal(answer) {
   const text = await answer.text();
   let problem = {};
   try { problem = JSON.parse(text); } catch { /* a demo's or a proxy's plain text */ }
-  return Object.assign(new Refusal(sentence(problem) ?? (text.trim() || `The answer was ${answer.status}.`)), {code: problem.code, problem});
+  return Object.assign(new Refusal(sentence(problem) ?? (text.trim() || `The request failed with HTTP status ${answer.status}.`)), {code: problem.code, problem});
 }
 
 // sentence is what a problem says: what is wrong with each field, or else its detail.

@@ -10,7 +10,7 @@ const OLD = 3 * EVERY;
 export function wall(names) {
   const skus = names.split('/').filter(Boolean).map((n) => { try { return decodeURIComponent(n); } catch { return n; } }).slice(0, 1000);
   const tiles = el('div.tiles');
-  const status = el('span.note', {}, 'Loading …');
+  const status = el('span.note', {}, 'Loading…');
   const full = el('button', {onclick: () => document.documentElement.requestFullscreen()}, 'Full screen');
   const began = Date.now();
   let [known, read, timer] = [new Map(), 0, 0];
@@ -24,7 +24,7 @@ export function wall(names) {
     const old = Date.now() - read > OLD;
     tiles.classList.toggle('dim', old);
     status.className = old ? 'bad' : 'note';
-    text(status, `${old ? 'No news since' : 'Counted at'} ${clock(read)}${pages > 1 ? ` · page ${page + 1} of ${pages}` : ''}`);
+    text(status, `${old ? 'Out of date. Last updated' : 'Updated'} ${clock(read)}${pages > 1 ? ` · page ${page + 1} of ${pages}` : ''}`);
     tiles.style.setProperty('--length', Math.max(3, ...some.map((s) => count(s.available ?? 0).length))); // all numbers are of one size
     tiles.style.setProperty('--columns', Math.min(columns, skus.length));
     tiles.style.setProperty('--rows', Math.ceil(Math.min(fit, skus.length) / columns));
@@ -48,22 +48,22 @@ export function wall(names) {
   };
   // Without tokens every link can do everything.
   const pass = el('button.as-admin', {hidden: !sessionStorage.getItem('token'), onclick: () => attempt(pass, async () => {
-    pass.replaceWith(el('input', {value: await reading(), readOnly: true, ariaLabel: 'The link', onfocus(event) { event.target.select(); }}));
-    say('Whoever has the link sees this page and changes nothing.');
-  })}, 'A link that only reads');
+    pass.replaceWith(el('input', {value: await reading(), readOnly: true, ariaLabel: 'Read-only link', onfocus(event) { event.target.select(); }}));
+    say('Link created. Anyone who has it can view every page of the console, but can’t make changes.');
+  })}, 'Create read-only link');
   document.body.classList.add('wall');
   refresh();
   const again = setInterval(show, 1000);
-  return {title: 'Wall', sku: live.sku, element: el('div', {}, tiles, el('p.actions', {}, status, full, pass, el('a', {href: '#/skus'}, 'Back'))), update() {}, close() { clearInterval(again); clearTimeout(timer); timer = null; document.body.classList.remove('wall'); }};
+  return {title: 'Wallboard', sku: live.sku, element: el('div', {}, tiles, el('p.actions', {}, status, full, pass, el('a', {href: '#/skus'}, 'Back to SKUs'))), update() {}, close() { clearInterval(again); clearTimeout(timer); timer = null; document.body.classList.remove('wall'); }};
 }
 
 // stateOf is the line below a number.
 function stateOf(s) {
   const gone = live.moment?.busy.find((b) => b.sku === s.sku)?.gone_at;
-  if (s.missing) return 'There is no such SKU';
+  if (s.missing) return 'SKU not found';
   if (s.paused || live.moment?.cluster.sales_stopped) return 'Paused';
-  if (Date.parse(s.sale_starts_at) > Date.now()) return `Opens ${soon(s.sale_starts_at)}`;
-  return s.available ? `${count(s.committed)} sold, ${gone ? `gone at ${soon(gone)}` : `${count(s.reserved)} held`}` : 'Sold out';
+  if (Date.parse(s.sale_starts_at) > Date.now()) return `Sale starts ${soon(s.sale_starts_at)}`;
+  return s.available ? `${count(s.committed)} committed, ${gone ? `sells out around ${soon(gone)}` : `${count(s.reserved)} reserved`}` : 'Sold out';
 }
 
 // onWall leads to this page with some SKUs.
@@ -71,7 +71,7 @@ export const onWall = (skus) => `#/wall/${skus.map(encodeURIComponent).join('/')
 
 // reading is the address of this page with a token of its own, which has the role read.
 async function reading() {
-  if (!crypto.subtle) throw new Error('The browser makes tokens only over TLS: make one with stockade token make wall --role read.');
+  if (!crypto.subtle) throw new Error('Can’t create the link because the browser requires HTTPS to generate a token. Run “stockade token create wall --role read” and sign in with that token instead.');
   const name = `wall-${newKey().slice(0, 6)}`;
   const secret = `stk_${name}_${newKey()}${newKey()}`;
   const sum = new Uint8Array(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(secret)));

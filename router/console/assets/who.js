@@ -16,7 +16,7 @@ export function showViewer(/** @type {{name: string, role: string} | undefined} 
   role = viewer?.role ?? 'admin';
   document.body.dataset.role = role;
   [signed.hidden, enter.hidden] = [!viewer, true];
-  if (viewer) text(name, `${viewer.name}, role ${role}`);
+  if (viewer) text(name, `Signed in as ${viewer.name} (${role})`);
 }
 
 // Who presses what the role can't use is asked for another token first, and not after a form was filled in.
@@ -26,5 +26,5 @@ document.addEventListener('click', async (event) => {
   if (!button || ROLES.indexOf(role) >= ROLES.indexOf(needs)) return;
   event.stopPropagation();
   event.preventDefault();
-  await askToken(`This needs a token with the role ${needs}, and yours has the role ${role}.`, true);
+  await askToken(`This action requires the ${needs} role. Your token has the ${role} role.`, true);
 }, true);
