@@ -6,25 +6,86 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 )
 
-// TestOperations runs what docs/operations.md tells an operator to do, in its order, from the
-// first start of a cluster on. A line "# on NAME" says on which machine the next ones are;
-// each of these is an address of loopback here. What starts a server is left running, and
-// systemctl is this test.
-func TestOperations(t *testing.T) {
-	o := &operator{t: t, root: t.TempDir(), network: loopback(), path: filepath.Dir(program) + ":" + os.Getenv("PATH"), services: make(map[string]*process)}
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(readText(t, "../../docs/operations.md"), -1)
-	for _, block := range blocks {
-		for _, line := range strings.Split(strings.TrimSpace(block[1]), "\n") {
-			o.do(line)
+// operationsPages lists the pages under docs/operations that have sh blocks, in the order in
+// which TestOperations runs them. Each page continues with the cluster that the previous one left.
+var operationsPages = []string{
+	"deployment.md", // creates the cluster
+	"scaling.md",    // adds the routers that later pages restart
+	"return-window.md",
+	"upgrades.md",
+	"recovery.md",
+	"stop-sales.md",
+	"troubleshooting.md",
+	"audit-log.md",
+	"personal-data.md",
+	"backups.md", // replaces the cluster with a restored one
+	"tls.md",
+}
+
+var (
+	// shellBlock matches a block that TestOperations runs. Commands that it cannot run are in bash blocks.
+	shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)```")
+	// lineContinuation matches a backslash at the end of a line, and the next line's indentation.
+	lineContinuation = regexp.MustCompile(`\\\n *`)
+)
+
+// pageCommands returns the lines of a page's sh blocks, without indentation and with continued lines joined.
+func pageCommands(t *testing.T, path string) []string {
+	t.Helper()
+	var lines []string
+	for _, block := range shellBlock.FindAllStringSubmatch(readText(t, path), -1) {
+		text := strings.TrimSpace(lineContinuation.ReplaceAllString(block[1], ""))
+		if !strings.HasPrefix(text, "# on ") {
+			t.Errorf("%s: an sh block must start with \"# on MACHINE\":\n%s", path, text)
+		}
+		for line := range strings.Lines(text) {
+			lines = append(lines, strings.TrimSpace(line))
 		}
 	}
+	return lines
+}
+
+// operationsCommands returns the commands of all operationsPages. It fails the test unless that
+// list names exactly the pages that have sh blocks.
+func operationsCommands(t *testing.T) []string {
+	t.Helper()
+	dir := filepath.Join(docsDir, "operations")
+	paths, err := filepath.Glob(filepath.Join(dir, "*.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range append(paths, dir+".md") {
+		if shellBlock.MatchString(readText(t, path)) && !slices.Contains(operationsPages, filepath.Base(path)) {
+			t.Fatalf("%s has sh blocks that no test runs: add the page to operationsPages", path)
+		}
+	}
+	var commands []string
+	for _, name := range operationsPages {
+		lines := pageCommands(t, filepath.Join(dir, name))
+		if len(lines) == 0 {
+			t.Fatalf("%s is in operationsPages but has no sh blocks", name)
+		}
+		commands = append(commands, lines...)
+	}
+	return commands
+}
+
+// TestOperations runs the commands of the operations pages on one cluster. A line "# on NAME"
+// selects the machine for the lines that follow, and each machine is a loopback address. Servers
+// keep running in the background, and the test stands in for systemctl.
+func TestOperations(t *testing.T) {
+	o := &operator{t: t, root: t.TempDir(), network: loopback(), path: filepath.Dir(program) + ":" + os.Getenv("PATH"), services: make(map[string]*process)}
+	for _, line := range operationsCommands(t) {
+		o.do(line)
+	}
 	if len(o.services) != 6 || o.ran < 12 {
-		t.Errorf("%d services and %d other commands: does the page still look like that?", len(o.services), o.ran)
+		t.Errorf("%d services and %d other commands: do the pages still look like that?", len(o.services), o.ran)
 	}
 	for _, p := range o.services {
 		if !p.running() { // it was removed
@@ -39,7 +100,7 @@ func TestOperations(t *testing.T) {
 	}
 }
 
-// operator follows the page.
+// operator follows the pages.
 type operator struct {
 	t        *testing.T
 	root     string // replaces / of the machines
