@@ -1,0 +1,301 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"stockade/router/api"
+)
+
+// TestGuideExamples pastes the commands of each guide into a shell, against a fresh cluster. It checks that they print
+// the responses that the guide shows, and no errors other than those that it shows.
+func TestGuideExamples(t *testing.T) {
+	for _, guide := range []struct {
+		page   string
+		errors []string
+		check  func(t *testing.T, addrs addresses, out string)
+	}{
+		{page: "checkout.md", check: checkCheckoutGuide},
+		{page: "recipes.md", errors: []string{"precondition-failed"}, check: checkRecipes},
+		{page: "skus.md", check: checkSKUGuide},
+		{page: "inventory.md"},
+		{page: "backorders.md", check: checkBackorderGuide},
+		{page: "bulk-changes.md"},
+	} {
+		t.Run(guide.page, func(t *testing.T) {
+			addrs := startArgs(t, onFreePorts("dev")...).addrs
+			out := shell(t, pasted(t, "docs/"+guide.page, "", addrs))
+			var codes []string
+			for _, match := range regexp.MustCompile(`/problems/([a-z-]+)`).FindAllStringSubmatch(out, -1) {
+				codes = append(codes, match[1])
+			}
+			if !slices.Equal(codes, guide.errors) {
+				t.Fatalf("the commands return the errors %q, want %q: %s", codes, guide.errors, out)
+			}
+			checkDocumentedResponses(t, guide.page, out)
+			if guide.check != nil {
+				guide.check(t, addrs, out)
+			}
+		})
+	}
+}
+
+// checkDocumentedResponses checks that the JSON blocks of a page are excerpts of the responses in out, in order.
+func checkDocumentedResponses(t *testing.T, page, out string) {
+	t.Helper()
+	responses := strings.Split(out, "\n")
+	for _, block := range regexp.MustCompile("(?s)```json\n(.*?)```").FindAllStringSubmatch(readText(t, docsDir+"/"+page), -1) {
+		var documented any
+		if err := json.Unmarshal([]byte(block[1]), &documented); err != nil {
+			t.Fatalf("invalid JSON %s: %v", block[1], err)
+		}
+		found := slices.IndexFunc(responses, func(line string) bool {
+			var response any
+			return json.Unmarshal([]byte(line), &response) == nil && isJSONExcerpt(documented, response)
+		})
+		if found < 0 {
+			t.Fatalf("no response matches %s in:\n%s", block[1], strings.Join(responses, "\n"))
+		}
+		responses = responses[found+1:]
+	}
+}
+
+// generatedValue matches reservation IDs and timestamps, which differ between runs.
+var generatedValue = regexp.MustCompile(`^(r-[0-9a-z]{16}|\d{4}-\d\d-\d\dT.*Z)$`)
+
+// isJSONExcerpt reports whether excerpt equals full, apart from omitted object members and generated values.
+func isJSONExcerpt(excerpt, full any) bool {
+	switch excerpt := excerpt.(type) {
+	case map[string]any:
+		object, ok := full.(map[string]any)
+		for name, want := range excerpt {
+			if got, present := object[name]; !present || !isJSONExcerpt(want, got) {
+				return false
+			}
+		}
+		return ok
+	case []any:
+		array, ok := full.([]any)
+		return ok && slices.EqualFunc(excerpt, array, isJSONExcerpt)
+	case string:
+		text, ok := full.(string)
+		return ok && (text == excerpt || generatedValue.MatchString(excerpt) && generatedValue.MatchString(text))
+	}
+	return excerpt == full
+}
+
+// checkCheckoutGuide checks that the second checkout bought its units, and that the count after the migration did not
+// make the units of the unshipped order available.
+func checkCheckoutGuide(t *testing.T, addrs addresses, _ string) {
+	t.Helper()
+	wantStockLevels(t, addrs, "mug", stockLevels{available: 3, committed: 2})
+	wantStockLevels(t, addrs, "tee-black", stockLevels{available: 40, committed: 10})
+	must(t, http.StatusConflict, http.MethodPost, addrs.HTTP, "/v1/reservations", "too-many", api.ReserveRequest{SKU: "tee-black", Quantity: 41})
+}
+
+func checkRecipes(t *testing.T, addrs addresses, out string) {
+	t.Helper()
+	for _, want := range []string{
+		`"lines":[{"sku":"lamp:munich","quantity":2}]`,
+		`"lines":[{"sku":"bulb","quantity":2},{"sku":"lamp:munich","quantity":1}]`,
+		`"status":"waiting","lines":[{"sku":"poster","quantity":1}]`,
+		`"status":"reserved","lines":[{"sku":"poster","quantity":1}]`,
+		`"shipped":[{"sku":"demo","quantity":2}],"returned":[{"sku":"demo","quantity":2}]`,
+		`"short":0}}]}`,
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("the recipes do not print %s: %s", want, out)
+		}
+	}
+	if n := strings.Count(out, `"lines":[{"sku":"demo","quantity":3}],"buyer_id":"b-21"`); n != 2 {
+		t.Errorf("%d responses show the customer's cart, want the login and the replay: %s", n, out)
+	}
+	checkVariantRecipes(t, out)
+	checkPreorderRecipe(t, addrs, out)
+}
+
+// checkVariantRecipes checks the order from two locations, the limit that three sizes share, and the exchange.
+func checkVariantRecipes(t *testing.T, out string) {
+	t.Helper()
+	inOrder(t, out,
+		`"lines":\[{"sku":"vase:hamburg","quantity":1},{"sku":"vase:munich","quantity":2}\]`,
+		`"lines":\[{"sku":"vase:munich","quantity":1}\]`,
+		`"total":{"available":27,"in_stock":27}`,
+		`{"sku":"tee-l","buyer_id":"b-50","counted":3,"max_per_buyer":3}`,
+		`"status":"confirmed","lines":\[{"sku":"tee-l","quantity":1},{"sku":"tee-m","quantity":1},{"sku":"tee-s","quantity":1}\][^\n]*?"returned":\[{"sku":"tee-s","quantity":1}\]`,
+	)
+}
+
+// checkPreorderRecipe follows a pre-order from its sale to its shipment.
+func checkPreorderRecipe(t *testing.T, addrs addresses, out string) {
+	t.Helper()
+	inOrder(t, out,
+		`"available":3,"in_stock":0,[^}]*"expected_at":"2030-03-01T`,
+		`"status":"confirmed"[^\n]*?"buyer_id":"b-40"[^\n]*?"backordered":\[{"sku":"game","quantity":1}`,
+		`"status":"waiting","lines":\[{"sku":"game"`,
+		`{"data":\[{[^\]]*\],"buyer_id":"b-40"[^}]*"ready_at":"[^"]*"}\],"next_cursor":null`,
+		`"shipped":\[{"sku":"game","quantity":1}`,
+		`"status":"reserved","lines":\[{"sku":"game","quantity":1}\],"buyer_id":"b-42"[^}]*"backordered"`,
+		`"sku":"game"[^}]*"short":0,"on_hand":1,"available":1,"reserved":1,"committed":2,[^}]*"backordered":2`,
+	)
+	t.Setenv("STOCKADE_OPS_URL", "http://"+addrs.Ops)
+	if r := runArgs(t, "sku", "preorders", "game", "--waiting"); !strings.HasSuffix(r.stdout, "2 × game  1 × game\n") {
+		t.Errorf("the list of waiting pre-orders is wrong: %+v", r)
+	}
+	if r := runArgs(t, "sku", "preorders", "gmae"); r.code == exitOK {
+		t.Errorf("listing the pre-orders of an unknown SKU succeeds: %+v", r)
+	}
+}
+
+// checkSKUGuide checks that the last example deleted the SKU.
+func checkSKUGuide(t *testing.T, addrs addresses, _ string) {
+	t.Helper()
+	must(t, http.StatusNotFound, http.MethodGet, addrs.Ops, "/v1/skus/mug", "", nil)
+}
+
+// checkBackorderGuide checks that the order is backordered, is listed as ready after the restock, and ships.
+func checkBackorderGuide(t *testing.T, _ addresses, out string) {
+	t.Helper()
+	inOrder(t, out, `"backordered":\[{"sku":"lamp","quantity":2}\]`, `{"data":\[{[^\n]*"ready_at"`, `"shipped":\[{"sku":"lamp","quantity":3}\]`)
+}
+
+// stockLevels are the quantities of a SKU that a checkout changes.
+type stockLevels struct{ available, reserved, committed int64 }
+
+// wantStockLevels waits until a SKU has the given quantities.
+func wantStockLevels(t *testing.T, addrs addresses, sku string, want stockLevels) {
+	t.Helper()
+	eventually(t, "the stock levels of "+sku, startTimeout, func() error {
+		var s api.SKU
+		must(t, http.StatusOK, http.MethodGet, addrs.Ops, "/v1/skus/"+sku+"?consistency=strong", "", nil).into(t, &s)
+		if got := (stockLevels{s.Available, s.Reserved, s.Committed}); got != want {
+			return fmt.Errorf("got %+v, want %+v", got, want)
+		}
+		return nil
+	})
+}
+
+// guideOrder is an order row in the pseudocode of docs/checkout.md. Discarding a modified copy simulates a rollback.
+type guideOrder struct {
+	id             string
+	checkoutNumber int
+	cart           api.ReserveRequest
+	reservationID  string
+}
+
+// withReservation implements ensure_reservation of docs/checkout.md. It returns the updated order.
+func (o guideOrder) withReservation(t *testing.T, addrs addresses) guideOrder {
+	t.Helper()
+	for ; ; o.checkoutNumber++ {
+		key := fmt.Sprintf("%s-%d", o.id, o.checkoutNumber)
+		response, err := call(http.MethodPost, addrs.HTTP, "/v1/reservations", key, o.cart)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if response.status == http.StatusUnprocessableEntity {
+			must(t, http.StatusOK, http.MethodPost, addrs.HTTP, "/v1/reservations/cancel", "", api.CancelKeyRequest{IdempotencyKey: key, BuyerID: o.cart.BuyerID})
+			continue
+		}
+		if response.status != http.StatusCreated {
+			t.Fatalf("reserving with key %s returns %d: %s", key, response.status, response.body)
+		}
+		var r api.Reservation
+		response.into(t, &r)
+		switch r.StatusNow {
+		case "", api.StatusReserved:
+			o.reservationID = r.ID
+			return o
+		case api.StatusCanceled, api.StatusExpired:
+		default:
+			t.Fatalf("the reservation with key %s is %s", key, r.StatusNow)
+		}
+	}
+}
+
+// act sends an action without a body, such as "confirm", for the order's reservation, and checks the status.
+func (o guideOrder) act(t *testing.T, addrs addresses, action string, wantStatus int) {
+	t.Helper()
+	must(t, wantStatus, http.MethodPost, addrs.HTTP, "/v1/reservations/"+o.reservationID+"/"+action, "", nil)
+}
+
+// TestGuideCheckout runs the checkout of docs/checkout.md through the failures that the guide says it handles.
+func TestGuideCheckout(t *testing.T) {
+	addrs := startArgs(t, onFreePorts("dev")...).addrs
+	// Each order takes the last two units of its own SKU, so a leftover reservation would block the next checkout.
+	newOrder := func(t *testing.T, sku string, ttlSeconds int64) guideOrder {
+		t.Helper()
+		must(t, http.StatusCreated, http.MethodPut, addrs.Ops, "/v1/skus/"+sku, "", map[string]int{"on_hand": 2})
+		cart := api.ReserveRequest{SKU: sku, Quantity: 2, BuyerID: "ann", TTLSeconds: ttlSeconds}
+		return guideOrder{id: "order-" + sku, checkoutNumber: 1, cart: cart}
+	}
+
+	t.Run("a second checkout gets live units", func(t *testing.T) {
+		first := newOrder(t, "twice", 600).withReservation(t, addrs)
+		first.act(t, addrs, "cancel", http.StatusOK)
+		second := first.withReservation(t, addrs)
+		wantStockLevels(t, addrs, "twice", stockLevels{reserved: 2})
+		second.act(t, addrs, "confirm", http.StatusOK)
+		second.act(t, addrs, "confirm", http.StatusOK) // The worker lost the first response.
+		wantStockLevels(t, addrs, "twice", stockLevels{committed: 2})
+	})
+
+	t.Run("a retry after a rollback finds the reservation", func(t *testing.T) {
+		order := newOrder(t, "retried", 600)
+		rolledBack := order.withReservation(t, addrs)
+		if retried := order.withReservation(t, addrs); retried.reservationID != rolledBack.reservationID {
+			t.Errorf("the retry got reservation %s, want %s", retried.reservationID, rolledBack.reservationID)
+		}
+		wantStockLevels(t, addrs, "retried", stockLevels{reserved: 2})
+	})
+
+	t.Run("rollbacks with changed carts leave one reservation", func(t *testing.T) {
+		order := newOrder(t, "changed", 600)
+		for _, quantity := range []int64{2, 1, 1, 2} {
+			order.cart.Quantity = quantity
+			order.withReservation(t, addrs) // The checkout number rolls back to 1 each time.
+			wantStockLevels(t, addrs, "changed", stockLevels{available: 2 - quantity, reserved: quantity})
+		}
+	})
+
+	t.Run("a rolled-back reservation strands nothing", func(t *testing.T) {
+		newOrder(t, "abandoned", 1).withReservation(t, addrs)
+		wantStockLevels(t, addrs, "abandoned", stockLevels{available: 2})
+	})
+
+	t.Run("a late confirm is rejected if the units are gone", func(t *testing.T) {
+		late := newOrder(t, "late", 1).withReservation(t, addrs)
+		wantStockLevels(t, addrs, "late", stockLevels{available: 2})
+		must(t, http.StatusCreated, http.MethodPost, addrs.HTTP, "/v1/reservations", "other-order", api.ReserveRequest{SKU: "late", Quantity: 2})
+		late.act(t, addrs, "confirm", http.StatusGone)
+		late.act(t, addrs, "cancel", http.StatusOK)
+		wantStockLevels(t, addrs, "late", stockLevels{reserved: 2})
+	})
+}
+
+// TestGuideSameSecondCount checks the warning in docs/inventory.md: a count with counted_at absorbs a later movement in
+// the same second, and a count with booked does not.
+func TestGuideSameSecondCount(t *testing.T) {
+	addrs := startArgs(t, onFreePorts("dev")...).addrs
+	second := time.Now().Add(-time.Minute).Truncate(time.Second)
+	for _, tc := range []struct {
+		sku           string
+		count         map[string]any
+		wantAvailable int64
+	}{
+		{"by-time", map[string]any{"counted": 10, "counted_at": api.TimeOf(second.Add(50 * time.Millisecond))}, 10},
+		{"by-booked", map[string]any{"counted": 10, "booked": 10}, 110},
+	} {
+		path := "/v1/skus/" + tc.sku
+		must(t, http.StatusCreated, http.MethodPut, addrs.Ops, path, "", map[string]int{"on_hand": 10})
+		must(t, http.StatusOK, http.MethodPost, addrs.Ops, path+"/count", "count", tc.count)
+		restock := api.RestockRequest{Quantity: 100, HappenedAt: api.TimeOf(second.Add(400 * time.Millisecond))}
+		must(t, http.StatusOK, http.MethodPost, addrs.Ops, path+"/restock", "receipt", restock)
+		wantStockLevels(t, addrs, tc.sku, stockLevels{available: tc.wantAvailable})
+	}
+}
