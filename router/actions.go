@@ -96,14 +96,14 @@ func (r *reservations) changeCommand(a *api.Action, id allocator.ReservationID, 
 	return cmd, nil
 }
 
-const onlyWhatItHas = "must name each sku and quantity that the reservation has: any_of and at_least go only with units that are taken"
+const onlyWhatItHas = "must list an exact sku and quantity from the reservation: any_of and at_least are allowed only for units that are being reserved"
 
 func (r *reservations) exchangeCommand(a *api.Action, id allocator.ReservationID, lines []allocator.Line, choice *choice) (*allocator.Exchange, error) {
 	if slices.ContainsFunc(a.InsteadOf, func(l api.Line) bool { return l.AnyOf != nil || l.AtLeast != 0 || l.Quantity == 0 }) {
 		return nil, invalid(api.FieldAt("/instead_of", onlyWhatItHas))
 	}
 	if len(a.InsteadOf) > 0 && slices.ContainsFunc(a.Lines, func(l api.Line) bool { return l.AtLeast != 0 }) {
-		return nil, invalid(api.FieldAt("/instead_of", "can't be combined with at_least: the order could end up with fewer units than were paid"))
+		return nil, invalid(api.FieldAt("/instead_of", "cannot be combined with at_least, because the order could end up with fewer units than the buyer paid for"))
 	}
 	less, err := mergeLines(a.InsteadOf)
 	cmd := &allocator.Exchange{
@@ -132,7 +132,7 @@ func checkExchange(cmd *allocator.Exchange) error {
 }
 
 func insteadOfItself(sku allocator.SKU) error {
-	return invalid(api.FieldAt("/instead_of", "has SKU "+string(sku)+", and so have the lines: name only the units that differ"))
+	return invalid(api.FieldAt("/instead_of", "lists SKU "+string(sku)+", which is also in lines: list only the difference"))
 }
 
 // returnCommand encodes a return. Before reservations could change their buyers, one shard had decided all purchases
@@ -141,7 +141,7 @@ func (r *reservations) returnCommand(a *api.Action, id allocator.ReservationID, 
 	body := newBody(domainReturn).lines(lines)
 	if a.BuyerID != "" {
 		if r.hash.home(a.BuyerID, r.inUse) != id.Shard && r.upgraded() != nil {
-			return nil, invalid(api.FieldAt("/buyer_id", "is not the buyer of this reservation"))
+			return nil, invalid(api.FieldAt("/buyer_id", "does not match the buyer of this reservation"))
 		}
 		body = body.text(a.BuyerID)
 	}

@@ -14,7 +14,7 @@ import (
 func (r *skus) Move(ctx context.Context, sku, key string, req *api.MoveRequest) (Changed, error) {
 	switch {
 	case req.ToSKU == sku:
-		return Changed{}, invalid(api.FieldAt("/to_sku", "must be another SKU"))
+		return Changed{}, invalid(api.FieldAt("/to_sku", "must differ from the source SKU"))
 	case backAt(req.BackAt) > allocator.MaxBackAt:
 		return Changed{}, invalid(api.FieldAt("/back_at", "must be before 2106"))
 	}
@@ -53,7 +53,7 @@ func (r *skus) unfit(to *allocator.BucketReport, req *api.MoveRequest) error {
 	case at != 0 && int64(at) <= r.now().UnixMilli():
 		return invalid(api.FieldAt("/back_at", "must be in the future"))
 	case at != 0 && len(to.Loans) >= allocator.MaxLoans:
-		return invalid(api.FieldAt("/back_at", fmt.Sprintf("the SKU has units that go back at %d times, which is the most", allocator.MaxLoans)))
+		return invalid(api.FieldAt("/back_at", fmt.Sprintf("cannot be set: the target SKU already has the maximum of %d temporary allocations", allocator.MaxLoans)))
 	case onHand+allocator.Quantity(req.Quantity) > allocator.MaxOnHand:
 		return &Refusal{Code: allocator.CodeQuantityLimitExceeded, SKU: to.SKU, Limit: allocator.MaxOnHand, Requested: allocator.Quantity(req.Quantity), Available: allocator.MaxOnHand - onHand}
 	}

@@ -30,7 +30,7 @@ func describe(want *api.PatchSKURequest) ([]byte, error) {
 	}
 	text, err := json.Marshal(described{want.Components, want.Metadata})
 	if err == nil && len(text) > allocator.MaxMetadataLen {
-		err = invalid(api.FieldAt("/components", fmt.Sprintf("must have at most %d bytes together with metadata", allocator.MaxMetadataLen)))
+		err = invalid(api.FieldAt("/components", fmt.Sprintf("and metadata together must not exceed %d bytes", allocator.MaxMetadataLen)))
 	}
 	return text, err
 }
@@ -62,9 +62,9 @@ func (r *core) checkComponents(ctx context.Context, components []api.Component) 
 		case err != nil:
 			return asUnavailable(err)
 		case !at.Known:
-			return invalid(api.FieldAt(fmt.Sprintf("/components/%d/sku", i), "must be a SKU that exists"))
+			return invalid(api.FieldAt(fmt.Sprintf("/components/%d/sku", i), "must be an existing SKU"))
 		case at.Policy.Composed:
-			return invalid(api.FieldAt(fmt.Sprintf("/components/%d/sku", i), "must not have components itself"))
+			return invalid(api.FieldAt(fmt.Sprintf("/components/%d/sku", i), "must not be a bundle itself"))
 		}
 	}
 	return nil

@@ -78,7 +78,7 @@ func TestBundleInAChange(t *testing.T) {
 		key   string
 		units int64
 		want  string
-	}{{"1", 1, "[{lamp 2}]"}, {"2", 2, "refused: insufficient-stock"}, {"1", 1, "[{lamp 2}]"}, {"2", 2, "refused: insufficient-stock"}} {
+	}{{"1", 1, "[{lamp 2}]"}, {"2", 2, "rejected: insufficient-stock"}, {"1", 1, "[{lamp 2}]"}, {"2", 2, "rejected: insufficient-stock"}} {
 		got, err := r.act(t.Context(), id, api.Action{Op: api.ActionChange, IdempotencyKey: step.key, Lines: []api.Line{{SKU: "bundle", Quantity: step.units}}})
 		text := fmt.Sprint(got.Reservation.Lines)
 		if err != nil {

@@ -46,7 +46,7 @@ func choiceOf(lines []api.Line) (*choice, error) {
 		for j := 0; l.AnyOf != nil && j < len(p.places); j++ {
 			sku := p.places[j].sku
 			if named[sku] {
-				return nil, invalid(api.FieldAt(fmt.Sprintf("/lines/%d/any_of", i), "names SKU "+sku+" again: put what may be of the same SKUs into one line"))
+				return nil, invalid(api.FieldAt(fmt.Sprintf("/lines/%d/any_of", i), "repeats SKU "+sku+": combine lines that share a SKU into one line"))
 			}
 			named[sku] = true
 		}
@@ -71,7 +71,7 @@ func (c *choice) lines() ([]allocator.Line, error) {
 	}
 	merged, err := mergeLines(lines)
 	if err == nil && len(merged) > allocator.MaxLines {
-		err = invalid(api.FieldAt("/lines", fmt.Sprintf("must have at most %d SKUs, with the components of each and all that a split line takes", allocator.MaxLines)))
+		err = invalid(api.FieldAt("/lines", fmt.Sprintf("must have at most %d SKUs, including bundle components and every SKU that a split line uses", allocator.MaxLines)))
 	}
 	return merged, err
 }

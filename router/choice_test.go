@@ -72,7 +72,7 @@ func TestAnyOfTakesStockFirst(t *testing.T) {
 	put(t, r, "ahead", 0, func(p *api.PatchSKURequest) { p.BackorderLimit = 1 })
 	put(t, r, "there", 1)
 	put(t, r, "screw", 0, func(p *api.PatchSKURequest) { p.BackorderLimit = 9 })
-	for i, want := range []string{"[{screw 1} {there 1}]", "[{ahead 1} {screw 1}]", "refused: insufficient-stock"} {
+	for i, want := range []string{"[{screw 1} {there 1}]", "[{ahead 1} {screw 1}]", "rejected: insufficient-stock"} {
 		res, err := r.Reserve(t.Context(), cart(fmt.Sprint(i), anyOf(1, "empty", "ahead", "there"), api.Line{SKU: "screw", Quantity: 1}))
 		got := fmt.Sprint(res.Reservation.Lines)
 		if err != nil {
@@ -135,7 +135,7 @@ func TestAnyOfChange(t *testing.T) {
 		key   string
 		units int64
 		want  string
-	}{{"1", 3, "[{b 3}]"}, {"2", 1, "[{a 1} {b 0}]"}, {"1", 3, "[{b 3}]"}, {"3", 7, "refused: insufficient-stock"}, {"3", 7, "refused: insufficient-stock"}}
+	}{{"1", 3, "[{b 3}]"}, {"2", 1, "[{a 1} {b 0}]"}, {"1", 3, "[{b 3}]"}, {"3", 7, "rejected: insufficient-stock"}, {"3", 7, "rejected: insufficient-stock"}}
 	for _, step := range steps {
 		if got := change(step.key, step.units); got != step.want {
 			t.Errorf("%+v: %s", step, got)
@@ -172,7 +172,7 @@ func TestAnyOfIsRefused(t *testing.T) {
 	if _, err := r.Confirm(t.Context(), allocator.ReservationID{Seq: 1}, anyOf(1, "a", "b")); !isInvalid(err) {
 		t.Errorf("confirm: %v", err)
 	}
-	if _, err := c.router(t).Reserve(t.Context(), cart("k", anyOf(1, "a", "b"))); fmt.Sprint(err) != "not done: shard 0: not-ready" {
+	if _, err := c.router(t).Reserve(t.Context(), cart("k", anyOf(1, "a", "b"))); fmt.Sprint(err) != "not applied: shard 0: not-ready" {
 		t.Errorf("in format 3: %v", err)
 	}
 }

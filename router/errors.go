@@ -34,7 +34,7 @@ type Refusal struct {
 }
 
 // Error names the code. What people are told is in router/httpapi/problems, as for all errors of this package.
-func (e *Refusal) Error() string { return "refused: " + e.Code.String() }
+func (e *Refusal) Error() string { return "rejected: " + e.Code.String() }
 
 // Unavailable means that nothing was done, because a shard could not be used or
 // a queue was full. A retry may succeed.
@@ -52,7 +52,9 @@ type Unavailable struct {
 }
 
 // Error gives the reason.
-func (e *Unavailable) Error() string { return fmt.Sprintf("not done: shard %d: %s", e.Shard, e.Reason) }
+func (e *Unavailable) Error() string {
+	return fmt.Sprintf("not applied: shard %d: %s", e.Shard, e.Reason)
+}
 
 // UnknownOutcome means that the request may have been done. A retry with the
 // same key returns the outcome.
@@ -63,14 +65,14 @@ type UnknownOutcome struct {
 
 // Error gives the reason.
 func (e *UnknownOutcome) Error() string {
-	return fmt.Sprintf("the outcome is unknown: shard %d: %s", e.Shard, e.Reason)
+	return fmt.Sprintf("outcome unknown: shard %d: %s", e.Shard, e.Reason)
 }
 
 // Invalid says what is wrong with a request. Nothing was done, and a retry is useless.
 type Invalid struct{ Errors []api.FieldError }
 
 // Error says how much is wrong.
-func (e *Invalid) Error() string { return fmt.Sprintf("%d errors in the request", len(e.Errors)) }
+func (e *Invalid) Error() string { return fmt.Sprintf("invalid request: %d errors", len(e.Errors)) }
 
 func invalid(e api.FieldError) error { return &Invalid{[]api.FieldError{e}} }
 
@@ -80,7 +82,7 @@ type ShippingUnknown string
 
 // Error says so.
 func (e ShippingUnknown) Error() string {
-	return fmt.Sprintf("units of SKU %s were sold, and nobody has told whether they have left the house", string(e))
+	return fmt.Sprintf("SKU %s has confirmed sales, but no shipment was ever reported", string(e))
 }
 
 // ComponentOf is a SKU that can't be deleted, because another one consists of it.
@@ -95,7 +97,7 @@ func (e *ComponentOf) Error() string {
 type UnknownID string
 
 // Error says so.
-func (e UnknownID) Error() string { return fmt.Sprintf("no reservation has the id %q", string(e)) }
+func (e UnknownID) Error() string { return fmt.Sprintf("no reservation has the ID %q", string(e)) }
 
 func unavailable(shard allocator.ShardID, reason shardrpc.Reason, since time.Time) *Unavailable {
 	return &Unavailable{Shard: shard, Reason: reason, Since: since}
@@ -108,7 +110,7 @@ func publicCode(c allocator.Code) (allocator.Code, error) {
 	case allocator.CodeSKUUnknown:
 		return allocator.CodeSKUNotFound, nil
 	case allocator.CodeMoved, allocator.CodeTransferGap, allocator.CodeOutboxFull: // a full outbox is unavailable, see decided
-		return c, fmt.Errorf("a shard answered with the internal code %s", c)
+		return c, fmt.Errorf("shard returned internal code %s", c)
 	default:
 		return c, nil
 	}
@@ -125,7 +127,7 @@ func decided(r shardrpc.Response) (allocator.Result, error) {
 		return res, &UnknownOutcome{Shard: r.Shard, Reason: r.Reason}
 	}
 	if err := allocator.DecodeResult(r.Result, &res); err != nil {
-		return res, fmt.Errorf("read the result of shard %d: %w", r.Shard, err)
+		return res, fmt.Errorf("decode result from shard %d: %w", r.Shard, err)
 	}
 	if res.Code == allocator.CodeOK {
 		return res, nil

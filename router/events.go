@@ -120,7 +120,7 @@ func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
 		}
 		return c, nil
 	}
-	invalid := invalid(api.FieldError{Parameter: "after", Detail: "must be a cursor that came with an event, or " + FromPresent})
+	invalid := invalid(api.FieldError{Parameter: "after", Detail: "must be the cursor of an earlier event, or " + FromPresent})
 	raw, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(raw) < 5 || raw[0] != eventCursorVersion {
 		return nil, invalid

@@ -15,7 +15,7 @@ import (
 
 // badCursor refuses a cursor.
 func badCursor() error {
-	return invalid(api.FieldError{Parameter: "cursor", Detail: "must be the next_cursor of an earlier page"})
+	return invalid(api.FieldError{Parameter: "cursor", Detail: "must be the next_cursor value of a previous page"})
 }
 
 // Selection says which SKUs are meant. The zero value is all.

@@ -79,27 +79,27 @@ func spared(c *formation.Cluster, v *api.Cluster, by formation.Change) error {
 	}
 	node, rest := string(by.Node), *v
 	rest.Nodes = slices.DeleteFunc(slices.Clone(v.Nodes), func(n api.Node) bool { return n.ID == node })
-	why := "a cluster that can spare a node has three or more"
+	why := "the cluster needs at least three nodes to run without one of them"
 	if silent := silentNodes(&rest); len(silent) > 0 {
-		why = "start these nodes first, which don't answer: " + strings.Join(silent, ", ")
+		why = "start the unreachable nodes first (" + strings.Join(silent, ", ") + ")"
 	}
 	switch by.Op {
 	case formation.Drain: // it will be stopped
 		has := func(s *api.Shard) bool { return slices.Contains(s.Voters, node) }
 		if lost := shardsThat(v, func(s *api.Shard) bool { return has(s) && findings.Spare(&rest, s) < 0 }); lost != nil {
-			return formation.Refuse("without node %s there is no majority of %s: %s", node, api.ShardList(lost), why)
+			return formation.Refuse("without node %s, %s would lose quorum: %s", node, api.ShardList(lost), why)
 		}
 		if lost := shardsThat(v, func(s *api.Shard) bool { return has(s) && heir(next, &rest, s) == "" }); lost != nil {
-			return formation.Refuse("no other node could lead %s: the other hosts are drained or don't answer", api.ShardList(lost))
+			return formation.Refuse("no other node can lead %s: the other replicas are on drained or unreachable nodes", api.ShardList(lost))
 		}
 	case formation.Remove, formation.Replace:
 		if lost := shardsThat(v, func(s *api.Shard) bool { return slices.Contains(c.Hosts[s.Shard], node) && findings.Spare(v, s) < 0 }); lost != nil {
-			return formation.Refuse("%s can't change without a majority: %s", api.ShardList(lost), why)
+			return formation.Refuse("cannot change the replicas of %s without a quorum: %s", api.ShardList(lost), why)
 		}
 		for shard, hosts := range next.Hosts {
 			for _, h := range hosts {
 				if h != node && !slices.Contains(c.Hosts[shard], h) && !answers(v, h) {
-					return formation.Refuse("node %s is to get a replica of shard %d: %s", h, shard, why)
+					return formation.Refuse("node %s must receive a replica of shard %d: %s", h, shard, why)
 				}
 			}
 		}

@@ -58,12 +58,12 @@ func TestSparedNodes(t *testing.T) {
 	}{
 		"all is well":                   {"", "", change(formation.Drain), "", 0},
 		"it is down itself":             {"a", "", change(formation.Drain), "", 0},
-		"another one is down":           {"b", "", change(formation.Drain), "without node a there is no majority of shards 0-1: start these nodes first, which don't answer: b", 0},
-		"nobody else could lead":        {"", "bc", change(formation.Drain), "no other node could lead shards 0-1", 0},
-		"its heir is down":              {"d", "", change(formation.Remove), "node d is to get a replica of shard 0: start these nodes first, which don't answer: d", 0},
+		"another one is down":           {"b", "", change(formation.Drain), "without node a, shards 0-1 would lose quorum: start the unreachable nodes first (b)", 0},
+		"nobody else could lead":        {"", "bc", change(formation.Drain), "no other node can lead shards 0-1", 0},
+		"its heir is down":              {"d", "", change(formation.Remove), "node d must receive a replica of shard 0: start the unreachable nodes first (d)", 0},
 		"one of two is down, remove":    {"b", "", change(formation.Remove), "", 0},
-		"a majority is gone, remove":    {"bc", "", change(formation.Remove), "shards 0-1 can't change without a majority: start these nodes first, which don't answer: b, c", 4},
-		"a majority is gone, replace":   {"ab", "", change(formation.Replace), "don't answer: b", 4},
+		"a majority is gone, remove":    {"bc", "", change(formation.Remove), "cannot change the replicas of shards 0-1 without a quorum: start the unreachable nodes first (b, c)", 4},
+		"a majority is gone, replace":   {"ab", "", change(formation.Replace), "unreachable nodes first (b)", 4},
 		"it is down, and replaced":      {"a", "", change(formation.Replace), "", 0},
 		"nobody asks who can be spared": {"bc", "", formation.Change{Op: formation.Undrain, Node: "a"}, "", 4},
 	} {

@@ -53,10 +53,10 @@ func TestLinesInParts(t *testing.T) {
 func TestLinesThatShareUnits(t *testing.T) {
 	some := func(l api.Line) api.Line { l.AtLeast, l.Split = 1, l.AnyOf != nil; return l }
 	for want, lines := range map[string][]api.Line{
-		"[{box 3} {h 2} {m 1}]":            {some(anyOf(4, "set-h", "set-m"))},
-		"[{box 3} {h 1} {m 2}]":            {some(api.Line{SKU: "set-m", Quantity: 5}), {SKU: "set-h", Quantity: 1}},
-		"[{box 3} {h 2} {m 1}] ":           {some(api.Line{SKU: "set-h", Quantity: 5}), some(api.Line{SKU: "set-m", Quantity: 5})},
-		"refused: quantity-limit-exceeded": {anyOf(1, "h", "rare"), {SKU: "rare", Quantity: 2}},
+		"[{box 3} {h 2} {m 1}]":             {some(anyOf(4, "set-h", "set-m"))},
+		"[{box 3} {h 1} {m 2}]":             {some(api.Line{SKU: "set-m", Quantity: 5}), {SKU: "set-h", Quantity: 1}},
+		"[{box 3} {h 2} {m 1}] ":            {some(api.Line{SKU: "set-h", Quantity: 5}), some(api.Line{SKU: "set-m", Quantity: 5})},
+		"rejected: quantity-limit-exceeded": {anyOf(1, "h", "rare"), {SKU: "rare", Quantity: 2}},
 	} {
 		r := newFakeCluster(t, 2).newest(t)
 		put(t, r, "box", 3)

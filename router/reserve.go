@@ -176,7 +176,7 @@ func Document(ids allocator.IDMark, r *allocator.Reservation) api.Reservation {
 // cart reads the lines that a request wants to hold, and what they leave open.
 func (r *core) cart(lines []api.Line) ([]allocator.Line, *choice, error) {
 	if len(lines) > 0 && !slices.ContainsFunc(lines, func(l api.Line) bool { return l.Quantity > 0 }) {
-		return nil, nil, invalid(api.FieldAt("/lines", "must have a line with units"))
+		return nil, nil, invalid(api.FieldAt("/lines", "must have at least one line with a quantity above 0"))
 	}
 	c, err := choiceOf(lines)
 	if err != nil {
@@ -207,7 +207,7 @@ func mergeLines(lines []api.Line) ([]allocator.Line, error) {
 			merged = slices.Insert(merged, at, allocator.Line{SKU: allocator.SKU(l.SKU)})
 		}
 		if merged[at].Quantity += allocator.Quantity(l.Quantity); merged[at].Quantity > allocator.MaxQuantity {
-			return nil, invalid(api.FieldAt("/lines", fmt.Sprintf("must have at most %d of SKU %s together", allocator.MaxQuantity, l.SKU)))
+			return nil, invalid(api.FieldAt("/lines", fmt.Sprintf("must have at most %d units of SKU %s in total", allocator.MaxQuantity, l.SKU)))
 		}
 	}
 	return merged, nil

@@ -243,7 +243,7 @@ func (r *core) dated(field string, at api.Time) error {
 	case at == 0:
 		return nil
 	case at.Time().After(r.now().Add(clockError)):
-		return invalid(api.FieldAt(field, "is in the future: here it is "+api.TimeOf(r.now()).String()))
+		return invalid(api.FieldAt(field, "must not be in the future: the server time is "+api.TimeOf(r.now()).String()))
 	}
 	return r.knows(format.Facts)
 }

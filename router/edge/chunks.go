@@ -2,7 +2,7 @@ package edge
 
 import "errors"
 
-var errChunks = errors.New("the chunks of the body are invalid")
+var errChunks = errors.New("malformed chunked encoding")
 
 // chunks finds the end of a chunked body while its bytes are forwarded. Like parser it
 // requires CR LF. The zero value is at the start of a body.

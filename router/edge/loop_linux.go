@@ -117,7 +117,7 @@ func (l *loop) rescue(fault any) {
 		return
 	}
 	if log := l.server.http.ErrorLog; log != nil {
-		log.Printf("http: panic serving on a loop: %v\n%s", fault, debug.Stack())
+		log.Printf("http: panic in event loop: %v\n%s", fault, debug.Stack())
 	}
 }
 

@@ -34,14 +34,14 @@ type poller struct {
 func newPoller() (*poller, error) {
 	fd, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
-		return nil, fmt.Errorf("make an epoll instance: %w", err)
+		return nil, fmt.Errorf("create epoll instance: %w", err)
 	}
 	if err := unix.SetNonblock(fd, true); err != nil { // required by the runtime's poller
-		return nil, errors.Join(fmt.Errorf("prepare an epoll instance: %w", err), unix.Close(fd))
+		return nil, errors.Join(fmt.Errorf("configure epoll instance: %w", err), unix.Close(fd))
 	}
 	p := &poller{fd: fd, file: os.NewFile(uintptr(fd), "epoll")}
 	if p.raw, err = p.file.SyscallConn(); err != nil {
-		return nil, errors.Join(fmt.Errorf("poll an epoll instance: %w", err), p.file.Close())
+		return nil, errors.Join(fmt.Errorf("poll epoll instance: %w", err), p.file.Close())
 	}
 	p.look = func(uintptr) bool {
 		p.ready, _ = unix.EpollWait(p.fd, p.events[:], 0) // retried if interrupted

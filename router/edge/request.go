@@ -11,12 +11,12 @@ import (
 // Errors of parser.parse. Each ends the connection, because the start of the next request is
 // unknown.
 var (
-	errLine      = errors.New("a line does not end with CR LF, or has one of them inside")
-	errStart     = errors.New("the request line is not method, path or URL, and HTTP/1.1 or HTTP/1.0")
-	errField     = errors.New("a header is not a name, a colon and a value")
-	errHost      = errors.New("there must be one Host header with a host")
-	errLength    = errors.New("the length of the body is not given in exactly one way")
-	errLargeHead = errors.New("the headers are over the limit")
+	errLine      = errors.New("malformed line ending: lines must end with CRLF and contain no other CR or LF")
+	errStart     = errors.New("malformed request line: expected a method, a path or URL, and HTTP/1.1 or HTTP/1.0")
+	errField     = errors.New("malformed header: expected a name, a colon, and a value")
+	errHost      = errors.New("exactly one valid Host header is required")
+	errLength    = errors.New("invalid or conflicting Content-Length and Transfer-Encoding headers")
+	errLargeHead = errors.New("request headers exceed the size limit")
 )
 
 // parser reads the heads of requests. It rejects everything that other servers or proxies might

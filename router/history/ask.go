@@ -71,7 +71,7 @@ func decode(b []byte, into any) error {
 // Answer answers a question of another process, as shardrpc.Node has it.
 func (s *Store) Answer(ctx context.Context, asked []byte) ([]byte, error) {
 	if s == nil {
-		return nil, errors.New("the history is not open yet")
+		return nil, errors.New("history database is not open yet")
 	}
 	var q question
 	err := decode(asked, &q)

@@ -52,7 +52,7 @@ func (s *Store) gather(more []Series) (full bool) {
 // catchUp is keepHeard where nobody takes its error.
 func (s *Store) catchUp() {
 	if err := s.keepHeard(); err != nil {
-		s.log.Warn("the history of the last minute could not be kept", "error", err)
+		s.log.Warn("failed to save the last minute of sales history", "error", err)
 	}
 }
 

@@ -366,7 +366,7 @@ func (r *Recorder) keep(now time.Time) {
 		err = r.cfg.Store.Tidy(now)
 	}
 	if err != nil {
-		r.cfg.Log.Warn("the history of the last seconds could not be kept", "error", err)
+		r.cfg.Log.Warn("failed to save recent sales history", "error", err)
 	}
 	clear(r.units)
 }

@@ -64,7 +64,7 @@ func OpenStore(dir string, log *slog.Logger) (*Store, error) {
 		err = s.renew(err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open the history %s: %w", s.name, err)
+		return nil, fmt.Errorf("open history database %s: %w", s.name, err)
 	}
 	return s, nil
 }
@@ -137,7 +137,7 @@ func (s *Store) update(change func(*bbolt.Tx) error) error {
 // renew puts a damaged file aside, and begins a new one: no sale waits for its history, and the other nodes have the same.
 // The old one stays open, for others may be reading it, and after a panic its locks may never be free.
 func (s *Store) renew(damage error) error {
-	s.log.Warn("the history of sales is damaged, and begins anew; the other nodes still have theirs", "error", damage, "old", s.name+".damaged")
+	s.log.Warn("history database is corrupt; starting a new one (other nodes keep their own history)", "error", damage, "old", s.name+".damaged")
 	if err := os.Rename(s.name, s.name+".damaged"); err != nil {
 		return err
 	}
@@ -291,7 +291,7 @@ func rowsIn(tx *bbolt.Tx, span *Span) (map[string][]Row, error) {
 // Notes gives the newest ones first.
 func (s *Store) Notes(asked *Notes) (all []Note, err error) {
 	if len(asked.Before) < len(MarkAt(0)) {
-		return nil, errors.New("the mark is too short")
+		return nil, errors.New("audit log cursor is too short")
 	}
 	err = s.view(func(tx *bbolt.Tx) error {
 		from, to := MarkAt(asked.From*1000), int64(binary.BigEndian.Uint64(asked.Before)/1000)

@@ -23,8 +23,8 @@ import (
 var bearerHeader = []string{"Bearer"}
 
 const (
-	noToken = "the request needs a token: send the header Authorization: Bearer TOKEN. An administrator makes one with stockade token make"
-	unknown = "the token in the header Authorization is not known: it is mistyped, or was revoked"
+	noToken = "the request requires an API token: send the header Authorization: Bearer TOKEN. An administrator can create a token with stockade token create"
+	unknown = "the API token is not valid: it is mistyped or was revoked"
 )
 
 // authorize tells why the sender may not do what the request asks for. It takes memory only once a second, unless the
@@ -64,7 +64,7 @@ func (c *call) identify() error {
 	}
 	if c.token.Ended() {
 		c.w.Header()["Www-Authenticate"] = bearerHeader
-		return &problems.Error{Code: problems.Unauthorized, Detail: "token " + c.token.Name + " has ended at " + api.Time(c.token.Ends).String() + ": an administrator gives it more time with stockade token change"}
+		return &problems.Error{Code: problems.Unauthorized, Detail: "token " + c.token.Name + " expired at " + api.Time(c.token.Ends).String() + ". An administrator can extend it with stockade token change"}
 	}
 	return nil
 }
@@ -81,7 +81,7 @@ func (c *call) entitle() error {
 	case len(c.route.params) > 0 && c.route.params[0] == "sku":
 		return c.permit(c.args[0])
 	case c.token.SKUPrefix != "" && !c.route.sees:
-		return forbidden("token " + c.token.Name + " is good only for SKUs that begin with " + c.token.SKUPrefix + ", and this is about more")
+		return forbidden("token " + c.token.Name + " is restricted to SKUs with the prefix " + c.token.SKUPrefix + ", and this operation requires an unrestricted token")
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (s sender) needs(role formation.Role) error {
 	if s.token == nil || s.token.Has(role) {
 		return nil
 	}
-	return forbidden("this needs a token with the role " + string(role) + "; token " + s.token.Name + " has the role " + string(s.token.Role))
+	return forbidden("this operation requires the role " + string(role) + ", but token " + s.token.Name + " has the role " + string(s.token.Role))
 }
 
 // lasting tells why the sender may not change who has access for longer than clients without TLS are let in.
@@ -99,7 +99,7 @@ func (c *call) lasting() error {
 	if !c.Plain || c.r.TLS != nil {
 		return nil
 	}
-	return forbidden("the node has certificates, and takes tokens and backups over TLS alone: use https")
+	return forbidden("this node has TLS certificates, so it accepts token changes and restores only over TLS: use https")
 }
 
 func forbidden(detail string) error { return &problems.Error{Code: problems.Forbidden, Detail: detail} }
@@ -122,7 +122,7 @@ func (c *call) count(t *access.Token) error {
 	h["Retry-After"] = []string{strconv.Itoa(int(math.Ceil(quota.Wait.Seconds())))}
 	return &problems.Error{
 		Code:   problems.RateLimited,
-		Detail: "token " + t.Name + " may send " + strconv.Itoa(t.Limit) + " requests a second to each node. An item of a batch or of an import counts as a request",
+		Detail: "token " + t.Name + " is limited to " + strconv.Itoa(t.Limit) + " requests per second on each node. Each batch item and each imported row counts as one request",
 	}
 }
 
@@ -136,7 +136,7 @@ func (s sender) permit(sku string) error {
 	if s.token == nil || s.token.For(sku) {
 		return nil
 	}
-	return forbidden("token " + s.token.Name + " is good only for SKUs that begin with " + s.token.SKUPrefix)
+	return forbidden("token " + s.token.Name + " is restricted to SKUs with the prefix " + s.token.SKUPrefix)
 }
 
 // permitAll is permit for a list, which it gives as names.

@@ -59,7 +59,7 @@ func (c *call) look() any {
 func (c *call) audit() {
 	if c.status == http.StatusUnauthorized || c.status == http.StatusForbidden {
 		if c.strangers.First(c.from() + " " + c.who()) {
-			c.log("a request was refused; further ones of this sender are only counted")
+			c.log("request denied; further denials for this client are counted but not logged")
 		}
 		return
 	}

@@ -106,7 +106,7 @@ func tokenDocument(t *formation.Token) api.Token {
 // putToken is PUT /v1/cluster/tokens/{token}.
 func putToken(c *call, body *api.PutTokenRequest) error {
 	if c.conditional() {
-		c.badHeader(headerIfMatch, "has no meaning for a token, which has no versions")
+		c.badHeader(headerIfMatch, "is not supported for API tokens, which have no versions")
 		return c.faults()
 	}
 	t := formation.Token{Name: c.args[0], Role: formation.Role(body.Role), SKUPrefix: body.SKUPrefix, Limit: int(body.RequestsPerSecond), Ends: int64(body.ExpiresAt)}
@@ -121,7 +121,7 @@ func putToken(c *call, body *api.PutTokenRequest) error {
 		status = http.StatusCreated
 	}
 	if c.Access != nil && !c.Access.Required() && !c.certified() && t.Role != admin { // while a cluster turns secure, clients get theirs first
-		return &problems.Error{Code: problems.ChangeRefused, Detail: "nobody needs a token yet, so this one would protect nothing: make one with the role admin first"}
+		return &problems.Error{Code: problems.ChangeRefused, Detail: "authentication is still off, so this token would protect nothing: create a token with the role admin first"}
 	}
 	if err := c.changeToken(op, t); err != nil {
 		return err

@@ -14,7 +14,7 @@ func TestDeletedSKU(t *testing.T) {
 	h.do("POST", "/v1/skus/mug/restock", `{"quantity":5}`, "Idempotency-Key: truck").want(http.StatusOK)
 	h.do("DELETE", "/v1/skus/mug", "").problem(http.StatusConflict, "sku-on-sale")
 	h.do("POST", "/v1/skus/mug/pause", "").want(http.StatusOK)
-	if p := h.do("DELETE", "/v1/skus/mug", "").problem(http.StatusConflict, "below-reserved"); !strings.HasPrefix(p.Detail, "1 units of SKU mug are held") {
+	if p := h.do("DELETE", "/v1/skus/mug", "").problem(http.StatusConflict, "below-reserved"); !strings.HasPrefix(p.Detail, "Cannot delete SKU mug: it still has reserved or committed units (1)") {
 		t.Error(p.Detail)
 	}
 	h.do("POST", "/v1/reservations/"+held+"/cancel", "").reservation(http.StatusOK)

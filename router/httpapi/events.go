@@ -114,7 +114,7 @@ func (w *eventWriter) tell(p *api.Problem) error {
 }
 
 // errStreamEnds ends a stream.
-var errStreamEnds = errors.New("the stream of events ends")
+var errStreamEnds = errors.New("event stream closed")
 
 // eventWriter writes a stream of events.
 type eventWriter struct {

@@ -77,7 +77,7 @@ func TestEventsShown(t *testing.T) {
 		t.Errorf("server-sent events: %s", a.body)
 	}
 	p := h.do("GET", "/v1/events?after=x", "", headers["boss"]).problem(http.StatusBadRequest, "invalid-request")
-	if p.Detail != "The parameter after must be a cursor that came with an event, or 0." {
+	if p.Detail != "The parameter after must be the cursor of an earlier event, or 0." {
 		t.Errorf("%+v", p)
 	}
 }

@@ -242,7 +242,7 @@ func TestNightlyCount(t *testing.T) {
 	h := newGoods(t)
 	shipped, waiting := h.sold("demo", 5, "ann"), h.sold("demo", 2, "bob")
 	p := h.do("POST", "/v1/skus/demo/count", `{"counted":993,"booked":1000}`, "Idempotency-Key: k").problem(http.StatusConflict, "shipping-unknown")
-	if !strings.Contains(p.Detail, "say so with /v1/skus/demo/ship") {
+	if !strings.Contains(p.Detail, "Call POST /v1/skus/demo/ship") {
 		t.Errorf("the detail does not lead on: %s", p.Detail)
 	}
 	h.do("POST", shipped+"/ship", "").reservation(http.StatusOK)

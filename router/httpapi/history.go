@@ -57,7 +57,7 @@ func getHistory(c *call) error {
 		at := slices.IndexFunc(historySteps, func(step time.Duration) bool { return long/step <= historyRows })
 		span.Step = historySteps[max(at, 0)]
 	} else if long/span.Step > maxHistory {
-		c.badParam("step", "is too short for so long a time: it would be more than "+strconv.Itoa(maxHistory)+" rows")
+		c.badParam("step", "is too small for this time range: the response would exceed "+strconv.Itoa(maxHistory)+" rows")
 		return c.faults()
 	}
 	stock, err := c.Router.Stock(c.ctx, c.args[0], false)
@@ -91,7 +91,7 @@ func getDiary(c *call) error {
 	asked := history.Notes{From: span.From, Before: history.MarkAt(span.To * 1000), SKU: c.query.Get("sku"), Most: limit + 1}
 	if cursor := c.query.Get("cursor"); cursor != "" {
 		if asked.Before, err = base64.RawURLEncoding.DecodeString(cursor); err != nil || len(asked.Before) < len(history.MarkAt(0)) {
-			c.badParam("cursor", "must be the next_cursor of an earlier page")
+			c.badParam("cursor", "must be the next_cursor value of a previous page")
 			return c.faults()
 		}
 	}

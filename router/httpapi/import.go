@@ -69,7 +69,7 @@ func newImport(c *call) (*imports.Import, error) {
 	value, _ := c.header(headerContentType)
 	kind, params, _ := mime.ParseMediaType(value) // the file tells what it is
 	if strings.HasPrefix(kind, "multipart/") {
-		c.badHeader(headerContentType, "is that of a form: send the file itself, with curl by --data-binary @FILE")
+		c.badHeader(headerContentType, "must not be a multipart form: send the file as the request body (with curl, use --data-binary @FILE)")
 	}
 	if !c.readBody(c.w.Header()) || c.faults() != nil {
 		return nil, c.faults()
@@ -83,7 +83,7 @@ func newImport(c *call) (*imports.Import, error) {
 	}
 	detail := err.Error()
 	if errors.Is(err, stockfile.ErrOneLine) && kind == "application/x-www-form-urlencoded" {
-		detail += ". Its line ends were lost on the way: curl -d drops them, and --data-binary @FILE keeps them"
+		detail += ". If you used curl -d, which strips line breaks, use --data-binary @FILE instead"
 	}
 	c.badBody(detail)
 	return nil, &problems.Unread{Cause: c.faults(), Reading: &im.File.Reading}

@@ -37,7 +37,7 @@ func TestImportPlan(t *testing.T) {
 	}
 	h.do("GET", "/v1/skus/cup", "").problem(http.StatusNotFound, "sku-not-found")
 	first := plan.Reasons[0]
-	if first.Count != 2 || first.Lines != "4, 6" || !strings.HasPrefix(first.Detail, `Column Bestand is "1.200", which may be 1.2 or 1200`) {
+	if first.Count != 2 || first.Lines != "4, 6" || !strings.HasPrefix(first.Detail, `Column Bestand is "1.200", which could mean 1.2 or 1200`) {
 		t.Errorf("the reasons: %+v", plan.Reasons)
 	}
 	done := h.imported("plan="+plan.Plan, file)
@@ -52,7 +52,7 @@ func TestImportPlan(t *testing.T) {
 // TestImportOversold: a shop that sold more than there was has less than nothing.
 func TestImportOversold(t *testing.T) {
 	s := newHarness(t).imported("dry_run=1", "Variant SKU,Variant Inventory Qty\ncup,-2\n")
-	if len(s.Reasons) != 1 || s.Reasons[0].Detail != "Column Variant Inventory Qty is -2, but a new SKU needs 0 or more." {
+	if len(s.Reasons) != 1 || s.Reasons[0].Detail != "Column Variant Inventory Qty is -2, but the stock of a new SKU must not be negative." {
 		t.Errorf("%+v", s.Reasons)
 	}
 }
@@ -80,7 +80,7 @@ func TestImportExisting(t *testing.T) {
 		t.Errorf("%+v", sku)
 	}
 	for file, reason := range map[string]string{
-		"sku,on_hand\nmug,5\n": "booked is missing", "sku,qty,booked\nmug,5,10\n": "may be what is for sale",
+		"sku,on_hand\nmug,5\n": "booked is missing", "sku,qty,booked\nmug,5,10\n": "may be the available quantity",
 	} {
 		if s := h.imported("existing=count", file); s.Refused != 1 || !strings.Contains(s.Reasons[0].Detail, reason) {
 			t.Errorf("%q: %+v", file, s)
@@ -89,7 +89,7 @@ func TestImportExisting(t *testing.T) {
 	const now, file = "existing=count&booked=now&columns=on_hand=qty", "sku,qty\nmug,5\n"
 	plan := h.imported("dry_run=1&"+now, file)
 	h.do("POST", "/v1/skus/mug/restock", `{"quantity":5}`, "Idempotency-Key: counted").want(http.StatusOK) // after the count
-	if p := h.do("POST", "/v1/skus/import?"+now+"&plan="+plan.Plan, file).problem(http.StatusPreconditionFailed, "precondition-failed"); !strings.Contains(p.Detail, "came in or left") {
+	if p := h.do("POST", "/v1/skus/import?"+now+"&plan="+plan.Plan, file).problem(http.StatusPreconditionFailed, "precondition-failed"); !strings.Contains(p.Detail, "received or shipped") {
 		t.Errorf("after a restock: %s", p.Detail)
 	}
 	if s := h.imported(now, file); s.Changed != 1 {
@@ -174,7 +174,7 @@ func TestImportDelivery(t *testing.T) {
 	if s := h.imported("delivery=DN+7+", file); s.Same != 2 {
 		t.Errorf("with a space behind it: %+v", s)
 	}
-	if s := h.imported("delivery=DN+7", "sku,qty\ntea,6\n"); s.Refused != 1 || !strings.Contains(s.Reasons[0].Detail, "another number of units") {
+	if s := h.imported("delivery=DN+7", "sku,qty\ntea,6\n"); s.Refused != 1 || !strings.Contains(s.Reasons[0].Detail, "a quantity other than 6") {
 		t.Errorf("another number: %+v", s)
 	}
 	if s := h.imported("delivery=DN+8", file); s.Changed != 2 || s.Changes[0].After != 20 {

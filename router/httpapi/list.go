@@ -18,7 +18,7 @@ func listSKUs(c *call) error {
 		return exportSKUs(c, s)
 	}
 	if c.query.Has("top") && c.query.Get("search")+c.query.Get("filter") != "" {
-		c.badParam("top", "can't be combined with search and filter")
+		c.badParam("top", "cannot be combined with search or filter")
 		return c.faults()
 	} else if c.query.Has("top") {
 		return busiest(c, s.Prefix)

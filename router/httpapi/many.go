@@ -52,7 +52,7 @@ func changeMany(c *call, body *api.BulkRequest) error {
 // many selects SKUs, and changes them whether or not the sender waits for that.
 func (c *call) many(body *api.BulkRequest) (*api.BulkResult, error) {
 	if body.Delta != 0 && c.key == "" {
-		c.badHeader(headerKey, "is required with delta: without it a repeated request would count twice")
+		c.badHeader(headerKey, "is required with delta, so that a retry does not apply the change twice")
 		return nil, c.faults()
 	}
 	if body.Rules != nil {
@@ -61,7 +61,7 @@ func (c *call) many(body *api.BulkRequest) (*api.BulkResult, error) {
 			return nil, err
 		}
 		if at := rules.SaleStartsAt; at != 0 && at.Time().Before(c.seen.began.Add(-time.Minute)) { // such as the wrong year
-			return nil, &router.Invalid{Errors: []api.FieldError{api.FieldAt("/rules/sale_starts_at", "is over, so that they would sell at once: if they shall, take the opening away")}}
+			return nil, &router.Invalid{Errors: []api.FieldError{api.FieldAt("/rules/sale_starts_at", "is in the past, so the SKUs would go on sale immediately: if that is intended, set it to null")}}
 		}
 	}
 	ctx := context.WithoutCancel(c.ctx)
@@ -79,7 +79,7 @@ func (c *call) many(body *api.BulkRequest) (*api.BulkResult, error) {
 	except := slices.Sorted(slices.Values(body.Without))
 	skus = slices.DeleteFunc(skus, func(sku string) bool { _, found := slices.BinarySearch(except, sku); return found })
 	if body.Expect != nil && *body.Expect != int64(len(skus)) {
-		return nil, &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: fmt.Sprintf("%d SKUs are selected now, and not %d, so nothing was done: look at them again", len(skus), *body.Expect)}
+		return nil, &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: fmt.Sprintf("the number of selected SKUs is now %d instead of the expected %d. Nothing was changed. Review the selection and retry", len(skus), *body.Expect)}
 	}
 	log := &bulkLog{Paused: body.Paused, Rules: api.MergePatch(body.Rules), Delta: body.Delta, SoldBefore: body.SoldBefore, Reference: body.Reference}
 	run := c.newRun(cmp.Or(c.key, strings.ToLower(rand.Text()[:16])), log)
@@ -106,7 +106,7 @@ func (c *call) begun(ctx context.Context, body *api.BulkRequest) (map[string]boo
 	sum, skus := bulk.Sum(*body), make(map[string]bool)
 	for i := range pieces {
 		if pieces[i].Sum != sum {
-			return nil, &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: "this key is the id of another change, or of one that was undone, so nothing was done: use a new key"}
+			return nil, &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: "this Idempotency-Key belongs to a different bulk change, or to one that was undone. Nothing was changed. Use a new key"}
 		}
 		for _, sku := range pieces[i].SKUs {
 			skus[sku] = true
@@ -162,9 +162,9 @@ func undoMany(c *call, body *api.UndoRequest) error {
 		}
 	}
 	if len(pieces) == 0 {
-		wrong := "is that of no change that has changed something within 60 days"
+		wrong := "does not match any bulk change that modified a SKU in the last 60 days"
 		if len(silent) > 0 {
-			wrong += ", as far as the nodes know that answer"
+			wrong += " (some nodes are unreachable and could not be checked)"
 		}
 		return &router.Invalid{Errors: []api.FieldError{api.FieldAt("/id", wrong)}}
 	}
@@ -219,7 +219,7 @@ func setSales(stop bool) func(*call, *struct{}) error {
 			return c.answer(c.Router.SetSales(context.WithoutCancel(c.ctx), stop, c.who()))
 		}
 		if !stop {
-			return &problems.Error{Code: problems.ChangeRefused, Detail: "until stockade cluster upgrade sales are stopped SKU by SKU: undo that in the diary, or with stockade sku undo"}
+			return &problems.Error{Code: problems.ChangeRefused, Detail: "until you run stockade cluster upgrade, stopping sales pauses each SKU in a bulk change. To resume sales, undo that change in the console's audit log or with stockade sku undo"}
 		}
 		result, err := c.many(&api.BulkRequest{All: true, Paused: &stop})
 		if err != nil {

@@ -26,21 +26,22 @@ var pageTemplates = template.Must(template.New("").Parse(pagesHTML))
 
 // opsPages are the pages of the ops port for people.
 var opsPages = api.Pages{Pages: []api.Page{
-	{Path: "/v1/cluster", About: "the nodes and the shards, and how they are"},
-	{Path: "/v1/cluster/operations", About: "what the cluster is not done with after a change of its nodes"},
-	{Path: "/v1/skus", About: "the SKUs and their stock"},
-	{Path: "/readyz?verbose=1", About: "whether this node serves, and what is missing"},
-	{Path: "/metrics", About: "metrics for Prometheus"},
-	{Path: "/problems", About: "what can go wrong with a request, and what to do"},
-	{Path: "/openapi.json", About: "the whole API, of this port and of the one for selling"},
-	{Path: "/debug/pprof/", About: "profiles of the process"},
+	{Path: "/v1/cluster", About: "status of the nodes and shards"},
+	{Path: "/v1/cluster/operations", About: "pending cluster operations"},
+	{Path: "/v1/skus", About: "SKUs and their stock levels"},
+	{Path: "/readyz?verbose=1", About: "readiness of this node, by shard"},
+	{Path: "/metrics", About: "Prometheus metrics"},
+	{Path: "/problems", About: "error codes and how to handle them"},
+	{Path: "/#/docs/reference/README", About: "API reference (open in a browser)"},
+	{Path: "/openapi.json", About: "OpenAPI description of the data port and the admin port"},
+	{Path: "/debug/pprof/", About: "Go runtime profiles"},
 }}
 
 // problemPage is GET /problems/{code}.
 func problemPage(c *call) error {
 	e, ok := problems.Explain(c.args[0])
 	if !ok {
-		return &problems.Error{Code: problems.NoPath, Detail: "there is no problem with the code " + strconv.Quote(c.args[0]) + "; /problems lists them all"}
+		return &problems.Error{Code: problems.NoPath, Detail: "unknown error code " + strconv.Quote(c.args[0]) + ". GET /problems lists all codes"}
 	}
 	return c.show("problem", e)
 }

@@ -46,7 +46,7 @@ func TestUnknownWithKey(t *testing.T) {
 		{"/v1/skus/demo/pause", "", nil, true},
 	} {
 		p := h.do("POST", row.target, row.body, row.headers...).problem(504, problems.UnknownOutcome)
-		if repeatable := !strings.Contains(p.Detail, "may count twice"); repeatable != row.repeatable || !p.Retryable {
+		if repeatable := !strings.Contains(p.Detail, "may apply it twice"); repeatable != row.repeatable || !p.Retryable {
 			t.Errorf("%s: %s", row.target, p.Detail)
 		}
 	}
@@ -93,7 +93,8 @@ func TestPageIndex(t *testing.T) {
 	h.do("GET", "/", "").want(http.StatusOK).decode(&index)
 	html := string(h.do("GET", "/", "", "Accept: text/html,*/*;q=0.8").want(http.StatusOK).body)
 	for _, p := range index.Pages {
-		h.do("GET", p.Path, "").want(http.StatusOK)
+		path, _, _ := strings.Cut(p.Path, "#") // browsers do not send the fragment
+		h.do("GET", path, "").want(http.StatusOK)
 	}
 	for _, attribute := range []string{`src="`, `href="console/`} {
 		for _, rest := range strings.Split(html, attribute)[1:] {

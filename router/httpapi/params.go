@@ -60,7 +60,7 @@ func (q *request) badParam(name, detail string) {
 func (q *request) header(name string) (value string, given bool) {
 	values := q.r.Header[name]
 	if len(values) > 1 {
-		q.badHeader(name, "is given "+strconv.Itoa(len(values))+" times")
+		q.badHeader(name, "must appear only once, but appears "+strconv.Itoa(len(values))+" times")
 		return "", false
 	}
 	if len(values) == 0 {
@@ -80,7 +80,7 @@ func (q *request) readHeaders() {
 	}
 	q.ifMatch, q.ifNoneMatch = q.version(), q.onlyNew()
 	if q.conditional() && q.ifNoneMatch {
-		q.badHeader(headerIfNoneMatch, "can't be combined with If-Match")
+		q.badHeader(headerIfNoneMatch, "cannot be combined with If-Match")
 	}
 }
 
@@ -90,11 +90,11 @@ func (q *request) idempotencyKey() string {
 	key, ok := parseKey(value)
 	switch {
 	case given && q.route.body >= list && q.route.op != opBulk: // it would promise something that is not kept
-		q.badHeader(headerKey, "has no meaning for a batch: give each item its own idempotency_key")
+		q.badHeader(headerKey, "is not supported for batches: give each item its own idempotency_key")
 	case given && !ok:
-		q.badHeader(headerKey, input.KeyRule+", bare or as a quoted string")
+		q.badHeader(headerKey, input.KeyRule+", optionally in double quotes")
 	case q.route.needsKey && len(q.r.Header[headerKey]) == 0:
-		q.badHeader(headerKey, "is required here: without it a repeated request would count twice, or undo a later one")
+		q.badHeader(headerKey, "is required for this operation, so that a retry is not applied twice and does not overwrite a later request")
 	}
 	return key
 }
@@ -130,7 +130,7 @@ func (q *request) version() (highest uint64) {
 		tag, closed := strings.CutSuffix(tag, `"`)
 		version, err := strconv.ParseUint(tag, 10, 64)
 		if err != nil || version == 0 || !opened || !closed {
-			q.badHeader(headerIfMatch, `must be a version in quotes as in the ETag, such as "3", or * for any`)
+			q.badHeader(headerIfMatch, `must be a quoted version from the ETag, such as "3", or * for any version`)
 			return 0
 		}
 		highest = max(highest, version)
@@ -142,7 +142,7 @@ func (q *request) version() (highest uint64) {
 func (q *request) onlyNew() bool {
 	value, given := q.header(headerIfNoneMatch)
 	if given && value != "*" {
-		q.badHeader(headerIfNoneMatch, "may only be * here, which asks to create and not to replace")
+		q.badHeader(headerIfNoneMatch, "supports only the value *, which means create but do not replace")
 	}
 	return given
 }
@@ -158,7 +158,7 @@ func (q *request) readParameters() {
 	}
 	query, err := url.ParseQuery(q.r.URL.RawQuery)
 	if err != nil {
-		q.badParam("query", "can't be read: "+err.Error())
+		q.badParam("query", "cannot be parsed: "+err.Error())
 	}
 	q.query = query
 	for _, name := range slices.Sorted(maps.Keys(query)) {
@@ -166,7 +166,7 @@ func (q *request) readParameters() {
 		case !slices.Contains(q.route.query, name):
 			q.badParam(name, unknownParam(q.route.query))
 		case len(values) > 1:
-			q.badParam(name, "is given "+strconv.Itoa(len(values))+" times")
+			q.badParam(name, "must appear only once, but appears "+strconv.Itoa(len(values))+" times")
 		default:
 			if name == "sku" || name == "prefix" {
 				values[0] = input.Name(values[0])
@@ -185,7 +185,7 @@ func (q *request) checkParam(name, value string) {
 // unknownParam says which parameters there are instead.
 func unknownParam(known []string) string {
 	if len(known) == 0 {
-		return "is unknown: there are no parameters here"
+		return "is unknown: this endpoint takes no parameters"
 	}
 	return "is unknown; known parameters: " + strings.Join(known, ", ")
 }

@@ -9,7 +9,7 @@ import (
 
 // errPending is returned by an operation whose answer is not decided yet: it will call
 // call.later.
-var errPending = errors.New("the answer comes later")
+var errPending = errors.New("response is pending")
 
 // pending is the way of an answer that is decided after its operation has returned. Its functions are made once
 // and kept for the next request.

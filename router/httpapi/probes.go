@@ -81,7 +81,7 @@ func notReadyDetail(shards []api.ShardReadiness) string {
 	}
 	text := "Shard " + strconv.Itoa(first.Shard) + ": " + first.Missing + problems.Since(first.Since.Time())
 	if missing > 1 {
-		text += ", and " + strconv.Itoa(missing-1) + " more"
+		text += ". Other shards that are not ready: " + strconv.Itoa(missing-1)
 	}
-	return text + ". /readyz?verbose=1 lists them."
+	return text + ". See /readyz?verbose=1 for details."
 }

@@ -62,13 +62,13 @@ func (q *request) readBody(answer http.Header) bool {
 	_, err := q.body.ReadFrom(&q.limited)
 	switch {
 	case err != nil:
-		q.badBody("could not be read to its end")
+		q.badBody("could not be read completely")
 	case q.limited.N == 0:
 		answer.Set("Connection", "close") // what follows is not read
 		if q.route.body == table {
-			q.badBody("is over the limit of " + strconv.FormatInt(limit>>20, 10) + " MB: stockade sku import sends such a file in parts")
+			q.badBody("exceeds the limit of " + strconv.FormatInt(limit>>20, 10) + " MiB: use stockade sku import, which sends large files in parts")
 		} else {
-			q.badBody("is over the limit of " + strconv.FormatInt(limit, 10) + " bytes")
+			q.badBody("exceeds the limit of " + strconv.FormatInt(limit, 10) + " bytes")
 		}
 	case q.body.Len() > 0:
 		if q.route.body != table {
@@ -78,7 +78,7 @@ func (q *request) readBody(answer http.Header) bool {
 	case q.route.body == table:
 		q.badBody("is empty")
 	case q.route.body != optional:
-		q.badBody("is empty; it must be a JSON object")
+		q.badBody("is empty, but must be a JSON object")
 	}
 	return false
 }
@@ -90,7 +90,7 @@ func (q *request) badBody(detail string) { q.errs = append(q.errs, api.FieldAt("
 // that it is a merge patch, which it is in any case.
 func (q *request) checkContentType() {
 	if coding := q.r.Header.Get("Content-Encoding"); coding != "" && coding != "identity" {
-		q.badHeader("Content-Encoding", "is not supported: send the body as it is")
+		q.badHeader("Content-Encoding", "is not supported: send the body uncompressed")
 	}
 	value, _ := q.header(headerContentType)
 	if value == jsonType {

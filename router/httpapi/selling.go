@@ -152,7 +152,7 @@ func giveBack(c *call, body *api.ReturnRequest) error {
 // ship is POST /v1/reservations/{id}/ship.
 func ship(c *call, body *api.ShipRequest) error {
 	if len(body.Lines) > 0 && c.key == "" {
-		c.badHeader(headerKey, "is required with lines: without it a repeated request would ship them twice")
+		c.badHeader(headerKey, "is required with lines, so that a retry does not record the shipment twice")
 		return c.faults()
 	}
 	return c.act(&api.Action{Op: api.ActionShip, Lines: body.Lines, IdempotencyKey: c.key, HappenedAt: body.HappenedAt})

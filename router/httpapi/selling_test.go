@@ -70,7 +70,7 @@ func TestReserveRefused(t *testing.T) {
 	if p.SKU != "mug" || *p.Requested != 11 || *p.Available != 10 || p.Limit != nil || p.Retryable {
 		t.Errorf("got %+v", p)
 	}
-	if !strings.Contains(p.Detail, "mug has 10 units for sale, but 11 were requested") {
+	if !strings.Contains(p.Detail, "mug: 11 requested, 10 available") {
 		t.Errorf("detail %q", p.Detail)
 	}
 	p = h.do("POST", "/v1/reservations", `{"sku":"none","quantity":1}`).problem(http.StatusNotFound, "sku-not-found")
@@ -125,10 +125,10 @@ func TestForgottenReservation(t *testing.T) {
 	h := newHarness(t)
 	at := "/v1/reservations/" + anID
 	for step, advice := range map[string]string{
-		"/confirm": "make a new reservation, or refund the payment", "/cancel": "It holds no units any more", "/return": "send lines, an Idempotency-Key",
+		"/confirm": "Create a new reservation, or refund the payment", "/cancel": "It no longer reserves any units", "/return": "retry with its lines, an Idempotency-Key",
 	} {
 		p := h.do("POST", at+step, "").problem(http.StatusNotFound, "reservation-not-found")
-		if !strings.Contains(p.Detail, "The id is valid") || !strings.Contains(p.Detail, advice) {
+		if !strings.Contains(p.Detail, "The reservation ID is valid") || !strings.Contains(p.Detail, advice) {
 			t.Errorf("%s: %s", step, p.Detail)
 		}
 	}
@@ -166,7 +166,7 @@ func TestExpired(t *testing.T) {
 	}
 	at := "/v1/reservations/" + anID
 	p := h.do("POST", at+"/confirm", "").problem(http.StatusGone, "reservation-expired")
-	if p.Reservation == nil || *p.Available != 1 || !strings.Contains(p.Detail, "expired at 2026-09-21T14:13:20.123Z, and SKU demo has 1 units left, not the 2 that it held") {
+	if p.Reservation == nil || *p.Available != 1 || !strings.Contains(p.Detail, "expired at 2026-09-21T14:13:20.123Z, and SKU demo no longer has enough stock: 2 needed, 1 available") {
 		t.Errorf("got %+v", p)
 	}
 	h.do("POST", at+"/extend", `{"ttl_seconds":1}`).problem(http.StatusGone, "reservation-expired")
@@ -246,7 +246,7 @@ func TestBatchOfFaults(t *testing.T) {
 // next may find no leader, and then nothing was done.
 func TestBatchFailure(t *testing.T) {
 	for item, hint := range map[string]string{
-		oneDemo: "may count twice",
+		oneDemo: "may apply it twice",
 		`{"idempotency_key":"k","sku":"demo","quantity":1}`: "the same Idempotency-Key",
 	} {
 		h := newHarness(t)

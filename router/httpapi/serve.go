@@ -123,7 +123,7 @@ func (c *call) serve() error {
 		return noRoute(c)
 	}
 	if err := c.origins.Check(c.r); err != nil {
-		return &problems.Error{Code: problems.CrossOrigin, Detail: "the request comes from a page of another origin: " + err.Error()}
+		return &problems.Error{Code: problems.CrossOrigin, Detail: "write requests from web pages of another origin are not allowed: " + err.Error()}
 	}
 	if err := c.authorize(); err != nil {
 		return err
@@ -166,12 +166,12 @@ type deadline struct {
 func (d deadline) Deadline() (time.Time, bool) { return d.at, true }
 
 // whichPort helps who has asked the other port.
-const whichPort = " on this port. Selling is on the data port, administration on the ops port"
+const whichPort = " on this port. The data port serves reservations, and the admin port serves SKU and cluster management"
 
 // noRoute says why no route answers.
 func noRoute(c *call) error {
 	if c.allow == "" {
-		return &problems.Error{Code: problems.NoPath, Detail: "there is nothing at " + strconv.Quote(c.r.URL.Path) + whichPort + ", whose page / lists what there is"}
+		return &problems.Error{Code: problems.NoPath, Detail: "there is no endpoint at " + strconv.Quote(c.r.URL.Path) + whichPort + ". GET / on the admin port lists its pages"}
 	}
 	c.w.Header().Set("Allow", c.allow)
 	return &problems.Error{Code: problems.Method, Detail: "the path supports only " + c.allow + whichPort}
@@ -187,7 +187,7 @@ func (c *call) rescue(fault any) {
 		panic(http.ErrAbortHandler) // the handler's way to end a connection
 	}
 	c.Metrics.panics.Inc()
-	c.Log.Error("a request handler panicked", "operation", c.op(), "request_id", c.id,
+	c.Log.Error("request handler panicked", "operation", c.op(), "request_id", c.id,
 		"panic", fmt.Sprint(fault), "stack", string(debug.Stack()))
 	if c.status != 0 {
 		panic(http.ErrAbortHandler) // half an answer is out: only the connection can tell
@@ -207,7 +207,7 @@ func (q *request) op() string {
 func (c *call) fail(err error) {
 	p := problems.Describe(err, problems.Origin{IDs: c.ids, Op: c.op(), Keyed: c.repeatable()})
 	if p.Code == problems.Internal {
-		c.Log.Error("a request could not be answered", "operation", c.op(), "request_id", c.id, "error", err)
+		c.Log.Error("internal error in request", "operation", c.op(), "request_id", c.id, "error", err)
 	}
 	c.writeProblem(p)
 }

@@ -50,7 +50,7 @@ func TestBodyLimits(t *testing.T) {
 					r.ContentLength = -1
 				}
 				p := h.send(r).problem(http.StatusBadRequest, problems.Invalid)
-				if tooLarge := strings.Contains(p.Detail, "over the limit"); tooLarge != (over > 0) || *p.Errors[0].Pointer != "" {
+				if tooLarge := strings.Contains(p.Detail, "exceeds the limit"); tooLarge != (over > 0) || *p.Errors[0].Pointer != "" {
 					t.Errorf("%s, %d bytes over, chunked %v: %s", row.path, over, chunked, p.Detail)
 				}
 			}
@@ -135,7 +135,7 @@ func TestHead(t *testing.T) {
 func TestNoRoute(t *testing.T) {
 	h := newHarness(t)
 	for _, path := range []string{"/v1", "/v1/nothing", "/v1/reservations/a/b", "/v2/reservations", "//v1/reservations", "/consoles/"} {
-		if p := h.do("GET", path, "").problem(http.StatusNotFound, problems.NoPath); !strings.Contains(p.Detail, "page / lists") {
+		if p := h.do("GET", path, "").problem(http.StatusNotFound, problems.NoPath); !strings.Contains(p.Detail, "GET / on the admin port lists") {
 			t.Errorf("%s: it does not say where to look: %s", path, p.Detail)
 		}
 	}
@@ -335,7 +335,7 @@ func TestProbes(t *testing.T) {
 	}
 	h.do("GET", "/startupz", "").problem(http.StatusServiceUnavailable, problems.NotReady)
 	p := h.do("GET", "/readyz", "").problem(http.StatusServiceUnavailable, problems.NotReady)
-	if !strings.HasPrefix(p.Detail, "Shard 1: no leader (since 2026-09-21T14:13:20.123Z), and 1 more.") || p.Shards != nil {
+	if !strings.HasPrefix(p.Detail, "Shard 1: no leader (since 2026-09-21T14:13:20.123Z). Other shards that are not ready: 1.") || p.Shards != nil {
 		t.Errorf("got %+v", p)
 	}
 	if p := h.do("GET", "/readyz?verbose=1", "").problem(http.StatusServiceUnavailable, problems.NotReady); !slices.Equal(p.Shards, h.health.ready.Shards) {

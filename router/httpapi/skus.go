@@ -26,7 +26,7 @@ const (
 // putSKU is PUT /v1/skus/{sku}.
 func putSKU(c *call, body *api.PutSKURequest) error {
 	if c.conditional() && c.ifMatch == 0 && body.OnHand != nil {
-		c.badHeader(headerIfMatch, "* asks to replace, and on_hand to create: leave one of them out")
+		c.badHeader(headerIfMatch, "cannot be * together with on_hand: * replaces an existing SKU, and on_hand creates a new one")
 		return c.faults()
 	}
 	if err := cmp.Or(c.permitComponents(body.Components), c.keepsStart(body)); err != nil {
@@ -45,7 +45,7 @@ func (c *call) keepsStart(body *api.PutSKURequest) error {
 		return nil
 	}
 	return &problems.Error{Code: problems.SaleStartDropped, Detail: fmt.Sprintf(
-		"the sale of SKU %s is to open at %s, and this request has no sale_starts_at. To change only what you name use PATCH. To replace the whole policy all the same send If-Match, with the ETag or *",
+		"the sale of SKU %s is scheduled to open at %s, but this request omits sale_starts_at and would open it immediately. Use PATCH to update individual fields. To replace the whole policy anyway, send If-Match with the ETag or *",
 		c.args[0], now.SaleStartsAt)}
 }
 
@@ -190,7 +190,7 @@ func findReservations(c *call) error {
 		SKU: c.query.Get("sku"), Preorders: preorders[c.query.Get("preorders")], Ended: c.yes("ended"), Spelling: spellings[c.query.Get("spelling")],
 	}
 	if ask.BuyerID+ask.Key+ask.Reference == "" && ask.Preorders == 0 {
-		c.badParam("buyer", "is missing: give buyer, key, reference or preorders")
+		c.badParam("buyer", "is missing: at least one of buyer, key, reference, and preorders is required")
 		return c.faults()
 	}
 	found, cursor, err := c.Router.OpenReservations(c.ctx, ask)

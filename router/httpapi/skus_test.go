@@ -65,7 +65,7 @@ func TestPutSKU(t *testing.T) {
 	h.do("PUT", "/v1/skus/demo", `{"on_hand":1}`).problem(http.StatusConflict, "sku-exists")
 	h.do("PUT", "/v1/skus/demo", `{}`, `If-Match: "7"`).problem(http.StatusPreconditionFailed, "precondition-failed")
 	h.do("PUT", "/v1/skus/demo", `{"on_hand":1}`, `If-None-Match: *`).problem(http.StatusPreconditionFailed, "precondition-failed")
-	if p := h.do("PUT", "/v1/skus/none", `{}`).problem(http.StatusNotFound, "sku-not-found"); !strings.Contains(p.Detail, "Set on_hand") {
+	if p := h.do("PUT", "/v1/skus/none", `{}`).problem(http.StatusNotFound, "sku-not-found"); !strings.Contains(p.Detail, "set on_hand") {
 		t.Errorf("detail %q", p.Detail)
 	}
 }

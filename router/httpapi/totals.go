@@ -16,7 +16,7 @@ import (
 func listSales(c *call) error {
 	after, err := base64.RawURLEncoding.DecodeString(c.query.Get("cursor"))
 	if err != nil {
-		c.badParam("cursor", "must be the next_cursor of an earlier page")
+		c.badParam("cursor", "must be the next_cursor value of a previous page")
 	}
 	span, err := c.period(historySpan)
 	if err != nil {

@@ -38,7 +38,7 @@ func (f *File) Open(context.Context) (after string, err error) {
 	}
 	var e api.Event
 	if end > 0 && (json.Unmarshal(last, &e) != nil || e.Cursor == "") || end == 0 && !f.mayBegin() {
-		return "", fmt.Errorf("%s has something else than events of Stockade: choose another file", f.Path)
+		return "", fmt.Errorf("%s contains data other than Stockade events: use a different file", f.Path)
 	}
 	if err := f.file.Truncate(end); err != nil {
 		return "", err

@@ -92,25 +92,25 @@ func (p *Postgres) Open(ctx context.Context) (after string, err error) {
 	defer cancel()
 	var locked bool
 	if err := p.conn.QueryRow(ctx, lockTables).Scan(&locked); err != nil {
-		return "", fmt.Errorf("lock the tables: %w", err)
+		return "", fmt.Errorf("lock tables: %w", err)
 	}
 	if !locked {
 		return "", errTaken
 	}
 	var there int
 	if err := p.conn.QueryRow(ctx, tablesThere).Scan(&there); err != nil {
-		return "", fmt.Errorf("look for the tables: %w", err)
+		return "", fmt.Errorf("check for tables: %w", err)
 	}
 	if there < 4 {
 		if _, err := p.conn.Exec(ctx, tables); err != nil {
-			return "", fmt.Errorf("make the tables: %w", err)
+			return "", fmt.Errorf("create tables: %w", err)
 		}
 	}
 	if p.moves, err = p.openNewer(ctx, "stockade_movements", movementTables); err != nil {
-		return "", fmt.Errorf("look for the table of movements: %w", err)
+		return "", fmt.Errorf("check for table stockade_movements: %w", err)
 	}
 	if p.preorders, err = p.openNewer(ctx, "stockade_preorders", preorderTable); err != nil {
-		return "", fmt.Errorf("look for the table of pre-orders: %w", err)
+		return "", fmt.Errorf("check for table stockade_preorders: %w", err)
 	}
 	if err := p.checkCluster(ctx); err != nil {
 		return "", err
@@ -135,10 +135,10 @@ func (p *Postgres) checkCluster(ctx context.Context) error {
 		ours, err = p.Owns(ctx, id)
 	}
 	if err != nil {
-		return fmt.Errorf("find out whether the tables are of this cluster: %w", err)
+		return fmt.Errorf("check that the tables belong to this cluster: %w", err)
 	}
 	if !ours {
-		return fmt.Errorf("the tables are of another cluster, which has reservation %s: write to another schema, with search_path=NAME in the URL, or drop the tables", id)
+		return fmt.Errorf("the tables belong to another cluster (this cluster did not create reservation %s): use a different schema by adding search_path=NAME to the URL, or drop the tables", id)
 	}
 	return nil
 }
@@ -179,13 +179,13 @@ func (p *Postgres) checkPooler(ctx context.Context) error {
 	}
 	other, err := pgx.ConnectConfig(ctx, p.conn.Config())
 	if err != nil {
-		return fmt.Errorf("connect to the pooler a second time: %w", err)
+		return fmt.Errorf("open a second connection to the pooler: %w", err)
 	}
 	defer func() { _ = other.Close(ctx) }()
 	its, err := pid(other)
 	again, err2 := pid(p.conn)
 	if err = errors.Join(err, err2); err == nil && (its == first || again != first) {
-		err = errors.New("PgBouncer must have pool_mode = session for this database")
+		err = errors.New("PgBouncer must use pool_mode = session for this database")
 	}
 	return err
 }
@@ -225,7 +225,7 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 		}
 		return tx.SendBatch(ctx, batch).Close()
 	}); err != nil {
-		return Result{}, fmt.Errorf("write to the tables: %w", err)
+		return Result{}, fmt.Errorf("write to tables: %w", err)
 	}
 	return Result{Taken: len(events)}, nil
 }

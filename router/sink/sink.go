@@ -38,9 +38,9 @@ type Result struct {
 
 var (
 	// errTaken: another process works for the same place.
-	errTaken = errors.New("another process brings events there")
+	errTaken = errors.New("another process is already exporting events to this destination")
 	// errUnwanted: the place wants no more events, ever.
-	errUnwanted = errors.New("it wants no more events")
+	errUnwanted = errors.New("the destination no longer accepts events")
 )
 
 const (
@@ -72,15 +72,15 @@ type Worker struct {
 func (w *Worker) Register(r prometheus.Registerer) {
 	w.wrote = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "stockade_sink_events_total",
-		Help: "Events that `stockade events` has brought to its sink.",
+		Help: "Total number of events that `stockade events` delivered to its destination.",
 	})
 	w.refused = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "stockade_sink_refused_events_total",
-		Help: "Events that a webhook refused until `stockade events` gave them up. They are in the file STATE.refused.",
+		Help: "Total number of events that `stockade events` stopped retrying because the webhook kept rejecting them. They are saved in the file STATE.refused.",
 	})
 	r.MustRegister(w.wrote, w.refused, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "stockade_sink_behind_seconds",
-		Help: "How long `stockade events` has had events left to bring to its sink, or could not reach it or the cluster; 0: it has brought all.",
+		Help: "Seconds for which `stockade events` has had undelivered events, or has been unable to reach its destination or the cluster. 0 means that it has caught up.",
 	}, w.lag))
 }
 
@@ -117,7 +117,7 @@ func (w *Worker) Run(ctx context.Context) error {
 			return err
 		}
 		if ctx.Err() == nil {
-			w.Log.Warn("events are kept waiting", "error", err, "retry_in", pause.String())
+			w.Log.Warn("event export failed; retrying", "error", err, "retry_in", pause.String())
 			sleep.For(ctx, pause)
 		}
 	}
@@ -140,7 +140,7 @@ func (w *Worker) work(ctx context.Context) (worked bool, err error) {
 		if !errors.Is(err, client.EventsCompacted) || after == client.Present {
 			return worked, err
 		}
-		w.Log.Warn("some events are not kept any more: beginning with everything that there is")
+		w.Log.Warn("some events are no longer retained; restarting from a snapshot of the current state")
 		after = client.Present
 	}
 }
@@ -155,7 +155,7 @@ func (w *Worker) open(ctx context.Context) (after string, err error) {
 			return after, err
 		}
 		if !waits {
-			w.Log.Info("another process brings events there: this one follows when it ends")
+			w.Log.Info("another process is exporting events to this destination; waiting on standby")
 			w.current(true)
 		}
 		if !sleep.For(ctx, takenPause) {
@@ -195,7 +195,7 @@ func (w *Worker) copy(ctx context.Context, after string) (worked bool, err error
 				return worked, failed
 			}
 			if !worked {
-				w.Log.Info("events flow", "after", after)
+				w.Log.Info("exporting events", "after", after)
 			}
 			batch, e = gather(e, read)
 			after, all = e.Cursor, e.Type == "" || time.Since(e.Timestamp.Time()) < fresh

@@ -32,10 +32,10 @@ func (h *Webhook) load() (after string, err error) {
 			return strings.TrimSpace(string(cursor)), nil
 		}
 		if err == nil && subject(&e) == "" {
-			err = errors.New("something else is there")
+			err = errors.New("found a line that is not an event")
 		}
 		if err != nil {
-			return "", fmt.Errorf("%s must have a cursor, and an event on each further line: %w", h.State, err)
+			return "", fmt.Errorf("invalid state file %s: expected a cursor on the first line and one event on each following line: %w", h.State, err)
 		}
 		h.add(&e)
 	}

@@ -85,7 +85,7 @@ func (h *Webhook) Open(context.Context) (after string, err error) {
 		return "", err
 	}
 	if info, err := os.Stat(h.State); err == nil && !info.Mode().IsRegular() { // such as /dev/null, whose place it would take
-		return "", fmt.Errorf("%s is no file: the state needs one", h.State)
+		return "", fmt.Errorf("state file %s is not a regular file", h.State)
 	}
 	if h.locked == nil {
 		h.locked, err = os.OpenFile(h.State+".lock", os.O_RDWR|os.O_CREATE, 0o600)
@@ -108,12 +108,12 @@ func (h *Webhook) keys() (keys [][]byte, err error) {
 	for _, secret := range strings.Fields(string(text[:min(len(text), maxSecret)])) {
 		key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(secret, secretPrefix))
 		if err != nil || len(key) < 24 {
-			return nil, fmt.Errorf("%s: a secret is %s and at least 24 bytes in base64", h.Secrets, secretPrefix)
+			return nil, fmt.Errorf("%s: invalid webhook secret: expected %q followed by at least 24 base64-encoded bytes", h.Secrets, secretPrefix)
 		}
 		keys = append(keys, key)
 	}
 	if len(keys) == 0 {
-		return nil, fmt.Errorf("%s has no secret", h.Secrets)
+		return nil, fmt.Errorf("%s contains no webhook secret", h.Secrets)
 	}
 	return keys, nil
 }
@@ -241,9 +241,9 @@ func (h *Webhook) post(ctx context.Context, l *lane) error {
 		switch {
 		case !h.pace.stopped() && (age > patience || full && !no.busy()):
 			l.events, l.givenUp = l.events[1:], append(l.givenUp, *e)
-			h.Log.Error("an event is given up", "event", e.ID, "error", err, "kept_in", h.refusedFile())
+			h.Log.Error("giving up on webhook delivery", "event", e.ID, "error", err, "kept_in", h.refusedFile())
 		case full, no.status == http.StatusTooManyRequests: // all others wait too
-			h.Log.Warn("the webhook takes no events now", "event", e.ID, "error", err)
+			h.Log.Warn("webhook is not accepting events; pausing all deliveries", "event", e.ID, "error", err)
 		default:
 			pause := jitter(min(max(age, firstRetry), longestRetry))
 			if no.busy() && h.pace.stopped() { // an outage, in which the pace spaces all requests
@@ -251,14 +251,14 @@ func (h *Webhook) post(ctx context.Context, l *lane) error {
 			}
 			l.retry = now.Add(pause)
 			h.waiting.Add(int64(len(l.events)))
-			h.Log.Warn("an event was not received", "event", e.ID, "error", err, "retry_in", pause.Round(time.Millisecond).String())
+			h.Log.Warn("webhook delivery failed; retrying", "event", e.ID, "error", err, "retry_in", pause.Round(time.Millisecond).String())
 			return nil
 		}
 	}
 	return nil
 }
 
-// refusal is why an event was not received.
+// refusal is why webhook delivery failed; retrying.
 type refusal struct {
 	status int           // 0: there was no answer
 	pause  time.Duration // that the receiver asked for
@@ -309,11 +309,11 @@ func (h *Webhook) send(ctx context.Context, e *api.Event) error {
 	case res.StatusCode/100 == 2:
 		return nil
 	case res.StatusCode == http.StatusGone:
-		err = fmt.Errorf("the webhook answered %s: %w", res.Status, errUnwanted)
+		err = fmt.Errorf("webhook returned %s: %w", res.Status, errUnwanted)
 	case res.StatusCode/100 == 3 && to != "":
-		err = fmt.Errorf("the webhook answered %s: give --to the address that it redirects to, %s", res.Status, to)
+		err = fmt.Errorf("webhook returned %s: redirects are not followed, so set --to to %s", res.Status, to)
 	default:
-		err = fmt.Errorf("the webhook answered %s", res.Status)
+		err = fmt.Errorf("webhook returned %s", res.Status)
 	}
 	return &refusal{res.StatusCode, retryAfter(res.Header.Get("Retry-After")), err}
 }

@@ -155,15 +155,15 @@ func (t *table) checkColumns(first [][]string) error {
 	all := short(strings.Join(names, ", "), 300)
 	for _, chosen := range Columns(t.Chosen["columns"]) {
 		if n := len(t.named(chosen[1])); n > 1 {
-			return t.askColumns("has the column "+quoted(chosen[1])+" twice", option{Value: chosen[0] + "=#NUMBER"})
+			return t.askColumns("has more than one column named "+quoted(chosen[1]), option{Value: chosen[0] + "=#NUMBER"})
 		} else if n == 0 && chosen[1] != "" {
-			return t.askColumns("has no column "+quoted(chosen[1])+", only "+all, option{Value: chosen[0] + "=HEADING"})
+			return t.askColumns("has no column "+quoted(chosen[1])+" (found: "+all+")", option{Value: chosen[0] + "=HEADING"})
 		}
 	}
 	if t.column("sku") == nil {
-		return t.askColumns("has no column that is known to have SKUs, only "+all, option{Value: "sku=HEADING,on_hand=HEADING"})
+		return t.askColumns("has no recognized SKU column (found: "+all+")", option{Value: "sku=HEADING,on_hand=HEADING"})
 	}
-	return either(len(t.where((*column).meant)) > mostMeant, errorf("has more than %d columns that mean something: leave some out", mostMeant), nil)
+	return either(len(t.where((*column).meant)) > mostMeant, errorf("has more than %d recognized columns: remove some of them", mostMeant), nil)
 }
 
 // settleColumns leaves out the columns that only seemed to mean something, and asks where two may mean the same.
@@ -180,7 +180,7 @@ func (t *table) settleColumns() error {
 		if yes > 1 && t.column("reserved") == nil || !available.some(isFigure) {
 			available.Field, available = "", nil
 		} else if t.column("reserved") == nil {
-			return t.askColumns("has only 0 and 1 in the column "+quoted(available.Heading)+", which may be units or yes and no", t.answer(available), option{Value: "available=", Result: other.Example})
+			return t.askColumns("has only 0 and 1 in the column "+quoted(available.Heading)+", which could be quantities or yes/no flags", t.answer(available), option{Value: "available=", Result: other.Example})
 		}
 	}
 	gross := other != nil && meanings[plain(other.Heading)] != "available" // else it lacks such units already, whatever it was chosen for
@@ -204,10 +204,10 @@ func (t *table) settleColumns() error {
 			answers = append(answers, t.answer(o))
 		}
 		if len(same) > 1 {
-			return t.askColumns("has several columns that may be "+c.apiName(), either(c.units(), append(answers, t.answer(same...)), answers)...)
+			return t.askColumns("has more than one column that could be "+c.apiName(), either(c.units(), append(answers, t.answer(same...)), answers)...)
 		}
 	}
-	t.Reading.Parts = append(t.Reading.Parts, part{Parameter: "columns", Value: t.Chosen["columns"], Reason: either(t.Chosen["columns"] == "", "their headings say so", "it was chosen")})
+	t.Reading.Parts = append(t.Reading.Parts, part{Parameter: "columns", Value: t.Chosen["columns"], Reason: either(t.Chosen["columns"] == "", "detected from the headings", "set explicitly")})
 	return nil
 }
 

@@ -19,7 +19,7 @@ const longestName = 200
 // makeRows settles the rest of the reading, and reads the cells.
 func (t *table) makeRows() error {
 	if len(t.Rows) == 0 {
-		return errorf("has no rows below its headings")
+		return errorf("has no rows below the heading row")
 	}
 	sku := t.column("sku")
 	asked := t.guess != "" && t.settleGuess(sku.cells)
@@ -42,7 +42,7 @@ func (t *table) makeRows() error {
 	for i, r := range t.Rows {
 		t.convert(r, i, meant)
 		if asked && !ascii(r.SKU) {
-			r.Errors = []api.FieldError{t.fault(sku, "is "+quoted(r.SKU)+", or something else in another encoding: choose with encoding=NAME")}
+			r.Errors = []api.FieldError{t.fault(sku, "is "+quoted(r.SKU)+", but would read differently in another encoding: specify encoding=NAME")}
 		}
 	}
 	t.skip()
@@ -53,7 +53,7 @@ func (t *table) makeRows() error {
 	for _, r := range t.Rows {
 		r.describe()
 		if r.SKU == "" && r.Skipped == "" && len(r.Errors) == 0 {
-			r.refuse(either(t.typed, "is missing", "is empty: write the SKU into each row, also where cells are merged"))
+			r.refuse(either(t.typed, "is missing", "is empty: enter the SKU in every row, including rows with merged cells"))
 		}
 	}
 	return err
@@ -91,7 +91,7 @@ func (t *table) convert(r *Row, i int, columns []*column) {
 		}
 	}
 	if shape != nil {
-		r.Skipped = either(r.width == 1 && !t.typed && r.SKU != "", "a line without units", "")
+		r.Skipped = either(r.width == 1 && !t.typed && r.SKU != "", "a line of text without a quantity", "")
 	}
 	slices.Sort(fields) // whatever the order of the columns
 	r.of, r.Fields = t, strings.Join(fields, "")
@@ -104,7 +104,7 @@ func (t *table) value(field, text string) (value, wrong string) {
 	case text == "":
 		return "", ""
 	case text == uncalculated:
-		return "", "a formula without a stored value: open the file in a spreadsheet, and save it"
+		return "", "a formula without a calculated value: open the file in a spreadsheet application and save it again"
 	case kind <= isNumber:
 		value, wrong = t.number(text)
 		return value, either(len(value) > 15, "which is too large", wrong)

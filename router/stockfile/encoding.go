@@ -58,15 +58,15 @@ func mostlyUTF8(text []byte) bool {
 // decoded gives a text in UTF-8 if its beginning tells the encoding. Else it stays as it is, and the table gets a guess.
 func (t *table) decoded(in io.Reader, begin []byte) io.Reader {
 	zero := bytes.IndexByte(begin, 0)
-	name, reason := "utf-8", "the text is valid in it, or most of it"
+	name, reason := "utf-8", "all or most of the text is valid UTF-8"
 	switch mark := string(begin[:min(len(begin), 2)]); {
 	case mark == "\xFE\xFF" || mark == "\xFF\xFE" || zero == 0 || zero == 1:
-		name, reason = either(mark == "\xFE\xFF" || zero == 0, "utf-16be", "utf-16le"), "the file begins with its mark"
+		name, reason = either(mark == "\xFE\xFF" || zero == 0, "utf-16be", "utf-16le"), "detected from the first bytes of the file"
 	case t.Chosen["encoding"] != "" || mark == "\xEF\xBB" || mostlyUTF8(begin):
 	case Encoding(t.Charset) != nil && !strings.HasPrefix(strings.ToLower(t.Charset), "utf"):
-		name, reason = t.Charset, "the sender says so"
+		name, reason = t.Charset, "taken from the charset of the request"
 	case bytes.IndexByte(begin, '\r') >= 0 && bytes.IndexByte(begin, '\n') < 0:
-		name, reason = "macintosh", "its lines end as on old Macs"
+		name, reason = "macintosh", "the file has classic Mac OS line endings"
 	default:
 		language := strings.ToLower(t.Language + "..")[:2]
 		t.guess = codePages[max(0, slices.IndexFunc(codePages, func(p [2]string) bool { return strings.Contains(p[1], language) }))][0]
@@ -100,14 +100,14 @@ func (t *table) settleGuess(texts []string) (asked bool) {
 	})
 	switch {
 	case doubted == nil:
-		t.settle("encoding", t.guess, "it is not UTF-8, and Windows saves this", options...)
+		t.settle("encoding", t.guess, "the file is not UTF-8, and this is the likely Windows code page", options...)
 	case len(existing) == 1:
-		t.guess = t.settle("encoding", existing[0].Value, "so its SKUs are those that exist", options...)
+		t.guess = t.settle("encoding", existing[0].Value, "the SKUs match existing SKUs in this encoding", options...)
 	default:
 		if len(options) > 0 { // refusals show a SKU in the first that makes sense
 			t.guess = options[0].Value
 		}
-		t.settle("encoding", "", "it is not UTF-8, and reads differently in each encoding", options...)
+		t.settle("encoding", "", "the file is not UTF-8, and its text depends on the encoding", options...)
 		return true
 	}
 	return false

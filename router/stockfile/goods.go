@@ -11,7 +11,7 @@ import (
 
 // Which rows are goods: not those that can't be sold, not sums of others, and one for each SKU.
 
-const theSum = "the sum of the others"
+const theSum = "a total of other rows"
 
 // skip leaves out the rows whose place or condition is no stock, those below such a title, and those that a workbook hides.
 func (t *table) skip() {
@@ -34,9 +34,9 @@ func (t *table) skip() {
 			r.Skipped = cmp.Or(why[label], r.Skipped)
 		}
 	}
-	p := part{Parameter: "skip", Reason: "rows of places and conditions that are no stock are left out"}
+	p := part{Parameter: "skip", Reason: "rows with unsellable locations or conditions are skipped"}
 	for _, label := range labels[:min(len(labels), 100)] {
-		if p.Options = append(p.Options, option{Value: label, Result: fmt.Sprint(units[label], " in all")}); why[label] != "" {
+		if p.Options = append(p.Options, option{Value: label, Result: fmt.Sprint(units[label], " in total")}); why[label] != "" {
 			p.Value += "," + either(strings.ContainsAny(label, `,"`), `"`+strings.ReplaceAll(label, `"`, `""`)+`"`, label)
 		}
 	}
@@ -68,11 +68,11 @@ func (t *table) findSums() {
 			r.Skipped = theSum
 		case !t.own:
 			if options == nil {
-				options = []option{{Value: "skip", Result: r.SKU + " is left out"}, {Value: "goods", Result: fmt.Sprint(r.SKU, " has ", *r.Units)}}
-				t.settle("sums", "", "a row may add others up", options...)
+				options = []option{{Value: "skip", Result: r.SKU + " is skipped"}, {Value: "goods", Result: fmt.Sprint(r.SKU, " has ", *r.Units)}}
+				t.settle("sums", "", "a row may be a total of other rows", options...)
 			}
 			if r.Skipped = either(t.Chosen["sums"] == "skip", theSum, ""); t.Chosen["sums"] == "" {
-				r.refuse("is " + quoted(r.SKU) + ", whose row may be a sum of others: " + choose("sums", options))
+				r.refuse("is " + quoted(r.SKU) + ", which may be a total of other rows: " + choose("sums", options))
 			}
 		}
 	}
@@ -170,13 +170,13 @@ func (t *table) merge() error {
 	}
 	places, whole := slices.ContainsFunc(t.Rows, func(r *Row) bool { return r.place != "" }), t.Chosen["locations"] != "" && !asked
 	if options[0].Result != "" {
-		t.settle("rows", either(whole, "add", ""), either(whole, "the file has all places", "a SKU has several rows"), options...)
+		t.settle("rows", either(whole, "add", ""), either(whole, "the file includes all locations", "a SKU appears in more than one row"), options...)
 	} else if places {
-		t.settle("rows", either(whole, "add", ""), either(whole, "the file has all places", "a SKU may have units in places that the file lacks"),
-			option{Value: "add", Result: "the file has all places"})
+		t.settle("rows", either(whole, "add", ""), either(whole, "the file includes all locations", "a SKU may have stock at locations that are not in the file"),
+			option{Value: "add", Result: "the file includes all locations"})
 	}
 	if places && t.Chosen["rows"]+t.Chosen["locations"] == "" {
-		return errorf("has a row for each place (column %q). If it has all places of its SKUs they can be added up: choose with locations=all", t.column("place").name())
+		return errorf("lists stock by location (column %q). If it includes every location of its SKUs, the quantities can be added up: specify locations=all", t.column("place").name())
 	}
 	t.Rows = slices.DeleteFunc(t.Rows, func(r *Row) bool { return r.Lines == nil })
 	return nil
@@ -192,7 +192,7 @@ func (t *table) twice(rows []*Row) (wrong string, units int64) {
 	if len(rows) < 2 || t.Chosen["rows"] != "" || t.Chosen["locations"] != "" && len(labels) == len(rows) {
 		return "", units
 	}
-	return "is " + quoted(rows[0].SKU) + " in several rows (" + short(strings.Join(lines, ", "), 60) + "): choose with rows=add or rows=first", units
+	return "is " + quoted(rows[0].SKU) + " in more than one row (" + short(strings.Join(lines, ", "), 60) + "): specify rows=add or rows=first", units
 }
 
 // join takes another row of the SKU in. With first its numbers count only if the row has none.
@@ -208,6 +208,6 @@ func (r *Row) join(other *Row, first bool) {
 	r.Errors, r.Exported, r.withheld = append(r.Errors, other.Errors...), r.Exported && other.Exported, cmp.Or(r.withheld, other.withheld)
 	r.Time, r.Fields, r.metadata = cmp.Or(r.Time, other.Time), cmp.Or(r.Fields, other.Fields), cmp.Or(r.metadata, other.metadata)
 	if cmp.Or(other.Time, r.Time) != r.Time || cmp.Or(other.Fields, r.Fields) != r.Fields || cmp.Or(other.metadata, r.metadata) != r.metadata {
-		r.refuse("is " + quoted(r.SKU) + ", which has other settings, or another time of its count, in one row than in another: make them the same")
+		r.refuse("is " + quoted(r.SKU) + ", whose rows have different policy fields, metadata, or count times: use the same values in every row")
 	}
 }

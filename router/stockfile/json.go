@@ -28,7 +28,7 @@ type item struct {
 func (t *table) readJSON(text string) error {
 	items, err := t.items(text)
 	if trimmed := strings.TrimSpace(text); err != nil && (trimmed[0] == '[' || strings.HasPrefix(trimmed, "{\n")) {
-		return errorf("is no valid JSON in line %d: %v", 1+strings.Count(text[:min(int(err.ByteOffset), len(text)-1)], "\n"), why(err))
+		return errorf("is not valid JSON at line %d: %v", 1+strings.Count(text[:min(int(err.ByteOffset), len(text)-1)], "\n"), why(err))
 	} else if err != nil {
 		items = t.lines(text)
 	}
@@ -51,7 +51,7 @@ func (t *table) readJSON(text string) error {
 }
 
 func why(err *jsontext.SyntacticError) string {
-	return either(errors.Is(err, io.ErrUnexpectedEOF), "it ends too early", err.Err.Error())
+	return either(errors.Is(err, io.ErrUnexpectedEOF), "unexpected end of input", err.Err.Error())
 }
 
 // tooMany reports whether nothing more needs to be read, since the file will be refused.
@@ -64,7 +64,7 @@ func (t *table) lines(text string) (all []item) {
 		line, text, _ = strings.Cut(text, "\n")
 		some, err := t.items(line)
 		if err != nil && errors.Is(err, jsontext.ErrDuplicateName) {
-			some = wrongItem(string(err.JSONPointer), "is given twice")
+			some = wrongItem(string(err.JSONPointer), "appears more than once")
 		} else if err != nil {
 			some = wrongItem("", fmt.Sprintf("is not valid JSON at byte %d of the line: %v", err.ByteOffset, why(err)))
 		}
@@ -141,7 +141,7 @@ func (t *table) objects(items []item, places map[string]int) source {
 					cells[at] = cellOf(m[1], kinds[t.columns[at].Field])
 				}
 				if t.own && (at < 0 || !t.columns[at].meant()) && t.Chosen["columns"] == "" { // in the API's own form that is a mistake
-					r.Errors = append(r.Errors, api.FieldAt(string(jsontext.Pointer("").AppendToken(m[0])), "is unknown: leave it out"))
+					r.Errors = append(r.Errors, api.FieldAt(string(jsontext.Pointer("").AppendToken(m[0])), "is not a known field: remove it"))
 				}
 			}
 			if !yield(r, cells) {

@@ -6,27 +6,27 @@ import (
 	"unicode"
 )
 
-const becameDate = "which a spreadsheet has made a date: format the column as text, and write the SKU again"
+const becameDate = "which a spreadsheet converted to a date: format the column as text, and enter the SKU again"
 
 // noSKU has what can stand in the column of SKUs without being one, and why.
 var noSKU = []struct {
 	*regexp.Regexp
 	why string
 }{
-	{regexp.MustCompile(`\x{FFFD}`), "which has a byte that is no character: choose with encoding=NAME"},
-	{regexp.MustCompile(`^\d([.,]\d+)?E\+\d\d$`), "a long number that a spreadsheet has shortened: format the column as a number without decimals there, and save it again"},
-	{regexp.MustCompile(`^(#[A-ZÜ/0]+[!?]|#?N/[AD]|#NV|NULL|null|[Nn]a[Nn]|None|-|\\N)$`), "which programs write for an error, or for nothing"},
-	{regexp.MustCompile(`^\d{3,}\.0$`), "a number to which a program has added a decimal"},
+	{regexp.MustCompile(`\x{FFFD}`), "which contains an invalid character: specify encoding=NAME"},
+	{regexp.MustCompile(`^\d([.,]\d+)?E\+\d\d$`), "a long number that a spreadsheet converted to scientific notation: format the column as a number without decimals, and save the file again"},
+	{regexp.MustCompile(`^(#[A-ZÜ/0]+[!?]|#?N/[AD]|#NV|NULL|null|[Nn]a[Nn]|None|-|\\N)$`), "which looks like an error value or a placeholder for an empty cell"},
+	{regexp.MustCompile(`^\d{3,}\.0$`), "which looks like a number with a decimal place added by another program"},
 	{regexp.MustCompile(`^\d{1,2}(-|\. )(Jan|Feb|Mar|Mrz|Apr|Ma[iy]|Ju[nl]|Aug|Sep|O[ck]t|Nov|De[cz])$`), becameDate},
-	{regexp.MustCompile(`^[^\s,]*[\pL\d],\s?\pL[^\s,]*[-_\d][^\s,]*(,\s?[^\s,]+)*$|\n`), "which looks like several SKUs: give each a row with its own units"},
-	{regexp.MustCompile(`^"[^"]*$`), "with a quote that is not closed: close it, or delete it"},
+	{regexp.MustCompile(`^[^\s,]*[\pL\d],\s?\pL[^\s,]*[-_\d][^\s,]*(,\s?[^\s,]+)*$|\n`), "which looks like several SKUs: put each SKU in its own row"},
+	{regexp.MustCompile(`^"[^"]*$`), "which has an unclosed quotation mark: close or remove it"},
 }
 
 // doubt says why a cell is no SKU; "": it is one. Only the first reason holds in JSON, and two for a cell that is marked as a text.
 func (t *table) doubt(text string, literal bool) string {
 	for i, no := range either(t.typed, noSKU[:1], either(literal, noSKU[:2], noSKU)) {
 		if no.MatchString(text) {
-			return no.why + either(i < 3, "", ". If it is a SKU, write ' before it")
+			return no.why + either(i < 3, "", ". If this is the correct SKU, put an apostrophe (') before it")
 		}
 	}
 	return ""

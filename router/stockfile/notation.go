@@ -39,7 +39,7 @@ func (t *table) settleNotation(n notation, columns []*column) {
 			}
 		}
 	}
-	way, reason := "", "no other cell shows how "+doubted+" is meant"
+	way, reason := "", doubted+" is ambiguous, and no other cell shows the format"
 	commas := n.parameter == "decimal" && !points && !first && !second
 	plainToo := commas && slices.ContainsFunc(columns, func(c *column) bool { return c.units() && c.some(small.MatchString) })
 	unopposed := func(way string) bool { // by a column that means nothing, such as prices
@@ -49,11 +49,11 @@ func (t *table) settleNotation(n notation, columns []*column) {
 	case doubted == "":
 		return
 	case first != second:
-		way, reason = either(first, n.first, n.second), "other cells of the file can only be read so"
+		way, reason = either(first, n.first, n.second), "other cells in the file are valid only in this format"
 	case unopposed("comma") && t.separator == "semicolon" && !plainToo:
-		way, reason = "comma", "semicolons separate the columns"
+		way, reason = "comma", "the columns are separated by semicolons"
 	case unopposed("point") && t.separator != "semicolon" && (plainToo || t.separator == "comma" && leftover):
-		way, reason = "point", "only numbers of four digits and more have a comma"
+		way, reason = "point", "commas appear only in numbers with four or more digits"
 	}
 	t.ways[n.parameter] = t.settle(n.parameter, way, reason,
 		option{Value: n.first, Result: doubted + " is " + n.read(doubted, n.first)}, option{Value: n.second, Result: doubted + " is " + n.read(doubted, n.second)})
@@ -63,7 +63,7 @@ func (t *table) settleNotation(n notation, columns []*column) {
 func (t *table) inNotation(n notation, cell string) (value, wrong string) {
 	a, b := n.read(cell, n.first), n.read(cell, n.second)
 	if a != b && a != "" && b != "" && t.ways[n.parameter] == "" {
-		return "", "which may be " + a + " or " + b + ": " + choose(n.parameter, []option{{Value: n.first}, {Value: n.second}})
+		return "", "which could mean " + a + " or " + b + ": " + choose(n.parameter, []option{{Value: n.first}, {Value: n.second}})
 	}
 	return either(t.ways[n.parameter] == n.second, cmp.Or(b, a), cmp.Or(a, b)), ""
 }
@@ -118,13 +118,13 @@ func (t *table) number(text string) (digits, wrong string) {
 		if behind, err := strconv.Atoi(m[3]); err == nil && behind >= 0 && behind <= len(m[2]) && strings.Trim(m[2][behind:], "0") == "" {
 			return figure(m[1]+m[2][:behind], "point"), "" // no digit is missing
 		}
-		return "", "which may be rounded: format the column as a number without decimals"
+		return "", "which may have been rounded: format the column as a number without decimals"
 	}
 	if digits, wrong = t.inNotation(decimals, text); strings.Contains(digits, ".") {
 		whole := figure(text, "point") // with the other mark
-		return "", "but must be a whole number" + either(whole == "" || strings.Contains(whole, "."), "", ". If it is "+whole+", choose with decimal=point")
+		return "", "but must be a whole number" + either(whole == "" || strings.Contains(whole, "."), "", ". If it means "+whole+", specify decimal=point")
 	}
-	return digits, either(digits+wrong == "", "which is no number", wrong)
+	return digits, either(digits+wrong == "", "which is not a number", wrong)
 }
 
 var (
@@ -157,7 +157,7 @@ func (t *table) moment(text, field string) (value, wrong string) {
 	}
 	clock := cmp.Or(clocks.Replace(strings.ToUpper(dated.ReplaceAllString(text, "$2"))), either(field == "expected_at", "0:00", ""))
 	if wrong != "" || date != "" && clock == "" {
-		return "", cmp.Or(wrong, "a day without a time: write one behind it, such as 00:00")
+		return "", cmp.Or(wrong, "a date without a time: add a time, such as 00:00")
 	}
 	for layout := range strings.FieldsSeq("15:04:05Z07:00 15:04Z07:00 15:04:05Z0700 15:04Z0700 15:04:05Z07 15:04:05 15:04 3:04:05PM 3:04PM 3PM") {
 		if at, err := time.Parse("2 January 2006 "+layout, date+" "+clock); err == nil && strings.Contains(layout, "Z") {
@@ -166,20 +166,20 @@ func (t *table) moment(text, field string) (value, wrong string) {
 			return t.inZone(at)
 		}
 	}
-	return "", either(dated.MatchString(text), "which is no time that exists", "but must be a time such as 2026-11-27 18:00")
+	return "", either(dated.MatchString(text), "which is not a valid date and time", "but must be a date and time such as 2026-11-27 18:00")
 }
 
 // inZone gives the moment at which the clocks of the zone that was chosen show a time.
 func (t *table) inZone(wall time.Time) (value, wrong string) {
 	if t.zone == nil {
-		t.zone, _ = time.LoadLocation(t.settle("time_zone", "", "a time of the file has none")) // the parameter was checked
+		t.zone, _ = time.LoadLocation(t.settle("time_zone", "", "the file has times without a time zone")) // the parameter was checked
 	}
 	at := time.Date(wall.Year(), wall.Month(), wall.Day(), wall.Hour(), wall.Minute(), wall.Second(), wall.Nanosecond(), cmp.Or(t.zone, time.UTC))
 	shows := func(at time.Time) bool { return at.Format(time.DateTime) == wall.Format(time.DateTime) }
 	if t.Chosen["time_zone"] == "" || t.zone == nil {
-		return "", "which has no time zone: choose with time_zone=Europe/Berlin or another"
+		return "", "which needs a time zone such as Europe/Berlin: specify time_zone=ZONE"
 	} else if !shows(at) || shows(at.Add(time.Hour)) || shows(at.Add(-time.Hour)) {
-		return "", "when the clocks of " + t.zone.String() + " are changed: write it with an offset, such as +01:00"
+		return "", "which falls in a daylight saving time change in " + t.zone.String() + ": add a UTC offset, such as +01:00"
 	}
 	return api.TimeOf(at).String(), ""
 }

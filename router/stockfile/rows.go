@@ -20,7 +20,7 @@ type Row struct {
 	Exported  bool     // Counted is from the column that an export has, where rows that nobody edited say what there was
 	Fields    string   // the other fields, as members of a JSON object: each after a comma
 	Errors    []api.FieldError
-	Skipped   string // what the row is instead of a SKU in stock, such as "the sum of the others"; "": it is one
+	Skipped   string // what the row is instead of a SKU in stock, such as "a total of other rows"; "": it is one
 
 	of              *table
 	width, filled   int      // how many cells it has, and how many of them are not empty
@@ -77,16 +77,16 @@ func (r *Row) Lacks(field, detail string) api.FieldError {
 // WithoutUnits says that there can be no new SKU, and no delivery.
 func (r *Row) WithoutUnits() api.FieldError {
 	if at := r.of.unitsAt(); at >= 0 {
-		return r.of.fault(r.of.columns[at], "has no number, but needs one")
+		return r.of.fault(r.of.columns[at], "must contain a quantity")
 	}
-	return r.Lacks("on_hand", "is missing: if a column has the units, choose with columns=on_hand=HEADING")
+	return r.Lacks("on_hand", "is missing: to take the quantity from another column, specify columns=on_hand=HEADING")
 }
 
 // Uncounted says why the numbers of a row are no count; nil: they are one, or it has none.
 func (r *Row) Uncounted() *api.FieldError {
 	if t := r.of; t.unitsAt() >= 0 && t.column("on_hand") == nil && t.column("counted") == nil {
 		c := t.columns[t.unitsAt()]
-		return new(t.fault(c, "may be what is for sale, and not all that is in the house: if it is a count, choose with columns=on_hand="+c.name()))
+		return new(t.fault(c, "may be the available quantity rather than all units on hand. To use it as an inventory count, specify columns=on_hand="+c.name()))
 	}
 	return nil
 }

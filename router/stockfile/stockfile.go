@@ -49,7 +49,7 @@ func (e Error) Error() string { return string(e) }
 func errorf(format string, args ...any) error { return Error(fmt.Sprintf(format, args...)) }
 
 // ErrOneLine is a text without line ends.
-const ErrOneLine = Error("has only one line, but a table has a row of headings, such as sku and on_hand, and a row for each SKU")
+const ErrOneLine = Error("has only one line, but needs a heading row (such as sku,on_hand) followed by one row per SKU")
 
 // Read reads a file of whatever kind. With an error, which is an Error or one of r, the File has as much of the reading as is known.
 func Read(r io.Reader, o Options) (*File, error) {
@@ -73,7 +73,7 @@ func Read(r io.Reader, o Options) (*File, error) {
 // settle adds a part to the reading and gives its value: what was chosen, else what is proposed. Without either it is a question.
 func (t *table) settle(parameter, value, reason string, options ...option) string {
 	if t.Chosen[parameter] != "" {
-		value, reason = t.Chosen[parameter], "it was chosen"
+		value, reason = t.Chosen[parameter], "set explicitly"
 	}
 	t.Reading.Parts = append(t.Reading.Parts, part{Parameter: parameter, Value: value, Reason: reason, Asked: value == "", Options: options})
 	return value
@@ -85,7 +85,7 @@ func choose(parameter string, options []option) string {
 	for _, o := range options {
 		answers = append(answers, parameter+"="+o.Value)
 	}
-	return "choose with " + strings.Join(answers, " or ")
+	return "specify " + strings.Join(answers, " or ")
 }
 
 type (

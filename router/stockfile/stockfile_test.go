@@ -94,11 +94,11 @@ func TestShape(t *testing.T) {
 		{"single quotes", "'sku','on_hand'\n'A, b','5'\n", "", "A, b=5"},
 		{"a name from a web page", "sku,on_hand\nTEE\u00A0BLA\u00ADCK,5\n", "", "TEE BLACK=5"},
 		{"texts for spreadsheets", "sku,on_hand\n\"=\"\"00417\"\"\",'12\n'0042,1\n", "", "00417=12; 0042=1"},
-		{"texts of several lines", "name,sku,on_hand\n\"Tee\n\nred, green, blue\",A,5\nMug,B,1\nCap,B,2\n", "", "A=5; B! …rows (3, 4)…; B! …; rows? …"},
+		{"texts of several lines", "name,sku,on_hand\n\"Tee\n\nred, green, blue\",A,5\nMug,B,1\nCap,B,2\n", "", "A=5; B! …more than one row (3, 4)…; B! …; rows? …"},
 		{"quotes in a text", "sku,text,by,qty,price\nA,\"Top\" jug,\"Ann\",5,12\nB,12\" pipe,,6,9\nC,\"a \"big\" jug, red\",,7,8\n", "", "A=5; B=6; C=7"},
 		{"backslashes", "sku,text,qty,price\nA,\"Say \\\"hi\\\", twice\",5,12\nB,\"C:\\\",6,7\n", "", "A=5; B=6"},
 		{"inches over rows", "sku\ttext\tqty\nA\t\"Open\t5\nB\tTube 3\"\t6\nC\t\"Box\t7\nD\tx\t8\n", "", "A=5; B=6; C=7; D=8"},
-		{"a quote that is not closed", "sku,on_hand\nA,5\n\"B,6\nC,7\n", "", `A=5; "B! …not closed…; C=7`},
+		{"a quote that is not closed", "sku,on_hand\nA,5\n\"B,6\nC,7\n", "", `A=5; "B! …unclosed quotation mark…; C=7`},
 		{"a price with a comma", "sku,price,qty\nA,19,99,5\nB,20,6\n", "", "A! has 4 cells…; B=6"},
 		{"in all rows, before an empty cell", "sku,price,qty,note\nA,19,99,5,\nB,20,50,6,\n", "", "A! has 5 cells…; B! has 5 cells…"},
 		{"thousands with a comma", "sku,qty,note\nA,1,200,\nB,6,\n", "", "A! has 4 cells…; B=6"},
@@ -107,17 +107,17 @@ func TestShape(t *testing.T) {
 		{"empty cells at the end are left out", "sku,on_hand,note,watch\nA,5\nB,6,new\n", "", "A=5; B=6"},
 		{"two rows of headings", "SKU,Stock,,\n,Ulm,Graz,Linz\nA,5,6,7\n", "", "the file …; columns? [{on_hand=Stock Ulm 5} {on_hand=Stock Graz 6}]"},
 		{"their places are added up", "SKU,Stock,\n,Ulm,Graz\nA,5,6\n", "columns=on_hand=Stock Ulm,on_hand=Stock Graz", "A=11"},
-		{"without headings", "A,40\nB,5\n", "", `the file has no column that is known to have SKUs, only A, 40: choose with columns=sku=HEADING,on_hand=HEADING; columns? []`},
+		{"without headings", "A,40\nB,5\n", "", `the file has no recognized SKU column (found: A, 40): specify columns=sku=HEADING,on_hand=HEADING; columns? []`},
 		{"its columns by their numbers", "SKU-1,40\nSKU-2,5\n", "columns=sku=#1,on_hand=#2", "SKU-1=40; SKU-2=5"},
 		{"an error is no heading", "Indeks,Stan\nA,5\n#REF!,2\nB,6\n", "columns=sku=#1,on_hand=#2", "A=5; #REF!! …; B=6"},
 		{"headings in a chosen line", "sku,qty\nA,1\nsku,x,qty\nB,1,2\n", "heading=3", "B=2"},
 		{"a footer, and a zero byte", "sku,name,qty\n\"A\"\x00,Jug,5\n(1 row)\n", "", "A=5; ((1 row))"},
 		{"only a hint", "sep=", "heading=0", "the file …; columns? []"},
 		{"without line ends", "sku,on_handA,40B,5", "", "the file has only one line…"},
-		{"without rows", "sku,on_hand\n,\n", "", "the file has no rows below its headings"},
+		{"without rows", "sku,on_hand\n,\n", "", "the file has no rows below the heading row"},
 		{"empty", " \n", "", "the file is empty"},
-		{"a web page, as some programs write .xls", "<html><table><tr><td>SKU</td></tr></table></html>", "", "the file is no table that can be read…"},
-		{"no table", "\x1f\x8b\x08\x00\x01\x02\x00\x00", "", "the file is no table that can be read…"},
+		{"a web page, as some programs write .xls", "<html><table><tr><td>SKU</td></tr></table></html>", "", "the file is not in a supported format…"},
+		{"no table", "\x1f\x8b\x08\x00\x01\x02\x00\x00", "", "the file is not in a supported format…"},
 	})
 }
 
@@ -129,12 +129,12 @@ func TestColumns(t *testing.T) {
 		{"the word SKU wins", "Item number,Parent SKU,Custom label (SKU),Qty\n31,P,A,5\n", "", "A=5"},
 		{"unless it may be another's", "Item number,Amazon SKU,Qty\nA,X,5\n", "", "the file …; columns? [{sku=Item number A} {sku=Amazon SKU X}]"},
 		{"two lists side by side", "SKU,Qty,SKU,Qty\nA,5,B,4\n", "columns=sku=#3,on_hand=#4", "B=4"},
-		{"or one below the other", "sku,qty,reserved\nA,12,0\nsku,reserved,qty\nB,1,5\n", "", "the file has a second table from line 3 on…"},
+		{"or one below the other", "sku,qty,reserved\nA,12,0\nsku,reserved,qty\nB,1,5\n", "", "the file has a second table with different headings, starting at line 3…"},
 		{"a delivery is one column", "sku,Available,Qty received,Reserved\nA,100,7,2\n", "delivery=1&columns=on_hand=Qty received", "A=7"},
-		{"unknown headings", "Indeks;Cena;Stan\nA;9;5\n", "", "the file has no column that is known to have SKUs…; columns? []"},
+		{"unknown headings", "Indeks;Cena;Stan\nA;9;5\n", "", "the file has no recognized SKU column…; columns? []"},
 		{"they are pointed at", "Indeks;Cena;Stan, szt.\nA;9;5\n", "columns=on_hand=Stan, szt.,sku=indeks", "A=5"},
 		{"a heading like a place", "sku,#qty,stock\nA,5,9\n", "columns=on_hand=#qty", "A=5"},
-		{"one that is not there", "sku,qty\nA,5\n", "columns=on_hand=Stock", `the file has no column "Stock", only sku, qty…; columns? []`},
+		{"one that is not there", "sku,qty\nA,5\n", "columns=on_hand=Stock", `the file has no column "Stock" (found: sku, qty)…; columns? []`},
 		{"a column twice", "sku,on_hand,on_hand\nA,40,5\n", "", "the file …; columns? [{on_hand=#2 40} {on_hand=#3 5}]"},
 		{"two columns for one thing", "sku,Stock,Quantity\nA,40,5\n", "", "the file …; columns? [{on_hand=Stock 40} {on_hand=Quantity 5}]"},
 		{"one is named", "sku,Stock,Quantity\nA,40,5\n", "columns=on_hand=quantity", "A=5"},
@@ -156,10 +156,10 @@ func TestColumns(t *testing.T) {
 func TestGoods(t *testing.T) {
 	const lots, places = "sku,lot,qty\nA,L1,40\nA,L2,60\n", "locations=all"
 	check(t, []example{
-		{"no SKUs", "sku;qty\n4,00638E+12;5\n12E3;1\n#REF!;2\n#NV;3\nT-S, T-M;4\n01. Mrz;8\n#7;9\n", "", "4,00638E+12! …shortened…; 12E3=1; #REF!! …error…; #NV! …error…; T-S, T-M! …several…; 01. Mrz! …date…; #7=9"},
+		{"no SKUs", "sku;qty\n4,00638E+12;5\n12E3;1\n#REF!;2\n#NV;3\nT-S, T-M;4\n01. Mrz;8\n#7;9\n", "", "4,00638E+12! …scientific notation…; 12E3=1; #REF!! …error…; #NV! …error…; T-S, T-M! …several…; 01. Mrz! …date…; #7=9"},
 		{"Shopify", shopify, places, "TEE-S=45; (TEE-M)"},
-		{"not all places", shopify, "", `the file has a row for each place (column "Location")…choose with locations=all; rows? [{add TEE-S has 45} {first TEE-S has 40}]`},
-		{"a place twice", "sku,qty,store\nA,1,x\nA,2,x\n", places, "A! …choose with rows=add or rows=first; A! …; rows? [{add A has 3} {first A has 1}]"},
+		{"not all places", shopify, "", `the file lists stock by location (column "Location")…specify locations=all; rows? [{add TEE-S has 45} {first TEE-S has 40}]`},
+		{"a place twice", "sku,qty,store\nA,1,x\nA,2,x\n", places, "A! …specify rows=add or rows=first; A! …; rows? [{add A has 3} {first A has 1}]"},
 		{"lots in one place", "sku,lot,qty,store\nA,L1,1,x\nA,L2,2,x\n", places, "A! …; A! …; rows? …"},
 		{"lots", lots, "", "A! …; A! …; rows? [{add A has 100} {first A has 40}]"},
 		{"added up", lots, "rows=add", "A=100"},
@@ -178,7 +178,7 @@ func TestGoods(t *testing.T) {
 		{"a total", "sku,on_hand\nA,5\nB,7\nTotal,12\n,12\n", "", "A=5; B=7; (Total); ()"},
 		{"above and below", "sku,on_hand\nTotal,12\nA,5\nB,7\nTotal units,12\n", "", "(Total); A=5; B=7; (Total units)"},
 		{"subtotals", "sku,on_hand\nA,5\nSubtotal jugs,5\nB,7\nC,1\nSubtotal cups,8\nTotal,13\n", "", "A=5; (Subtotal jugs); B=7; C=1; (Subtotal cups); (Total)"},
-		{"in another language", "sku,qty\nA-1,5\nB-2,6\nYhteensä,11\n", "", "A-1=5; B-2=6; Yhteensä! …; sums? [{skip Yhteensä is left out} {goods Yhteensä has 11}]"},
+		{"in another language", "sku,qty\nA-1,5\nB-2,6\nYhteensä,11\n", "", "A-1=5; B-2=6; Yhteensä! …; sums? [{skip Yhteensä is skipped} {goods Yhteensä has 11}]"},
 		{"groups above their rows", "sku,qty\nJugs,11\nA-1,5\nA-2,6\nCups,3\nB-1,1\nB-2,2\n", "sums=skip", "(Jugs); A-1=5; A-2=6; (Cups); B-1=1; B-2=2"},
 		{"a group of one", "sku,name,qty\nJugs (2),,11\nA,Jug,5\nB,Jug,6\nCups (1),,3\nC,Cup,3\n", "sums=skip", "(Jugs (2)); A=5; B=6; (Cups (1)); C=3"},
 		{"a parent above its variants", "sku,qty\nTEE,11\nTEE-S,5\nTEE-M,6\nCAP,4\nCAP-S,1\nCAP-M,1\n", "sums=skip", "(TEE); TEE-S=5; TEE-M=6; CAP=4; CAP-S=1; CAP-M=1"},
@@ -225,7 +225,7 @@ func TestJSON(t *testing.T) {
 		{"an array", "[\n {\"sku\":\"A\",\"on_hand\":5},\n {\"sku\":417,\"on_hand\":\"6\"}\n]\n", "", "A=5; 417=6"},
 		{"in one line", `{"sku":"A","on_hand":5}{"sku":"B","on_hand":6}`, "", "A=5; B=6"},
 		{"one is wrong", "{\"sku\":\"A\",\"on_hand\":5\n{\"sku\":\"B\",\"on_hand\":6.125}\n7\n{\"sku\":\"C\",\"on_hand\":1,\"sku\":\"D\"}\n{\"sku\":\"E\",\"on_hand\":1,\"weight\":2}\n{\"on_hand\":1}\n", "",
-			`! …at byte 22 of the line: it ends too early; B! is "6.1250", but must be a whole number; ! must be an object; ! is given twice; E! is unknown: leave it out; ! is missing`},
+			`! …at byte 22 of the line: unexpected end of input; B! is "6.1250", but must be a whole number; ! must be an object; ! appears more than once; E! is not a known field: remove it; ! is missing`},
 		{"a shop's fields", `[{"id":1,"sku":"A","price":"20","stock_quantity":12,"tags":[{"id":2}],"stock_status":"instock"}]`, "", "A=12"},
 		{"a list within", `{"products":[{"title":"Tee","variants":[{"sku":"A","inventory_quantity":5},{"sku":"B","inventory_quantity":6}]}],"page":1}`, "", "A=5; B=6"},
 		{"in a list that is named after them", `{"by_sku":true,"sku_list":[{"sku":"A","qty":5}]}`, "", "A=5"},
@@ -235,8 +235,8 @@ func TestJSON(t *testing.T) {
 		{"as deep as JSON may be", `{"sku":"A","qty":5,"x":` + strings.Repeat("[", 9999) + strings.Repeat("]", 9999) + "}", "", "A=5"},
 		{"a field within", `{"items":[{"sku":"A","more":{"stock":{"left":5}}}]}`, "columns=on_hand=more.stock.left", "A=5"},
 		{"no SKU, but components", `{"on_hand":0,"components":[{"sku":"A","quantity":2}]}`, "", "! is missing"},
-		{"a broken array", `[{"sku":"A"`, "", "the file is no valid JSON in line 1: it ends too early"},
-		{"a comma too many", "[\n{\"sku\":\"A\",\"on_hand\":5},\n]", "", "the file is no valid JSON in line 3: invalid character ']' at start of value"},
+		{"a broken array", `[{"sku":"A"`, "", "the file is not valid JSON at line 1: unexpected end of input"},
+		{"a comma too many", "[\n{\"sku\":\"A\",\"on_hand\":5},\n]", "", "the file is not valid JSON at line 3: invalid character ']' at start of value"},
 	})
 }
 
@@ -266,7 +266,7 @@ func TestCodePages(t *testing.T) {
 	}
 	polish := in("windows-1250", "KOŁO")
 	check(t, []example{
-		{"Polish", polish, "", "KO£O! …choose with encoding=NAME; CUP=6; encoding? [{windows-1252 KO£O} {windows-1250 KOŁO}]"},
+		{"Polish", polish, "", "KO£O! …specify encoding=NAME; CUP=6; encoding? [{windows-1252 KO£O} {windows-1250 KOŁO}]"},
 		{"the language proposes", polish, "language=pl-PL", "KOŁO! …; CUP=6; encoding? [{windows-1250 KOŁO} {windows-1252 KO£O}]"},
 		{"chosen", polish, "encoding=windows-1250", "KOŁO=5; CUP=6"},
 		{"the sender says so", polish, "charset=windows-1250", "KOŁO=5; CUP=6"},
@@ -278,7 +278,7 @@ func TestCodePages(t *testing.T) {
 		{"a heading that is chosen", "sku;Ilo\x9C\xE6\nA;5\n", "columns=on_hand=Ilość", "the file has headings that are not UTF-8…; columns? []; encoding? …"},
 		{"one that was replaced before", "sku,qty,name\nKÜ,5,Gr\uFFFD\uFFFDe\n", "", "KÜ=5"},
 		{"one wrong byte", "sku,qty,name\nMÜTZE,5,Mütze\nCUP,6,caf\xE9\n", "charset=iso-8859-1", "MÜTZE=5; CUP=6"},
-		{"in a SKU", "\uFEFFsku,qty\nCAF\xC9,6\n", "", "CAF\uFFFD! …no character…"},
+		{"in a SKU", "\uFEFFsku,qty\nCAF\xC9,6\n", "", "CAF\uFFFD! …invalid character…"},
 	})
 }
 
@@ -335,10 +335,12 @@ func TestNumbers(t *testing.T) {
 			switch {
 			case len(r.Errors) == 0:
 				got = append(got, show(r.Units))
-			case strings.Contains(r.Errors[0].Detail, " may be "):
-				_, both, _ := strings.Cut(r.Errors[0].Detail, " may be ")
+			case strings.Contains(r.Errors[0].Detail, " may have been rounded"):
+				got = append(got, "rounded")
+			case strings.Contains(r.Errors[0].Detail, " could mean "):
+				_, both, _ := strings.Cut(r.Errors[0].Detail, " could mean ")
 				both, _, _ = strings.Cut(both, ":")
-				got = append(got, strings.TrimSuffix(both, " rounded"))
+				got = append(got, both)
 			default:
 				got = append(got, "?")
 			}
@@ -370,12 +372,12 @@ func TestTimes(t *testing.T) {
 		{"2027-01-05 10:00", berlin, ten}, {"5.1.27, 10:00 Uhr", berlin, ten}, {"46392.4166666667", berlin, ten}, {"1/5/2027 10:00 am", berlin + "&dates=mdy", ten},
 		{"5 Jan 2027, 10:00", berlin, ten}, {"January 5, 2027 10:00 AM", berlin, ten},
 		{"12/23/2026 8:00 PM", berlin, "2026-12-23T19:00:00.000Z"},
-		{"2027-01-05 10:00", "", "has no time zone"},
-		{"2027-01-05", berlin, "a day without a time"},
+		{"2027-01-05 10:00", "", "needs a time zone"},
+		{"2027-01-05", berlin, "a date without a time"},
 		{"1/5/2027 10:00", berlin, "dates? [{dmy 1/5/2027 10:00 is 1 May 2027} {mdy 1/5/2027 10:00 is 5 January 2027}]"},
-		{"2027-03-28 02:30", berlin, "clocks of Europe/Berlin are changed"}, {"2027-10-31 02:30", berlin, "clocks of Europe/Berlin are changed"},
-		{"30.2.2027 10:00", berlin, "no time that exists"},
-		{"soon", "", "must be a time such as"},
+		{"2027-03-28 02:30", berlin, "daylight saving time change in Europe/Berlin"}, {"2027-10-31 02:30", berlin, "daylight saving time change in Europe/Berlin"},
+		{"30.2.2027 10:00", berlin, "not a valid date and time"},
+		{"soon", "", "must be a date and time such as"},
 	} {
 		if got := told("sku\ton_hand\tsale_starts_at\nA\t1\t"+row[0], row[1]); !strings.Contains(got, row[2]) {
 			t.Errorf("%s: %s, want %s", row[0], got, row[2])

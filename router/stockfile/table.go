@@ -72,7 +72,7 @@ func (t *table) headingIn(head [][]string) (line, best int) {
 func (t *table) load(first, all source) error {
 	head := t.head(first)
 	line, _ := t.headingIn(head)
-	t.heading, _ = strconv.Atoi(t.settle("heading", strconv.Itoa(line), "no other line looks more like headings"))
+	t.heading, _ = strconv.Atoi(t.settle("heading", strconv.Itoa(line), "this line looks most like a heading row"))
 	if t.heading > len(head) || len(head) == 0 {
 		return errorf("has no rows")
 	}
@@ -108,9 +108,9 @@ func (t *table) keep(first [][]string, rows source) error {
 		case !t.typed && (r.Lines[0] <= t.heading || !slices.ContainsFunc(meant, written) || !slices.ContainsFunc(meant, differs)):
 			continue
 		case !t.typed && !differs(sku) && !slices.ContainsFunc(cells, isFigure):
-			return errorf("has a second table from line %d on, with other headings: save each as a file of its own", r.Lines[0])
+			return errorf("has a second table with different headings, starting at line %d: save each table as a separate file", r.Lines[0])
 		case len(t.Rows) == MaxRows && !t.Large:
-			return errorf("has more than %d rows: stockade sku import sends such a file in parts", MaxRows)
+			return errorf("has more than %d rows: use stockade sku import, which sends large files in parts", MaxRows)
 		}
 		for at, cell := range cells {
 			if strings.TrimSpace(cell) != "" {
@@ -143,8 +143,8 @@ func (t *table) checkShape() {
 		case more > 0 && !r.beyond && (!before && !after || alike && before != after):
 		case more < 0 && r.width > units && !after:
 		default:
-			r.Errors = []api.FieldError{api.FieldAt("", fmt.Sprintf("has %d %s, but there are %d headings: put a text that has the separator "+
-				"into quotes, and leave no cell out", r.width, either(r.width == 1, "cell", "cells"), width))}
+			r.Errors = []api.FieldError{api.FieldAt("", fmt.Sprintf("has %d %s, but there are %d headings: put quotes around text that contains "+
+				"the separator, and do not omit cells", r.width, either(r.width == 1, "cell", "cells"), width))}
 		}
 	}
 }

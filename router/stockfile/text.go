@@ -53,7 +53,7 @@ func (t *table) readText(in io.Reader) error {
 	case x.err != nil || all == "" && !x.binary:
 		return cmp.Or(x.err, errorf("is empty"))
 	case x.binary || all[0] == '<' && strings.Contains(all, "</"):
-		return errorf("is no table that can be read: unpack it, or open it in a spreadsheet and save it as .xlsx or .csv, without a password")
+		return errorf("is not in a supported format: extract it if it is an archive, or save it from a spreadsheet application as .xlsx or .csv without a password")
 	case beginsJSON.MatchString(all):
 		if x.in != nil {
 			x.fill(math.MaxInt64)
@@ -76,12 +76,12 @@ func (t *table) readText(in io.Reader) error {
 			x.quote = either(len(h) > 1 && strings.HasSuffix(h[0], "'") && strings.HasSuffix(h[len(h)-1], "'"), "'", x.quote)
 		}
 	}
-	t.separator = t.settle("separator", t.separator, "with it the headings make most sense", options...)
+	t.separator = t.settle("separator", t.separator, "this separator gives the most recognizable headings", options...)
 	x.separator = cmp.Or(separators[t.separator], t.separator)
 	foreign := strings.Clone(beyondASCII.FindString(all[:min(len(all), 16<<10)])) // a heading, if one is not ASCII
 	err := t.load(x.sample(t.separator, t), x.rows(t))
 	if err != nil && t.Rows == nil && t.guess != "" && t.settleGuess([]string{foreign}) {
-		return errorf("has headings that are not UTF-8, and read differently in each encoding: choose with encoding=NAME")
+		return errorf("has headings that are not UTF-8, and their encoding could not be detected: specify encoding=NAME")
 	}
 	return cmp.Or(x.err, err)
 }

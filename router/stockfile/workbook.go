@@ -42,7 +42,7 @@ func (t *table) readWorkbook(in io.Reader) error {
 	limit := either[int64](t.Large, 64*maxUnpacked, maxUnpacked)
 	file, err := excelize.OpenReader(in, excelize.Options{UnzipSizeLimit: limit, UnzipXMLSizeLimit: limit})
 	if err != nil || len(file.GetSheetList()) == 0 {
-		return errorf("can't be read as a workbook: unpack it, or open it in a spreadsheet and save it as .xlsx or .csv")
+		return errorf("cannot be read as a workbook: extract it if it is an archive, or save it from a spreadsheet application as .xlsx or .csv")
 	}
 	defer func() { _ = file.Close() }() // it has no files
 	book, names, sheet, asked := prepared(file), file.GetSheetList(), "", false
@@ -57,7 +57,7 @@ func (t *table) readWorkbook(in io.Reader) error {
 		}
 		s := &table{Options: t.Options}
 		wrong, goods := s.load(book.rows(name, s), book.rows(name, s)), s.goods()
-		options = append(options, option{Value: name, Result: strconv.Itoa(len(goods)) + " SKUs with units"})
+		options = append(options, option{Value: name, Result: "SKUs with a quantity: " + strconv.Itoa(len(goods))})
 		for sku := range goods {
 			asked = asked || most[sku]
 		}
@@ -69,11 +69,11 @@ func (t *table) readWorkbook(in io.Reader) error {
 		}
 	}
 	t.Sheets = slices.DeleteFunc(names, func(name string) bool { return name == sheet })
-	t.settle("sheet", either(asked, "", sheet), either(asked, "several sheets may be meant", "it is the first visible one with SKUs, and has most"), options...)
+	t.settle("sheet", either(asked, "", sheet), either(asked, "more than one sheet contains stock data", "this is the visible sheet with the most SKUs"), options...)
 	if book.err != nil {
-		return errorf("can't be read: %v", book.err)
+		return errorf("cannot be read: %v", book.err)
 	} else if asked || sheet == "" {
-		return errorf("has %s: %s", either(asked, "several sheets that may be meant", "no such sheet, or none that is visible"), choose("sheet", options))
+		return errorf("has %s: %s", either(asked, "more than one sheet with stock data", "no visible sheet, or no sheet with the given name"), choose("sheet", options))
 	}
 	return err
 }

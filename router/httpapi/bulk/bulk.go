@@ -129,9 +129,9 @@ func (r *Run) takeBack(ctx context.Context, sku string, p *Piece, o *outcome) er
 	case err != nil:
 		return err
 	case api.Time(now.Created) > p.At:
-		return changedSince("SKU " + sku + " was deleted and created again since, and stays as it is")
+		return changedSince("SKU " + sku + " was deleted and re-created after the bulk change, so it was not reverted")
 	case p.Paused != nil && now.Policy.Paused == *p.Paused && now.Policy.Version != p.Version:
-		return changedSince("SKU " + sku + " was changed again since, and stays as it is: pause or resume it yourself")
+		return changedSince("SKU " + sku + " was modified after the bulk change, so it was not reverted. Pause or resume it manually")
 	case p.Paused != nil:
 		return r.pause(ctx, sku, !*p.Paused, o)
 	case p.Delta == 0:
@@ -255,7 +255,7 @@ func (r *Run) patch(ctx context.Context, sku string, rules, only api.MergePatch,
 			return errSame
 		}
 		if since := before; only != "" && (Apply(only, &since) != nil || router.Difference(&before, &since) != "") {
-			return changedSince("these rules of SKU " + sku + " were changed again since, and stay as they are")
+			return changedSince("the same policy fields of SKU " + sku + " were modified after the bulk change, so they were not reverted")
 		}
 		o.changed, o.undo, o.trace.Was = true, true, was
 		return nil
@@ -273,7 +273,7 @@ func Apply(rules api.MergePatch, policy *api.PatchSKURequest) error {
 	d := input.Document{Patch: true}
 	for _, own := range []string{"components", "metadata"} {
 		if fields[own] != nil {
-			d.Errors = append(d.Errors, api.FieldAt("/"+own, "belongs to one SKU, and can't be set for many"))
+			d.Errors = append(d.Errors, api.FieldAt("/"+own, "cannot be set in a bulk change: set it on each SKU individually"))
 		}
 	}
 	if d.Errors == nil {

@@ -149,7 +149,7 @@ func (im *Import) result(i int, s *step) api.ImportResult {
 	}
 	p := problems.Describe(s.err, problems.Origin{Op: "import_skus", Keyed: true})
 	if p.Code == problems.UnknownOutcome {
-		p.Detail = "No answer came in time, so it may have been done or not. Import the file again: nothing is done twice."
+		p.Detail = "The request timed out, so this row may or may not have been applied. You can safely import the file again, because no row is applied twice."
 	}
 	if p.Code != allocator.CodeSKUExists.String() { // else it says what differs
 		r = api.ImportResult{Line: r.Line, SKU: r.SKU}

@@ -51,7 +51,7 @@ func New(parameter func(name string) string) (im *Import, wrong []api.FieldError
 	_ = im.CountedAt.UnmarshalText([]byte(parameter("counted_at"))) // or there is none
 	_ = im.OpensAt.UnmarshalText([]byte(parameter("opens_at")))
 	if im.Count && im.Delivery != "" {
-		wrong = append(wrong, api.FieldError{Parameter: "delivery", Detail: "can't be combined with existing=count: the numbers of a file are what came in, or what is there"})
+		wrong = append(wrong, api.FieldError{Parameter: "delivery", Detail: "cannot be combined with existing=count, because a file is either a restock or an inventory count"})
 	}
 	return im, wrong
 }
@@ -119,11 +119,11 @@ func (im *Import) deliver(s *step, row *stockfile.Row, now *present) error {
 	case row.Units == nil:
 		return &router.Invalid{Errors: []api.FieldError{row.WithoutUnits()}}
 	case *row.Units < 0 || *row.Units > int64(allocator.MaxQuantity):
-		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", fmt.Sprintf("is %d, but what came in must be 0 to %d", *row.Units, allocator.MaxQuantity))})}
+		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", fmt.Sprintf("is %d, but a restock quantity must be 0 to %d", *row.Units, allocator.MaxQuantity))})}
 	case *row.Units == 0:
 		return nil
 	case now == nil && s.put.SafetyStock > 0:
-		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/safety_stock", "can't be set by the delivery that creates a SKU: leave it empty, and set it afterwards")})}
+		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/safety_stock", "cannot be set by a restock that creates the SKU: leave it empty, and set it after the import")})}
 	case now == nil:
 		*s.put.OnHand = 0
 	case len(now.policy.Components) > 0:
@@ -151,8 +151,8 @@ func (im *Import) recall(ctx context.Context) error {
 		case same[i]:
 			s.delivered = nil
 		case told[i]:
-			s.err = &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: fmt.Sprintf("SKU %s has had the delivery %q with another number of units than %d: "+
-				"give the difference a reference of its own, or correct the stock", lines[i].SKU, im.Delivery, lines[i].Quantity)}
+			s.err = &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: fmt.Sprintf("SKU %s was already restocked under the reference %q with a quantity other than %d. "+
+				"Import the difference under a new reference, or adjust the stock", lines[i].SKU, im.Delivery, lines[i].Quantity)}
 		case s.Outcome != api.ImportCreated:
 			s.Outcome, s.After = api.ImportChanged, s.Before+s.delivered.Quantity
 		}
@@ -208,7 +208,7 @@ func (im *Import) look(ctx context.Context) (map[string]*present, error) {
 func (im *Import) wrong(row *stockfile.Row) error {
 	switch {
 	case row.Skipped != "":
-		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/sku", "has "+strconv.Quote(row.SKU)+" in a row that is "+row.Skipped)})}
+		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/sku", "is "+strconv.Quote(row.SKU)+", which was skipped because the row is "+row.Skipped)})}
 	case len(row.Errors) > 0:
 		errs := row.Errors
 		if rest, ok := errors.AsType[*router.Invalid](im.read(row, row.Patch(), true, new(api.PatchSKURequest))); ok { // all at once, or the next import would be refused too
@@ -225,7 +225,7 @@ func (im *Import) create(s *step, row *stockfile.Row) error {
 		return &router.Invalid{Errors: []api.FieldError{row.WithoutUnits()}}
 	}
 	if *row.Units < 0 { // as shops have it that sold more than there was
-		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", fmt.Sprintf("is %d, but a new SKU needs 0 or more", *row.Units))})}
+		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", fmt.Sprintf("is %d, but the stock of a new SKU must not be negative", *row.Units))})}
 	}
 	var want api.ImportSKU
 	if err := im.read(row, row.Finished(nil, false), false, &want); err != nil {
@@ -303,7 +303,7 @@ func (im *Import) counted(row *stockfile.Row, now *present) (*api.CountItem, err
 	}
 	at := cmp.Or(row.Time, im.CountedAt)
 	if row.Booked == nil && !im.BookedNow && at == 0 {
-		wrong = append(wrong, row.Lacks("booked", "is missing: write the counts into an export, which has it, or say when they were made, or that nothing came in or left since: choose with counted_at=TIME or booked=now"))
+		wrong = append(wrong, row.Lacks("booked", "is missing, so the time of the count is unknown. Enter the counts in an exported file, which has this column. Otherwise, give the time of the count or declare that no stock has moved since then: specify counted_at=TIME or booked=now"))
 	}
 	if len(wrong) > 0 {
 		return nil, &router.Invalid{Errors: wrong}
@@ -331,7 +331,7 @@ func (im *Import) counted(row *stockfile.Row, now *present) (*api.CountItem, err
 func (im *Import) countable(row *stockfile.Row, now *present, count *api.CountItem) error {
 	switch {
 	case count.Counted < 0:
-		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", "must not be below 0")})}
+		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", "must not be negative")})}
 	case count.CountedAt != 0 && count.CountedAt < now.asOf-api.Time(allocator.CountableFor):
 		return &router.Refusal{Code: allocator.CodeCountTooOld, SKU: allocator.SKU(row.SKU)}
 	case now.sums.Committed > 0 && !now.shipping:

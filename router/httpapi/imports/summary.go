@@ -36,10 +36,10 @@ func (im *Import) Plan(results []api.ImportResult) string {
 
 // Outdated refuses an import that is not what was planned any more.
 func Outdated(planned, now string) error {
-	detail := "the import would now do something else than its plan says: make a new one with dry_run=1"
+	detail := "the import no longer matches its plan: create a new plan with dry_run=1"
 	_, then, _ := strings.Cut(planned, "-")
 	if _, booked, counts := strings.Cut(now, "-"); counts && then != "" && then != booked {
-		detail = "units came in or left since the plan was made, so the counts may be wrong: count again, or write the counts into an export, which tells what was booked before them"
+		detail = "stock was received or shipped after the plan was created, so the counts may be out of date. Count again, or enter the counts in an exported file, which records the book inventory at the time of the export"
 	}
 	return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: detail}
 }

@@ -76,7 +76,7 @@ func objectOf(t reflect.Type) *object {
 	if o, ok := objects.Load(t); ok {
 		return o.(*object)
 	}
-	o := &object{unknown: "is unknown: there are no fields here"}
+	o := &object{unknown: "is unknown: this request takes no fields"}
 	_, o.checked = reflect.New(t).Interface().(validator)
 	var names []string
 	for _, f := range reflect.VisibleFields(t) {
@@ -127,7 +127,7 @@ func (d *Document) valid(body []byte) bool {
 		return false
 	}
 	if _, err = d.dec.ReadToken(); !errors.Is(err, io.EOF) {
-		d.wrong("", "has more data after the JSON object")
+		d.wrong("", "has extra data after the JSON object")
 		return false
 	}
 	return true
@@ -135,13 +135,13 @@ func (d *Document) valid(body []byte) bool {
 
 // invalid notes why the JSON is not valid.
 func (d *Document) invalid(err error) {
-	pointer, detail := "", "is incomplete: the JSON ends too early"
+	pointer, detail := "", "is incomplete: unexpected end of JSON input"
 	var syntax *jsontext.SyntacticError
 	if errors.As(err, &syntax) {
 		pointer = string(syntax.JSONPointer)
 		switch {
 		case errors.Is(err, jsontext.ErrDuplicateName):
-			detail = "is given twice"
+			detail = "appears more than once"
 		case !errors.Is(err, io.ErrUnexpectedEOF):
 			detail = "is not valid JSON at byte " + strconv.FormatInt(syntax.ByteOffset, 10) + ": " + syntax.Err.Error()
 		}
@@ -283,7 +283,7 @@ func (o *object) find(name []byte) int {
 func (d *Document) unknown(o *object, name string) {
 	detail := o.unknown
 	if name == "idempotency_key" {
-		detail = "belongs in the header Idempotency-Key"
+		detail = "must be sent as the Idempotency-Key header, not in the body"
 	}
 	d.wrong(string(jsontext.Pointer("").AppendToken(name)), detail)
 	d.next()
@@ -357,7 +357,7 @@ func (d *Document) list(f *field, v reflect.Value) {
 		within(strconv.Itoa(count), d.Errors[n:])
 	}
 	if count < int(f.limit.min) || count > int(f.limit.max) {
-		d.wrong("", "must have "+f.limit.span()+" items; it has "+strconv.Itoa(count))
+		d.wrong("", "must have "+f.limit.span()+" items, but has "+strconv.Itoa(count))
 	}
 }
 
@@ -422,9 +422,9 @@ func (d *Document) boolean() bool {
 var timeType = reflect.TypeFor[api.Time]()
 
 func (d *Document) time() (at api.Time) {
-	raw := d.value(jsontext.KindString, "a time")
+	raw := d.value(jsontext.KindString, "an RFC 3339 timestamp")
 	if raw != nil && (at.UnmarshalText(d.unquote(raw)) != nil || at <= 0) {
-		d.wrong("", "must be a time after 1970 as in RFC 3339, such as 2026-11-27T18:00:00.000Z")
+		d.wrong("", "must be an RFC 3339 timestamp after 1970, such as 2026-11-27T18:00:00.000Z")
 	}
 	return at
 }

@@ -50,12 +50,12 @@ var limits = map[string]limit{
 	"at_least":                  {min: 1, max: maxQuantity},
 	"back_at":                   {},
 	"backorder_limit":           {min: 0, max: maxQuantity},
-	"booked":                    {min: -maxBooked, max: maxBooked, is: func(s string) bool { return s == "now" }, rule: "must be now, or left out", or: "counted_at"},
+	"booked":                    {min: -maxBooked, max: maxBooked, is: func(s string) bool { return s == "now" }, rule: "must be now, or omitted", or: "counted_at"},
 	"buyer":                     {is: isBuyer, rule: "must be text of 1 to " + strconv.Itoa(allocator.MaxBuyerLen) + " bytes"},
 	"buyer_id":                  {min: 1, max: allocator.MaxBuyerLen},
 	"buyer_required":            {},
 	"code":                      {min: 1, max: allocator.MaxReferenceLen},
-	"columns":                   {is: func(s string) bool { return s == "" || stockfile.Columns(s) != nil }, rule: "must name headings of the file by field, such as on_hand=Stock"},
+	"columns":                   {is: func(s string) bool { return s == "" || stockfile.Columns(s) != nil }, rule: "must be a list of FIELD=HEADING pairs, such as on_hand=Stock"},
 	"components":                {max: allocator.MaxLines},
 	"consistency":               oneOf("strong"),
 	"counted":                   {min: 0, max: int64(allocator.MaxOnHand)},
@@ -75,17 +75,17 @@ var limits = map[string]limit{
 	"expect":                    {max: 1 << 32},
 	"expected_at":               {},
 	"expires_at":                {},
-	"filter":                    {max: maxKeyLen, is: isFilter, rule: "must be some of paused, sold_out, opens, ends and limited, each also with not_ before it, and commas between them"},
+	"filter":                    {max: maxKeyLen, is: isFilter, rule: "must be a comma-separated list of paused, sold_out, opens, ends, and limited, each with an optional not_ prefix"},
 	"from":                      oneOf(api.FromUnshipped, api.FromShipped),
 	"happened_at":               {},
-	"heading":                   {is: isLine, rule: "must be the number of a line up to 1000, or 0 if there are no headings"},
+	"heading":                   {is: isLine, rule: "must be a line number up to 1000, or 0 if the file has no heading row"},
 	"id":                        {min: 1, max: allocator.MaxReferenceLen},
 	"idempotency_key":           {is: ValidKey, rule: KeyRule},
 	"instead_of":                {min: 1, max: allocator.MaxLines},
 	"key":                       {is: ValidKey, rule: KeyRule},
 	"late_confirm":              oneOf(api.LateConfirmRetake, api.LateConfirmReject),
 	"limit":                     {is: isPage, rule: "must be from 1 to " + strconv.Itoa(maxPage)},
-	"limit_group":               {max: allocator.MaxGroupLen, is: isGroup, rule: "must be text of at most " + strconv.Itoa(allocator.MaxGroupLen) + " bytes, without spaces at its ends"},
+	"limit_group":               {max: allocator.MaxGroupLen, is: isGroup, rule: "must be text of at most " + strconv.Itoa(allocator.MaxGroupLen) + " bytes, without leading or trailing spaces"},
 	"lines":                     {min: 1, max: allocator.MaxLines},
 	"Line.quantity":             {min: 0, max: maxQuantity},
 	"locations":                 oneOf("all"),
@@ -120,9 +120,9 @@ var limits = map[string]limit{
 	"sale_ends_at":              {},
 	"sale_starts_at":            {},
 	"search":                    {max: allocator.MaxReferenceLen},
-	"separator":                 {is: isSeparator, rule: "must be comma, semicolon, tab, spaces, or one other character"},
-	"sha256":                    {is: isSHA256, rule: "must be the SHA-256 of the token in 64 hexadecimal digits"},
-	"shard":                     {is: isShard, rule: "must be a shard's number"},
+	"separator":                 {is: isSeparator, rule: "must be comma, semicolon, tab, spaces, or a single ASCII character"},
+	"sha256":                    {is: isSHA256, rule: "must be the SHA-256 hash of the token, as 64 hexadecimal digits"},
+	"shard":                     {is: isShard, rule: "must be a shard number"},
 	"sheet":                     {min: 1, max: maxKeyLen},
 	"since":                     {is: isTime, rule: timeRule},
 	"skip":                      {min: 1, max: maxCursor},
@@ -146,7 +146,7 @@ var limits = map[string]limit{
 	"wait_ms":                   {min: 0, max: int64(router.MaxWait / time.Millisecond)},
 	"watch":                     {},
 	"with":                      oneOf("available", "total", "available,total"),
-	"time_zone":                 {is: isZone, rule: "must be the name of a time zone, such as Europe/Berlin or UTC"},
+	"time_zone":                 {is: isZone, rule: "must be an IANA time zone name, such as Europe/Berlin or UTC"},
 }
 
 // Check says what is wrong with a parameter, after its name; "" when nothing is. plain: SKUs must be as format 3 has them.
@@ -167,7 +167,7 @@ func (l *limit) wrong(text string, plain bool) string {
 	case n < l.min:
 		return "must not be empty"
 	case n > l.max:
-		return "must be at most " + strconv.FormatInt(l.max, 10) + " bytes long; it has " + strconv.FormatInt(n, 10)
+		return "must be at most " + strconv.FormatInt(l.max, 10) + " bytes long, but is " + strconv.FormatInt(n, 10)
 	}
 	return ""
 }
@@ -197,7 +197,7 @@ func isGroup(s string) bool { return s == "" || len(s) <= allocator.MaxGroupLen 
 
 func isBuyer(s string) bool { return len(s) <= allocator.MaxBuyerLen && utf8.ValidString(s) }
 
-const timeRule = "must be a time as in RFC 3339, such as 2026-11-27T20:00:00Z"
+const timeRule = "must be an RFC 3339 timestamp, such as 2026-11-27T20:00:00Z"
 
 func isTime(s string) bool { return new(api.Time).UnmarshalText([]byte(s)) == nil }
 
@@ -251,7 +251,7 @@ func oneOf[T ~string](words ...T) limit {
 	}
 	rule := "must be one of: " + strings.Join(listed, ", ")
 	if len(words) == 1 {
-		rule = "must be " + listed[0] + ", or left out"
+		rule = "must be " + listed[0] + ", or omitted"
 	}
 	return limit{is: func(s string) bool { return slices.Contains(words, T(s)) }, rule: rule}
 }

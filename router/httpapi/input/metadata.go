@@ -21,7 +21,7 @@ func (d *Document) metadata(l *limit, present []byte) []byte {
 	canonical := jsontext.Value(object)
 	_ = canonical.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false)) // it is valid
 	if n := int64(len(canonical)); n > l.max {
-		d.wrong("", "must be at most "+strconv.FormatInt(l.max, 10)+" bytes in canonical form; it has "+strconv.FormatInt(n, 10))
+		d.wrong("", "must be at most "+strconv.FormatInt(l.max, 10)+" bytes as canonical JSON, but is "+strconv.FormatInt(n, 10))
 	}
 	return canonical
 }

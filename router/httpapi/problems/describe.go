@@ -79,15 +79,16 @@ func describeOther(err error, o Origin) *api.Problem {
 	case errors.As(err, &id):
 		return unknownID(id, o.Pointer)
 	case errors.As(err, &sold):
-		own = &Error{Code: ShippingUnknown, Detail: sold.Error() + ". If all of them have, say so with /v1/skus/" + api.SKUSegment(string(sold)) + "/ship, and send the count again: with booked, read that anew. If none has, sold_before is a time before the first sale"}
+		own = &Error{Code: ShippingUnknown, Detail: "cannot apply the count: " + sold.Error() + ". Call POST /v1/skus/" + api.SKUSegment(string(sold)) +
+			"/ship with sold_before (if nothing has shipped, use a time before the first sale). Then retry the count. If the count uses the booked field, read that value again first"}
 	case errors.As(err, &part):
-		own = &Error{Code: SKUIsComponent, Detail: part.Error() + ". Delete SKU " + string(part.Whole) + " first, or change its components"}
+		own = &Error{Code: SKUIsComponent, Detail: part.Error() + ". Delete SKU " + string(part.Whole) + " first, or remove this SKU from its components"}
 	case errors.As(err, &change) && change.Unknown:
 		own = &Error{Code: NoMember, Detail: change.Reason}
 	case errors.As(err, &change):
 		own = &Error{Code: ChangeRefused, Detail: change.Reason}
 	case errors.Is(err, events.ErrGone):
-		own = &Error{Code: EventsCompacted, Detail: "the events after this cursor are not kept any more. Read with after=" + router.FromPresent + ": the present state comes first, then what changes"}
+		own = &Error{Code: EventsCompacted, Detail: "the events after this cursor are no longer retained. Restart the stream with after=" + router.FromPresent + " to get a snapshot of the current state, followed by new events"}
 	case errors.As(err, &own):
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return unknown(nil, o)
@@ -113,7 +114,7 @@ func New(code, detail string) *api.Problem {
 // Bug is the answer to a bug.
 func Bug() *api.Problem {
 	return New(Internal,
-		"This is a bug in Stockade; its log has a line with this Request-Id. It is not known whether the request was done.")
+		"The request hit a bug in Stockade and may or may not have been applied. The server log has an entry with this Request-Id.")
 }
 
 // invalid is the answer to a request that is not what the endpoint takes. What is wrong with an item of a batch
@@ -124,7 +125,7 @@ func invalid(errs []api.FieldError, item string) *api.Problem {
 			errs[i] = api.FieldAt(item+*p, errs[i].Detail)
 		}
 	}
-	detail := "The request has " + strconv.Itoa(len(errs)) + " errors: fix the fields listed in errors and retry."
+	detail := "The request has " + strconv.Itoa(len(errs)) + " errors. Fix the fields listed in errors and retry."
 	if len(errs) == 1 {
 		detail = Sentence(errs[0])
 	}
@@ -135,8 +136,8 @@ func invalid(errs []api.FieldError, item string) *api.Problem {
 
 // unknownID is the answer to an id that is none of this cluster. errors says so to programs: an id that was forgotten has none.
 func unknownID(id router.UnknownID, item string) *api.Problem {
-	const wrong = "is mistyped, or belongs to another cluster"
-	p := New(allocator.CodeReservationNotFound.String(), "N"+id.Error()[1:]+": it "+wrong+".")
+	const wrong = "is mistyped or belongs to another cluster"
+	p := New(allocator.CodeReservationNotFound.String(), "N"+id.Error()[1:]+". The ID "+wrong+".")
 	p.Errors = []api.FieldError{{Parameter: "id", Detail: wrong}}
 	if item != "" {
 		p.Errors[0] = api.FieldAt(item+"/id", wrong)
@@ -171,7 +172,7 @@ func refused(r *router.Refusal, o Origin) *api.Problem {
 	row := byOutcome[r.Code]
 	p := New(row.Code, "")
 	if p.Detail = fill(row.on[o.Op], r, o.IDs, p); p.Detail == "" {
-		p.Detail = cmp.Or(fill(row.detail, r, o.IDs, p), row.What) + " " + row.Do
+		p.Detail = cmp.Or(fill(row.detail, r, o.IDs, p), row.fallback, row.What) + " " + row.adviceFor(o.Op)
 	}
 	if r.Code == allocator.CodeReservationExpired && o.Op == "return" {
 		p.Status = http.StatusConflict
@@ -183,13 +184,13 @@ func refused(r *router.Refusal, o Origin) *api.Problem {
 		p.Errors = []api.FieldError{api.FieldAt(o.Pointer+field, p.Detail)}
 	}
 	if len(r.Differs) > 0 {
-		p.Detail = "The first request with this key differs in " + strings.ReplaceAll(strings.Join(r.Differs, " and "), "/", "") + ". " + p.Detail
+		p.Detail = "The original request with this key differs in " + strings.ReplaceAll(strings.Join(r.Differs, " and "), "/", "") + ". " + p.Detail
 	}
 	if len(r.AnyOf) > 0 {
-		p.Detail = "None of the SKUs " + strings.Join(r.AnyOf, ", ") + " could be had. " + row.Do
+		p.Detail = "None of the SKUs " + strings.Join(r.AnyOf, ", ") + " could be reserved. " + row.adviceFor(o.Op)
 	}
 	if r.Split && r.Code == allocator.CodeInsufficientStock {
-		p.Detail = "The SKUs " + strings.Join(r.AnyOf, ", ") + " have too few units together. " + row.Do
+		p.Detail = "The SKUs " + strings.Join(r.AnyOf, ", ") + " do not have enough stock between them. " + row.adviceFor(o.Op)
 	}
 	tellAll(r, o, p)
 	return p
@@ -198,7 +199,7 @@ func refused(r *router.Refusal, o Origin) *api.Problem {
 // tellAll adds the lists that a refusal has.
 func tellAll(r *router.Refusal, o Origin, p *api.Problem) {
 	for _, field := range r.Differs {
-		p.Errors = append(p.Errors, api.FieldAt(o.Pointer+field, "was different in the first request with this key"))
+		p.Errors = append(p.Errors, api.FieldAt(o.Pointer+field, "differs from the original request with this key"))
 	}
 	for _, s := range r.Shortages {
 		p.Shortages = append(p.Shortages, api.Shortage{SKU: string(s.SKU), Requested: int64(s.Requested), Available: int64(s.Available)})
@@ -279,28 +280,28 @@ func unavailable(u *router.Unavailable) *api.Problem {
 	code, detail := ShardUnavailable, where+" is unavailable"+Since(u.Since)+": "+u.Reason.Phrase()
 	switch {
 	case u.Local && u.Reason == shardrpc.ReasonDeadline:
-		code, detail = Deadline, "The request timed out before it was sent to a shard; X-Timeout-Ms is its timeout"
+		code, detail = Deadline, "The request timed out (X-Timeout-Ms) before it was sent to a shard"
 	case u.Local && u.Reason == shardrpc.ReasonNotReady:
-		code, detail = NotReady, "This works when the upgrade of the cluster is finished: stockade cluster upgrade does that once all nodes run the new version"
+		code, detail = NotReady, "This request requires a newer format version. Once all nodes run the new release, finalize the upgrade with stockade cluster upgrade"
 	case u.Local && u.Waiting:
-		code, detail = Overloaded, "Too many requests with wait_ms are waiting at this node"
+		code, detail = Overloaded, "Too many requests with wait_ms are queued on this node"
 	case u.Local:
-		code, detail = Overloaded, "Too many requests are in progress at this node"
+		code, detail = Overloaded, "Too many requests are in progress on this node"
 	case u.Reason == shardrpc.ReasonInvalid:
 		return Bug()
 	case u.Reason == shardrpc.ReasonOverloaded:
-		code, detail = Overloaded, "Too many requests are waiting at shard "+strconv.Itoa(shard)
+		code, detail = Overloaded, "Too many requests are queued for shard "+strconv.Itoa(shard)
 	case u.Reason == shardrpc.ReasonMemoryFull:
-		code, detail = MemoryFull, "The nodes of shard "+strconv.Itoa(shard)+" have no memory for more reservations"
+		code, detail = MemoryFull, "The nodes of shard "+strconv.Itoa(shard)+" have no memory left for new reservations"
 	case u.Reason == shardrpc.ReasonStockUnreachable:
-		code, detail = StockUnreachable, where+" may have the missing units, but is unreachable"+Since(u.Since)
+		code, detail = StockUnreachable, where+" may have the remaining units, but is unreachable"+Since(u.Since)
 	}
-	next := "retry later"
+	next := "Retry later"
 	if len(u.Silent) > 0 {
-		detail += ", and these nodes don't answer: " + strings.Join(u.Silent, ", ")
-		next = "start these nodes, then retry. If they are lost for good, see stockade cluster recover --help"
+		detail += ". Unreachable nodes: " + strings.Join(u.Silent, ", ")
+		next = "Start these nodes, and then retry. If they are permanently lost, see stockade cluster recover --help"
 	}
-	p := New(code, detail+". Nothing was done: "+next+".")
+	p := New(code, detail+". Nothing was changed. "+next+".")
 	if !u.Local {
 		p.Shard, p.Since = &shard, api.TimeOf(u.Since)
 	}
@@ -317,15 +318,15 @@ func Since(t time.Time) string {
 
 // unknown is the answer when nobody knows what became of the request.
 func unknown(u *router.UnknownOutcome, o Origin) *api.Problem {
-	next := "Send the same request again, with the same Idempotency-Key if it had one, until another answer comes."
+	next := "Retry the same request, with the same Idempotency-Key if it had one, until you get a different response."
 	if !o.Keyed {
-		next = "The request had no Idempotency-Key, so a retry may count twice."
+		next = "The request had no Idempotency-Key, so a retry may apply it twice."
 	}
 	if u == nil {
-		return New(UnknownOutcome, "The request timed out, and it is not known whether it was done. "+next)
+		return New(UnknownOutcome, "The request timed out and may or may not have been applied. "+next)
 	}
 	shard := int(u.Shard)
-	p := New(UnknownOutcome, "The request was sent to shard "+strconv.Itoa(shard)+", but no result came back. "+next)
+	p := New(UnknownOutcome, "The request was sent to shard "+strconv.Itoa(shard)+", but no result arrived, so it may or may not have been applied. "+next)
 	p.Shard = &shard
 	return p
 }

@@ -56,7 +56,18 @@ type problem struct {
 	detail string
 	on     map[string]string
 	field  string // the field of the body that is wrong, if the code says so
+
+	// What and Do cover every operation that can return the code. Where that would be irrelevant or misleading in one
+	// response, fallback replaces What, and advice replaces Do. advice is keyed by operation, with anyOp as the default.
+	fallback string
+	advice   map[string]string
 }
+
+// anyOp is the key of the advice for operations that have no entry of their own.
+const anyOp = "*"
+
+// adviceFor returns the sentences that end the detail of a response to op.
+func (p *problem) adviceFor(op string) string { return cmp.Or(p.advice[op], p.advice[anyOp], p.Do) }
 
 // table has them all, refusals first, in their order of precedence.
 var table = slices.Concat(refusals, failures)
@@ -76,191 +87,203 @@ func init() {
 			byOutcome[p.outcome] = p
 		}
 		byCode[p.Code] = p
-		p.Done = cmp.Or(p.Done, "Nothing was changed.")
-		retry := "No: the same request would be refused again."
-		switch p.Status {
-		case http.StatusConflict, http.StatusGone:
-			retry = "Not unchanged: your application has to decide what to do next."
-		case http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-			retry = "Yes: wait as long as the Retry-After header says, then send the same request with the same Idempotency-Key."
-			p.Retryable = p.Code != NotLive
-		}
-		p.Retry = cmp.Or(p.Retry, retry)
+		p.Done = cmp.Or(p.Done, nothingChanged)
+		p.Retry = cmp.Or(p.Retry, defaultRetry(p.Status))
+		p.Retryable = transient(p.Status) && p.Code != NotLive
 	}
+}
+
+// nothingChanged is the default for Done.
+const nothingChanged = "Nothing was changed."
+
+// transient reports whether an HTTP status means that the same request may succeed later.
+func transient(status int) bool {
+	return status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout
+}
+
+// defaultRetry returns the retry advice for codes that have none of their own.
+func defaultRetry(status int) string {
+	switch {
+	case transient(status):
+		return "Yes. Wait for the time in the Retry-After header, and then send the same request with the same Idempotency-Key."
+	case status == http.StatusConflict, status == http.StatusGone:
+		return "Not automatically. Your application must decide what to do next."
+	}
+	return "No. The same request would be rejected again."
 }
 
 // failures are the problems of requests that came to no outcome.
 var failures = []problem{
 	{Explanation: api.Explanation{
 		Code: Invalid, Status: http.StatusBadRequest,
-		Title: "The request is not valid",
-		What:  "The body, a header or a parameter is not what this endpoint accepts. errors lists every field that is wrong: pointer is a JSON Pointer into the body (empty: the whole body), header and parameter are names.",
-		Do:    "Fix the fields listed in errors and retry. /openapi.json on the ops port describes the endpoint.",
+		Title: "Invalid request",
+		What:  "The body, a header, or a parameter is not valid for this endpoint. The errors field lists each problem. Each entry names a header, a parameter, or a pointer. A pointer is a JSON Pointer into the body, and is empty for the whole body.",
+		Do:    "Fix the listed problems and retry. /openapi.json on the admin port describes every endpoint.",
 	}},
 	{Explanation: api.Explanation{
 		Code: NoPath, Status: http.StatusNotFound,
-		Title: "There is nothing at this path",
-		What:  "This port has no endpoint with that path.",
-		Do:    "Check the path and the port: selling is on the data port (8400), administration on the ops port (8401).",
+		Title: "Path not found",
+		What:  "This port has no endpoint at the requested path.",
+		Do:    "Check the path and the port. The data port (8400) serves reservations and availability. The admin port (8401) serves SKU and cluster management.",
 	}},
 	{Explanation: api.Explanation{
 		Code: ShippingUnknown, Status: http.StatusConflict,
-		Title: "It is not known whether sold units have left",
-		What:  "Units of the SKU were sold, and nobody has ever told that any were shipped. So it is not clear whether they were counted.",
-		Do:    "Tell that everything has left that was sold before some time, with sold_before and /v1/skus/SKU/ship on the ops port. If none has left, give a time before the first sale. Then read booked again, and send the count.",
+		Title: "Shipment status unknown",
+		What:  "The SKU has confirmed sales, but no shipment was ever reported for it. Stockade cannot determine whether the inventory count includes the sold units.",
+		Do:    "Call POST /v1/skus/SKU/ship on the admin port. It marks all units sold before sold_before as shipped. If nothing has shipped, use a time before the first sale. Then retry the count. If the count uses the booked field, read that value again first.",
 	}},
 	{Explanation: api.Explanation{
 		Code: SKUIsComponent, Status: http.StatusConflict,
-		Title: "Another SKU consists of this one",
-		What:  "A SKU that is a component of another one can't be deleted: the other one could not be sold any more. detail names it.",
-		Do:    "Delete the other SKU first, or change its components.",
+		Title: "SKU is a bundle component",
+		What:  "The SKU cannot be deleted, because it is a component of a bundle that could then no longer be sold. The detail field names the bundle.",
+		Do:    "Delete the bundle first, or remove this SKU from its components.",
 	}},
 	{Explanation: api.Explanation{
 		Code: SaleStartDropped, Status: http.StatusConflict,
-		Title: "The sale would lose its opening time",
-		What:  "PUT replaces the whole policy, and what it leaves out gets its default. The sale of this SKU is to open later, and the request has no sale_starts_at: the sale would be open at once.",
-		Do:    "To change only what you name use PATCH. To replace the whole policy all the same send the header If-Match, with the ETag of the SKU or *.",
+		Title: "Sale start time would be removed",
+		What:  "PUT replaces the whole policy and resets omitted fields to their defaults. The SKU has a future sale_starts_at that the request omits, so the sale would open immediately.",
+		Do:    "Use PATCH to update individual fields. To replace the whole policy anyway, send If-Match with the SKU's ETag or *.",
 	}},
 	{Explanation: api.Explanation{
 		Code: EventsCompacted, Status: http.StatusGone,
-		Title: "The events after this cursor are not kept any more",
-		What:  "Nodes keep the events of the last time only, some minutes or, in a big sale, half a minute. Or the cursor is of another cluster, or from before a restore.",
-		Done:  "Nothing was read.",
-		Do:    "Read with after=0: first comes everything that there is, then what changes.",
+		Title: "Events no longer retained",
+		What:  "The events after this cursor are no longer retained. Nodes keep only recent events: several minutes' worth, or about 30 seconds' worth during a large flash sale. This error also occurs if the cursor is from another cluster or from before a restore.",
+		Done:  "No events were returned.",
+		Do:    "Restart the stream with after=0. It sends a snapshot of the current state, followed by new events.",
 	}},
 	{Explanation: api.Explanation{
 		Code: Method, Status: http.StatusMethodNotAllowed,
-		Title: "The path does not support this method",
-		What:  "The path exists, but not for this HTTP method.",
+		Title: "Method not allowed",
+		What:  "The path exists, but does not support this HTTP method.",
 		Do:    "Use one of the methods in the Allow header.",
 	}},
 	{Explanation: api.Explanation{
 		Code: CrossOrigin, Status: http.StatusForbidden,
-		Title: "Requests from web pages of another origin are refused",
-		What:  "A browser sent this request, which changes something, for a page of another origin.",
+		Title: "Cross-origin request rejected",
+		What:  "A browser sent a write request on behalf of a web page from another origin.",
 		Do:    "Call Stockade from your server, not from a web page.",
 	}},
 	{Explanation: api.Explanation{
 		Code: Unauthorized, Status: http.StatusUnauthorized,
-		Title: "The request needs a valid token",
-		What:  "The header Authorization has no token that the cluster knows: there is none, it is mistyped, or it was revoked.",
-		Do:    "Send the header Authorization: Bearer TOKEN. An administrator makes a token with stockade token make; it works on all nodes and routers within seconds.",
+		Title: "Authentication required",
+		What:  "The request has no valid API token. The Authorization header is missing, or its token is mistyped, expired, or revoked.",
+		Do:    "Send the header Authorization: Bearer TOKEN. An administrator can create a token with stockade token create. A new token works on all nodes and routers within seconds.",
 	}},
 	{Explanation: api.Explanation{
 		Code: Forbidden, Status: http.StatusForbidden,
-		Title: "The token is not good for this",
-		What:  "The operation needs a token with another role, or the token is only for SKUs that begin with its prefix. detail says which.",
-		Do:    "Use another token, or have an administrator change this one with stockade token change. /openapi.json on the ops port has the role of each operation.",
+		Title: "Permission denied",
+		What:  "The API token's role does not allow this operation, or the token is restricted to SKUs with a different prefix. A node that has TLS certificates also rejects token changes and restores over plain HTTP. The detail field gives the reason.",
+		Do:    "Use another token, or ask an administrator to update this one with stockade token change. /openapi.json on the admin port lists the role that each operation requires.",
 	}},
 	{Explanation: api.Explanation{
 		Code: RateLimited, Status: http.StatusTooManyRequests,
-		Title: "The token has sent too many requests",
-		What:  "The token may send only so many requests a second to each node and router. The items of a batch count as requests.",
-		Do:    "Send fewer requests: the header RateLimit says how many may follow at once. An administrator can change the limit with stockade token change.",
+		Title: "Rate limit exceeded",
+		What:  "The API token exceeded its limit of requests per second. The limit applies to each node and router separately. Each item in a batch counts as one request.",
+		Do:    "Reduce the request rate. The RateLimit header shows how many more requests you can send right now. An administrator can raise the limit with stockade token change.",
 	}},
 	{Explanation: api.Explanation{
 		Code: NoToken, Status: http.StatusNotFound,
-		Title: "The cluster has no such token",
-		What:  "The path names a token that does not exist, or was revoked.",
-		Do:    "GET /v1/cluster/tokens lists the tokens.",
+		Title: "API token not found",
+		What:  "The API token named in the path does not exist or was revoked.",
+		Do:    "List the API tokens with GET /v1/cluster/tokens.",
 	}},
 	{Explanation: api.Explanation{
 		Code: NoMember, Status: http.StatusNotFound,
-		Title: "The cluster has no such node or shard",
-		What:  "The path names a node that is not a member of the cluster, or a shard that it does not have.",
-		Do:    "GET /v1/cluster lists nodes and shards. A node that was removed is no longer a member.",
+		Title: "Node or shard not found",
+		What:  "The request names a node that is not a member of the cluster, or a shard that does not exist.",
+		Do:    "List the nodes and shards with GET /v1/cluster. A removed node is no longer a member.",
 	}},
 	{Explanation: api.Explanation{
 		Code: ChangeRefused, Status: http.StatusConflict,
-		Title: "The cluster can't be changed like this",
-		What:  "After this change a shard would have too few replicas, or no node could lead it; or there is a token of that name already. detail says what is in the way.",
-		Do:    "Do first what detail says, such as to add a node.",
+		Title: "Cluster change rejected",
+		What:  "The change is unsafe or conflicts with the current state of the cluster. For example, a shard would have too few replicas or no possible leader, or an API token with that name already exists.",
+		Do:    "Resolve the cause given in the detail field, for example by adding a node, and then retry.",
 	}},
 	{Explanation: api.Explanation{
 		Code: BackupDamaged, Status: http.StatusBadRequest,
-		Title: "The backup is damaged or incomplete",
-		What:  "The request body is not a backup, is cut off, or has a wrong checksum.",
-		Do:    "Check the file with stockade backup verify, and use another copy or an older backup.",
+		Title: "Backup corrupt or incomplete",
+		What:  "The request body is not a backup, is truncated, or fails its checksum.",
+		Do:    "Check the file with stockade backup verify. Use another copy or an older backup.",
 	}},
 	{Explanation: api.Explanation{
 		Code: BackupForeign, Status: http.StatusConflict,
-		Title: "The backup is of a cluster with other settings",
-		What:  "The number of shards and the retention are fixed when a cluster is created, and must be those of the backup.",
-		Do:    "Create a new cluster with the settings given in detail, and restore into that.",
+		Title: "Backup does not match the cluster",
+		What:  "The cluster must have the same number of shards and the same retention period as the backup. Both are fixed when a cluster is created.",
+		Do:    "Create a new cluster with the settings given in the detail field, and restore into it.",
 	}},
 	{Explanation: api.Explanation{
 		Code: ClusterInUse, Status: http.StatusConflict,
-		Title: "The cluster is not empty",
-		What:  "A restore replaces everything in the cluster, so it needs one without SKUs and reservations.",
-		Do:    "Create a new cluster, with empty data directories, and restore into that.",
+		Title: "Cluster not empty",
+		What:  "A restore replaces all data, so it requires a cluster that has no SKUs or reservations.",
+		Do:    "Create a new cluster with empty data directories, and restore into it.",
 	}},
 	{Explanation: api.Explanation{
 		Code: BackupIncomplete, Status: http.StatusServiceUnavailable,
-		Title: "The backup or restore was not completed",
-		What:  "A node could not be reached or failed; detail says which. A restore needs all nodes.",
-		Done:  "A backup changes nothing. After a restore has begun, the cluster sells nothing until one succeeds; detail says so.",
-		Retry: "Yes: when the nodes are back. A restore continues where it stopped.",
-		Do:    "Look at /readyz?verbose=1 and GET /v1/cluster on the ops port, bring the missing nodes back, and repeat it.",
+		Title: "Backup or restore incomplete",
+		What:  "A node failed or was unreachable. The detail field names the node. A restore requires all nodes.",
+		Done:  "A backup changes nothing. Once a restore has started, the cluster accepts no sales until a restore succeeds. The detail field says whether it has started.",
+		Retry: "Yes, once the nodes are back. A restore resumes where it stopped.",
+		Do:    "Find the missing nodes with /readyz?verbose=1 and GET /v1/cluster on the admin port. Bring them back, and then retry.",
 	}},
 	{Explanation: api.Explanation{
 		Code: Overloaded, Status: http.StatusServiceUnavailable,
-		Title: "Too many requests are waiting",
-		What:  "A queue for this request is full, so it was refused before anything was done.",
-		Do:    "Retry with exponential backoff. If it lasts, send fewer requests at once or use the batch endpoints. stockade_http_in_flight and the queue metrics show where requests wait.",
+		Title: "Server overloaded",
+		What:  "A request queue is full, so the request was rejected before it was processed.",
+		Do:    "Retry with exponential backoff. If the error persists, reduce concurrency or use the batch endpoints. stockade_http_in_flight and the queue metrics show where requests are waiting.",
 	}},
 	{Explanation: api.Explanation{
 		Code: MemoryFull, Status: http.StatusServiceUnavailable,
-		Title: "There is no memory for more reservations",
-		What:  "A node that would keep this reservation has no memory left for it. Only new reservations are refused: existing ones can be confirmed, extended, canceled and returned.",
-		Do:    "Retry with exponential backoff: room comes back as reservations end and their retention passes. If it lasts, give the nodes more memory; stockade doctor shows which are full.",
+		Title: "Out of memory for reservations",
+		What:  "A node that would store this reservation has reached its memory limit. Only new reservations are rejected. Existing reservations can still be confirmed, extended, canceled, and returned.",
+		Do:    "Retry with exponential backoff. Memory is freed as ended reservations pass the retention period. If the error persists, give the nodes more memory. stockade doctor shows which nodes are full.",
 	}},
 	{Explanation: api.Explanation{
 		Code: Deadline, Status: http.StatusServiceUnavailable,
-		Title: "The request timed out before it started",
-		What:  "The timeout of the request (X-Timeout-Ms) ended before it was sent to a shard.",
-		Do:    "Use a longer timeout, or leave the header out: the default is two seconds.",
+		Title: "Deadline exceeded",
+		What:  "The request's timeout (X-Timeout-Ms) elapsed before the request was sent to a shard.",
+		Do:    "Use a longer timeout, or omit the header to use the default of two seconds.",
 	}},
 	{Explanation: api.Explanation{
 		Code: ShardUnavailable, Status: http.StatusServiceUnavailable,
-		Title: "A shard is unavailable",
-		What:  "The shard that decides this request has no leader that can serve it: an election is in progress, or a majority of its replicas is unreachable. shard says which one, since says since when.",
-		Do:    "An election takes about a second. If it lasts longer, look at /readyz?verbose=1 and GET /v1/cluster on the ops port, and start the missing nodes again.",
+		Title: "Shard unavailable",
+		What:  "The shard responsible for this request has no working leader. Either an election is in progress, or the shard has lost quorum. The shard field identifies the shard, and the since field gives the start of the outage.",
+		Do:    "Retry. An election takes about a second. If the error persists, find the missing nodes with /readyz?verbose=1 and GET /v1/cluster on the admin port, and restart them.",
 	}},
 	{Explanation: api.Explanation{
 		Code: StockUnreachable, Status: http.StatusServiceUnavailable,
-		Title: "A shard that may have the stock is unreachable",
-		What:  "The shards that answer do not have enough units, and a shard that may have the rest does not answer. So the request could be neither accepted nor refused. shard says which one, since says since when.",
-		Do:    "Retry, or request fewer units. If it lasts, start the nodes of that shard again: see GET /v1/cluster on the ops port.",
+		Title: "Stock unreachable",
+		What:  "The reachable shards do not have enough units, and a shard that may have the rest is unreachable. Stockade therefore cannot determine whether there is enough stock. The shard field identifies that shard, and the since field gives the start of the outage.",
+		Do:    "Retry, or request fewer units. If the error persists, restart that shard's nodes. GET /v1/cluster on the admin port lists them.",
 	}},
 	{Explanation: api.Explanation{
 		Code: NotReady, Status: http.StatusServiceUnavailable,
-		Title: "The node is not ready",
-		What:  "Requests should not be sent to this node now or, when the probe asked with strict=1, not all shards and replicas are well. /readyz?verbose=1 says what is missing and since when.",
-		Retry: "Yes: probes are repeated anyway.",
-		Do:    "Wait, and send requests to other nodes. If it lasts, look at the shards that are listed as missing.",
+		Title: "Node not ready",
+		What:  "The node is not ready to serve requests. For a probe with strict=1, at least one shard or replica is unhealthy. An operation also returns this code if it requires a cluster upgrade that has not been finalized.",
+		Retry: "Yes. Probes are repeated automatically.",
+		Do:    "Wait, and send requests to other nodes in the meantime. If the error persists, check /readyz?verbose=1, which shows what is missing and since when. To finalize an upgrade, run stockade cluster upgrade.",
 	}},
 	{Explanation: api.Explanation{
 		Code: NotLive, Status: http.StatusServiceUnavailable,
-		Title: "The process needs a restart",
-		What:  "The liveness probe found a fault that only a restart can fix, such as a disk that can't be written. An election is never a reason.",
-		Retry: "Probes are repeated anyway; the answer stays the same until the process is restarted.",
-		Do:    "Let the supervisor restart the process, and read its log.",
+		Title: "Process needs a restart",
+		What:  "The liveness probe found a fault that only a restart can fix, such as an unwritable disk. A leader election never causes this error.",
+		Retry: "No. The response stays the same until the process is restarted.",
+		Do:    "Let the supervisor restart the process, and check its log for the cause.",
 	}},
 	{Explanation: api.Explanation{
 		Code: UnknownOutcome, Status: http.StatusGatewayTimeout,
-		Title: "It is not known whether this was done",
+		Title: "Outcome unknown",
 		What:  "The request was sent to its shard, but the result did not arrive in time.",
-		Done:  "Perhaps: it may have been done, may still be done, or may never be.",
-		Retry: "Yes: send the same request with the same Idempotency-Key until you get another answer. It takes effect at most once.",
-		Do:    "Retry. Without an Idempotency-Key a repeated reservation or return may count twice. A reservation that nobody knows of expires by itself.",
+		Done:  "Unknown. The request may have been applied, may still be applied, or may never be applied.",
+		Retry: "Yes. Send the same request with the same Idempotency-Key until you get a different response. The request takes effect at most once.",
+		Do:    "Retry with the same Idempotency-Key. Without a key, a retried reservation or return may be applied twice. A duplicate reservation that is never confirmed expires automatically.",
 	}},
 	{Explanation: api.Explanation{
 		Code: Internal, Status: http.StatusInternalServerError,
 		Title: "Internal error",
-		What:  "A bug in Stockade, not in the request. The log has a line with the Request-Id of the answer.",
-		Done:  "Perhaps: treat it like an unknown outcome.",
-		Retry: "Once, with the same Idempotency-Key. If it happens again, stop.",
-		Do:    "Report it with the Request-Id and the log line.",
+		What:  "The request hit a bug in Stockade. The server log has an entry with the Request-Id of the response.",
+		Done:  "Unknown. The request may or may not have been applied.",
+		Retry: "Once, with the same Idempotency-Key. If the error recurs, stop retrying.",
+		Do:    "Report the bug, and include the Request-Id and the log entry.",
 	}},
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -83,21 +82,21 @@ func TestOtherErrors(t *testing.T) {
 		detail string
 		shard  bool
 	}{
-		{&router.Unavailable{Reason: shardrpc.ReasonNotLeader, Shard: 5, Since: since}, ShardUnavailable, "Shard 5 is unavailable (since 2026-09-21T14:13:20.123Z): it has no leader that is known.", true},
-		{&router.Unavailable{Reason: shardrpc.ReasonNotLeader, Shard: 5, Silent: []string{"n2", "n3"}}, ShardUnavailable, "nodes don't answer: n2, n3. Nothing was done: start these nodes", true},
-		{&router.Unavailable{Reason: shardrpc.ReasonDeadline, Shard: 5}, ShardUnavailable, "Shard 5 is unavailable: the time ran out.", true},
-		{&router.Unavailable{Reason: shardrpc.ReasonStockUnreachable, Shard: 5, Since: since}, StockUnreachable, "Shard 5 may have the missing units, but is unreachable (since ", true},
-		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, Shard: 5}, Overloaded, "Too many requests are waiting at shard 5", true},
-		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true}, Overloaded, "Too many requests are in progress at this node", false},
+		{&router.Unavailable{Reason: shardrpc.ReasonNotLeader, Shard: 5, Since: since}, ShardUnavailable, "Shard 5 is unavailable (since 2026-09-21T14:13:20.123Z): " + shardrpc.ReasonNotLeader.Phrase() + ".", true},
+		{&router.Unavailable{Reason: shardrpc.ReasonNotLeader, Shard: 5, Silent: []string{"n2", "n3"}}, ShardUnavailable, "Unreachable nodes: n2, n3. Nothing was changed. Start these nodes", true},
+		{&router.Unavailable{Reason: shardrpc.ReasonDeadline, Shard: 5}, ShardUnavailable, "Shard 5 is unavailable: " + shardrpc.ReasonDeadline.Phrase() + ".", true},
+		{&router.Unavailable{Reason: shardrpc.ReasonStockUnreachable, Shard: 5, Since: since}, StockUnreachable, "Shard 5 may have the remaining units, but is unreachable (since ", true},
+		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, Shard: 5}, Overloaded, "Too many requests are queued for shard 5", true},
+		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true}, Overloaded, "Too many requests are in progress on this node", false},
 		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true, Waiting: true}, Overloaded, "Too many requests with wait_ms", false},
-		{&router.Unavailable{Reason: shardrpc.ReasonDeadline, Local: true}, Deadline, "The request timed out before it was sent", false},
+		{&router.Unavailable{Reason: shardrpc.ReasonDeadline, Local: true}, Deadline, "The request timed out (X-Timeout-Ms) before it was sent", false},
 		{&router.UnknownOutcome{Shard: 5}, UnknownOutcome, "The request was sent to shard 5", true},
 		{&router.Invalid{Errors: []api.FieldError{api.FieldAt("/lines", "must be something else")}}, Invalid, "/lines must be something else.", false},
-		{router.ShippingUnknown("shirt/red"), ShippingUnknown, "with /v1/skus/~c2hpcnQvcmVk/ship, and send the count again: with booked, read that anew. If none has, sold_before is a time before the first sale", false},
+		{router.ShippingUnknown("shirt/red"), ShippingUnknown, "POST /v1/skus/~c2hpcnQvcmVk/ship with sold_before (if nothing has shipped, use a time before the first sale). Then retry the count. If the count uses the booked field, read that value again first", false},
 		{&router.ComponentOf{SKU: "bulb", Whole: "set"}, SKUIsComponent, "SKU bulb is a component of SKU set. Delete SKU set first", false},
-		{context.DeadlineExceeded, UnknownOutcome, "a retry may count twice", false},
-		{fmt.Errorf("wrapped: %w", context.Canceled), UnknownOutcome, "not known", false},
-		{&router.Unavailable{Reason: shardrpc.ReasonInvalid}, Internal, "This is a bug in Stockade", false},
+		{context.DeadlineExceeded, UnknownOutcome, "a retry may apply it twice", false},
+		{fmt.Errorf("wrapped: %w", context.Canceled), UnknownOutcome, "may or may not have been applied", false},
+		{&router.Unavailable{Reason: shardrpc.ReasonInvalid}, Internal, "hit a bug in Stockade", false},
 		{&router.Refusal{Code: allocator.CodeTransferGap}, Internal, "Request-Id", false},
 		{&router.Refusal{Code: 250}, Internal, "Request-Id", false},
 		{errors.New("a bug"), Internal, "Request-Id", false},
@@ -112,17 +111,26 @@ func TestOtherErrors(t *testing.T) {
 	}
 }
 
-// TestDocsHaveEveryCode: the table in the docs is the table of problems.
-func TestDocsHaveEveryCode(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/errors.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var want strings.Builder
-	for _, e := range All() {
-		fmt.Fprintf(&want, "| `%s` | %d | %s |\n", e.Code, e.Status, e.Title)
-	}
-	if !strings.Contains(string(page), "| code | status | meaning |\n|---|---|---|\n"+want.String()) {
-		t.Errorf("docs/errors.md needs this table:\n%s", &want)
+// TestAdviceFitsTheOperation checks that a detail suggests only remedies that apply to the operation that failed.
+func TestAdviceFitsTheOperation(t *testing.T) {
+	for _, tc := range []struct {
+		code               allocator.Code
+		op, want, unwanted string
+	}{
+		{allocator.CodeKeyReused, "reserve", "/change", "/adjust"},
+		{allocator.CodeKeyReused, "restock", "/adjust", "reservation"},
+		{allocator.CodeKeyReused, "return", "Use a new key", "/"},
+		{allocator.CodeReturnPeriodOver, "return", "/restock", "new reservation"},
+		{allocator.CodeReturnPeriodOver, "exchange", "new reservation", "/restock"},
+		{allocator.CodeReservationExpired, "return", "nothing to return", "new reservation"},
+		{allocator.CodeSKUNotFound, "delete_sku", "deleted", "create"},
+		{allocator.CodeQuantityLimitExceeded, "join_waitlist", "per reservation", "in total"},
+		{allocator.CodeBelowReserved, "adjust", "same Idempotency-Key", "new"},
+		{allocator.CodeBelowReserved, "move", "new Idempotency-Key", "same"},
+	} {
+		detail := Describe(&router.Refusal{Code: tc.code, SKU: "demo"}, Origin{Op: tc.op}).Detail
+		if !strings.Contains(detail, tc.want) || strings.Contains(detail, tc.unwanted) {
+			t.Errorf("%s for %s: got %q, want %q and no %q", tc.code, tc.op, detail, tc.want, tc.unwanted)
+		}
 	}
 }

@@ -9,267 +9,462 @@ import (
 
 // forgotten begins the detail about a reservation that no shard has. Its id has the cluster's
 // check characters (see unknownID for others), so there was one.
-const forgotten = "The id is valid, but the reservation ended longer ago than the retention and was not sold, or it was sold before the cluster used format 4. "
+const forgotten = "The reservation ID is valid, but the reservation ended and was purged after the retention period. "
 
 // freed ends it where nothing is left to do.
-const freed = forgotten + "It holds no units any more: make a new one if they are still wanted."
+const freed = forgotten + "It no longer reserves any units. Create a new reservation if the buyer still wants them."
 
-const overQuantity = "A reservation can have at most {limit} units of SKU {sku}, but {requested} were requested. Request fewer."
-
-const kindStays = "SKU {sku} can't get components, or lose all that it has: what is known of its stock would no longer be right. Make a SKU of another name."
+// Texts that several operations share.
+const (
+	overQuantity = "SKU {sku} has a limit of {limit} per reservation, but the request is for {requested}. Request fewer units."
+	kindStays    = "Cannot convert SKU {sku} to or from a bundle, because its stock records would become invalid. Create a SKU with a different name."
+	useNewKey    = "Use a new key for a new request. To retry the original request, send exactly the same body."
+	correctStock = useNewKey + " To correct the quantity of the original request, use /adjust for the difference."
+	lowerSafety  = "Set a lower safety_stock, or wait until more units are available and retry with a new Idempotency-Key."
+	restockLate  = "If the returned units can be sold again, add them with /restock on the admin port."
+)
 
 // refusals are the outcomes of commands that may leave the cluster, except OK.
 var refusals = []problem{
-	{outcome: allocator.CodeKeyReused, detail: "This Idempotency-Key was used before, and made reservation {reservation}, which is {status}.", Explanation: api.Explanation{
-		Status: http.StatusUnprocessableEntity,
-		Title:  "The idempotency key was used for another request",
-		What:   "This Idempotency-Key was used before, by the same buyer if there is one, for a request with a different body. If that made a reservation, errors names the fields that were different.",
-		Done:   "This request changed nothing. What the first one did stands.",
-		Do:     "Use a new key for a new request. To repeat the first one, send exactly the same body. To change what a reservation holds, use /change. To correct what was told of a SKU, use /adjust for the difference.",
-	}},
-	{outcome: allocator.CodeKeyExpired, Explanation: api.Explanation{
-		Status: http.StatusUnprocessableEntity,
-		Title:  "The idempotency key is too old",
-		What:   "The key contains the time when it was made (UUIDv7, ULID), which is before a restore from a backup, or before the cluster used format 5; or it is that of a change of a cart, and older than the retention. Whether it was used before is no longer known.",
-		Done:   "This request changed nothing. An earlier one with the same key may have been done.",
-		Do:     "Look up the first request in your own records, by its reservation id or reference. If you still want to send this one, use a new key. retention_seconds in GET /v1/cluster says how long changes are remembered.",
-	}},
-	{outcome: allocator.CodeReservationNotFound, on: map[string]string{
-		"get_reservation": freed, "extend": freed, "change": freed, "release": freed, "cancel": freed,
-		"confirm":    forgotten + "Its units are back on sale: make a new reservation, or refund the payment.",
-		"ship":       forgotten + "Tell of such old sales with /v1/skus/SKU/ship on the ops port.",
-		"return":     forgotten + "For such an old sale, send lines, an Idempotency-Key, and buyer_id if it had one.",
-		"cancel_key": "Nothing was reserved with this key and buyer_id, or it ended longer ago than the retention. If the request is still under way, what it holds ends by itself.",
-	}, Explanation: api.Explanation{
-		Status: http.StatusNotFound,
-		Title:  "There is no such reservation",
-		What:   "No reservation with this id is stored. Either the id is mistyped or belongs to another cluster, or the reservation ended longer ago than the retention and was not sold; detail says which. What was sold is known for as long as it can be returned.",
-		Do:     "If the id is wrong, correct it. If the retention is over, make a new reservation. retention_seconds in GET /v1/cluster says how long finished reservations are kept.",
-	}},
-	{outcome: allocator.CodeReservationCanceled, detail: "Reservation {reservation} was canceled at {ended}.", on: map[string]string{
-		"confirm": "Reservation {reservation} is {status}, and sells nothing any more: it was canceled, or all that it sold has come back.",
-	}, Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The reservation was canceled",
-		What:   "The reservation was canceled earlier, or all that it sold was returned.",
-		Do:     "Make a new reservation if the units are still wanted.",
-	}},
-	{outcome: allocator.CodeReservationConfirmed, detail: "Reservation {reservation} was confirmed at {ended}.", on: map[string]string{
-		"confirm": "Reservation {reservation} was confirmed before, with other lines than these. Compare the lines of reservation with what was paid: /exchange sells more or fewer.",
-	}, Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The reservation was confirmed",
-		What:   "The reservation was confirmed earlier: what it sold then is sold, so it can't be canceled, extended or changed, nor confirmed with other lines.",
-		Do:     "To take units back, use /return, and for others /exchange.",
-	}},
-	{outcome: allocator.CodeReservationWaiting, detail: "Reservation {reservation} is on the waiting list: no units have come for it yet.", Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The reservation holds nothing yet",
-		What:   "The reservation stands on the waiting list of its SKU, and no units have come for it.",
-		Do:     "Wait for the event reservation.offered: from then on it holds the units until expires_at. /cancel leaves the list.",
-	}},
-	{outcome: allocator.CodeReservationNotConfirmed, detail: "Reservation {reservation} is {status}, and only a confirmed one can be shipped or returned.", on: map[string]string{
-		"exchange": "Reservation {reservation} is {status}, and only a confirmed one can be exchanged. An open one takes /change.",
-	}, Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The reservation was not confirmed",
-		What:   "Only units of a confirmed reservation can be shipped, returned or exchanged.",
-		Do:     "Confirm the reservation if it is sold, and send this again with the same Idempotency-Key. Else cancel it. One that was canceled or has expired holds no units.",
-	}},
-	{outcome: allocator.CodeReturnPeriodOver, detail: "Reservation {reservation} was sold too long ago to be returned.", on: map[string]string{
-		"ship": "The reservation was sold so long ago that its lines are not known any more. Send the lines that have left, with an Idempotency-Key, or tell with /v1/skus/SKU/ship on the ops port that all older sales have.",
-	}, Explanation: api.Explanation{
-		Status: http.StatusGone,
-		Title:  "The time for returns is over",
-		What:   "Sold units can be returned for a time that the nodes' setting returns-for says, 60 days by default. It counts from the last shipment or, without one, from the confirm; for a pre-order from when its last unit came.",
-		Do:     "If the units have come back and can be sold again, add them with /restock on the ops port.",
-	}},
-	{outcome: allocator.CodeLinesExceedReservation, field: "/lines", detail: "lines has {requested} units of SKU {sku}, but only {available} can be confirmed or returned.", on: map[string]string{
-		"exchange": "instead_of has {requested} units of SKU {sku}, but the order has only {available} that have not left. Name units as its lines do, with a new Idempotency-Key.",
-		"ship":     "lines has {requested} units of SKU {sku}, but only {available} can still be shipped.",
-		"return":   "lines has {requested} units of SKU {sku}, but only {available} can be returned. If their parcel was not told yet, tell that first, and then send this again.",
-	}, Explanation: api.Explanation{
-		Status: http.StatusBadRequest,
-		Title:  "The reservation does not have that many units",
-		What:   "A line has more units than the reservation has of the SKU, or a SKU that is not in the reservation.",
-		Do:     "Read the reservation and send lines that fit, or leave lines out for all of it.",
-	}},
-	{outcome: allocator.CodeFromRequired, field: "/from", detail: "Of SKU {sku} some units were shipped and some were not.", Explanation: api.Explanation{
-		Status: http.StatusBadRequest,
-		Title:  "It is not clear which units come back",
-		What:   "The reservation was shipped in part. The units that are returned may be some that never left, so that a part of the order is canceled, or some that were with the buyer.",
-		Do:     "Send from with unshipped or shipped.",
-	}},
-	{outcome: allocator.CodeReservationBackordered, detail: "Reservation {reservation} still lacks {requested} of SKU {sku}, so not all of it can have left.", Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "Some units have not come yet",
-		What:   "A shipment without lines says that everything has left, and the reservation was sold ahead and still lacks units: see its backordered.",
-		Do:     "If they have come, tell the delivery with /restock on the ops port, and send this again. For a parcel with a part of the order, or one that has left before its turn, send lines and an Idempotency-Key.",
-	}},
-	{outcome: allocator.CodeReservationShipped, detail: "Nothing of reservation {reservation} is in the house any more.", Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The order has left",
-		What:   "An order can be exchanged until it leaves the house, and all units of this one were shipped or returned.",
-		Do:     "Make a new reservation for the other units. Those that were shipped take a /return when they are back.",
-	}},
-	{outcome: allocator.CodeReservationFull, detail: "Reservation {reservation} has no room for SKU {sku}.", Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The order has too many lines",
-		What:   "An order has at most 32 SKUs, with those that it has given up, and 1,000,000,000 units of each.",
-		Do:     "Make a new reservation for the other units, and /return those that are not wanted.",
-	}},
-	{outcome: allocator.CodeReservationExpired, detail: "Reservation {reservation} expired at {expires}.", on: map[string]string{
-		"confirm": "Reservation {reservation} expired at {expires}, and SKU {sku} has {available} units left, not the {requested} that it held. Make a new one if the units are still wanted.",
-	}, Explanation: api.Explanation{
-		Status: http.StatusGone,
-		Title:  "The reservation has expired",
-		What:   "The reservation expired, and its units are back on sale. If this was a confirm, the SKU's policy rejects late confirms, or the units are no longer available.",
-		Do:     "Make a new reservation if the units are still wanted. Extend reservations earlier, or request a longer ttl_seconds.",
-	}},
-	{outcome: allocator.CodeSKUNotFound, detail: "There is no SKU {sku}.", on: map[string]string{
-		"put_sku": "There is no SKU {sku}. Set on_hand, or components, to create it.",
-	}, Explanation: api.Explanation{
-		Status: http.StatusNotFound,
-		Title:  "There is no such SKU",
-		What:   "This SKU was never created.",
-		Do:     "Check the spelling, where upper and lower case differ, or create the SKU first.",
-	}},
-	{outcome: allocator.CodePreconditionFailed, detail: "SKU {sku} has changed since you read it, or already exists.", on: map[string]string{
-		"change":  "Reservation {reservation} has changed since you read it. Read it again, and send the change with the new ETag.",
-		"confirm": "Reservation {reservation} has changed since the buyer saw it, and nothing was sold. Read it again: either it holds what was paid for, or change it to that.",
-	}, Explanation: api.Explanation{
-		Status: http.StatusPreconditionFailed,
-		Title:  "It has changed, or exists",
-		What:   "If-Match has another version than the SKU or the reservation, or If-None-Match is * and the SKU exists.",
-		Do:     "Read it again, apply your change to it, and send it with the new ETag.",
-	}},
-	{outcome: allocator.CodeBookedTooHigh, field: "/booked", detail: "booked is {requested}, but SKU {sku} never had more than {limit}.", Explanation: api.Explanation{
-		Status: http.StatusBadRequest,
-		Title:  "The SKU never had that many units booked",
-		What:   "A count is compared with what the SKU had as booked when it was counted, and it never had so many: perhaps it is the number of another column or another SKU.",
-		Do:     "Send counted_at, the time of the count, instead of booked. Or read booked again, and count again.",
-	}},
-	{outcome: allocator.CodeCountTooOld, detail: "SKU {sku} was counted too long ago.", Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The count is too old",
-		What:   "counted_at is longer ago than three days, or before the cluster used format 5. What has come and gone since is no longer known to the second.",
-		Do:     "Count again.",
-	}},
-	{outcome: allocator.CodeSKUExists, detail: "SKU {sku} exists, and on_hand is only for new ones.", on: map[string]string{
-		"import_skus": "SKU {sku} exists, and stays as it is. Import with existing=policy to change its policy, with existing=count for a new count, with existing=policy,count for both.",
-	}, Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The SKU exists",
-		What:   "on_hand is only for creating a SKU, and this one exists.",
-		Do:     "Leave on_hand out to change the policy. To add units use /restock, after a count use /count.",
-	}},
-	{outcome: allocator.CodeSKUOnSale, detail: "SKU {sku} is on sale.", Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The SKU is on sale",
-		What:   "A SKU can only be deleted when its sale is paused or over.",
-		Do:     "Pause the sale with /pause, wait until nobody holds any units, and delete it then.",
-	}},
-	{outcome: allocator.CodeTokenRequired, detail: "The Idempotency-Key must be a purchase token that has not expired, for SKU {sku} alone and for this buyer.", on: map[string]string{
-		"change":   "SKU {sku} is reserved only with a purchase token, so it can't be added to a reservation. Reserve it on its own.",
-		"exchange": "SKU {sku} is reserved only with a purchase token, so it can't be added to an order. Reserve it on its own.",
-	}, Explanation: api.Explanation{
-		Status: http.StatusForbidden,
-		Title:  "A valid purchase token is required",
-		What:   "The SKU's policy has require_token, and the Idempotency-Key is no purchase token; or it is one that has expired, is forged, or is for another SKU or buyer.",
-		Do:     "Get a token from POST /v1/tokens when the visitor is let in, and send it as the Idempotency-Key of the reservation, with the same sku and buyer_id.",
-	}},
-	{outcome: allocator.CodeBuyerRequired, field: "/buyer_id", detail: "SKU {sku} is reserved only with a buyer_id.", on: map[string]string{
-		"exchange": "SKU {sku} is sold only to a buyer_id, and this order has none. Reserve it on its own.",
-	}, Explanation: api.Explanation{
-		Status: http.StatusBadRequest,
-		Title:  "A buyer_id is required",
-		What:   "The SKU's policy has buyer_required, and the request has no buyer_id.",
-		Do:     "Send the buyer_id of whoever buys: the same in each attempt, since it belongs to the Idempotency-Key.",
-	}},
-	{outcome: allocator.CodeSKUPaused, detail: "The sale of SKU {sku} is paused.", on: map[string]string{
-		"confirm":  "The hold was over, and the sale of SKU {sku} is paused. Send the same again when it is resumed: it sells then, if there are units.",
-		"exchange": "The sale of SKU {sku} was paused. When it is resumed, try again with a new Idempotency-Key.",
-		"change":   "The sale of SKU {sku} was paused. When it is resumed, try again with a new Idempotency-Key.",
-	}, Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The sale is paused",
-		What:   "The sale of this SKU was paused, or all sales were stopped.",
-		Do:     "Wait until it is resumed, with /resume on the ops port; if all sales were stopped, with stockade cluster resume-sales.",
-	}},
-	{outcome: allocator.CodeSaleNotOpen, detail: "The sale of SKU {sku} has not started yet, or has ended: its availability says which.", Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The sale is not open",
-		What:   "The sale of this SKU has not started yet, or has ended: see opens_at and ends_at in its availability.",
-		Do:     "If it has not started, retry when it opens.",
-	}},
-	{outcome: allocator.CodeQuantityLimitExceeded, detail: "SKU {sku} can have {limit} units in all; there is room for {available} more, but {requested} were to be added.", on: map[string]string{
-		"reserve": overQuantity, "change": overQuantity, "exchange": overQuantity,
-	}, Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The quantity is over the limit",
-		What:   "The quantity is more than the SKU's max_per_reservation or, for a deposit, would bring the SKU to more than 1,000,000,000,000 units.",
-		Do:     "Request fewer: limit says how many one reservation, or the SKU, can have.",
-	}},
-	{outcome: allocator.CodeTTLLimitExceeded, field: "/ttl_seconds", detail: "SKU {sku} can be held for at most {limit} seconds, but {requested} were requested.", on: map[string]string{
-		"change": "SKU {sku} can be held for at most {limit} seconds, but the reservation would last {requested} more. Reserve it on its own.",
-	}, Explanation: api.Explanation{
-		Status: http.StatusBadRequest,
-		Title:  "ttl_seconds is over the limit",
-		What:   "ttl_seconds is more than the SKU's max_ttl_seconds, or its max_hold_seconds. requested and limit are in seconds.",
-		Do:     "Request no more than that, and extend the reservation while the buyer is still there.",
-	}},
-	{outcome: allocator.CodeBuyerLimitExceeded, detail: "A buyer can have at most {limit} units of SKU {sku}, with any that share its limit_group. This buyer can reserve {available} more, but {requested} were requested.", on: map[string]string{
-		"exchange": "A buyer can have at most {limit} units of SKU {sku}, with any that share its limit_group: this order can get {available} more, not {requested}. It is as it was.",
-		"change":   "A buyer can have at most {limit} units of SKU {sku}, with any that share its limit_group, and this reservation can get {available} more, not {requested}. It is as it was. Change it to fewer, or let the buyer cancel others, and try again with a new Idempotency-Key.",
-		"confirm":  "The hold was over, and a buyer can have at most {limit} units of SKU {sku}: this one can get {available} more, not {requested}.",
-	}, Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The buyer's limit is exceeded",
-		What:   "With this request the buyer would have reserved and bought more units than the SKU's max_per_buyer, with those of other SKUs of its limit_group. available says how many more the buyer can reserve.",
-		Do:     "Request fewer, or cancel the buyer's open reservations first.",
-	}},
-	{outcome: allocator.CodeBuyerElsewhere, detail: "SKU {sku} has a limit for buyers, which counts in the shard of the buyer who reserved, and this reservation goes or went to another buyer.", Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The buyer's limit is counted elsewhere",
-		What:   "In a cluster with several selling shards the units of a buyer are counted in one of them. A reservation that was given to another buyer stays where it was made, so that it can't have SKUs with max_per_buyer.",
-		Do:     "Reserve the SKU by itself for the new buyer_id, beside this reservation. Or let buyers log in before they reserve such a SKU.",
-	}},
-	{outcome: allocator.CodeWaitlistFull, detail: "The waiting list of SKU {sku} is full.", Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The waiting list is full",
-		What:   "10,000 buyers wait for the SKU already, or nearly.",
-		Do:     "Try again later: there is room when somebody gets units or leaves the list.",
-	}},
-	{outcome: allocator.CodeSKUComposed, detail: "SKU {sku} has components and no stock of its own.", on: map[string]string{
-		"put_sku": kindStays, "patch_sku": kindStays,
-	}, Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The SKU has components",
-		What:   "The SKU consists of others, and has no stock of its own.",
-		Do:     "Send this for its components, which GET /v1/skus/SKU on the ops port lists.",
-	}},
-	{outcome: allocator.CodeInsufficientStock, detail: "SKU {sku} has {available} units for sale, but {requested} were requested.", on: map[string]string{
-		"exchange": "SKU {sku} has {available} units for sale, but the exchange needs {requested}. The order is as it was. To try again later, use a new Idempotency-Key.",
-		"change":   "SKU {sku} has {available} more units for sale, but the change needs {requested}. The reservation is as it was. To try again later, use a new Idempotency-Key.",
-	}, Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "There is not enough stock",
-		What:   "The SKU is sold out, or nearly: all shards together have fewer units for sale than were requested.",
-		Retry:  "Not immediately, but a later retry may succeed: units come back when reservations expire or are canceled.",
-		Do:     "Request fewer, or retry later: units come back when reservations end.",
-	}},
-	{outcome: allocator.CodeBelowReserved, detail: "SKU {sku} has {available} available units, but {requested} would have to be taken; the others are reserved or sold.", on: map[string]string{
-		"delete_sku": "{requested} units of SKU {sku} are held, or sold and not shipped. Wait until these reservations have ended or release them, and tell which parcels have left (/v1/skus/{sku}/ship on the ops port does that for all at once).",
-	}, Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The units are reserved or sold",
-		What:   "The adjustment or the higher safety stock needs units that are reserved or sold. Only available units can be taken.",
-		Do:     "Take fewer. Or pause the sale, wait until reservations end, and send it again: an adjustment with its Idempotency-Key, anything else with a new one.",
-	}},
-	{outcome: allocator.CodeBuyerHolds, Explanation: api.Explanation{
-		Status: http.StatusConflict,
-		Title:  "The buyer has open reservations",
-		What:   "A buyer can be erased when he holds nothing and is on no waiting list.",
-		Do:     "GET /v1/reservations?buyer= on the ops port lists them. Confirm or cancel them, or wait until they have expired.",
-	}},
+	{
+		outcome:  allocator.CodeKeyReused,
+		detail:   "This Idempotency-Key already created reservation {reservation} (status: {status}).",
+		fallback: "This Idempotency-Key was already used for a different request.",
+		advice: map[string]string{
+			anyOp:     useNewKey,
+			"reserve": useNewKey + " To modify the existing reservation, use /change.",
+			"restock": correctStock, "adjust": correctStock,
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusUnprocessableEntity,
+			Title:  "Idempotency key reused",
+			What:   "The Idempotency-Key was already used for a request with a different body. The key of a reservation is scoped to its buyer_id. If the original request created a reservation, the errors field lists the fields that differ.",
+			Done:   "This request changed nothing. The original request remains in effect.",
+			Do:     useNewKey + " To modify a reservation, use /change. To correct a restock or an adjustment, use /adjust for the difference.",
+		},
+	},
+	{
+		outcome:  allocator.CodeKeyExpired,
+		fallback: "The timestamp in this Idempotency-Key (a UUIDv7 or ULID) is too old for Stockade to know whether the key was already used.",
+		advice: map[string]string{
+			anyOp:    "Check your own records for an earlier request with this key. If you still need to send this request, use a new key.",
+			"change": "Keys of /change requests are kept for the retention period only. Read the reservation. If it still needs this change, use a new key.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusUnprocessableEntity,
+			Title:  "Idempotency key expired",
+			What:   "The key is a UUIDv7 or ULID, and its timestamp is too old for Stockade to know whether the key was already used. For /change, this applies to keys older than the retention period. For any operation, it applies to keys created before the cluster was restored from a backup or upgraded to format version 5.",
+			Done:   "This request changed nothing. An earlier request with the same key may have been applied.",
+			Do:     "Look up the original request in your own records, by reservation ID or reference. If you still need to send this request, use a new key. GET /v1/cluster reports the retention period as retention_seconds.",
+		},
+	},
+	{
+		outcome: allocator.CodeReservationNotFound,
+		on: map[string]string{
+			"get_reservation": freed, "extend": freed, "change": freed, "release": freed, "cancel": freed, "exchange": freed,
+			"confirm":    forgotten + "Its units were released. Create a new reservation, or refund the payment.",
+			"ship":       forgotten + "If it was sold before the cluster was upgraded to format version 4, report the shipment with POST /v1/skus/SKU/ship on the admin port.",
+			"return":     forgotten + "If it was sold before the cluster was upgraded to format version 4, retry with its lines, an Idempotency-Key, and its buyer_id if it had one.",
+			"cancel_key": "No reservation matches this key and buyer_id, or the reservation ended and was purged after the retention period. If the reserve request is still in flight, its reservation will expire automatically.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusNotFound,
+			Title:  "Reservation not found",
+			What:   "No reservation has this ID. Either the ID is mistyped or belongs to another cluster, or the reservation was canceled or expired and then purged after the retention period. The detail field says which. Confirmed reservations are kept for the return window.",
+			Do:     "Check the ID. If the reservation was purged, create a new one. GET /v1/cluster reports the retention period as retention_seconds.",
+		},
+	},
+	{
+		outcome: allocator.CodeReservationCanceled,
+		detail:  "Reservation {reservation} was canceled at {ended}.",
+		on: map[string]string{
+			"confirm": "Cannot confirm reservation {reservation} (status: {status}): it was canceled, or all of its units were returned. Create a new reservation if the buyer still wants the units.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Reservation canceled",
+			What:   "The reservation was canceled, or all of its units were returned.",
+			Do:     "Create a new reservation if the buyer still wants the units.",
+		},
+	},
+	{
+		outcome: allocator.CodeReservationConfirmed,
+		detail:  "Reservation {reservation} was already confirmed at {ended}.",
+		on: map[string]string{
+			"confirm": "Reservation {reservation} was already confirmed with different lines. Compare the lines in the reservation field with what the buyer paid for, and use /exchange to add or remove units.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Reservation already confirmed",
+			What:   "A confirmed reservation cannot be canceled, extended, changed, or confirmed again with different lines.",
+			Do:     "Use /return to take units back, or /exchange to replace them with other units.",
+		},
+	},
+	{
+		outcome: allocator.CodeReservationWaiting,
+		detail:  "Reservation {reservation} is still on the waitlist and has no units yet.",
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Reservation still on the waitlist",
+			What:   "The reservation is a waitlist entry, and no units have been offered to it yet.",
+			Do:     "Wait for the reservation.offered event, after which the units are reserved until expires_at. To leave the waitlist, use /cancel.",
+		},
+	},
+	{
+		outcome: allocator.CodeReservationNotConfirmed,
+		detail:  "Reservation {reservation} is {status}, and only a confirmed reservation can be shipped or returned.",
+		on: map[string]string{
+			"exchange": "Reservation {reservation} is {status}, and only a confirmed reservation can be exchanged. To modify an open reservation, use /change.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Reservation not confirmed",
+			What:   "Only a confirmed reservation can be shipped, returned, or exchanged.",
+			Do:     "If the order was paid, confirm the reservation and retry the shipment or return with the same Idempotency-Key. Otherwise, cancel it. A canceled or expired reservation has already released its units.",
+		},
+	},
+	{
+		outcome:  allocator.CodeReturnPeriodOver,
+		detail:   "Reservation {reservation} is past its return window.",
+		fallback: "The reservation is past its return window.",
+		on: map[string]string{
+			"ship": "The reservation is past its return window, and its lines were purged. Retry with the shipped lines and an Idempotency-Key, or mark all older sales as shipped with POST /v1/skus/SKU/ship on the admin port.",
+		},
+		advice: map[string]string{
+			anyOp:      "Look up the order in your own records.",
+			"return":   restockLate,
+			"exchange": "Create a new reservation for the replacement units.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusGone,
+			Title:  "Return window ended",
+			What:   "Units can be returned only during the return window (--returns-for, 60 days by default). The window starts at the last shipment, or at confirmation if no shipment was reported. For a backorder that has not shipped, it starts when the last unit arrives.",
+			Do:     restockLate,
+		},
+	},
+	{
+		outcome: allocator.CodeLinesExceedReservation,
+		field:   "/lines",
+		detail:  "The request lists {requested} of SKU {sku}, but the reservation has only {available}.",
+		on: map[string]string{
+			"exchange": "instead_of lists {requested} of SKU {sku}, but the reservation has only {available} unshipped. Use the SKUs listed in the reservation's lines, and retry with a new Idempotency-Key.",
+			"ship":     "The request lists {requested} of SKU {sku}, but only {available} can still be shipped. Read the reservation, and correct the lines.",
+			"return":   "The request lists {requested} of SKU {sku}, but only {available} can be returned. If you have not reported their shipment yet, report it first and then retry.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusBadRequest,
+			Title:  "Lines exceed the reservation",
+			What:   "A line in the request has more units than the reservation, or names a SKU that is not in the reservation.",
+			Do:     "Read the reservation and correct the lines, or omit them to apply the request to the whole reservation.",
+		},
+	},
+	{
+		outcome: allocator.CodeFromRequired,
+		field:   "/from",
+		detail:  "The reservation has both shipped and unshipped units of SKU {sku}, so the return is ambiguous.",
+		Explanation: api.Explanation{
+			Status: http.StatusBadRequest,
+			Title:  "Return source required",
+			What:   "The reservation is partially shipped. The return could refer to units that the buyer sent back, or to unshipped units that the buyer no longer wants.",
+			Do:     `Set the from field to "shipped" or "unshipped".`,
+		},
+	},
+	{
+		outcome: allocator.CodeReservationBackordered,
+		detail:  "Cannot ship all of reservation {reservation}: it still has {requested} of SKU {sku} on backorder.",
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Reservation has backordered units",
+			What:   "A shipment without lines covers the whole reservation, but some of its units are still on backorder. The reservation's backordered field lists them.",
+			Do:     "If the units have arrived, record them with /restock on the admin port and retry. To report a partial shipment, or one that shipped ahead of earlier backorders, send the shipped lines and an Idempotency-Key.",
+		},
+	},
+	{
+		outcome: allocator.CodeReservationShipped,
+		detail:  "Cannot exchange units of reservation {reservation}: all of them were shipped or returned.",
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Reservation already shipped",
+			What:   "An exchange requires unshipped units, but all units of this reservation were shipped or returned.",
+			Do:     "Create a new reservation for the replacement units. Use /return when the shipped units come back.",
+		},
+	},
+	{
+		outcome: allocator.CodeReservationFull,
+		detail:  "Reservation {reservation} would exceed its size limit with SKU {sku}.",
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Reservation size limit reached",
+			What:   "A reservation can have at most 32 SKUs, including SKUs that earlier exchanges removed, and at most 1,000,000,000 units of each.",
+			Do:     "Create a new reservation for the additional units, and use /return for the units that the buyer no longer wants.",
+		},
+	},
+	{
+		outcome:  allocator.CodeReservationExpired,
+		detail:   "Reservation {reservation} expired at {expires}.",
+		fallback: "The reservation expired, and its units were released.",
+		on: map[string]string{
+			"confirm": "Reservation {reservation} expired at {expires}, and SKU {sku} no longer has enough stock: {requested} needed, {available} available. Create a new reservation if the buyer still wants the units.",
+		},
+		advice: map[string]string{
+			anyOp:    "Create a new reservation if the buyer still wants the units.",
+			"return": "Its units were already released, so there is nothing to return.",
+			"ship":   "Only a confirmed reservation can be shipped.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusGone,
+			Title:  "Reservation expired",
+			What:   "The reservation expired, and its units were released. A confirm request gets this error only if the SKU's late_confirm policy is \"reject\", or if the units are no longer available. A return request gets status 409 instead of 410.",
+			Do:     "Create a new reservation if the buyer still wants the units. To avoid this error, extend reservations earlier or request a longer ttl_seconds.",
+		},
+	},
+	{
+		outcome: allocator.CodeSKUNotFound,
+		detail:  "SKU {sku} does not exist.",
+		on: map[string]string{
+			"put_sku": "SKU {sku} does not exist. To create it, set on_hand or components.",
+		},
+		advice: map[string]string{
+			"delete_sku": "Check the spelling (SKUs are case-sensitive). The SKU may already have been deleted.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusNotFound,
+			Title:  "SKU not found",
+			What:   "The SKU was never created, or it was deleted.",
+			Do:     "Check the spelling (SKUs are case-sensitive), or create the SKU first.",
+		},
+	},
+	{
+		outcome: allocator.CodePreconditionFailed,
+		detail:  "SKU {sku} has changed since you read it, or already exists.",
+		on: map[string]string{
+			"change":      "Reservation {reservation} has changed since you read it. Read it again, and retry with the new ETag and a new Idempotency-Key.",
+			"confirm":     "Reservation {reservation} has changed since you read it, and was not confirmed. Read it again and compare it with what the buyer paid for. Use /change if they differ.",
+			"patch_sku":   "SKU {sku} has changed since you read it. Read it again, and retry with the new ETag.",
+			"delete_sku":  "SKU {sku} has changed since you read it. Read it again, and retry with the new ETag.",
+			"import_skus": "SKU {sku} was changed by another request during the import. Import the file again.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusPreconditionFailed,
+			Title:  "Precondition failed",
+			What:   "If-Match does not match the current version of the SKU or reservation, or If-None-Match is * and the SKU already exists. This code is also returned when an import no longer matches its plan parameter, or when a bulk change selects a different number of SKUs than its expect field states.",
+			Do:     "Read the current version, reapply your change, and retry with the new ETag.",
+		},
+	},
+	{
+		outcome: allocator.CodeBookedTooHigh,
+		field:   "/booked",
+		detail:  "booked is {requested}, but the book inventory of SKU {sku} never exceeded {limit}.",
+		Explanation: api.Explanation{
+			Status: http.StatusBadRequest,
+			Title:  "Book inventory too high",
+			What:   "In an inventory count, the booked field must be the SKU's book inventory at the time of the count. The SKU never had a book inventory this high, so the value may come from another column or another SKU.",
+			Do:     "Send counted_at (the time of the count) instead of the booked field. Alternatively, read the current book inventory and count again.",
+		},
+	},
+	{
+		outcome: allocator.CodeCountTooOld,
+		detail:  "SKU {sku} was counted too long ago for the count to be applied.",
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Inventory count too old",
+			What:   "counted_at is more than three days ago, or before the cluster was upgraded to format version 5. Stockade does not have the exact times of the stock movements since then, so it cannot apply the count.",
+			Do:     "Count the units again, and submit the count within three days.",
+		},
+	},
+	{
+		outcome: allocator.CodeSKUExists,
+		detail:  "SKU {sku} already exists, and on_hand can be set only when a SKU is created.",
+		on: map[string]string{
+			"import_skus": "SKU {sku} already exists and was not changed. Import with existing=policy to update its policy, existing=count to record an inventory count, or existing=policy,count for both.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "SKU already exists",
+			What:   "The SKU already exists, and on_hand can be set only when a SKU is created.",
+			Do:     "Omit on_hand to update the policy. To add units, use /restock. To record an inventory count, use /count.",
+		},
+	},
+	{
+		outcome: allocator.CodeSKUOnSale,
+		detail:  "Cannot delete SKU {sku} while it is on sale.",
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "SKU still on sale",
+			What:   "A SKU can be deleted only while it is paused or after its sale window has ended.",
+			Do:     "Pause the SKU with /pause, wait until its open reservations have ended, and then delete it.",
+		},
+	},
+	{
+		outcome: allocator.CodeTokenRequired,
+		detail:  "SKU {sku} must be reserved on its own, with an unexpired purchase token for this SKU and buyer as the Idempotency-Key.",
+		on: map[string]string{
+			"change":   "SKU {sku} requires a purchase token, so it cannot be added to an existing reservation. Create a separate reservation for it.",
+			"exchange": "SKU {sku} requires a purchase token, so it cannot be added in an exchange. Create a separate reservation for it.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusForbidden,
+			Title:  "Purchase token required",
+			What:   "The SKU's policy sets require_token, and the Idempotency-Key is not a valid purchase token. The token may be missing, expired, forged, or issued for another SKU or buyer.",
+			Do:     "Create a purchase token with POST /v1/tokens when you admit the visitor. Send it as the Idempotency-Key of the reservation, with the same sku and buyer_id.",
+		},
+	},
+	{
+		outcome: allocator.CodeBuyerRequired,
+		field:   "/buyer_id",
+		detail:  "SKU {sku} can be reserved only with a buyer_id.",
+		on: map[string]string{
+			"exchange": "SKU {sku} requires a buyer_id, but this reservation has none. Create a separate reservation for it.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusBadRequest,
+			Title:  "Buyer ID required",
+			What:   "The SKU's policy sets buyer_required, and the request has no buyer_id.",
+			Do:     "Add buyer_id to the request. Use the same buyer_id in every retry, because idempotency keys are scoped to the buyer.",
+		},
+	},
+	{
+		outcome: allocator.CodeSKUPaused,
+		detail:  "Sales of SKU {sku} are paused.",
+		on: map[string]string{
+			"confirm":  "The reservation expired, and sales of SKU {sku} are paused. Retry the same request after sales resume. It will succeed if the units are still available.",
+			"exchange": "Sales of SKU {sku} were paused. After they resume, retry with a new Idempotency-Key.",
+			"change":   "Sales of SKU {sku} were paused. After they resume, retry with a new Idempotency-Key.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Sales paused",
+			What:   "The SKU is paused, or all sales in the cluster are stopped.",
+			Do:     "Retry after sales resume. An administrator can resume the SKU with /resume on the admin port, or all sales with stockade cluster resume-sales.",
+		},
+	},
+	{
+		outcome: allocator.CodeSaleNotOpen,
+		detail:  "The sale of SKU {sku} has not started or has already ended.",
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Sale not open",
+			What:   "The request is outside the SKU's sale window: the sale has not started or has already ended.",
+			Do:     "Check opens_at and ends_at in the SKU's availability. If the sale has not started, retry after it opens.",
+		},
+	},
+	{
+		outcome: allocator.CodeQuantityLimitExceeded,
+		detail:  "SKU {sku} can have at most {limit} units in total. It has room for {available} more, but the request adds {requested}.",
+		on: map[string]string{
+			"reserve": overQuantity, "join_waitlist": overQuantity, "change": overQuantity, "exchange": overQuantity,
+		},
+		advice: map[string]string{anyOp: "Use a smaller quantity."},
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Quantity limit exceeded",
+			What:   "The reservation would exceed the SKU's max_per_reservation, or added stock would bring the SKU above 1,000,000,000,000 units.",
+			Do:     "Use a smaller quantity. The limit field contains the maximum for the reservation or the SKU.",
+		},
+	},
+	{
+		outcome: allocator.CodeTTLLimitExceeded,
+		field:   "/ttl_seconds",
+		detail:  "SKU {sku} allows a TTL of at most {limit} seconds, but the request is for {requested}.",
+		on: map[string]string{
+			"change": "SKU {sku} allows a TTL of at most {limit} seconds, but the reservation would last another {requested} seconds. Create a separate reservation for this SKU.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusBadRequest,
+			Title:  "TTL limit exceeded",
+			What:   "ttl_seconds exceeds the SKU's max_ttl_seconds or max_hold_seconds. The requested and limit fields are in seconds.",
+			Do:     "Request a shorter TTL, and extend the reservation while the buyer is still active.",
+		},
+	},
+	{
+		outcome: allocator.CodeBuyerLimitExceeded,
+		detail:  "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. This buyer can reserve {available} more, but the request is for {requested}.",
+		on: map[string]string{
+			"exchange": "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. The exchange needs {requested} more, but the limit allows {available}. The reservation is unchanged.",
+			"change":   "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. The change needs {requested} more, but the limit allows {available}. The reservation is unchanged. Request fewer units or cancel the buyer's other reservations, and retry with a new Idempotency-Key.",
+			"confirm":  "The reservation expired, and confirming it now would exceed the per-buyer limit of {limit} for SKU {sku}. It needs {requested}, but this buyer can get only {available} more.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Per-buyer limit exceeded",
+			What:   "The buyer's reserved and purchased units would exceed the SKU's max_per_buyer. Units of other SKUs in the same limit_group count toward the limit. The available field contains the number of units that the buyer can still reserve.",
+			Do:     "Request fewer units, or cancel the buyer's open reservations first.",
+		},
+	},
+	{
+		outcome: allocator.CodeBuyerElsewhere,
+		detail:  "SKU {sku} has max_per_buyer. In a cluster with several active shards, such a SKU cannot be part of a reservation whose buyer_id changes.",
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Per-buyer limit tracked in another shard",
+			What:   "In a cluster with several active shards, each buyer's units are counted in that buyer's home shard. A reservation stays in its original shard when its buyer_id changes, so it cannot contain SKUs that have max_per_buyer.",
+			Do:     "Create a separate reservation for this SKU with the new buyer_id, or have buyers log in before they reserve it.",
+		},
+	},
+	{
+		outcome: allocator.CodeWaitlistFull,
+		detail:  "The waitlist of SKU {sku} is full.",
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Waitlist full",
+			What:   "A SKU's waitlist has room for 10,000 entries. With several active shards, each shard has an equal share of that room, so the waitlist can fill slightly earlier.",
+			Do:     "Retry later. Room becomes available when an entry receives an offer or leaves the waitlist.",
+		},
+	},
+	{
+		outcome: allocator.CodeSKUComposed,
+		detail:  "SKU {sku} is a bundle and has no stock of its own.",
+		on: map[string]string{
+			"put_sku": kindStays, "patch_sku": kindStays,
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "SKU is a bundle",
+			What:   "The SKU is a bundle of other SKUs (its components) and has no stock of its own. An existing SKU also cannot be converted to or from a bundle.",
+			Do:     "Use the bundle's components instead. GET /v1/skus/SKU on the admin port lists them.",
+		},
+	},
+	{
+		outcome: allocator.CodeInsufficientStock,
+		detail:  "Not enough stock of SKU {sku}: {requested} requested, {available} available.",
+		on: map[string]string{
+			"exchange": "Not enough stock of SKU {sku} for the exchange: {requested} needed, {available} available. The reservation is unchanged. To try again later, use a new Idempotency-Key.",
+			"change":   "Not enough stock of SKU {sku} for the change: {requested} more needed, {available} available. The reservation is unchanged. To try again later, use a new Idempotency-Key.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Insufficient stock",
+			What:   "The SKU is sold out, or has fewer available units than requested across all shards.",
+			Retry:  "Not immediately. A later retry may succeed, because units are released when reservations expire or are canceled.",
+			Do:     "Request fewer units, or retry later in case other reservations are released.",
+		},
+	},
+	{
+		outcome: allocator.CodeBelowReserved,
+		detail:  "Not enough available units of SKU {sku}: {requested} needed, {available} available. Reserved and committed units cannot be taken.",
+		on: map[string]string{
+			"delete_sku": "Cannot delete SKU {sku}: it still has reserved or committed units ({requested}). Release the open reservations or wait until they end, and report all shipments, for example with POST /v1/skus/{sku}/ship on the admin port.",
+		},
+		advice: map[string]string{
+			anyOp:     "Use a smaller quantity, or pause the SKU and wait until its open reservations end.",
+			"adjust":  "Remove fewer units, or pause the SKU, wait until its open reservations end, and retry with the same Idempotency-Key.",
+			"move":    "Move fewer units, or wait until more are available and retry with a new Idempotency-Key.",
+			"put_sku": lowerSafety, "patch_sku": lowerSafety,
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Units are reserved or committed",
+			What:   "An adjustment, a move, or a higher safety stock can take only available units, and the SKU has too few. Deleting a SKU returns this code while the SKU has reserved or committed units.",
+			Do:     "Use a smaller quantity, or pause the SKU and wait until its open reservations end. Retry an adjustment with the same Idempotency-Key, and any other request with a new key.",
+		},
+	},
+	{
+		outcome: allocator.CodeBuyerHolds,
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Buyer has open reservations",
+			What:   "A buyer's personal data cannot be erased while the buyer has open reservations or waitlist entries.",
+			Do:     "List them with GET /v1/reservations?buyer=BUYER_ID on the admin port. Confirm or cancel them, or wait until they expire.",
+		},
+	},
 }

@@ -1,0 +1,96 @@
+package problems
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"stockade/router/api"
+)
+
+var update = flag.Bool("update", false, "rewrite the generated part of docs/errors.md")
+
+const (
+	docsPath = "../../../docs/errors.md"
+
+	// docsMarker ends the handwritten introduction of the page.
+	docsMarker = "<!-- The rest of this page is generated: go test ./router/httpapi/problems -run Docs -update -->\n"
+
+	docsWidth = 120
+)
+
+// TestDocsHaveEveryCode checks that docs/errors.md matches the table of problems.
+func TestDocsHaveEveryCode(t *testing.T) {
+	page, err := os.ReadFile(docsPath)
+	if err != nil {
+		t.Fatal(err)
+	}
+	intro, got, _ := strings.Cut(string(page), docsMarker)
+	want := errorReference()
+	if *update {
+		if err := os.WriteFile(docsPath, []byte(intro+docsMarker+want), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	} else if got != want {
+		t.Error("docs/errors.md is out of date: run this test with -update")
+	}
+}
+
+// errorReference returns Markdown with an index of all codes by HTTP status, followed by a section for each code.
+func errorReference() string {
+	all := All()
+	slices.SortFunc(all, func(a, b api.Explanation) int { return strings.Compare(a.Code, b.Code) })
+	byStatus := slices.Clone(all)
+	slices.SortStableFunc(byStatus, func(a, b api.Explanation) int { return a.Status - b.Status })
+
+	var page strings.Builder
+	page.WriteString("\n## Codes by status\n\n| Status | Code | Title |\n|---|---|---|\n")
+	for _, e := range byStatus {
+		fmt.Fprintf(&page, "| %d | [`%s`](#%[2]s) | %s |\n", e.Status, e.Code, e.Title)
+	}
+	page.WriteString("\n## All codes\n")
+	for _, e := range all {
+		fmt.Fprintf(&page, "\n### `%s`\n", e.Code)
+		page.WriteString(paragraph(fmt.Sprintf("**%d %s.** %s", e.Status, e.Title, e.What)))
+		if e.Done != nothingChanged {
+			page.WriteString(paragraph("**Was anything changed?** " + e.Done))
+		}
+		if e.Retry != defaultRetry(e.Status) {
+			page.WriteString(paragraph("**Should you retry?** " + e.Retry))
+		}
+		page.WriteString(paragraph("**What to do:** " + e.Do))
+	}
+	return page.String()
+}
+
+// literal matches the parts of a plain-text explanation that Markdown should show as code.
+var literal = regexp.MustCompile(strings.Join([]string{
+	`(GET |POST )?/[\w/.?=]*\w`,                  // paths
+	`stockade ((cluster|token|backup) )?[a-z-]+`, // commands
+	`--[a-z-]+`,                                   // flags
+	`\b[a-z]+(_[a-z]+)+\b|\b[a-z]+=\d`,            // fields and parameters
+	`reservation\.offered`,                        // events
+	`Authorization: Bearer TOKEN|Idempotency-Key`, // headers
+	`If-(None-)?Match|X-Timeout-Ms|Request-Id|\bETag\b`,
+}, "|"))
+
+// fieldName matches a field whose name is an ordinary word.
+var fieldName = regexp.MustCompile(`\b(errors|detail|shard|since|from|booked|backordered|limit|available|expect|plan) (field|parameter)\b`)
+
+// paragraph formats an explanation as a wrapped Markdown paragraph, preceded by an empty line.
+func paragraph(text string) string {
+	text = fieldName.ReplaceAllString(literal.ReplaceAllString(text, "`$0`"), "`$1` $2")
+	var lines []string
+	for word := range strings.FieldsSeq(strings.ReplaceAll(text, " *", " `*`")) {
+		if last := len(lines) - 1; last >= 0 && len(lines[last])+1+len(word) <= docsWidth {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return "\n" + strings.Join(lines, "\n") + "\n"
+}
