@@ -155,7 +155,7 @@ func DecodeResult(b []byte, r *Result) error {
 	if flags&hasRefusal != 0 {
 		r.SKU = SKU(c.text(MaxSKULen, "SKU too long"))
 		r.Limit, r.Requested, r.Available = Quantity(c.uvarint()), Quantity(c.uvarint()), Quantity(c.uvarint())
-		c.check(r.SKU != "" || r.Limit != 0 || r.Requested != 0 || r.Available != 0, "empty refusal")
+		c.check(r.SKU != "" || r.Limit != 0 || r.Requested != 0 || r.Available != 0, "empty rejection")
 	}
 	if flags&hasShortages != 0 {
 		r.Shortages = c.shortages()

@@ -60,7 +60,7 @@ func (c *cursor) check(ok bool, why string) {
 // a failure.
 func (c *cursor) done() string {
 	if c.why == "" && c.at != len(c.b) {
-		c.why = "bytes left over"
+		c.why = "trailing bytes"
 	}
 	return c.why
 }

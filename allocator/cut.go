@@ -224,7 +224,7 @@ func (c Cut) Balance() Balance {
 	if b.Exact {
 		c.addPairs(&b)
 		if b.Stocked != b.OnHand {
-			b.problem("%d units came in and did not leave, but %d are there", b.Stocked, b.OnHand)
+			b.problem("stock mismatch: stock received minus stock removed is %d units, but the shards account for %d", b.Stocked, b.OnHand)
 		}
 	} else {
 		c.explain(&b)
@@ -245,17 +245,17 @@ func (b *Balance) addBucket(r *BucketReport) {
 		in += f.Received
 		out += f.Sent
 		if int(f.Peer) >= r.Shards {
-			b.problem("shard %d traded with shard %d, which does not exist", r.Shard, f.Peer)
+			b.problem("shard %d has transfers with shard %d, which does not exist", r.Shard, f.Peer)
 		}
 		if box := r.outboxTo(f.Peer); f.Sent-f.Acked != box {
-			b.problem("shard %d: %d units to shard %d are not acknowledged, but %d are in the outbox", r.Shard, f.Sent-f.Acked, f.Peer, box)
+			b.problem("shard %d: %d units sent to shard %d are unacknowledged, but the outbox contains %d", r.Shard, f.Sent-f.Acked, f.Peer, box)
 		}
 	}
 	if in != out {
-		b.problem("shard %d: %d units came in, %d are there or went out", r.Shard, in, out)
+		b.problem("shard %d: inflow is %d units, but current stock plus outflow is %d", r.Shard, in, out)
 	}
 	if min(r.Available, r.Reserved, r.Committed, r.Safety) < 0 {
-		b.problem("shard %d: available %d, reserved %d, committed %d, safety stock %d: one is negative",
+		b.problem("shard %d has a negative quantity: available %d, reserved %d, committed %d, safety stock %d",
 			r.Shard, r.Available, r.Reserved, r.Committed, r.Safety)
 	}
 }
@@ -286,15 +286,15 @@ func (c Cut) addPairs(b *Balance) {
 // explain says why the reports do not fit together.
 func (c Cut) explain(b *Balance) {
 	if !c.Complete(len(c)) {
-		b.problem("there is not one report of every shard")
+		b.problem("expected exactly one report from each shard")
 		return
 	}
 	c.everyPair(func(s, d int, p pairFlow) bool {
 		if p.acked > p.received {
-			b.problem("the report of shard %d is too old: it has %d units of shard %d, which has %d acknowledged", d, p.received, s, p.acked)
+			b.problem("the report from shard %d is stale: it shows %d units received from shard %d, but the sender shows %d acknowledged", d, p.received, s, p.acked)
 		}
 		if p.received > p.sent {
-			b.problem("the report of shard %d is too old: it sent %d units to shard %d, which has %d", s, p.sent, d, p.received)
+			b.problem("the report from shard %d is stale: it shows %d units sent to shard %d, but the receiver shows %d", s, p.sent, d, p.received)
 		}
 		return true
 	})

@@ -44,7 +44,7 @@ const (
 
 func (c *Reserve) fields(x *coder) {
 	x.key(&c.Key, &c.Body)
-	x.check(c.Key != Key{}, "no key")
+	x.check(c.Key != Key{}, "missing idempotency key")
 	has := x.has(c.KeyTime != 0, c.TTL != 0, c.Buyer != Buyer{}, c.BuyerID != "", c.Reference != "", c.Token, c.Choice, c.InStock != 0)
 	optional(x, has&reserveKeyTime, &c.KeyTime, MaxMoment)
 	optional(x, has&reserveTTL, &c.TTL, MaxTTL)
@@ -62,7 +62,7 @@ func (c *Reserve) fields(x *coder) {
 	x.lines(&c.Lines)
 	x.check(len(c.Lines) > 0, "no lines")
 	if c.Token && len(c.Lines) > 1 { // older routers leave this out, and their command must not reach older replicas
-		x.check(x.has(true) == 1, "a token for several SKUs")
+		x.check(x.has(true) == 1, "purchase token used with multiple SKUs")
 	}
 }
 
@@ -100,7 +100,7 @@ const (
 
 func (c *Change) fields(x *coder) {
 	x.key(&c.Key, &c.Body)
-	x.check(c.Key != Key{}, "no key")
+	x.check(c.Key != Key{}, "missing idempotency key")
 	x.id(&c.ID)
 	has := x.has(c.KeyTime != 0, c.IfMatch != 0, c.TTL != 0, c.Buyer != Buyer{}, c.HasReference, c.Choice, c.InStock != 0)
 	optional(x, has&changeKeyTime, &c.KeyTime, MaxMoment)
@@ -121,7 +121,7 @@ func (c *Change) fields(x *coder) {
 
 func (c *Exchange) fields(x *coder) {
 	x.key(&c.Key, &c.Body)
-	x.check(c.Key != Key{}, "no key")
+	x.check(c.Key != Key{}, "missing idempotency key")
 	x.id(&c.ID)
 	number(x, &c.KeyTime, 0, MaxMoment)
 	x.flags(&c.Choice)
@@ -131,7 +131,7 @@ func (c *Exchange) fields(x *coder) {
 	x.lines(&c.Lines)
 	x.check(len(c.Lines)+len(c.InsteadOf) > 0, "no lines")
 	for _, l := range c.Lines {
-		x.check(!slices.ContainsFunc(c.InsteadOf, func(o Line) bool { return o.SKU == l.SKU }), "a SKU instead of itself")
+		x.check(!slices.ContainsFunc(c.InsteadOf, func(o Line) bool { return o.SKU == l.SKU }), "SKU exchanged for itself")
 	}
 	x.left(&c.Left)
 }
@@ -173,8 +173,8 @@ func (c *PutSKU) fields(x *coder) {
 	x.policy(&c.Policy)
 	x.flags(&c.HasOnHand, &c.IfNoneMatch, &c.Paused)
 	number(x, &c.OnHand, 0, MaxQuantity)
-	x.check(c.HasOnHand || c.OnHand == 0, "stock without a deposit")
-	x.check(!c.Policy.Composed || c.OnHand|c.Policy.SafetyStock|c.Policy.BackorderLimit == 0, "stock of a SKU with components")
+	x.check(c.HasOnHand || c.OnHand == 0, "quantity set without the on-hand flag")
+	x.check(!c.Policy.Composed || c.OnHand|c.Policy.SafetyStock|c.Policy.BackorderLimit == 0, "stock set on a SKU with components")
 	number(x, &c.IfMatch, 0, 1<<64-1)
 	x.metadata(&c.Metadata)
 	x.left(&c.Left)
@@ -224,7 +224,7 @@ func (c *MoveStock) fields(x *coder) {
 	x.key(&c.Key, &c.Body)
 	x.sku(&c.SKU)
 	x.sku(&c.To)
-	x.check(c.SKU != c.To, "a move to the same SKU")
+	x.check(c.SKU != c.To, "move to the same SKU")
 	x.policy(&c.Policy)
 	number(x, &c.Quantity, 1, MaxQuantity)
 	x.backAt(&c.BackAt)
@@ -397,7 +397,7 @@ func (x *coder) when(v *Millis) {
 
 func (x *coder) backAt(at *Millis) {
 	number(x, at, 0, MaxBackAt)
-	x.check(*at%BackAtUnit == 0, "time to go back out of range")
+	x.check(*at%BackAtUnit == 0, "back_at out of range")
 }
 
 func (x *coder) metadata(m *[]byte) {
@@ -449,8 +449,8 @@ func (x *coder) group(g *Group) {
 		x.out = appendText(x.out, g.name())
 		return
 	}
-	name := x.cursor.text(MaxGroupLen, "name of a group too long")
-	x.check(!slices.Contains(name, 0), "malformed name of a group")
+	name := x.cursor.text(MaxGroupLen, "group name too long")
+	x.check(!slices.Contains(name, 0), "malformed group name")
 	copy(g[:], name)
 }
 

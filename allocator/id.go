@@ -25,10 +25,10 @@ type IDMark uint16
 var (
 	// ErrReservationIDForm is returned when the text does not have the form of
 	// an id.
-	ErrReservationIDForm = errors.New("allocator: not a reservation id")
+	ErrReservationIDForm = errors.New("allocator: malformed reservation ID")
 	// ErrReservationIDCheck is returned when the check characters are wrong: the
 	// id is mistyped, or from another cluster.
-	ErrReservationIDCheck = errors.New("allocator: mistyped reservation id")
+	ErrReservationIDCheck = errors.New("allocator: reservation ID checksum mismatch")
 )
 
 const (

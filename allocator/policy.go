@@ -63,7 +63,7 @@ func (g Group) MarshalText() ([]byte, error) { return g.name(), nil }
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (g *Group) UnmarshalText(name []byte) error {
 	if len(name) > len(g) {
-		return fmt.Errorf("a group with a name of %d bytes", len(name))
+		return fmt.Errorf("invalid group name length: %d bytes", len(name))
 	}
 	*g = GroupOf(string(name))
 	return nil

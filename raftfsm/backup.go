@@ -37,7 +37,7 @@ const (
 )
 
 // ErrBackupDamaged: the bytes are not a backup, or not what was written, or not all of it.
-var ErrBackupDamaged = errors.New("the backup is damaged")
+var ErrBackupDamaged = errors.New("the backup is corrupt")
 
 // BackupHeader says what a backup is of. It is a secret, because of the one that it has.
 type BackupHeader struct {
@@ -69,7 +69,7 @@ type BackupWriter struct{ frames *frameWriter }
 func NewBackupWriter(w io.Writer, h BackupHeader) (*BackupWriter, error) {
 	header, err := json.Marshal(h)
 	if err != nil {
-		return nil, fmt.Errorf("encode the header of a backup: %w", err)
+		return nil, fmt.Errorf("encode backup header: %w", err)
 	}
 	if _, err := io.WriteString(w, backupMagic); err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ type BackupReader struct {
 func NewBackupReader(r io.Reader) (*BackupReader, error) {
 	magic := make([]byte, len(backupMagic))
 	if _, err := io.ReadFull(r, magic); err != nil || string(magic) != backupMagic {
-		return nil, fmt.Errorf("%w: it does not begin like one", ErrBackupDamaged)
+		return nil, fmt.Errorf("%w: the file does not start with a backup header", ErrBackupDamaged)
 	}
 	b := &BackupReader{frames: &frameReader{src: &source{r: r, offset: int64(len(magic))}}}
 	header, err := io.ReadAll(io.LimitReader(b.Shard(), maxBackupHeader))
@@ -115,7 +115,7 @@ func NewBackupReader(r io.Reader) (*BackupReader, error) {
 		return nil, damagedBackup(err)
 	}
 	if err := json.Unmarshal(header, &b.Header); err != nil {
-		return nil, fmt.Errorf("%w: its header can't be read: %w", ErrBackupDamaged, err)
+		return nil, fmt.Errorf("%w: cannot read the header: %w", ErrBackupDamaged, err)
 	}
 	return b, b.Header.check()
 }
@@ -124,14 +124,14 @@ func NewBackupReader(r io.Reader) (*BackupReader, error) {
 func (h *BackupHeader) check() error {
 	n := len(h.Shards)
 	if err := h.Format.Check(format.Newest); err != nil {
-		return fmt.Errorf("the backup has an %w", err)
+		return fmt.Errorf("cannot read the backup: %w", err)
 	}
 	bad := n == 0 || n > allocator.MaxShards || h.Number == 0 || len(h.HashSecret) != secretLen || h.InUse < 0 || h.InUse > n
 	for _, s := range h.Shards {
 		bad = bad || len(s.Vector.Sent) != n || len(s.Vector.Acked) != n || len(s.Vector.Received) != n
 	}
 	if bad {
-		return fmt.Errorf("%w: its header makes no sense", ErrBackupDamaged)
+		return fmt.Errorf("%w: the header is invalid", ErrBackupDamaged)
 	}
 	return nil
 }
@@ -174,7 +174,7 @@ func VerifyBackup(r io.Reader, look func(*ledger.State)) (h BackupHeader, all Ba
 		vectors[i] = s.Vector
 	}
 	if behind := allocator.Behind(vectors); len(behind) > 0 {
-		return h, all, fmt.Errorf("%w: the states of its shards do not fit together: those of %v are too old", ErrBackupDamaged, behind)
+		return h, all, fmt.Errorf("%w: the shard states are inconsistent (shards %v are stale)", ErrBackupDamaged, behind)
 	}
 	books := newBooks(vectors)
 	for i := range vectors {
@@ -184,7 +184,7 @@ func VerifyBackup(r io.Reader, look func(*ledger.State)) (h BackupHeader, all Ba
 		}
 		c := state.Config()
 		if int(header.Shard) != i || int(c.Shard) != i || c.Shards != len(vectors) || c.InUse != b.Header.Used() || int64(c.Retention) != b.Header.RetentionMS {
-			return h, all, fmt.Errorf("%w: in the place of shard %d of %d is something else", ErrBackupDamaged, i, len(vectors))
+			return h, all, fmt.Errorf("%w: unexpected data in place of shard %d of %d", ErrBackupDamaged, i, len(vectors))
 		}
 		books.add(allocator.ShardID(i), state)
 		all.add(state)
@@ -233,7 +233,7 @@ func (b *books) add(shard allocator.ShardID, s *ledger.State) {
 func (b *books) close() error {
 	for pair, rest := range b.open {
 		if rest != 0 {
-			return fmt.Errorf("%w: shard %d has not taken in the units that shard %d sent", ErrBackupDamaged, pair[1], pair[0])
+			return fmt.Errorf("%w: shard %d has not received all units that shard %d sent", ErrBackupDamaged, pair[1], pair[0])
 		}
 	}
 	return nil

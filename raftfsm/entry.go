@@ -47,7 +47,7 @@ const (
 
 // ErrEntryDamaged: the bytes are not what was written. After this error, or format.ErrUnknown, the
 // replica can't continue.
-var ErrEntryDamaged = errors.New("log entry is damaged")
+var ErrEntryDamaged = errors.New("log entry is corrupt")
 
 // castagnoli has hardware support on common processors.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -105,7 +105,7 @@ func sealEntry(b []byte) []byte {
 // format.ErrUnknown if the format is newer than newest.
 func checkEntry(b []byte, newest format.Version) error {
 	if len(b) < entryHeadLen {
-		return fmt.Errorf("%w: %d bytes are less than a head of %d", ErrEntryDamaged, len(b), entryHeadLen)
+		return fmt.Errorf("%w: %d bytes is shorter than the %d-byte header", ErrEntryDamaged, len(b), entryHeadLen)
 	}
 	if want, got := binary.LittleEndian.Uint32(b[entryChecksumAt:]), entryChecksum(b); want != got {
 		return fmt.Errorf("%w: checksum is %08x, computed %08x", ErrEntryDamaged, want, got)
@@ -148,7 +148,7 @@ func DecodeEntry(b []byte) (Entry, error) {
 // decodeCommands decodes an entry that checkEntry has verified.
 func decodeCommands(b []byte) (Entry, error) {
 	if !isCommands(b) || len(b) < entryCommandsAt {
-		return Entry{}, fmt.Errorf("%w: %d bytes of kind %#02x are no commands", ErrEntryDamaged, len(b), b[0])
+		return Entry{}, fmt.Errorf("%w: expected commands, found %d bytes of kind %#02x", ErrEntryDamaged, len(b), b[0])
 	}
 	e := Entry{
 		Stamp: allocator.Millis(binary.LittleEndian.Uint64(b[entryHeadLen:])),
@@ -190,17 +190,17 @@ func (e *Entry) chunk(commands [][]byte) [][]byte {
 func checkCommands(b []byte, count uint32) error {
 	for i := range count {
 		if len(b) < entryPrefixLen {
-			return fmt.Errorf("%w: it ends before command %d of %d", ErrEntryDamaged, i, count)
+			return fmt.Errorf("%w: truncated before command %d of %d", ErrEntryDamaged, i, count)
 		}
 		n := binary.LittleEndian.Uint32(b)
 		b = b[entryPrefixLen:]
 		if n == 0 || n > allocator.MaxCommandLen || int(n) > len(b) {
-			return fmt.Errorf("%w: command %d of %d claims %d bytes, %d are left", ErrEntryDamaged, i, count, n, len(b))
+			return fmt.Errorf("%w: command %d of %d declares %d bytes, but only %d remain", ErrEntryDamaged, i, count, n, len(b))
 		}
 		b = b[n:]
 	}
 	if len(b) != 0 {
-		return fmt.Errorf("%w: %d bytes follow the last of %d commands", ErrEntryDamaged, len(b), count)
+		return fmt.Errorf("%w: %d trailing bytes after %d commands", ErrEntryDamaged, len(b), count)
 	}
 	return nil
 }

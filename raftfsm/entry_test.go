@@ -138,7 +138,7 @@ func TestEntryFormat(t *testing.T) {
 	good := encode(1, []byte("x"))
 	newer := resealed(good, func(b []byte) { b[1] = byte(format.Newest) + 1 })
 	_, err := DecodeEntry(newer)
-	if !errors.Is(err, format.ErrUnknown) || !strings.Contains(err.Error(), "written by a newer Stockade") {
+	if !errors.Is(err, format.ErrUnknown) || !strings.Contains(err.Error(), "written by a newer version of Stockade") {
 		t.Errorf("a newer format: %v", err)
 	}
 	_, err = DecodeEntry(resealed(good, func(b []byte) { b[1] = 0 }))

@@ -103,7 +103,7 @@ func (s *source) full(b []byte, what string) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		return fmt.Errorf("%w: at byte %d: it ends in the middle of a %s", ErrSnapshotDamaged, s.offset, what)
+		return fmt.Errorf("%w: at byte %d: truncated %s", ErrSnapshotDamaged, s.offset, what)
 	}
 	return fmt.Errorf("read snapshot at byte %d: %w", s.offset, err)
 }
@@ -141,7 +141,7 @@ func (f *frameReader) expectEnd() error {
 		return err
 	}
 	if !f.ended {
-		return fmt.Errorf("%w: at byte %d: data follows the end of the state", ErrSnapshotDamaged, f.src.offset)
+		return fmt.Errorf("%w: at byte %d: trailing data after the state", ErrSnapshotDamaged, f.src.offset)
 	}
 	return nil
 }
@@ -174,7 +174,7 @@ func (f *frameReader) next() error {
 	case kind == frameEnd && len(payload) == endPayloadLen:
 		return f.end(start, payload)
 	default:
-		return fmt.Errorf("%w: at byte %d: frame of kind %d with %d bytes", ErrSnapshotDamaged, start, kind, len(payload))
+		return fmt.Errorf("%w: at byte %d: unexpected frame of kind %d with %d bytes", ErrSnapshotDamaged, start, kind, len(payload))
 	}
 	f.frames++
 	f.bytes += uint64(len(payload))
@@ -192,7 +192,7 @@ func (f *frameReader) load(start int64) error {
 	}
 	claimed := binary.LittleEndian.Uint32(f.buf[1:])
 	if claimed > maxFrame {
-		return fmt.Errorf("%w: at byte %d: frame %d claims %d bytes, the limit is %d", ErrSnapshotDamaged, start, f.frames, claimed, maxFrame)
+		return fmt.Errorf("%w: at byte %d: frame %d declares %d bytes, but the limit is %d", ErrSnapshotDamaged, start, f.frames, claimed, maxFrame)
 	}
 	n := int(claimed)
 	if need := frameHeaderLen + n; need > cap(f.buf) {
@@ -206,13 +206,13 @@ func (f *frameReader) load(start int64) error {
 func (f *frameReader) end(start int64, payload []byte) error {
 	frames, bytes := binary.LittleEndian.Uint64(payload), binary.LittleEndian.Uint64(payload[8:])
 	if frames != f.frames || bytes != f.bytes {
-		return fmt.Errorf("%w: at byte %d: the end frame says %d frames and %d bytes, there were %d and %d",
+		return fmt.Errorf("%w: at byte %d: the end frame declares %d frames and %d bytes, but found %d and %d",
 			ErrSnapshotDamaged, start, frames, bytes, f.frames, f.bytes)
 	}
 	var one [1]byte
 	switch n, err := io.ReadFull(f.src.r, one[:]); {
 	case n != 0:
-		return fmt.Errorf("%w: at byte %d: data follows the end", ErrSnapshotDamaged, f.src.offset)
+		return fmt.Errorf("%w: at byte %d: trailing data after the end frame", ErrSnapshotDamaged, f.src.offset)
 	case !errors.Is(err, io.EOF):
 		return fmt.Errorf("read snapshot at byte %d: %w", f.src.offset, err)
 	}

@@ -21,13 +21,13 @@ import (
 var (
 	// ErrSnapshotForeign: the snapshot is of another cluster or shard, or of a shard with other
 	// settings.
-	ErrSnapshotForeign = errors.New("snapshot belongs elsewhere")
+	ErrSnapshotForeign = errors.New("snapshot does not match this shard")
 	// ErrFailed: the state machine has stopped after an error, which it reported to Fatal.
 	ErrFailed = errors.New("state machine has failed")
 )
 
 // errLogForeign: the log does not continue the state.
-var errLogForeign = errors.New("log does not continue the state")
+var errLogForeign = errors.New("log does not follow on from the state")
 
 // FSMConfig configures an FSM. It must not change afterwards.
 type FSMConfig struct {
@@ -117,10 +117,10 @@ type Progress struct {
 // NewFSM returns an FSM with an empty state.
 func NewFSM(cfg FSMConfig) (*FSM, error) {
 	if cfg.Clock == nil || cfg.Metrics == nil || cfg.Fatal == nil || cfg.Format == nil {
-		return nil, errors.New("new state machine: Format, Clock, Metrics and Fatal are needed")
+		return nil, errors.New("new state machine: Format, Clock, Metrics and Fatal are required")
 	}
 	if cfg.ClusterID == "" || len(cfg.ClusterID) > MaxClusterIDLen {
-		return nil, fmt.Errorf("new state machine: cluster id has %d bytes, not 1 to %d", len(cfg.ClusterID), MaxClusterIDLen)
+		return nil, fmt.Errorf("new state machine: cluster ID has %d bytes, must have 1 to %d", len(cfg.ClusterID), MaxClusterIDLen)
 	}
 	state, err := ledger.New(cfg.Allocator)
 	if err != nil {
@@ -248,7 +248,7 @@ func (f *FSM) applyCommands(log *raft.Log) (response any, err error) {
 		return nil, err
 	}
 	if err := f.state.Begin(entry.Stamp); err != nil {
-		return nil, fmt.Errorf("begin stamp %d: %w", entry.Stamp, err)
+		return nil, fmt.Errorf("begin timestamp %d: %w", entry.Stamp, err)
 	}
 	if log.Data[0] == kindOpening {
 		f.state.SkipUsedIDs()
@@ -406,10 +406,10 @@ func (f *FSM) restore(r io.Reader) error {
 
 func (f *FSM) swap(h SnapshotHeader, state *ledger.State) error {
 	if h.ClusterID != f.cfg.ClusterID {
-		return fmt.Errorf("%w: it is of cluster %q, this node is of %q", ErrSnapshotForeign, h.ClusterID, f.cfg.ClusterID)
+		return fmt.Errorf("%w: it belongs to cluster %q, but this node belongs to %q", ErrSnapshotForeign, h.ClusterID, f.cfg.ClusterID)
 	}
 	if h.Shard != f.cfg.Allocator.Shard {
-		return fmt.Errorf("%w: it is of shard %d", ErrSnapshotForeign, h.Shard)
+		return fmt.Errorf("%w: it belongs to shard %d", ErrSnapshotForeign, h.Shard)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -417,7 +417,7 @@ func (f *FSM) swap(h SnapshotHeader, state *ledger.State) error {
 		return fmt.Errorf("restore snapshot: %w", ErrFailed)
 	}
 	if want, got := f.state.Config(), state.Config(); !got.Fits(want) {
-		return fmt.Errorf("%w: its settings are %+v, this shard's are %+v", ErrSnapshotForeign, got, want)
+		return fmt.Errorf("%w: its settings are %+v, but this shard's are %+v", ErrSnapshotForeign, got, want)
 	}
 	f.state, f.record, f.index, f.term = state, h.Record, h.Index, h.Term
 	f.terms = h.Terms

@@ -29,16 +29,16 @@ func NewMetrics(r prometheus.Registerer, shard allocator.ShardID) *Metrics {
 	b := metricsBuilder{labels: prometheus.Labels{"shard": strconv.Itoa(int(shard))}}
 	m := &Metrics{
 		batchCommands: b.histogram("stockade_raft_batch_commands",
-			"Commands in a proposed log entry.", []float64{8, 64}),
-		batchBytes: b.counter("stockade_raft_proposed_bytes_total", "Bytes of the log entries proposed."),
+			"Number of commands per proposed log entry.", []float64{8, 64}),
+		batchBytes: b.counter("stockade_raft_proposed_bytes_total", "Total size of proposed log entries, in bytes."),
 		commit: b.histogram("stockade_raft_commit_seconds",
-			"Time from handing an entry to Raft until it is applied here or has failed.", []float64{.001, .002, .005, .01, .02, .05, .1, .25, 1}),
+			"Time from proposing a log entry until it is applied on this node or fails.", []float64{.001, .002, .005, .01, .02, .05, .1, .25, 1}),
 		apply: b.histogram("stockade_raft_apply_seconds",
-			"Time to apply a batch of log entries from Raft.", nil),
-		queueCommands: b.gauge("stockade_raft_queue_commands", "Commands waiting for a log entry."),
-		inFlight:      b.gauge("stockade_raft_inflight_entries", "Log entries handed to Raft that have not ended."),
+			"Time to apply a batch of committed log entries.", nil),
+		queueCommands: b.gauge("stockade_raft_queue_commands", "Commands queued for inclusion in a log entry."),
+		inFlight:      b.gauge("stockade_raft_inflight_entries", "Proposed log entries that have not yet been applied or failed."),
 		freeze: b.histogram("stockade_raft_snapshot_freeze_seconds",
-			"How long taking a snapshot keeps commands from being applied.", nil),
+			"Time for which taking a snapshot blocks the application of commands.", nil),
 		snapshot: b.histogram("stockade_raft_snapshot_seconds",
 			"Time to write a snapshot.", nil),
 	}
@@ -83,7 +83,7 @@ func (b *metricsBuilder) counter(name, help string) prometheus.Counter {
 func (b *metricsBuilder) proposals(m *Metrics) {
 	vec := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name:        "stockade_raft_proposals_total",
-		Help:        "Commands that were submitted, by outcome; stockade_dispatch_attempts_total has the reasons.",
+		Help:        "Commands submitted to Raft, by outcome. See stockade_dispatch_attempts_total for failure reasons.",
 		ConstLabels: b.labels,
 	}, []string{"outcome"})
 	b.made = append(b.made, vec)

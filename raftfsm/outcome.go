@@ -10,7 +10,7 @@ import (
 
 // errNoResult means that an entry was committed but the state machine has
 // failed.
-var errNoResult = errors.New("state machine gave no result")
+var errNoResult = errors.New("state machine returned no result")
 
 // answer is the meaning of a Raft error for a command in the failed entry.
 type answer struct {

@@ -95,7 +95,7 @@ func (l Limits) Validate() error {
 		return fmt.Errorf("proposer limits: all must be positive: %+v", l)
 	}
 	if l.MaxBatchBytes < allocator.MaxCommandLen || l.MaxQueueBytes < allocator.MaxCommandLen {
-		return fmt.Errorf("proposer limits: bytes must allow for a command of %d bytes: %+v", allocator.MaxCommandLen, l)
+		return fmt.Errorf("proposer limits: the byte limits must fit a command of %d bytes: %+v", allocator.MaxCommandLen, l)
 	}
 	return nil
 }
@@ -164,13 +164,13 @@ type termState struct {
 // NewProposer returns a proposer that refuses everything until Start.
 func NewProposer(cfg ProposerConfig) (*Proposer, error) {
 	if cfg.Raft == nil || cfg.FSM == nil {
-		return nil, errors.New("new proposer: Raft and FSM are needed")
+		return nil, errors.New("new proposer: Raft and FSM are required")
 	}
 	if err := cfg.Limits.Validate(); err != nil {
 		return nil, err
 	}
 	if cfg.ReturnsFor < 1 || cfg.ReturnsFor > allocator.MaxReturnsFor {
-		return nil, fmt.Errorf("new proposer: units can't be returned for %d ms", cfg.ReturnsFor)
+		return nil, fmt.Errorf("new proposer: invalid return window of %d ms", cfg.ReturnsFor)
 	}
 	p := &Proposer{
 		raft:    cfg.Raft,

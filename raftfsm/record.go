@@ -59,7 +59,7 @@ func isRecord(entry []byte) bool { return len(entry) > 0 && entry[0] == kindReco
 // decodeRecord decodes an entry that checkEntry has verified.
 func decodeRecord(b []byte) (Record, error) {
 	if len(b) < recordHeaderLen {
-		return Record{}, fmt.Errorf("%w: %d bytes are less than a header of %d", ErrEntryDamaged, len(b), recordHeaderLen)
+		return Record{}, fmt.Errorf("%w: %d bytes is shorter than the %d-byte header", ErrEntryDamaged, len(b), recordHeaderLen)
 	}
 	return Record{binary.LittleEndian.Uint64(b[entryHeadLen:]), string(b[recordHeaderLen:])}, nil
 }

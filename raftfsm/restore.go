@@ -51,7 +51,7 @@ var (
 	// ErrNotEmpty: there is stock in the shard, or a reservation.
 	ErrNotEmpty = errors.New("the shard is not empty")
 	// ErrRestoreReplaced: another restore has begun.
-	ErrRestoreReplaced = errors.New("another restore has begun")
+	ErrRestoreReplaced = errors.New("another restore has started")
 	// errClosed is the response to commands while the shard is being restored.
 	errClosed = errors.New("the shard is being restored")
 )
@@ -143,7 +143,7 @@ func (f *FSM) RestoreState() RestoreState {
 // damaged all the same. The caller holds mu.
 func (f *FSM) applyRestore(b []byte) (stepAnswer, error) {
 	if len(b) < restoreHeaderLen {
-		return stepAnswer{}, fmt.Errorf("%w: %d bytes are less than a header of %d", ErrEntryDamaged, len(b), restoreHeaderLen)
+		return stepAnswer{}, fmt.Errorf("%w: %d bytes is shorter than the %d-byte header", ErrEntryDamaged, len(b), restoreHeaderLen)
 	}
 	number, part := binary.LittleEndian.Uint64(b[7:]), binary.LittleEndian.Uint32(b[15:])
 	state, err := f.restoring.step(f.state, b[6], number, part, b[restoreHeaderLen:])
@@ -178,18 +178,18 @@ func (r *restoring) step(state *ledger.State, step byte, number uint64, part uin
 	switch step {
 	case stepPart:
 		if int(part) != len(r.parts) || r.loaded {
-			return nil, fmt.Errorf("part %d of the restore came after %d", part, len(r.parts))
+			return nil, fmt.Errorf("restore part %d arrived out of order, after %d parts", part, len(r.parts))
 		}
 		r.parts = append(r.parts, bytes.Clone(content)) // Raft's own may share memory with much else
 	case stepLoad:
 		if len(content) != 8 {
-			return nil, errors.New("the time of the restore is missing")
+			return nil, errors.New("the restore has no timestamp")
 		}
 		return r.load(state, allocator.Millis(binary.LittleEndian.Uint64(content)))
 	case stepOpen:
 		*r = restoring{}
 	default:
-		return nil, fmt.Errorf("a restore has no step %d", step)
+		return nil, fmt.Errorf("unknown restore step %d", step)
 	}
 	return state, nil
 }
@@ -218,7 +218,7 @@ func (r *restoring) load(old *ledger.State, at allocator.Millis) (*ledger.State,
 		return nil, err
 	}
 	if want, got := old.Config(), state.Config(); !got.Fits(want) {
-		return nil, fmt.Errorf("%w: its settings are %+v, this shard's are %+v", ErrSnapshotForeign, got, want)
+		return nil, fmt.Errorf("%w: its settings are %+v, but this shard's are %+v", ErrSnapshotForeign, got, want)
 	}
 	state.Restored(at)
 	r.loaded = true

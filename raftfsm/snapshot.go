@@ -72,7 +72,7 @@ const (
 
 // ErrSnapshotDamaged: a snapshot is corrupt or incomplete. It is wrapped with the position and the
 // reason.
-var ErrSnapshotDamaged = errors.New("snapshot is damaged")
+var ErrSnapshotDamaged = errors.New("snapshot is corrupt")
 
 // SnapshotHeader identifies a snapshot.
 type SnapshotHeader struct {
@@ -142,7 +142,7 @@ func readSnapshot(r io.Reader, newest format.Version) (SnapshotHeader, *ledger.S
 		return SnapshotHeader{}, nil, err
 	}
 	if state.Now() != h.Stamp {
-		return SnapshotHeader{}, nil, fmt.Errorf("%w: header says stamp %d, the state says %d", ErrSnapshotDamaged, h.Stamp, state.Now())
+		return SnapshotHeader{}, nil, fmt.Errorf("%w: the header has timestamp %d, but the state has %d", ErrSnapshotDamaged, h.Stamp, state.Now())
 	}
 	h.Record, h.Terms = frames.record, frames.terms
 	return h, state, nil
@@ -175,7 +175,7 @@ func VerifySnapshot(r io.Reader) (SnapshotHeader, error) {
 
 func encodeHeader(h SnapshotHeader) ([]byte, error) {
 	if h.ClusterID == "" || len(h.ClusterID) > MaxClusterIDLen {
-		return nil, fmt.Errorf("write snapshot header: cluster id has %d bytes, not 1 to %d", len(h.ClusterID), MaxClusterIDLen)
+		return nil, fmt.Errorf("write snapshot header: cluster ID has %d bytes, must have 1 to %d", len(h.ClusterID), MaxClusterIDLen)
 	}
 	size := snapshotClusterIDAt + 1 + len(h.ClusterID)
 	b := make([]byte, 0, size)
@@ -206,11 +206,11 @@ func readHeader(src *source, newest format.Version) (SnapshotHeader, error) {
 		return SnapshotHeader{}, err
 	}
 	if string(fixed[:len(snapshotMagic)]) != snapshotMagic {
-		return SnapshotHeader{}, fmt.Errorf("%w: at byte 0: it begins with %q, not %q", ErrSnapshotDamaged, fixed[:len(snapshotMagic)], snapshotMagic)
+		return SnapshotHeader{}, fmt.Errorf("%w: at byte 0: found %q, expected %q", ErrSnapshotDamaged, fixed[:len(snapshotMagic)], snapshotMagic)
 	}
 	size := int(binary.LittleEndian.Uint16(fixed[10:]))
 	if size < snapshotFixedLen || size > maxHeader {
-		return SnapshotHeader{}, fmt.Errorf("%w: at byte 10: header claims %d bytes", ErrSnapshotDamaged, size)
+		return SnapshotHeader{}, fmt.Errorf("%w: at byte 10: invalid header length %d", ErrSnapshotDamaged, size)
 	}
 	if err := src.full(buf[snapshotFixedLen:size], "header"); err != nil {
 		return SnapshotHeader{}, err
@@ -233,11 +233,11 @@ func snapshotFormat(header []byte) format.Version {
 // decodeHeader decodes a header of a known format with a valid checksum.
 func decodeHeader(b []byte) (SnapshotHeader, error) {
 	if len(b) <= snapshotClusterIDAt {
-		return SnapshotHeader{}, fmt.Errorf("%w: at byte 10: header claims %d bytes", ErrSnapshotDamaged, len(b))
+		return SnapshotHeader{}, fmt.Errorf("%w: at byte 10: invalid header length %d", ErrSnapshotDamaged, len(b))
 	}
 	id := b[snapshotClusterIDAt+1:]
 	if n := int(b[snapshotClusterIDAt]); n != len(id) || n == 0 || n > MaxClusterIDLen {
-		return SnapshotHeader{}, fmt.Errorf("%w: at byte %d: cluster id claims %d bytes, the header has %d", ErrSnapshotDamaged, snapshotClusterIDAt, n, len(id))
+		return SnapshotHeader{}, fmt.Errorf("%w: at byte %d: cluster ID declares %d bytes, but the header has %d", ErrSnapshotDamaged, snapshotClusterIDAt, n, len(id))
 	}
 	return SnapshotHeader{
 		Format:    snapshotFormat(b),

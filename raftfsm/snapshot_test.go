@@ -129,7 +129,7 @@ func TestSnapshotFormat(t *testing.T) {
 	good := snapshotOf(t, sold(t, 1))
 	newer := resealHeader(good, func(b []byte) { b[8] = byte(format.Newest) + 1 })
 	_, _, err := ReadSnapshot(bytes.NewReader(newer))
-	if !errors.Is(err, format.ErrUnknown) || !strings.Contains(err.Error(), "written by a newer Stockade") {
+	if !errors.Is(err, format.ErrUnknown) || !strings.Contains(err.Error(), "written by a newer version of Stockade") {
 		t.Errorf("a newer format: %v", err)
 	}
 	// An unknown layout of the header is another format, not damage.

@@ -18,27 +18,27 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		inFlight: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "stockade_router_requests_in_flight",
-			Help: "Requests in flight; each item of a batch counts.",
+			Help: "Requests that the router is currently processing. Each batch item counts as one request.",
 		}),
 		rounds: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_cut_rounds_total",
-			Help: "Times that all shards were asked for a SKU, until their reports fitted together.",
+			Help: "Rounds of reading a SKU from all shards. The router repeats the read until the results are consistent.",
 		}),
 		waiting: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "stockade_router_requests_waiting",
-			Help: "Requests that may wait in line for returned units; they don't count as in flight.",
+			Help: "Current requests that are allowed to wait for stock (wait_ms). They do not count as in flight.",
 		}),
 		edge: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_edge_refusals_total",
-			Help: "Requests without key and buyer that were refused for lack of stock by levels alone; no shard was asked.",
+			Help: "Requests without an idempotency key or buyer ID that the router rejected as out of stock from cached stock levels, without contacting a shard.",
 		}),
 		abandoned: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_abandoned_reservations_total",
-			Help: "Reservations without a key that were canceled because their client had left before they were made.",
+			Help: "Reservations without an idempotency key that were canceled because the client disconnected before they were created.",
 		}),
 		replays: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_replays_total",
-			Help: "Requests answered with the first outcome of their key.",
+			Help: "Requests that returned the stored result for their idempotency key.",
 		}),
 	}
 	r.MustRegister(m.inFlight, m.rounds, m.waiting, m.edge, m.abandoned, m.replays)

@@ -35,7 +35,7 @@ func (n *Node) fatal(err error) {
 	n.ending.once.Do(func() {
 		n.ending.failed.Store(true)
 		if n.ending.closing.Load() {
-			n.log.Error("while the node stopped: " + err.Error())
+			n.log.Error("error during shutdown: " + err.Error())
 		}
 		go n.port.Close()
 		n.keepFault(err) // before anybody ends the process

@@ -61,6 +61,6 @@ func TestCloseNamesAHungDisk(t *testing.T) {
 		if err := old.Close(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("close once more: %v", err)
 		}
-		says(t, err.Error(), "shard 0 did not shut down", "the disk did not answer for 3s", "check the disk")
+		says(t, err.Error(), "shard 0 did not shut down", "the disk has not responded for 3s", "check the disk")
 	})
 }

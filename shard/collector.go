@@ -21,13 +21,13 @@ func newStateCollector(replicas func() []*replica) *stateCollector {
 	}
 	return &stateCollector{
 		replicas: replicas,
-		leader:   desc("leader", "1 if this node leads the shard, else 0."),
-		ready:    desc("ready", "1 if this node leads the shard and serves, else 0."),
-		term:     desc("term", "Raft's term."),
-		commit:   desc("commit_index", "Last entry known to be committed."),
-		applied:  desc("applied_index", "Last entry handed to the state machine."),
-		stopped:  desc("sales_stopped", "1 while the shard knows that all sales are stopped, else 0."),
-		lag:      desc("follower_lag_entries", "Entries of the leader's log that the follower has not acknowledged.", "peer"),
+		leader:   desc("leader", "1 if this node is the shard's leader, otherwise 0."),
+		ready:    desc("ready", "1 if this node is the shard's leader and is ready to serve requests, otherwise 0."),
+		term:     desc("term", "Current Raft term."),
+		commit:   desc("commit_index", "Index of the last log entry known to be committed."),
+		applied:  desc("applied_index", "Index of the last log entry passed to the state machine."),
+		stopped:  desc("sales_stopped", "1 if the shard has recorded that all sales are stopped, otherwise 0."),
+		lag:      desc("follower_lag_entries", "Entries in the leader's log that the follower has not acknowledged.", "peer"),
 	}
 }
 

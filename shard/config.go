@@ -123,7 +123,7 @@ func DefaultConfig() Config {
 func (c Config) Validate() error {
 	var listen error
 	if c.Listen == "" {
-		listen = errors.New("no address for the peer port is given")
+		listen = errors.New("no peer address is configured")
 	}
 	return errors.Join(c.Config.Validate(), listen, c.Timing.validate(), c.Storage.validate())
 }
@@ -132,7 +132,7 @@ func (t Timing) validate() error {
 	const least = 5 * time.Millisecond // Raft's own
 	switch {
 	case t.Election < least || t.Lease < least || t.Commit < least || t.Write <= 0 || t.Close <= 0:
-		return fmt.Errorf("timing %+v: each time must be at least %v", t, least)
+		return fmt.Errorf("timing %+v: each duration must be at least %v", t, least)
 	case t.Lease > t.Election:
 		return fmt.Errorf("a lease of %v is longer than the election timeout of %v: two leaders could serve at once", t.Lease, t.Election)
 	}
@@ -142,7 +142,7 @@ func (t Timing) validate() error {
 func (s Storage) validate() error {
 	const least = 64 << 10
 	if s.SnapshotEvery < 5*time.Millisecond || s.SnapshotAfter < 1 || s.SegmentSize < least || s.CacheSize < 1 {
-		return fmt.Errorf("storage %+v: each size must be positive, a segment at least %d bytes", s, least)
+		return fmt.Errorf("storage %+v: each size must be positive, and a segment must be at least %d bytes", s, least)
 	}
 	return nil
 }

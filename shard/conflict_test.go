@@ -72,7 +72,7 @@ func (k conflictCase) isEnded(t *testing.T) {
 	delete(c.nodes, name)
 	select {
 	case err := <-node.Fatal():
-		says(t, err.Error(), formation.ReplicaDir(node.cfg.DataDir, 0), "never committed", "the snapshot's of", "start it again")
+		says(t, err.Error(), formation.ReplicaDir(node.cfg.DataDir, 0), "uncommitted entries", "the snapshot has term", "restart it")
 	case <-time.After(time.Minute):
 		t.Fatal("the node goes on")
 	}

@@ -71,7 +71,7 @@ func majorityFromOldCopies(t *testing.T, other otherHistory) {
 			delete(c.nodes, "n1")
 			select {
 			case err := <-n.Fatal():
-				says(t, err.Error(), "differs from the other nodes", "older copies of their disks", "only here")
+				says(t, err.Error(), "differs from the other nodes", "older copies of their disks", "the only record")
 			case <-time.After(time.Minute):
 				t.Error("n1 goes on")
 			}
@@ -105,7 +105,7 @@ func TestOldCopyBesideOneWhoKnows(t *testing.T) {
 		copyDir(t, old, dir)
 
 		c.start("n3")
-		eventually(t, "n3 knows that it lacks something", func() bool { return strings.Contains(log.take(), "lacks entries that it had acknowledged") })
+		eventually(t, "n3 knows that it lacks something", func() bool { return strings.Contains(log.take(), "is missing entries that it had acknowledged") })
 		c.net.Isolate("n1", true)
 		c.start("n2")
 		never := time.After(time.Minute)

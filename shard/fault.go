@@ -66,14 +66,14 @@ func (n *Node) keepFault(err error) {
 		return // nobody has seen to that yet, and it is worse
 	}
 	if err := formation.KeepFault(cfg.DataDir, &f); err != nil {
-		cfg.Logger.Error("the reason of this end can't be kept in the data directory", "error", err)
+		cfg.Logger.Error("cannot save the exit reason to the data directory", "error", err)
 	}
 }
 
 // mended forgets damage when the node has opened all that it has.
 func (n *Node) mended() error {
 	if f := formation.Fault(n.cfg.DataDir); f != nil && f.Data {
-		n.log.Info("the data that the node had ended over is mended", "was", f.Reason)
+		n.log.Info("previous data fault is resolved", "was", f.Reason)
 		return os.Remove(filepath.Join(n.cfg.DataDir, formation.FaultFile))
 	}
 	return nil
@@ -151,7 +151,7 @@ type faultCollector struct {
 
 func newFaultCollector(cfg *Config) *faultCollector {
 	return &faultCollector{cfg.DataDir, cfg.Shards, prometheus.NewDesc("stockade_invariant_violations_total",
-		"1 after the node has ended because of a broken invariant, or a state that differs from the leader's, until "+formation.FaultFile+" is deleted from its data directory.",
+		"1 if the node has exited because of an invariant violation or because its state differed from the leader's. Remains 1 until you delete "+formation.FaultFile+" from the data directory.",
 		[]string{"shard"}, nil)}
 }
 

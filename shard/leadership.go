@@ -109,7 +109,7 @@ func (l *leadership) each(ctx context.Context, lead func(term context.Context)) 
 func (r *replica) lead(ctx context.Context) {
 	term := r.group.Raft.CurrentTerm()
 	began := time.Now()
-	r.log.Info("won the election, applying what came before", "term", term)
+	r.log.Info("won the election; applying earlier log entries", "term", term)
 	defer r.log.Info("no longer the leader", "term", term)
 	r.proposer.Stop(r.notReady())
 	defer r.proposer.Stop(shardrpc.ReasonNotLeader)
@@ -138,7 +138,7 @@ func (r *replica) prepare(ctx context.Context, term uint64) bool {
 			return r.leadership.setReady(ctx, term)
 		}
 		if now := time.Now(); now.After(complain) {
-			r.log.Warn("elected, but not ready to lead; the shard serves nobody", "term", term, "why", err)
+			r.log.Warn("elected leader but not ready; the shard is unavailable", "term", term, "why", err)
 			complain = now.Add(10 * readyPatience)
 			if errors.Is(err, errNoTime) {
 				_ = r.group.HandOver(ctx, "") // another replica may reach the nodes that this one can't ask
@@ -155,7 +155,7 @@ func (r *replica) prepare(ctx context.Context, term uint64) bool {
 }
 
 // errRestoring: the shard is closed until a restore is complete.
-var errRestoring = errors.New("a backup is being restored; if that has ended without success, repeat it")
+var errRestoring = errors.New("a restore is in progress or was interrupted (if it was interrupted, run it again)")
 
 // notReady is why a leader does not serve yet.
 func (r *replica) notReady() shardrpc.Reason {
@@ -170,7 +170,7 @@ func (r *replica) tryPrepare(ctx context.Context, term uint64) error {
 		return err
 	}
 	if now := r.group.Raft.CurrentTerm(); now != term || ctx.Err() != nil {
-		return fmt.Errorf("the term is %d by now", now)
+		return fmt.Errorf("the term has advanced to %d", now)
 	}
 	if err := r.time.set(ctx, r.Voters()); err != nil {
 		return err

@@ -70,7 +70,7 @@ func TestLeaderWithAHungDisk(t *testing.T) {
 			delete(c.nodes, string(leader.ID()))
 			defer leader.Close(context.Background())
 			began := time.Now()
-			says(t, (<-leader.Fatal()).Error(), "can't write in", "did not answer for 10s")
+			says(t, (<-leader.Fatal()).Error(), "cannot write to", "has not responded for 10s")
 			if d := time.Since(began); d > 10*time.Second {
 				t.Errorf("it took %v", d)
 			}
@@ -310,7 +310,7 @@ func TestFailedHandOversBecomeRare(t *testing.T) {
 		check(t, c.leader(0).replica(0).group.HandOver(t.Context(), ""))
 		slow.Store(true)
 		<-time.After(5 * time.Minute)
-		if n := strings.Count(log.take(), "the leadership was not handed over"); n == 0 || n > 8 {
+		if n := strings.Count(log.take(), "leadership transfer failed"); n == 0 || n > 8 {
 			t.Errorf("%d attempts failed", n)
 		}
 		slow.Store(false)

@@ -68,7 +68,7 @@ func TestNoMajorityIsSaidOnce(t *testing.T) {
 		log.take()
 		time.Sleep(time.Minute)
 		said := log.take()
-		if n := strings.Count(said, "no majority: n2 and n3 can't be reached"); n != 1 || !strings.Contains(said, "n2=n2,n3=n3") {
+		if n := strings.Count(said, "no quorum: n2 and n3 cannot be reached"); n != 1 || !strings.Contains(said, "n2=n2,n3=n3") {
 			t.Errorf("it is said %d times: %s", n, said)
 		}
 		if strings.Contains(said, "raft: ") {
@@ -77,7 +77,7 @@ func TestNoMajorityIsSaidOnce(t *testing.T) {
 		c.start("n2")
 		eventually(t, "one node less is down", func() bool {
 			said += log.take()
-			return strings.Contains(said, `msg="n3 can't be reached`)
+			return strings.Contains(said, `msg="n3 cannot be reached`)
 		})
 		c.start("n3")
 		c.put(c.leader(0), 0, "a")
@@ -102,7 +102,7 @@ func TestMovedNodeIsNamed(t *testing.T) {
 		c.nodes["n1"].peers.Relocate("n2", "old")
 		c.net.Break("n1", "n2")
 		eventually(t, "n1 names n2", func() bool {
-			return strings.Contains(log.take(), `msg="n2 can't be reached: start what is down; if addresses have changed`)
+			return strings.Contains(log.take(), `msg="n2 cannot be reached; start the nodes that are down, or, if addresses have changed`)
 		})
 	})
 }

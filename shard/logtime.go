@@ -103,7 +103,7 @@ func (t *logTime) take(statuses []shardrpc.Status) (known bool) {
 }
 
 // errNoTime: too few nodes could be asked for their time.
-var errNoTime = errors.New("log time is not known")
+var errNoTime = errors.New("log time is unknown")
 
 // agreedOf is the latest time that the wall clocks of a majority of the voters have reached: the median if all
 // told theirs, the lower of two out of three. So a minority that is ahead ends no hold early, and one that is behind
@@ -115,7 +115,7 @@ var errNoTime = errors.New("log time is not known")
 func agreedOf(walls []time.Time, voters int) (agreed time.Time, err error) {
 	majority := voters/2 + 1
 	if len(walls) < majority {
-		return agreed, fmt.Errorf("%w: %d of %d nodes told their time, %d are needed", errNoTime, len(walls), voters, majority)
+		return agreed, fmt.Errorf("%w: %d of %d nodes reported their time, but %d are required", errNoTime, len(walls), voters, majority)
 	}
 	var set []time.Time
 	for _, w := range walls {

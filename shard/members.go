@@ -70,7 +70,7 @@ func (m *members) change(ctx context.Context, change formation.Change) (*formati
 	case m.changing <- struct{}{}:
 		defer func() { <-m.changing }()
 	case <-ctx.Done():
-		return nil, fmt.Errorf("another change of the cluster is under way: %w", context.Cause(ctx))
+		return nil, fmt.Errorf("another cluster change is in progress: %w", context.Cause(ctx))
 	}
 	r := m.replicas.of(0)
 	if r == nil || !r.group.Leading() || r.group.Barrier(ctx) != nil {
@@ -96,9 +96,9 @@ func (m *members) change(ctx context.Context, change formation.Change) (*formati
 		err = context.Cause(ctx)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("it is not known whether the cluster was changed: %w", err)
+		return nil, fmt.Errorf("the outcome of the cluster change is unknown: %w", err)
 	}
-	m.log.Info("the cluster has changed", "change", string(change.Op), "of", string(change.Node)+string(change.Member.ID)+change.Token.Name, "revision", next.Revision)
+	m.log.Info("cluster configuration changed", "change", string(change.Op), "of", string(change.Node)+string(change.Member.ID)+change.Token.Name, "revision", next.Revision)
 	if err = m.adopt(next); err == nil {
 		m.tell(ctx)
 	}
@@ -121,7 +121,7 @@ func (m *members) tell(ctx context.Context) {
 // recorded is the cluster as the log of shard 0 has it. Until it is changed that has none.
 func (m *members) recorded(r *replica) (*formation.Cluster, error) {
 	if record := r.fsm.Record(); record.Revision > 0 {
-		return formation.Parse([]byte(record.Content), "the record of shard 0")
+		return formation.Parse([]byte(record.Content), "the cluster configuration in shard 0")
 	}
 	return m.Cluster(), nil
 }
@@ -129,10 +129,10 @@ func (m *members) recorded(r *replica) (*formation.Cluster, error) {
 // permits refuses a change that does not fit how the nodes and shards are now.
 func (m *members) permits(ctx context.Context, now *formation.Cluster, change formation.Change) error {
 	if change.Op == formation.Replace && m.answers(change.Node) {
-		return formation.Refuse("node %s is there: only one that has lost its data can be replaced; to take it out of service, remove it", change.Node)
+		return formation.Refuse("cannot replace node %s because it is running: replace is only for a node that has lost its data; to decommission a node, use stockade cluster remove", change.Node)
 	}
 	if change.Format > now.Format && m.commonFormat(ctx, now) < change.Format {
-		return formation.Refuse("not all nodes know format %d", change.Format)
+		return formation.Refuse("not all nodes support format %d", change.Format)
 	}
 	if known, _ := now.Member(change.Member.ID); change.Op == formation.Join && known.Incarnation != change.Member.Incarnation {
 		if err := formation.Meet(ctx, m.network, change.Member); err != nil {
@@ -175,7 +175,7 @@ func (m *members) everybody(ctx context.Context) []shardrpc.Status {
 // Relocate says where another node's peer port is now. Connections that work stay.
 func (m *members) Relocate(id shardrpc.NodeID, addr string) {
 	if m.peers.Relocate(id, addr) {
-		m.log.Info("a node has moved", "peer", string(id), "address", addr)
+		m.log.Info("node address changed", "peer", string(id), "address", addr)
 	}
 }
 
@@ -195,7 +195,7 @@ func (m *members) fetch(ctx context.Context, from formation.Peer) {
 		err = m.adopt(c)
 	}
 	if err != nil {
-		m.log.Debug("the newer cluster could not be fetched", "from", string(from.ID), "error", err)
+		m.log.Debug("cannot fetch the newer cluster configuration", "from", string(from.ID), "error", err)
 	}
 }
 
@@ -210,7 +210,7 @@ func (m *members) adopt(c *formation.Cluster) error {
 		m.peers.Follow(c, nil)
 	}
 	if err == nil && c.Format > before {
-		m.log.Info("the cluster uses a newer format from now on: older versions can't be started any more", "format", c.Format)
+		m.log.Info("cluster format upgraded; rollback to older versions is no longer possible", "format", c.Format)
 	}
 	if err != nil {
 		m.fatal(err)
@@ -333,7 +333,7 @@ func (m *members) tellZone(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, clockTimeout)
 	defer cancel()
 	if _, err := m.Change(ctx, formation.Change{Op: formation.Join, Node: self.ID, Member: self}); err != nil {
-		m.log.Info("the cluster does not know yet that this node is in another zone", "zone", self.Zone, "error", err)
+		m.log.Info("cannot record this node's new zone yet", "zone", self.Zone, "error", err)
 	}
 }
 
@@ -352,7 +352,7 @@ func (m *members) forgetRemoved(ctx context.Context) {
 	defer cancel()
 	if gone := cluster.Members[i]; without(m.everybody(asking), cluster.Shards, gone.Server()) {
 		if _, err := m.change(ctx, formation.Forget(gone.ID)); err != nil {
-			m.log.Info("a node that was removed is still a member", "of", string(gone.ID), "error", err)
+			m.log.Info("cannot complete node removal yet", "of", string(gone.ID), "error", err)
 		}
 	}
 }

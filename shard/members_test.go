@@ -131,16 +131,16 @@ func TestNodesComeAndGo(t *testing.T) {
 		for _, name := range []string{"n1", "n4"} {
 			check(t, c.change(formation.Remove, name))
 			gone := c.nodes[name]
-			says(t, (<-gone.Fatal()).Error(), "was removed", "empty one")
+			says(t, (<-gone.Fatal()).Error(), "was removed", "empty data directory")
 			check(t, gone.Close(context.Background()))
 			delete(c.nodes, name)
 			_, err := Open(t.Context(), c.config(name))
-			says(t, err.Error(), "was removed", "empty one")
+			says(t, err.Error(), "was removed", "empty data directory")
 			if found, _, err := formation.Inspect(c.config(name).DataDir); !errors.Is(err, formation.ErrRemoved) || string(found.NodeID) != name || found.Cluster == nil {
 				t.Errorf("in the directory of a node that was removed is %+v: %v", found, err)
 			}
 			c.settled()
-			if strings.Contains(log.take(), "another zone") {
+			if strings.Contains(log.take(), "new zone") {
 				t.Errorf("%s was removed, and asks to join as a node of its zone", name)
 			}
 		}
@@ -190,7 +190,7 @@ func TestLostNodeIsReplaced(t *testing.T) {
 		defer c.stopAll()
 		c.settled()
 		c.put(c.leader(0), 0, "a")
-		says(t, c.change(formation.Replace, "n2").Error(), "n2 is there")
+		says(t, c.change(formation.Replace, "n2").Error(), "n2 because it is running")
 		c.stop("n2")
 		check(t, os.RemoveAll(c.config("n2").DataDir))
 		eventually(t, "n2 is missed", func() bool { return c.change(formation.Replace, "n2") == nil })

@@ -23,27 +23,27 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	m := &metrics{
 		write: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:                        "stockade_log_write_seconds",
-			Help:                        "Time of one write to the node's log, which all its shards share, with its sync.",
+			Help:                        "Duration of one write to the node's write-ahead log, including fsync. All shards on the node share this log.",
 			Buckets:                     []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .25, 1},
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}),
 		syncs: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:                        "stockade_log_sync_seconds",
-			Help:                        "Time of the sync alone.",
+			Help:                        "Duration of one fsync of the write-ahead log.",
 			Buckets:                     []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .25, 1},
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}),
 		roundTrip: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "stockade_peer_round_trip_seconds",
-			Help: "Time from the last question to another node for its status to the answer, asked every 5 s.",
+			Help: "Round-trip time of the last status request to the peer. Measured every 5 s.",
 		}, []string{"peer"}),
 		offset: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "stockade_peer_clock_offset_seconds",
-			Help: "How far another node's wall clock is ahead of this one's, to half a round trip. It decides no sale.",
+			Help: "How far the peer's wall clock is ahead of this node's, accurate to half a round trip. This measurement is used only for monitoring.",
 		}, []string{"peer"}),
 		levels: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_levels_sent_total",
-			Help: "Levels of one SKU in one shard told to those who want them.",
+			Help: "Stock level updates sent to subscribers. Each update covers one SKU in one shard.",
 		}),
 	}
 	if r != nil {

@@ -74,7 +74,7 @@ type Node struct {
 // directory is overwritten when it fails.
 func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
-		return nil, fmt.Errorf("the configuration of the node is not usable: %w", err)
+		return nil, fmt.Errorf("invalid node configuration: %w", err)
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
@@ -245,7 +245,7 @@ func (n *Node) openJournal() (err error) {
 func (n *Node) openReplicas() error {
 	// A separate call, because an earlier start may have crashed before the directory's name was synced.
 	if err := durable.MakeDir(filepath.Join(n.cfg.DataDir, formation.ShardsDir)); err != nil {
-		return fmt.Errorf("make the directory of the shards: %w", err)
+		return fmt.Errorf("create shard directory: %w", err)
 	}
 	if err := n.replicas.start(n.environment(), n.formation); err != nil {
 		return err

@@ -138,13 +138,13 @@ func TestConfigIsValidated(t *testing.T) {
 		change func(*Config)
 		want   string
 	}{
-		"node id":     {func(c *Config) { c.NodeID = "a.b" }, `node id "a.b"`},
+		"node id":     {func(c *Config) { c.NodeID = "a.b" }, `node ID "a.b"`},
 		"directory":   {func(c *Config) { c.DataDir = "" }, "no data directory"},
-		"shards":      {func(c *Config) { c.Shards = 5000 }, "5000 shards"},
+		"shards":      {func(c *Config) { c.Shards = 5000 }, "number of shards 5000"},
 		"twice":       {func(c *Config) { c.Initial = append(c.Initial, c.Initial[0]) }, "listed twice"},
 		"lease":       {func(c *Config) { c.Timing.Lease = time.Hour }, "two leaders"},
 		"segment":     {func(c *Config) { c.Storage.SegmentSize = 1 }, "segment"},
-		"no address":  {func(c *Config) { c.Listen = "" }, "no address"},
+		"no address":  {func(c *Config) { c.Listen = "" }, "no peer address"},
 		"bad address": {func(c *Config) { c.Initial = []formation.Peer{{ID: "n1"}} }, "and an address"},
 	}
 	for name, tt := range tests {
@@ -248,7 +248,7 @@ func TestDamagedJournal(t *testing.T) {
 		c.stop("n1")
 		dir := filepath.Join(c.config("n1").DataDir, formation.JournalDir)
 		flip(t, filepath.Join(dir, "000001.log"), 0.0002)
-		says(t, refusesDamage(t, c.config("n1")), "000001.log", "at offset", "that was written later can", "move the directory "+dir)
+		says(t, refusesDamage(t, c.config("n1")), "000001.log", "at offset", "followed by a valid one", "move the directory "+dir)
 
 		status := func(of string) shardrpc.Status {
 			s, err := c.nodes[of].Local().Status(t.Context())

@@ -112,9 +112,9 @@ func (w *peerWatch) reportFull(before string, others []string) string {
 	switch who {
 	case before:
 	case "":
-		w.log.Info("all nodes have memory for new reservations again")
+		w.log.Info("all nodes are below their memory limit; accepting new reservations again")
 	default:
-		w.log.Warn("memory is full on " + who + ": new reservations are refused until others have ended; if that lasts, it needs more")
+		w.log.Warn("memory limit reached on " + who + "; rejecting new reservations until existing ones are purged. If this persists, add memory")
 	}
 	return who
 }
@@ -145,17 +145,17 @@ func (w *peerWatch) reportDown(before string) string {
 		return who
 	}
 	if who == "" {
-		w.log.Info("all nodes can be reached again")
+		w.log.Info("all nodes are reachable again")
 		return who
 	}
-	message := who + " can't be reached"
+	message := who + " cannot be reached"
 	shards := w.cluster().Shards
 	if stuck := w.withoutMajority(cut); stuck == shards {
-		message = "no majority: " + message + ", so nothing can be sold"
+		message = "no quorum: " + message + ", so all sales are unavailable"
 	} else if stuck > 0 {
-		message = fmt.Sprintf("no majority for %d of %d shards: %s", stuck, shards, message)
+		message = fmt.Sprintf("no quorum for %d of %d shards: %s", stuck, shards, message)
 	}
-	w.log.Warn(message+": start what is down; if addresses have changed, start every node with the new ones in --initial-cluster",
+	w.log.Warn(message+"; start the nodes that are down, or, if addresses have changed, restart every node with an updated --initial-cluster",
 		"since", since, "looked_for_at", strings.Join(addrs, ","))
 	return who
 }

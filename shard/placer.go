@@ -75,7 +75,7 @@ func (p *placer) step(ctx context.Context) bool {
 	}
 	what := changes[action]
 	if err := p.group.Change(ctx, action, server, index); err != nil {
-		p.replica.log.Info("the group could not be changed yet", "change", what, "replica", server, "error", err)
+		p.replica.log.Info("cannot change Raft group membership yet", "change", what, "replica", server, "error", err)
 		return false
 	}
 	p.replica.log.Info(what, "replica", server)
@@ -84,9 +84,9 @@ func (p *placer) step(ctx context.Context) bool {
 
 // changes are the changes of a group, in words.
 var changes = map[placement.Action]string{
-	placement.Learn:   "a replica joins the group",
-	placement.Promote: "a replica votes from now on",
-	placement.Remove:  "a replica leaves the group",
+	placement.Learn:   "adding replica as a non-voter",
+	placement.Promote: "promoting replica to voter",
+	placement.Remove:  "removing replica",
 }
 
 // hosts names the replicas that the shard shall have, those first that should rather lead.
@@ -135,7 +135,7 @@ func (p *placer) handOver(ctx context.Context, to string) {
 		return
 	}
 	p.since = time.Now()
-	p.replica.log.Info("another replica is to lead", "replica", to)
+	p.replica.log.Info("transferring leadership", "replica", to)
 	p.replica.proposer.Stop(shardrpc.ReasonNotReady)
 	err := p.group.Barrier(ctx)
 	if err == nil {
@@ -148,5 +148,5 @@ func (p *placer) handOver(ctx context.Context, to string) {
 	if again := p.replica.proposer.Start(p.term); again != nil {
 		err = fmt.Errorf("%w; %w", err, again)
 	}
-	p.replica.log.Info("the leadership was not handed over", "replica", to, "error", err)
+	p.replica.log.Info("leadership transfer failed", "replica", to, "error", err)
 }

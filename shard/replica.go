@@ -114,7 +114,7 @@ func (r *replica) makeFSM(metrics *raftfsm.Metrics) (err error) {
 
 // selling is how many shards decide reservations by a record of shard 0.
 func selling(r raftfsm.Record) int {
-	c, err := formation.Parse([]byte(r.Content), "the record of shard 0")
+	c, err := formation.Parse([]byte(r.Content), "the cluster configuration in shard 0")
 	if err != nil {
 		return 0 // who adopts it will say why that can't be
 	}

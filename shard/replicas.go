@@ -130,7 +130,7 @@ func (s *replicas) add(shard allocator.ShardID, hosts []string) error {
 		return err
 	}
 	s.publish()
-	r.log.Info("a replica of the shard has been opened, for its leader to fill")
+	r.log.Info("opened new replica; waiting for data from the leader")
 	return nil
 }
 
@@ -147,7 +147,7 @@ func (s *replicas) remove(ctx context.Context, r *replica) error {
 	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
 	defer cancel()
 	if err := r.close(ctx); err != nil {
-		r.log.Warn("a replica that has moved away does not end; tried again later", "error", err)
+		r.log.Warn("cannot stop relocated replica; will retry", "error", err)
 		return nil
 	}
 	s.opened = slices.DeleteFunc(s.opened, func(o *replica) bool { return o == r })
@@ -155,9 +155,9 @@ func (s *replicas) remove(ctx context.Context, r *replica) error {
 	dir := formation.ReplicaDir(s.env.cfg.DataDir, int(r.shard))
 	gone := dir + deletedSuffix
 	if err := errors.Join(os.RemoveAll(gone), os.Rename(dir, gone), platform.SyncDir(filepath.Dir(gone)), os.RemoveAll(gone)); err != nil {
-		return fmt.Errorf("delete a replica that has moved away: %w", err)
+		return fmt.Errorf("delete relocated replica: %w", err)
 	}
-	r.log.Info("the replica has moved away, and was deleted here")
+	r.log.Info("deleted local copy of relocated replica")
 	return s.env.group.Journal.Try(s.env.group.Journal.Log(int(r.shard)).Reset)
 }
 
@@ -289,10 +289,10 @@ func each(all []*replica, f func(*replica) error) error {
 func (s *replicas) drain(ctx context.Context, log *slog.Logger) {
 	_ = each(s.all(), func(r *replica) error {
 		if err := r.proposer.Drain(ctx); err != nil {
-			log.Warn("some proposals were cut off", "shard", int(r.shard), "error", err)
+			log.Warn("some in-flight proposals were aborted", "shard", int(r.shard), "error", err)
 		}
 		if err := r.group.HandOver(ctx, ""); err != nil {
-			log.Info("the leadership was not handed over; the others will elect", "shard", int(r.shard), "error", err)
+			log.Info("leadership transfer failed; the remaining replicas will elect a leader", "shard", int(r.shard), "error", err)
 		}
 		return nil
 	})

@@ -79,7 +79,7 @@ func TestHalfRestored(t *testing.T) {
 			refused("with one node less", s)
 		}
 		_, err = c.nodes["n2"].Restore(context.Background(), bytes.NewReader(saved.Bytes()))
-		if !errors.Is(err, backup.ErrNodeMissing) || !strings.Contains(err.Error(), "node n1 can't be reached") {
+		if !errors.Is(err, backup.ErrNodeMissing) || !strings.Contains(err.Error(), "node n1 is unreachable") {
 			t.Errorf("with a node that is down: %v", err)
 		}
 		c.start("n1")

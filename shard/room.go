@@ -21,7 +21,7 @@ func newRoom(cfg *Config) *room {
 	if cfg.Metrics != nil {
 		cfg.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "stockade_memory_used_ratio",
-			Help: "Part used of what may live in the node's memory, after the last garbage collection. From 1 on new reservations are refused.",
+			Help: "Live memory after the last garbage collection, as a fraction of the node's limit for live data. At 1 or above, new reservations are rejected.",
 		}, r.here))
 	}
 	return r

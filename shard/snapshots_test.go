@@ -74,7 +74,7 @@ func TestDamagedSnapshot(t *testing.T) {
 		newest := snapshotsOf(t, c.config("n1"))[1]
 		flip(t, filepath.Join(newest, "state.bin"), 0.5)
 		replica := filepath.Join(c.config("n1").DataDir, formation.ShardsDir, "0000")
-		says(t, refusesDamage(t, c.config("n1")), newest, "the snapshot can't be read", "move the directory "+replica+" away")
+		says(t, refusesDamage(t, c.config("n1")), newest, "cannot read the snapshot", "move the directory "+replica+" away")
 	})
 }
 
@@ -98,7 +98,7 @@ func TestForeignSnapshotIsRefused(t *testing.T) {
 		}
 		copyDir(t, from, filepath.Join(filepath.Dir(all[0]), filepath.Base(from)))
 		err := openErrors(t, time.Minute, c.config("n1"))[0]
-		says(t, err, "is damaged", "belongs elsewhere")
+		says(t, err, "is corrupt", "does not match this shard")
 	})
 }
 

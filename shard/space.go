@@ -22,8 +22,8 @@ func registerSpace(r prometheus.Registerer, dir string) {
 			return float64(bytes(space))
 		}))
 	}
-	gauge("stockade_data_free_bytes", "Room left on the file system of the data directory. A node whose disk is full ends itself.",
+	gauge("stockade_data_free_bytes", "Free space on the file system that contains the data directory. A node exits when its disk is full.",
 		func(s *disk.UsageStat) uint64 { return s.Free })
-	gauge("stockade_data_size_bytes", "Size of the file system of the data directory.",
+	gauge("stockade_data_size_bytes", "Total size of the file system that contains the data directory.",
 		func(s *disk.UsageStat) uint64 { return s.Total })
 }

@@ -55,7 +55,7 @@ func refusesDamage(t *testing.T, cfg Config) string {
 	}
 	before := files()
 	err := openErrors(t, time.Minute, cfg)[0]
-	says(t, err, "is damaged", "It was left as it is", "To repair it")
+	says(t, err, "is corrupt", "The data was not modified", "To repair the")
 	if after := files(); after != before {
 		t.Errorf("%s\nbefore:\n%s\nafter:\n%s", err, before, after)
 	}
@@ -78,7 +78,7 @@ func TestNodesThatDontAgree(t *testing.T) {
 		other := c.config("n2")
 		other.Retention = time.Hour
 		for _, err := range openErrors(t, time.Minute, c.config("n1"), other) {
-			says(t, err, "don't agree", "retention")
+			says(t, err, "conflicting cluster settings", "retention")
 		}
 		c.startAll()
 		defer c.stopAll()
@@ -159,7 +159,7 @@ func TestDirectoryOfAnotherCluster(t *testing.T) {
 		wrong.DataDir = other.config("n2").DataDir
 		n, err := Open(context.Background(), wrong)
 		check(t, err)
-		says(t, (<-n.Fatal()).Error(), "don't accept data directory "+wrong.DataDir)
+		says(t, (<-n.Fatal()).Error(), "rejected data directory "+wrong.DataDir)
 		check(t, n.Close(context.Background()))
 		c.put(c.leader(0), 0, "a")
 		for _, n := range c.nodes {

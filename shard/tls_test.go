@@ -74,8 +74,8 @@ func askEverything(t *testing.T, c *testCluster, of map[string]*certs.Certs, ask
 			cancel()
 			client.CloseIdleConnections()
 			waits := path == "/events" && from != "" && errors.Is(err, context.DeadlineExceeded)
-			answered := err == nil || waits || strings.Contains(err.Error(), "does not lead") // that may change meanwhile
-			refused := !answered || strings.Contains(fmt.Sprint(answer), "is for another name")
+			answered := err == nil || waits || strings.Contains(err.Error(), "is not the leader of shard 0") // that may change meanwhile
+			refused := !answered || strings.Contains(fmt.Sprint(answer), "has a different name")
 			if want := from == "" || path == "/hello" && from == "r"; refused != want {
 				t.Errorf("%s with the certificate %q: %v, %v", path, from, answer, err)
 			}
@@ -103,7 +103,7 @@ func TestEachNodeProvesItsName(t *testing.T) {
 		wrong.Network = secured{c.net.Host("n2"), of["n1"]}
 		errs := openErrors(t, time.Minute, c.config("n1"), wrong)
 		says(t, errs[0], "the cluster has not formed")
-		says(t, errs[1], `node "n2" is for another name`)
+		says(t, errs[1], `node "n2", but its certificate has a different name`)
 
 		c.startAll()
 		defer c.stopAll()
@@ -123,7 +123,7 @@ func TestEachNodeProvesItsName(t *testing.T) {
 			if err == nil {
 				t.Fatalf("a router gets a backup as %q", as)
 			}
-			says(t, err.Error(), "the certificate is not that of the node")
+			says(t, err.Error(), "the certificate does not match the node")
 			if _, err := router.Peer("n1").Conn(t.Context()); (err == nil) != (as == "") {
 				t.Errorf("a router connects as %q: %v", as, err)
 			}

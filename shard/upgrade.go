@@ -73,7 +73,7 @@ func (m *members) upgrade(ctx context.Context) {
 		return
 	}
 	if _, err := m.change(ctx, formation.Change{Op: formation.Upgrade, Format: m.newest}); err != nil {
-		m.log.Info("the cluster can't use the newer format yet", "format", m.newest, "error", err)
+		m.log.Info("cannot upgrade the cluster format yet", "format", m.newest, "error", err)
 	}
 }
 

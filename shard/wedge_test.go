@@ -158,7 +158,7 @@ func wedgeIsEnded(t *testing.T, c *testCluster) {
 	delete(c.nodes, name)
 	select {
 	case err := <-node.Fatal():
-		says(t, err.Error(), "shard 0", "handing its leadership over for 10s", "start it again")
+		says(t, err.Error(), "shard 0", "has been stuck for 10s", "restart it")
 	case <-time.After(time.Minute):
 		t.Fatal("the node goes on")
 	}

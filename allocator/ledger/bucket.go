@@ -110,8 +110,8 @@ func (b *bucket) check() error {
 		signs |= q
 	}
 	if signs < 0 || sum != b.deposited+b.adjusted+b.received {
-		return fmt.Errorf("%w: bucket of %s: available %d, reserved %d, committed %d, safety %d, "+
-			"deposited %d, adjusted %d, received %d, sent %d, in transit %d, gone %d", ErrInvariant, b.sku(),
+		return fmt.Errorf("%w: bucket for SKU %s: available %d, reserved %d, committed %d, safety "+
+			"%d, deposited %d, adjusted %d, received %d, sent %d, in transit %d, shipped %d", ErrInvariant, b.sku(),
 			b.accounts[accountAvailable], b.accounts[accountReserved], b.accounts[accountCommitted], b.accounts[accountSafety],
 			b.deposited, b.adjusted, b.received, b.sent, b.inTransit, b.gone)
 	}

@@ -213,14 +213,14 @@ func TestBalanceSaysWhatIsOff(t *testing.T) {
 	ch.send(int(allocator.Anchor("a", 3)), (int(allocator.Anchor("a", 3))+1)%3, 3)
 	anchor := int(allocator.Anchor("a", 3))
 	for want, damage := range map[string]func(r *allocator.BucketReport){
-		"units came in":                  func(r *allocator.BucketReport) { r.Available++ },
-		"one is negative":                func(r *allocator.BucketReport) { r.Reserved--; r.Committed++ },
-		"came in and did not leave, but": func(r *allocator.BucketReport) { r.Committed++ },
-		"99 acknowledged":                func(r *allocator.BucketReport) { flowTo(r, (anchor+1)%3).Acked = 99 },
-		"it sent 1 units":                func(r *allocator.BucketReport) { flowTo(r, (anchor+1)%3).Sent = 1 },
-		"4 are in the outbox":            func(r *allocator.BucketReport) { r.Outbox[0].Quantity++ },
-		"which does not exist":           func(r *allocator.BucketReport) { r.Flows[0].Peer = 7 },
-		"is not one report of every ":    func(r *allocator.BucketReport) { r.Shard = 7 },
+		"inflow is":                  func(r *allocator.BucketReport) { r.Available++ },
+		"has a negative quantity":    func(r *allocator.BucketReport) { r.Reserved--; r.Committed++ },
+		"stock mismatch":             func(r *allocator.BucketReport) { r.Committed++ },
+		"99 acknowledged":            func(r *allocator.BucketReport) { flowTo(r, (anchor+1)%3).Acked = 99 },
+		"it shows 1 units sent":      func(r *allocator.BucketReport) { flowTo(r, (anchor+1)%3).Sent = 1 },
+		"the outbox contains 4":      func(r *allocator.BucketReport) { r.Outbox[0].Quantity++ },
+		"which does not exist":       func(r *allocator.BucketReport) { r.Flows[0].Peer = 7 },
+		"one report from each shard": func(r *allocator.BucketReport) { r.Shard = 7 },
 	} {
 		c := ch.now()
 		damage(&c[anchor])

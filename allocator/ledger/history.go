@@ -67,5 +67,5 @@ func (h *history) audit(a allocator.Audit) error {
 	if ours.count != a.Applied || ours.count == 0 || ours.hash == a.Hash {
 		return nil
 	}
-	return fmt.Errorf("%w: hash %016x after %d commands, the leader has %016x", ErrAudit, ours.hash, a.Applied, a.Hash)
+	return fmt.Errorf("%w: state hash is %016x after %d commands, but the leader's is %016x", ErrAudit, ours.hash, a.Applied, a.Hash)
 }

@@ -79,13 +79,13 @@ func (s *data) checkBuckets() error {
 			return err
 		}
 		if found, ok := s.stock.findBorn(b.sku(), b.policy.Born); !ok || found != no {
-			return broken("the name %s of bucket %d leads to %d, %v", b.sku(), no, found, ok)
+			return broken("SKU %s is in bucket %d, but the index points to bucket %d (found: %v)", b.sku(), no, found, ok)
 		}
 		if b.anchor != (allocator.Anchor(b.sku(), s.cfg.InUse) == s.cfg.Shard) {
-			return broken("bucket of %s: anchor is %v", b.sku(), b.anchor)
+			return broken("bucket for SKU %s: anchor flag is wrong (%v)", b.sku(), b.anchor)
 		}
 		if b.short < 0 || !b.anchor && (b.short > b.accounts[accountAvailable] || b.counted|b.elsewhere != 0) {
-			return broken("bucket of %s: short of %d, counted %d, %d gone elsewhere, anchor %v", b.sku(), b.short, b.counted, b.elsewhere, b.anchor)
+			return broken("bucket for SKU %s: shortfall %d, counted %d, shipped from other shards %d, anchor %v", b.sku(), b.short, b.counted, b.elsewhere, b.anchor)
 		}
 		n, err := s.checkFlows(no, b)
 		if err != nil {
@@ -97,7 +97,7 @@ func (s *data) checkBuckets() error {
 		}
 	}
 	if accounts != s.stock.accounts || flows != s.stock.flows.Len() || s.stock.byName.Len() != s.stock.buckets.Len() {
-		return broken("totals %v of %v, flows %d of %d, names %d of %d", s.stock.accounts, accounts,
+		return broken("count mismatch: totals %v (expected %v), flows %d (expected %d), names %d (expected %d)", s.stock.accounts, accounts,
 			flows, s.stock.flows.Len(), s.stock.byName.Len(), s.stock.buckets.Len())
 	}
 	return nil
@@ -110,13 +110,13 @@ func (s *data) checkFlows(no uint32, b *bucket) (n int, err error) {
 	for next := b.flows; next != 0; n++ {
 		f := s.stock.flows.At(next - 1)
 		if f.bucket != no || int(f.peer) <= peer || int(f.peer) >= s.cfg.Shards || min(f.sent-f.acked, f.acked, f.received) < 0 {
-			return n, broken("bucket of %s: flow with %d after %d: %+v", b.sku(), f.peer, peer, *f)
+			return n, broken("bucket for SKU %s: invalid flow with shard %d after shard %d: %+v", b.sku(), f.peer, peer, *f)
 		}
 		peer, next = int(f.peer), f.next
 		sent, acked, received = sent+f.sent, acked+f.acked, received+f.received
 	}
 	if sent != b.sent || sent-acked != b.inTransit || received != b.received {
-		return n, broken("bucket of %s: flows sum to %d sent, %d of them acknowledged, %d received, not %d, %d, %d",
+		return n, broken("bucket for SKU %s: flows total %d sent, %d acknowledged and %d received, expected %d, %d and %d",
 			b.sku(), sent, acked, received, b.sent, b.sent-b.inTransit, b.received)
 	}
 	return n, nil
@@ -129,7 +129,7 @@ func (s *data) checkOutboxes() error {
 	for to := range s.outboxes {
 		box := &s.outboxes[to]
 		if box.acked > box.sent || allocator.ShardID(to) == s.cfg.Shard && box.sent+s.received[to] != 0 {
-			return broken("outbox to %d: sent %d, acknowledged %d", to, box.sent, box.acked)
+			return broken("outbox for shard %d: sent %d, acknowledged %d", to, box.sent, box.acked)
 		}
 		for seq := box.acked + 1; seq <= box.sent; seq++ {
 			l := box.at(seq)
@@ -139,11 +139,11 @@ func (s *data) checkOutboxes() error {
 	}
 	for no, q := range transit {
 		if b := s.stock.at(uint32(no)); b.inTransit != q {
-			return broken("bucket of %s: %d in transit, outboxes hold %d", b.sku(), b.inTransit, q)
+			return broken("bucket for SKU %s: %d units in transit, but the outboxes contain %d", b.sku(), b.inTransit, q)
 		}
 	}
 	if total != s.stock.transit {
-		return broken("%d in transit, outboxes hold %d", s.stock.transit, total)
+		return broken("%d units in transit, but the outboxes contain %d", s.stock.transit, total)
 	}
 	return nil
 }
@@ -193,13 +193,13 @@ func (sums *recordSums) add(p *records.Page, at int) {
 // checkHolds compares the buckets with the records.
 func (s *data) checkHolds(sums *recordSums) error {
 	if sums.odd {
-		return broken("more was shipped of a reservation than it has sold")
+		return broken("a reservation has more units shipped than confirmed")
 	}
 	for no := range sums.reserved {
 		b := s.stock.at(uint32(no))
 		if b.accounts[accountReserved] != sums.reserved[no]+allocator.Quantity(b.kept) || b.forgotten < 0 ||
 			b.accounts[accountCommitted] != sums.committed[no]+b.forgotten || b.gone < sums.away[no]+b.forgottenAway {
-			return broken("bucket of %s: reserved %d, committed %d, %d of them forgotten, gone %d, %d of them forgotten; the records say %d, %d, %d",
+			return broken("bucket for SKU %s: reserved %d, committed %d (%d purged), shipped %d (%d purged), but the records total %d reserved, %d committed and %d shipped",
 				b.sku(), b.accounts[accountReserved], b.accounts[accountCommitted], b.forgotten, b.gone, b.forgottenAway,
 				sums.reserved[no], sums.committed[no], sums.away[no])
 		}
@@ -212,15 +212,15 @@ func (s *data) checkPurchases(sums *recordSums) error {
 	used, reset := 0, 0
 	buyers := s.purchases.countBuyers()
 	if s.purchases.buyers != nil && len(buyers) != len(s.purchases.buyers) {
-		return broken("%d buyers have units, not %d", len(buyers), len(s.purchases.buyers))
+		return broken("counted %d buyers with units, expected %d", len(buyers), len(s.purchases.buyers))
 	}
 	for no := range sums.purchased {
 		e := s.purchases.entries.At(uint32(no))
 		if s.purchases.buyers != nil && buyers[e.buyer] != s.purchases.buyers[e.buyer] {
-			return broken("a buyer has units of %d SKUs, not %d", buyers[e.buyer], s.purchases.buyers[e.buyer])
+			return broken("a buyer has units of %d SKUs, expected %d", buyers[e.buyer], s.purchases.buyers[e.buyer])
 		}
 		if e.forgotten < 0 || e.units != sums.purchased[no]+e.forgotten {
-			return broken("counter %d stands at %d, %d of them forgotten; the records say %d",
+			return broken("per-buyer counter %d is %d (%d purged), but the records total %d",
 				no, e.units, e.forgotten, sums.purchased[no])
 		}
 		if e.units == 0 {
@@ -232,7 +232,7 @@ func (s *data) checkPurchases(sums *recordSums) error {
 		}
 		used++
 		if found := s.purchases.find(&e.buyer, e.bucket); found != uint32(no)+1 {
-			return broken("counter %d is looked for in %d", no, found)
+			return broken("per-buyer counter %d is indexed as %d", no, found)
 		}
 	}
 	free := 0
@@ -240,7 +240,7 @@ func (s *data) checkPurchases(sums *recordSums) error {
 		next = s.purchases.entries.At(next - 1).next
 	}
 	if used != s.purchases.byPair.Len() || used+reset+free != len(sums.purchased) {
-		return broken("%d counters in use, %d found by their buyers, %d reset, %d free, %d in all",
+		return broken("per-buyer counter mismatch: %d in use, %d indexed, %d reset, %d free, %d total",
 			used, s.purchases.byPair.Len(), reset, free, len(sums.purchased))
 	}
 	return nil
@@ -252,20 +252,20 @@ func (s *data) checkBacklogs(sums *recordSums) error {
 	for no := range uint32(s.stock.buckets.Len()) {
 		b := s.stock.at(no)
 		if alone := s.facts != 0 && b.anchor && b.flows == 0 && !b.policy.Deleted; alone && b.promised != sums.lacking[no] {
-			return broken("bucket of %s: %d promised, the records lack %d", b.sku(), b.promised, sums.lacking[no])
+			return broken("bucket for SKU %s: %d units backordered, but the records total %d", b.sku(), b.promised, sums.lacking[no])
 		}
 		if b.backlog == 0 {
 			continue
 		}
 		if backlogs++; int(b.backlog) > s.stock.backlogs.Len() {
-			return broken("bucket of %s: no backlog %d", b.sku(), b.backlog)
+			return broken("bucket for SKU %s: backlog %d does not exist", b.sku(), b.backlog)
 		}
 		if l := s.stock.backlogs.At(b.backlog - 1); l.bucket != no || l.house != sums.ahead[no] {
-			return broken("bucket of %s: backlog of bucket %d with %d units; the records say %d", b.sku(), l.bucket, l.house, sums.ahead[no])
+			return broken("bucket for SKU %s: its backlog names bucket %d and %d units, but the records total %d", b.sku(), l.bucket, l.house, sums.ahead[no])
 		}
 	}
 	if backlogs != s.stock.backlogs.Len() {
-		return broken("%d backlogs of %d", backlogs, s.stock.backlogs.Len())
+		return broken("counted %d backlogs, expected %d", backlogs, s.stock.backlogs.Len())
 	}
 	return nil
 }
@@ -276,11 +276,11 @@ func (s *data) checkLists() error {
 	listed := make(map[ticket]bool)
 	for at, l := range s.waits.lists {
 		if len(l.tickets) == 0 || at > 0 && s.waits.lists[at-1].bucket >= l.bucket || !s.stock.at(l.bucket).listed {
-			return broken("bad waiting list %d of bucket %d", at, l.bucket)
+			return broken("invalid waitlist %d in bucket %d", at, l.bucket)
 		}
 		for _, t := range l.tickets {
 			if t.units < l.least || t.home == s.cfg.Shard && listed[t.ticket] {
-				return broken("bucket %d: bad place on the waiting list: %+v, least %d", l.bucket, t, l.least)
+				return broken("bucket %d: invalid waitlist entry %+v (smallest quantity %d)", l.bucket, t, l.least)
 			}
 			listed[t.ticket] = t.home == s.cfg.Shard
 		}
@@ -294,17 +294,17 @@ func (s *data) checkLists() error {
 			total++
 			waiting[r.First.Bucket]++
 			if t := (ticket{p.Seq(i), r.First.Units, s.cfg.Shard}); s.stock.at(r.First.Bucket).anchor && !listed[t] {
-				return broken("reservation %d waits, and is not on the list", t.seq)
+				return broken("reservation %d is waiting but is not on the waitlist", t.seq)
 			}
 		}
 	}
 	for no, n := range waiting {
 		if b := s.stock.at(uint32(no)); b.waiting != n {
-			return broken("%d wait for %s, not %d", n, b.sku(), b.waiting)
+			return broken("counted %d waitlist entries for SKU %s, expected %d", n, b.sku(), b.waiting)
 		}
 	}
 	if total != s.stock.waiting {
-		return broken("%d wait, not %d", total, s.stock.waiting)
+		return broken("counted %d waitlist entries, expected %d", total, s.stock.waiting)
 	}
 	return nil
 }
@@ -313,7 +313,7 @@ func (s *data) checkLists() error {
 func (s *data) checkLoans() error {
 	for i, l := range s.loans {
 		if b := s.stock.at(l.bucket); !b.anchor || b.policy.Deleted || l.units <= 0 || s.loans.find(l.bucket, l.home, l.at) != i {
-			return broken("bucket of %s: bad loan %+v", b.sku(), l)
+			return broken("bucket for SKU %s: invalid temporary allocation %+v", b.sku(), l)
 		}
 	}
 	return nil

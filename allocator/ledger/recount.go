@@ -208,9 +208,9 @@ func (c *recount) writeTo(w *store.Writer, done int) {
 func (r reader) recount(s *State) {
 	c := &s.recount
 	s.clock.recounted = int(r.UpTo(recountPerStamp, "recounts"))
-	c.part, c.next, c.until = r.UpTo(recountEnd-1, "part of a recount"), r.UpTo(allocator.MaxSeq, "page number"), r.UpTo(allocator.MaxSeq, "page number")
+	c.part, c.next, c.until = r.UpTo(recountEnd-1, "recount phase"), r.UpTo(allocator.MaxSeq, "page number"), r.UpTo(allocator.MaxSeq, "page number")
 	for _, list := range [...]*[]uint32{&c.buckets, &c.waiting} {
-		for n := r.UpTo(uint64(s.stock.buckets.Len()), "SKUs of a recount"); n > 0 && r.Err == nil; n-- {
+		for n := r.UpTo(uint64(s.stock.buckets.Len()), "recount SKU count"); n > 0 && r.Err == nil; n-- {
 			no := uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket"))
 			r.Check(len(*list) == 0 || no > (*list)[len(*list)-1], "recount out of order")
 			*list = append(*list, no)

@@ -29,7 +29,7 @@ func Restore(r io.Reader) (*State, error) {
 			return nil, in.Err
 		}
 	}
-	in.Check(in.U64() == snapshotEnd, "no end mark")
+	in.Check(in.U64() == snapshotEnd, "missing end marker")
 	in.End()
 	if in.Err != nil {
 		return nil, in.Err
@@ -55,7 +55,7 @@ func (r reader) scalars() *State {
 	r.Check(r.U64() == snapshotMagic, "not a snapshot")
 	r.Version = r.U64()
 	if r.Version < 1 || r.Version > snapshotVersion {
-		r.Fail("version %d, this program reads up to %d", r.Version, snapshotVersion)
+		r.Fail("unsupported version %d (this binary reads up to version %d)", r.Version, snapshotVersion)
 	}
 	c := Config{Shard: allocator.ShardID(r.UpTo(allocator.MaxShards, "shard"))}
 	shards := r.U64()
@@ -86,11 +86,11 @@ func (r reader) scalars() *State {
 	}
 	s.records.Retaken, s.stock.sends, s.stock.sent = r.U64(), r.U64(), r.quantity()
 	if r.Version > 1 {
-		s.restored = r.moment("moment of a restore")
+		s.restored = r.moment("restore time")
 	}
 	if r.Version > 3 {
-		s.facts = r.moment("begin of facts")
-		r.Check(s.facts > 0, "no begin of facts")
+		s.facts = r.moment("start of stock movement tracking")
+		r.Check(s.facts > 0, "missing start of stock movement tracking")
 	}
 	return s
 }
@@ -102,7 +102,7 @@ func (r reader) buckets(s *State) {
 			return
 		}
 		if _, twice := s.stock.findBorn(b.sku(), b.policy.Born); twice {
-			r.Fail("the SKU %s occurs twice", b.sku())
+			r.Fail("duplicate SKU %s", b.sku())
 			return
 		}
 		no := s.stock.buckets.Grow(s.stock.epoch)
@@ -165,19 +165,19 @@ func (r reader) flows(s *State) {
 		*s.stock.flows.Edit(s.stock.flows.Grow(s.stock.epoch), s.stock.epoch) = f
 	}
 	for no := range uint32(s.stock.buckets.Len()) {
-		r.Check(uint64(s.stock.at(no).flows) <= n, "bad flow of a bucket")
+		r.Check(uint64(s.stock.at(no).flows) <= n, "bad bucket flow")
 	}
 }
 
 func (r reader) metadata(s *State) {
 	n := r.UpTo(uint64(s.stock.buckets.Len()), "metadata")
 	for i := uint64(0); i < n && r.Err == nil; i++ {
-		text := r.Bytes(int(r.UpTo(allocator.MaxMetadataLen, "length of metadata")))
+		text := r.Bytes(int(r.UpTo(allocator.MaxMetadataLen, "metadata length")))
 		*s.stock.metadata.Edit(s.stock.metadata.Grow(s.stock.epoch), s.stock.epoch) = text
 		s.stock.meta += int64(len(text))
 	}
 	for no := range uint32(s.stock.buckets.Len()) {
-		r.Check(uint64(s.stock.at(no).metadata) <= n, "bad metadata of a bucket")
+		r.Check(uint64(s.stock.at(no).metadata) <= n, "bad bucket metadata")
 	}
 }
 
@@ -189,14 +189,14 @@ func (r reader) journals(s *State) {
 	for i := uint64(0); i < n && r.Err == nil; i++ {
 		j := s.stock.journals.Edit(s.stock.journals.Grow(s.stock.epoch), s.stock.epoch)
 		j.epoch = s.stock.epoch
-		for m := r.UpTo(store.MaxIndexed, "changes in a journal"); m > 0 && r.Err == nil; m-- {
-			b := booking{units: r.quantity(), at: r.moment("time of a change")}
-			r.Check(len(j.all) == 0 || j.all[len(j.all)-1].at < b.at, "journal out of order")
+		for m := r.UpTo(store.MaxIndexed, "stock movement count"); m > 0 && r.Err == nil; m-- {
+			b := booking{units: r.quantity(), at: r.moment("stock movement time")}
+			r.Check(len(j.all) == 0 || j.all[len(j.all)-1].at < b.at, "stock movements out of order")
 			j.all = append(j.all, b)
 		}
 	}
 	for no := range uint32(s.stock.buckets.Len()) {
-		r.Check(uint64(s.stock.at(no).journal) <= n, "bad journal of a bucket")
+		r.Check(uint64(s.stock.at(no).journal) <= n, "bad bucket stock movements")
 	}
 }
 
@@ -258,9 +258,9 @@ func (r reader) letter(l *outboxEntry, n int) {
 	switch l.kind {
 	case allocator.MessageWaits, allocator.MessageOffer, allocator.MessageOfferAhead,
 		allocator.MessageHeldAhead, allocator.MessageSoldAhead, allocator.MessageCame:
-		r.Check(l.ticket != 0 && l.ticket <= allocator.MaxSeq, "no ticket")
+		r.Check(l.ticket != 0 && l.ticket <= allocator.MaxSeq, "missing ticket")
 	case allocator.MessageLeft:
-		r.Check(l.ticket != 0 && l.ticket <= uint64(allocator.MaxMoment), "no time")
+		r.Check(l.ticket != 0 && l.ticket <= uint64(allocator.MaxMoment), "missing time")
 	case allocator.MessageMoved:
 		r.Check(l.ticket&(1<<32-1) < uint64(n), "bad message")
 	}
@@ -280,8 +280,8 @@ func (r reader) records(s *State) {
 }
 
 func (r reader) waitlists(s *State) {
-	s.waits.due = r.moment("time to serve the lists")
-	for n := r.UpTo(uint64(s.stock.buckets.Len()), "waiting lists"); n > 0 && r.Err == nil; n-- {
+	s.waits.due = r.moment("waitlist due time")
+	for n := r.UpTo(uint64(s.stock.buckets.Len()), "waitlist count"); n > 0 && r.Err == nil; n-- {
 		r.waitlist(s)
 	}
 }
@@ -289,9 +289,9 @@ func (r reader) waitlists(s *State) {
 func (r reader) loans(s *State) {
 	for n := r.UpTo(store.MaxIndexed, "loans"); n > 0 && r.Err == nil; n-- {
 		l := loan{bucket: uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket")), at: r.moment("time"), units: r.quantity()}
-		l.home = allocator.SKU(r.Bytes(int(r.UpTo(allocator.MaxSKULen, "length of a SKU"))))
+		l.home = allocator.SKU(r.Bytes(int(r.UpTo(allocator.MaxSKULen, "SKU length"))))
 		sorted := len(s.loans) == 0 || s.loans[len(s.loans)-1].bucket <= l.bucket
-		if r.Check(sorted && l.units > 0 && allocator.ValidSKU(l.home), "bad loan"); r.Err == nil {
+		if r.Check(sorted && l.units > 0 && allocator.ValidSKU(l.home), "bad temporary allocation"); r.Err == nil {
 			s.loans = append(s.loans, l)
 		}
 	}
@@ -299,18 +299,18 @@ func (r reader) loans(s *State) {
 
 func (r reader) waitlist(s *State) {
 	l := waitlist{bucket: uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket")), least: 1<<32 - 1}
-	r.Check(len(s.waits.lists) == 0 || s.waits.lists[len(s.waits.lists)-1].bucket < l.bucket, "waiting lists out of order")
-	for n := r.UpTo(MaxWaiting*allocator.MaxShards, "places of a waiting list"); n > 0 && r.Err == nil; n-- {
+	r.Check(len(s.waits.lists) == 0 || s.waits.lists[len(s.waits.lists)-1].bucket < l.bucket, "waitlists out of order")
+	for n := r.UpTo(MaxWaiting*allocator.MaxShards, "waitlist length"); n > 0 && r.Err == nil; n-- {
 		t := wish{ticket: r.ticket(s)}
 		if r.Version > 3 {
-			t.behind = r.moment("end of a line")
+			t.behind = r.moment("wait queue end time")
 		}
 		l.tickets, l.least = append(l.tickets, t), min(l.least, t.units)
 	}
 	if r.Version > 3 {
-		l.until, l.gathers = r.moment("end of gathering"), r.Flag()
+		l.until, l.gathers = r.moment("waitlist accumulation deadline"), r.Flag()
 	}
-	if r.Check(len(l.tickets) > 0, "empty waiting list"); r.Err == nil {
+	if r.Check(len(l.tickets) > 0, "empty waitlist"); r.Err == nil {
 		s.stock.buckets.Edit(l.bucket, s.stock.epoch).listed = true
 		s.waits.lists = append(s.waits.lists, l)
 	}
@@ -326,7 +326,7 @@ func (r reader) backlogs(s *State) {
 	if r.Version < 4 {
 		return
 	}
-	word := r.UpTo(1<<33-1, "turn of sales")
+	word := r.UpTo(1<<33-1, "sales stop counter")
 	s.turnOfSales, s.behind, s.clock.allotted = allocator.SalesTurn(word>>1), word&1 != 0, int(r.UpTo(allotsPerStamp, "tickets served"))
 	s.records.Receipts.Spared = int(r.UpTo(uint64(len(s.records.Receipts.Pages)), "pages with pre-orders"))
 	for n := r.UpTo(uint64(s.stock.buckets.Len()), "backlogs"); n > 0 && r.Err == nil; n-- {

@@ -33,28 +33,28 @@ const (
 // every later Begin and Apply returns the same error.
 var (
 	// ErrConfig is returned when a Config is out of its limits.
-	ErrConfig = errors.New("allocator: bad configuration")
+	ErrConfig = errors.New("allocator: invalid configuration")
 	// ErrStamp is returned when a stamp is beyond the maximum of log time.
-	ErrStamp = errors.New("allocator: bad stamp")
+	ErrStamp = errors.New("allocator: invalid timestamp")
 	// ErrAudit is returned when the leader's rolling hash differs from ours.
-	ErrAudit = errors.New("allocator: this replica differs from the leader")
+	ErrAudit = errors.New("allocator: replica state differs from the leader's")
 	// ErrFull is returned when there are no more numbers for records.
-	ErrFull = errors.New("allocator: out of numbers")
+	ErrFull = errors.New("allocator: sequence numbers exhausted")
 )
 
 // Validate checks c against its limits; it fails with ErrConfig.
 func (c Config) Validate() error {
 	switch {
 	case c.Shards < 1 || c.Shards > allocator.MaxShards:
-		return fmt.Errorf("%w: %d shards; must be 1 to %d", ErrConfig, c.Shards, allocator.MaxShards)
+		return fmt.Errorf("%w: shard count is %d, must be 1 to %d", ErrConfig, c.Shards, allocator.MaxShards)
 	case int(c.Shard) >= c.Shards:
-		return fmt.Errorf("%w: shard %d of %d", ErrConfig, c.Shard, c.Shards)
+		return fmt.Errorf("%w: shard %d is out of range for %d shards", ErrConfig, c.Shard, c.Shards)
 	case c.InUse < 0 || c.InUse > c.Shards:
-		return fmt.Errorf("%w: %d of %d shards in use", ErrConfig, c.InUse, c.Shards)
+		return fmt.Errorf("%w: %d active shards is out of range for %d shards", ErrConfig, c.InUse, c.Shards)
 	case c.Retention < 0 || c.Retention > allocator.MaxRetention:
-		return fmt.Errorf("%w: retention of %d ms; at most %d", ErrConfig, c.Retention, allocator.MaxRetention)
+		return fmt.Errorf("%w: retention period is %d ms, must be at most %d", ErrConfig, c.Retention, allocator.MaxRetention)
 	case c.ExpiryPerStamp < 0 || c.ExpiryPerStamp > MaxExpiryPerStamp:
-		return fmt.Errorf("%w: %d expiries per stamp; at most %d", ErrConfig, c.ExpiryPerStamp, MaxExpiryPerStamp)
+		return fmt.Errorf("%w: %d expiries per timestamp, must be at most %d", ErrConfig, c.ExpiryPerStamp, MaxExpiryPerStamp)
 	}
 	return nil
 }

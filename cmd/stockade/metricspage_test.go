@@ -46,7 +46,7 @@ func TestMetricsPage(t *testing.T) {
 		}
 	}
 	slices.Sort(rows)
-	checkTable(t, "metrics.md", metricsBegin, metricsEnd, "| name | type | labels | meaning |\n|---|---|---|---|\n"+strings.Join(slices.Compact(rows), ""))
+	checkTable(t, "metrics.md", metricsBegin, metricsEnd, "| Name | Type | Labels | Description |\n|---|---|---|---|\n"+strings.Join(slices.Compact(rows), ""))
 
 	problems, err := testutil.GatherAndLint(registry)
 	if err != nil {

@@ -33,7 +33,7 @@ func (p Position) Before(o Position) bool {
 }
 
 // ErrGone: some events from the position on are not kept any more.
-var ErrGone = errors.New("the events from there on are not kept any more")
+var ErrGone = errors.New("the requested events are no longer retained")
 
 // chunkSize is about what one answer to a reader has, and how much is forgotten at once.
 const chunkSize = 64 << 10

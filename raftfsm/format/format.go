@@ -45,7 +45,7 @@ var ErrUnknown = errors.New("unknown format")
 func (v Version) Check(newest Version) error {
 	switch {
 	case v > newest:
-		return fmt.Errorf("%w %d: it was written by a newer Stockade, and this one reads up to %d; upgrade this node", ErrUnknown, v, newest)
+		return fmt.Errorf("%w %d: the data was written by a newer version of Stockade, and this version reads formats up to %d; upgrade this node", ErrUnknown, v, newest)
 	case v == 0:
 		return fmt.Errorf("%w 0", ErrUnknown)
 	}

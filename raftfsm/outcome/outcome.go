@@ -72,21 +72,21 @@ func (o Outcome) Valid() bool { return o >= Applied && o <= Unknown }
 
 // words has for each reason its name, and a sentence on why a shard can't be used.
 var words = [Reasons]struct{ name, phrase string }{
-	None:             {"none", "it gave no reason"},
-	NotLeader:        {"not-leader", "it has no leader that is known"},
+	None:             {"none", "no reason was reported"},
+	NotLeader:        {"not-leader", "it has no known leader"},
 	NotReady:         {"not-ready", "its new leader is not ready yet"},
-	NoReplica:        {"no-replica", "the node asked has no replica of it"},
-	Overloaded:       {"overloaded", "its queue is full"},
-	Deadline:         {"deadline", "the time ran out"},
+	NoReplica:        {"no-replica", "the contacted node has no replica of the shard"},
+	Overloaded:       {"overloaded", "its request queue is full"},
+	Deadline:         {"deadline", "the request timed out"},
 	Stopping:         {"stopping", "its node is shutting down"},
-	LeadershipLost:   {"leadership-lost", "its leader lost the leadership"},
-	Store:            {"store", "its log could not be written"},
-	Unreachable:      {"unreachable", "its node can't be reached"},
-	Invalid:          {"invalid", "it does not understand the command"},
-	StockUnreachable: {"stock-unreachable", "it may hold the missing units and can't be asked"},
-	Restoring:        {"restoring", "a backup is being restored, or that did not end: then repeat it"},
-	MemoryFull:       {"memory-full", "the memory of a node with a replica of it is full"},
-	Moved:            {"moved", "the cluster is being split"},
+	LeadershipLost:   {"leadership-lost", "its leader lost leadership"},
+	Store:            {"store", "its write-ahead log could not be written"},
+	Unreachable:      {"unreachable", "its node is unreachable"},
+	Invalid:          {"invalid", "it rejected the command as invalid"},
+	StockUnreachable: {"stock-unreachable", "it may have the remaining units but is unreachable"},
+	Restoring:        {"restoring", "a restore is in progress or was interrupted (if it was interrupted, run it again)"},
+	MemoryFull:       {"memory-full", "a node that hosts one of its replicas has reached its memory limit"},
+	Moved:            {"moved", "the cluster is activating all shards"},
 }
 
 // Valid reports whether there is such a reason.
@@ -103,7 +103,7 @@ func (r Reason) String() string {
 // Phrase says the reason in words that follow "because" or a colon.
 func (r Reason) Phrase() string {
 	if !r.Valid() {
-		return "it gave a reason of another version"
+		return "it reported a reason that this version does not recognize"
 	}
 	return words[r].phrase
 }

@@ -53,7 +53,7 @@ func Of(v *api.Cluster) (found []api.Trouble) {
 	found = append(found, mixedVersions(v)...)
 	found = append(found, ofZones(v)...)
 	for i := 0; i < len(found) && v.SalesStopped != nil; i++ {
-		found[i].What = strings.Replace(found[i].What, "Sales go on", "Sales could go on", 1)
+		found[i].What = strings.Replace(found[i].What, "Sales continue", "Sales could continue", 1)
 	}
 	WorstFirst(found)
 	return found

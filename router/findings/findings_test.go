@@ -39,36 +39,36 @@ func TestOf(t *testing.T) {
 	}{
 		"nothing":                        {func(*api.Cluster) {}, nil},
 		"one node, as it was asked for":  {func(v *api.Cluster) { v.Nodes, v.Shards, v.FailureTolerance = v.Nodes[:1], nil, 0 }, nil},
-		"a node is down":                 {func(v *api.Cluster) { down(v, "b") }, []string{"warning nodes Sales go on: b is down."}},
-		"an election":                    {func(v *api.Cluster) { leaderless(v, 0) }, []string{"severe shards 1 of 2 buyers have to wait: shard 0 has no leader."}},
-		"a node is down and led a shard": {func(v *api.Cluster) { down(v, "b"); leaderless(v, 1) }, []string{"severe nodes 1 of 2 buyers have to wait: b is down, and shard 1 has no leader."}},
-		"majority lost":                  {func(v *api.Cluster) { down(v, "bc"); leaderless(v, 0, 1) }, []string{"severe nodes Nobody can buy: b and c are down."}},
+		"a node is down":                 {func(v *api.Cluster) { down(v, "b") }, []string{"warning nodes Sales continue, but node b is down."}},
+		"an election":                    {func(v *api.Cluster) { leaderless(v, 0) }, []string{"severe shards Sales are unavailable on 1 of 2 active shards: shard 0 has no leader."}},
+		"a node is down and led a shard": {func(v *api.Cluster) { down(v, "b"); leaderless(v, 1) }, []string{"severe nodes Sales are unavailable on 1 of 2 active shards: node b is down, and shard 1 has no leader."}},
+		"majority lost":                  {func(v *api.Cluster) { down(v, "bc"); leaderless(v, 0, 1) }, []string{"severe nodes All sales are unavailable: nodes b and c are down."}},
 		"idle shard without a leader": {func(v *api.Cluster) { v.Shards[1].Idle = true; leaderless(v, 1) },
-			[]string{"warning shards Sales go on, but no backup can be taken: shard 1 has no leader."}},
-		"a replica is filled": {func(v *api.Cluster) { v.FailureTolerance = 0 }, []string{"warning shards Sales go on, and would stop if a node failed"}},
+			[]string{"warning shards Sales continue, but backups are unavailable: shard 1 has no leader."}},
+		"a replica is filled": {func(v *api.Cluster) { v.FailureTolerance = 0 }, []string{"warning shards Sales continue, but any node failure would interrupt them"}},
 		"a replica lags": {func(v *api.Cluster) { v.Shards[0].Replicas[1].AppliedIndex = 9000 - FarBehind - 1 },
-			[]string{"warning replicas Sales go on, but node b can't stand in for another one: it has 513 entries of shard 0 still to apply."}},
+			[]string{"warning replicas Sales continue, but node b is too far behind to take over from another node: it has 513 unapplied log entries in shard 0."}},
 		"a replica lags a little": {func(v *api.Cluster) { v.Shards[0].Replicas[1].AppliedIndex = 9000 - FarBehind }, nil},
 		"replicas differ": {func(v *api.Cluster) { v.Shards[0].Replicas[0].Hash = "03" },
-			[]string{"severe invariants Buyers may be told wrong: the replicas of shard 0 on a and b differ"}},
+			[]string{"severe invariants Responses may be incorrect: the replicas of shard 0 on a and b have different states"}},
 		"a node ended itself": {func(v *api.Cluster) { v.Nodes[1].Fault = &api.Fault{Reason: "shard 3: it is damaged"} },
-			[]string{"severe invariants No buyer was told anything wrong, because node b ended itself: shard 3: it is damaged."}},
+			[]string{"severe invariants Node b exited to avoid returning incorrect results: shard 3: it is damaged."}},
 		"a disk is damaged": {func(v *api.Cluster) { down(v, "b"); v.Nodes[1].Fault = &api.Fault{Reason: "it is damaged", Data: true} },
-			[]string{"severe nodes No buyer was told anything wrong, because node b ended itself: it is damaged.", "warning nodes Sales go on: b is down."}},
-		"memory fills":      {func(v *api.Cluster) { v.Nodes[0].MemoryUsed = 0.8 }, []string{"warning memory Sales go on until the memory of node a is full: it uses 80 %"}},
-		"memory is full":    {func(v *api.Cluster) { v.Nodes[0].MemoryUsed = 1 }, []string{"severe memory New reservations are refused: the memory of node a is full."}},
-		"a node is drained": {func(v *api.Cluster) { v.Nodes[2].State = "drained" }, []string{"warning nodes Sales go on: node c is drained"}},
+			[]string{"severe nodes Node b exited to avoid returning incorrect results: it is damaged.", "warning nodes Sales continue, but node b is down."}},
+		"memory fills":      {func(v *api.Cluster) { v.Nodes[0].MemoryUsed = 0.8 }, []string{"warning memory Sales continue, but node a is using 80% of its memory limit"}},
+		"memory is full":    {func(v *api.Cluster) { v.Nodes[0].MemoryUsed = 1 }, []string{"severe memory New reservations are rejected: node a has reached its memory limit."}},
+		"a node is drained": {func(v *api.Cluster) { v.Nodes[2].State = "drained" }, []string{"warning nodes Sales continue, but node c is drained"}},
 		"an upgrade": {func(v *api.Cluster) { v.Nodes[2].Version, v.Nodes[2].Format = "1.1", 5 },
-			[]string{"warning versions Sales go on during an upgrade: 1.0 runs on a, b; 1.1 runs on c; format 4 is used until all nodes know 5 (not yet: a; b)."}},
+			[]string{"warning versions Sales continue during an upgrade: 1.0 runs on a, b; 1.1 runs on c; the cluster stays on format 4 until all nodes support format 5 (waiting for a; b)."}},
 		"an upgrade that can be finished": {func(v *api.Cluster) { v.Format, v.Nodes[0].MemoryUsed = 3, 0.8 },
-			[]string{"warning memory", "note versions Sales go on, and the upgrade can be finished"}},
+			[]string{"warning memory", "note versions Sales continue, and the upgrade is ready to finalize"}},
 		"a node is down meanwhile": {func(v *api.Cluster) { v.Format = 3; down(v, "b") },
-			[]string{"warning nodes", "warning versions Sales go on during an upgrade: format 3 is used until all nodes know 4 (not yet: b, which does not answer)."}},
+			[]string{"warning nodes", "warning versions Sales continue during an upgrade: the cluster stays on format 3 until all nodes support format 4 (waiting for b, which is unreachable)."}},
 		"two replicas in a zone": {func(v *api.Cluster) { v.Nodes[0].Zone, v.Nodes[1].Zone, v.Nodes[2].Zone = "x", "y", "y" },
-			[]string{"warning zones Sales go on, and stop when zone y fails: it has most replicas of shards 0-1."}},
-		"no zone": {func(v *api.Cluster) { v.Nodes[1].Zone = "x" }, []string{"warning zones Sales go on, and may stop when a zone fails: these nodes have no zone, and others have: a, c."}},
+			[]string{"warning zones Sales continue, but a failure of zone y would interrupt them: shards 0-1 would lose quorum."}},
+		"no zone": {func(v *api.Cluster) { v.Nodes[1].Zone = "x" }, []string{"warning zones Sales continue, but a zone failure could interrupt them. Some nodes have a zone, but these do not: a, c."}},
 		"the worst first": {func(v *api.Cluster) { v.Nodes[0].MemoryUsed, v.Nodes[1].MemoryUsed = 0.9, 1 },
-			[]string{"severe memory New reservations are refused", "warning memory"}},
+			[]string{"severe memory New reservations are rejected", "warning memory"}},
 	} {
 		var v api.Cluster
 		if err := json.Unmarshal([]byte(wellCluster), &v); err != nil {
@@ -121,7 +121,7 @@ func TestAllJournalsMovedAway(t *testing.T) {
 
 // TestWhoIsDownMayBeCutOff: the others can't tell, and to start it does not help then.
 func TestWhoIsDownMayBeCutOff(t *testing.T) {
-	if out := Outage(&api.Cluster{Nodes: []api.Node{{ID: "a", Alive: true}, {ID: "b"}}}); !strings.Contains(out.Do, "cut off") {
+	if out := Outage(&api.Cluster{Nodes: []api.Node{{ID: "a", Alive: true}, {ID: "b"}}}); !strings.Contains(out.Do, "check its network") {
 		t.Errorf("%+v", out)
 	}
 }

@@ -16,14 +16,14 @@ func ofNode(n *api.Node) (found []api.Trouble) {
 	case n.Fault != nil && n.Fault.Data:
 		found = append(found, api.Trouble{
 			Check: nodes, Severe: true, Since: n.Fault.At, Nodes: on, Command: "stockade inspect /var/lib/stockade", Runbook: "StockadeNodeDamaged",
-			What: fmt.Sprintf("No buyer was told anything wrong, because node %s ended itself: %s.", n.ID, strings.TrimSuffix(n.Fault.Reason, ".")),
-			Do:   "Until that is done it does not start.",
+			What: fmt.Sprintf("Node %s exited to avoid returning incorrect results: %s.", n.ID, strings.TrimSuffix(n.Fault.Reason, ".")),
+			Do:   "The node cannot start until its data is repaired.",
 		})
 	case n.Fault != nil:
 		found = append(found, api.Trouble{
 			Check: invariants, Severe: true, Since: n.Fault.At, Nodes: on, Command: "rm /var/lib/stockade/fault.json", Runbook: "StockadeInvariantViolated",
-			What: fmt.Sprintf("No buyer was told anything wrong, because node %s ended itself: %s.", n.ID, strings.TrimSuffix(n.Fault.Reason, ".")),
-			Do:   "Keep its data directory and log as they are, and follow the runbook. When that is done, delete the note.",
+			What: fmt.Sprintf("Node %s exited to avoid returning incorrect results: %s.", n.ID, strings.TrimSuffix(n.Fault.Reason, ".")),
+			Do:   "Preserve the node's data directory and log, and follow the runbook. Then delete fault.json.",
 		})
 	}
 	if !n.Alive {
@@ -33,21 +33,21 @@ func ofNode(n *api.Node) (found []api.Trouble) {
 	case n.MemoryUsed >= 1:
 		found = append(found, api.Trouble{
 			Check: memory, Severe: true, Nodes: on, Command: "free -h", Runbook: "StockadeMemoryFilling",
-			What: fmt.Sprintf("New reservations are refused: the memory of node %s is full.", n.ID),
-			Do:   "They are taken again when enough others are over. If it lasts, give the node more memory.",
+			What: fmt.Sprintf("New reservations are rejected: node %s has reached its memory limit.", n.ID),
+			Do:   "Reservations are accepted again once enough existing ones are purged from memory. If this persists, give the node more memory.",
 		})
 	case n.MemoryUsed > MemoryFilling:
 		found = append(found, api.Trouble{
 			Check: memory, Nodes: on, Command: "free -h", Runbook: "StockadeMemoryFilling",
-			What: fmt.Sprintf("Sales go on until the memory of node %s is full: it uses %.0f %% of it for reservations.", n.ID, 100*n.MemoryUsed),
-			Do:   "Give it more memory, or let reservations live shorter.",
+			What: fmt.Sprintf("Sales continue, but node %s is using %.0f%% of its memory limit for reservations.", n.ID, 100*n.MemoryUsed),
+			Do:   "New reservations are rejected at 100%. Give the node more memory, or use shorter reservation TTLs.",
 		})
 	}
 	if n.State == "drained" {
 		found = append(found, api.Trouble{
 			Check: nodes, Command: "stockade cluster undrain " + n.ID,
-			What: fmt.Sprintf("Sales go on: node %s is drained and leads no shards.", n.ID),
-			Do:   "When its restart is done, take it back.",
+			What: fmt.Sprintf("Sales continue, but node %s is drained and leads no shards.", n.ID),
+			Do:   "Undrain the node when its maintenance is complete.",
 		})
 	}
 	return found
@@ -75,8 +75,8 @@ func mixedVersions(v *api.Cluster) []api.Trouble {
 	}
 	return []api.Trouble{{
 		Check: versions, Command: "stockade version",
-		What: "Sales go on during an upgrade: " + strings.Join(words, "; ") + ".",
-		Do:   "Go on with it, one node after the other.",
+		What: "Sales continue during an upgrade: " + strings.Join(words, "; ") + ".",
+		Do:   "Continue the rolling upgrade, one node at a time.",
 	}}
 }
 
@@ -85,14 +85,14 @@ func wayBack(v *api.Cluster) []api.Trouble {
 	if NewestFormat(v) == v.Format {
 		return nil
 	}
-	when := "a day after the last node got it"
+	when := "one day after the last node was upgraded"
 	if v.WayBackUntil != 0 {
 		when = "at " + v.WayBackUntil.Time().Format("15:04 UTC on 2 January")
 	}
 	return []api.Trouble{{
 		Check: versions, Note: true, Command: "stockade cluster upgrade",
-		What: "Sales go on, and the upgrade can be finished: all nodes run the new version, and can still go back to the old one.",
-		Do:   "When you are content with the new version, finish it, for good. It happens by itself " + when + ".",
+		What: "Sales continue, and the upgrade is ready to finalize: all nodes run the new version, and rollback is still possible.",
+		Do:   "Finalize the upgrade when you are satisfied with the new version. You cannot roll back afterward. The upgrade is finalized automatically " + when + ".",
 	}}
 }
 
@@ -112,7 +112,7 @@ func AwaitsFormat(v *api.Cluster) string {
 	for i := range v.Nodes {
 		switch n := &v.Nodes[i]; {
 		case !n.Alive:
-			missing = append(missing, n.ID+", which does not answer")
+			missing = append(missing, n.ID+", which is unreachable")
 		case n.Format < newest:
 			missing = append(missing, n.ID)
 		}
@@ -120,5 +120,5 @@ func AwaitsFormat(v *api.Cluster) string {
 	if newest == v.Format || len(missing) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("format %d is used until all nodes know %d (not yet: %s)", v.Format, newest, strings.Join(missing, "; "))
+	return fmt.Sprintf("the cluster stays on format %d until all nodes support format %d (waiting for %s)", v.Format, newest, strings.Join(missing, "; "))
 }

@@ -8,7 +8,7 @@ import (
 	"stockade/router/api"
 )
 
-// startNode starts a node that was installed as docs/operations.md has it.
+// startNode starts a node that was installed as docs/operations/deployment.md describes.
 const startNode = "systemctl start stockade@node"
 
 // Spare is how many more nodes of a shard may fail before it has no majority; negative if it has none now.
@@ -53,15 +53,15 @@ func Outage(v *api.Cluster) *api.Trouble {
 	}
 	switch {
 	case waiting > 0 && waiting == len(selling):
-		t.Severe, t.What = true, "Nobody can buy"
+		t.Severe, t.What = true, "All sales are unavailable: "
 	case waiting > 0:
-		t.Severe, t.What = true, fmt.Sprintf("%d of %d buyers have to wait", waiting, len(selling))
+		t.Severe, t.What = true, fmt.Sprintf("Sales are unavailable on %d of %d active shards: ", waiting, len(selling))
 	case len(without) > 0:
-		t.What = "Sales go on, but no backup can be taken"
+		t.What = "Sales continue, but backups are unavailable: "
 	default:
-		t.What = "Sales go on"
+		t.What = "Sales continue, but "
 	}
-	t.What += ": " + cause(v, down, without) + "."
+	t.What += cause(v, down, without) + "."
 	t.Runbook = "StockadeDown"
 	if len(without) > 0 {
 		t.Runbook = "StockadeShardWithoutLeader"
@@ -74,12 +74,12 @@ func Outage(v *api.Cluster) *api.Trouble {
 func advise(t *api.Trouble, v *api.Cluster, down []string, without []*api.Shard) {
 	if empty := emptied(without); empty != nil {
 		t.Check, t.Nodes, t.Command = shards, empty, "ls /var/lib/stockade"
-		t.Do = "Most replicas have lost their logs, and nobody can fill them. Stop these nodes, put back the directories that were moved away, and start them. If those are gone, restore."
+		t.Do = "Too many replicas have lost their logs to elect a leader that could rebuild them. Stop these nodes, put back the directories that were moved away, and start the nodes. If those directories are lost, restore a backup."
 		return
 	}
 	if len(down) == 0 {
 		t.Check, t.Nodes, t.Command = shards, without[0].Voters, "journalctl -u stockade@node -n 100"
-		t.Do = "A new one is elected within two seconds. If it lasts, look at the nodes' logs, and whether a sync of their disks takes more than 0.2 s."
+		t.Do = "A new leader is normally elected within two seconds. If this persists, check the node logs, and check whether fsync takes longer than 0.2 s."
 		return
 	}
 	t.Check, t.Nodes, t.Command = nodes, down, startNode
@@ -88,17 +88,17 @@ func advise(t *api.Trouble, v *api.Cluster, down []string, without []*api.Shard)
 	}
 	switch {
 	case slices.ContainsFunc(without, func(s *api.Shard) bool { return Spare(v, s) < 0 }):
-		t.Do = "Start them again; a node whose disk is lost is replaced. If they run, the network is cut, and others may sell."
+		t.Do = "Start the nodes that are down, and replace any node that has lost its disk. If they are already running, the network is partitioned, and the other side may still be serving sales."
 		return
 	case len(without) > 0:
-		t.Do = "Other nodes take over within two seconds, if they reach each other."
+		t.Do = "The remaining nodes take over within two seconds if they can reach each other."
 	case v.FailureTolerance == 0:
-		t.Do = "If one more fails, nobody can buy."
+		t.Do = "One more node failure will interrupt sales."
 	default:
-		t.Do = fmt.Sprintf("%d more may fail.", v.FailureTolerance)
+		t.Do = fmt.Sprintf("Additional node failures that can be tolerated: %d.", v.FailureTolerance)
 	}
 	if t.Command == startNode {
-		t.Do += " A node that runs already is cut off: look at its network."
+		t.Do += " If a node is reported down but is running, check its network."
 	}
 }
 
@@ -143,9 +143,9 @@ func cause(v *api.Cluster, down []string, without []*api.Shard) string {
 	var words []string
 	switch last := len(down) - 1; {
 	case last == 0:
-		words = append(words, down[0]+" is down")
+		words = append(words, "node "+down[0]+" is down")
 	case last > 0:
-		words = append(words, strings.Join(down[:last], ", ")+" and "+down[last]+" are down")
+		words = append(words, "nodes "+strings.Join(down[:last], ", ")+" and "+down[last]+" are down")
 	}
 	if n := len(without); n > 0 && (len(down) == 0 || n < len(v.Shards)) {
 		ids := make([]int, n)

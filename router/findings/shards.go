@@ -14,8 +14,8 @@ func spare(v *api.Cluster) []api.Trouble {
 	}
 	return []api.Trouble{{
 		Check: shards, Command: "stockade cluster status", Runbook: "StockadeNoneMayFail",
-		What: "Sales go on, and would stop if a node failed: a shard has too few replicas that vote.",
-		Do:   "Restart no node until they are filled.",
+		What: "Sales continue, but any node failure would interrupt them: a shard has too few voting replicas.",
+		Do:   "Do not restart any node until the replicas have caught up.",
 	}}
 }
 
@@ -39,8 +39,8 @@ func lagging(v *api.Cluster, node string) []api.Trouble {
 	}
 	return []api.Trouble{{
 		Check: replicas, Nodes: []string{node}, Command: "stockade doctor --data-dir /var/lib/stockade", Runbook: "StockadeFollowerBehind",
-		What: fmt.Sprintf("Sales go on, but node %s can't stand in for another one: it has %d entries of %s still to apply.", node, lacks, api.ShardList(behind)),
-		Do:   "It catches up by itself. If the number grows, look at its disk and network.",
+		What: fmt.Sprintf("Sales continue, but node %s is too far behind to take over from another node: it has %d unapplied log entries in %s.", node, lacks, api.ShardList(behind)),
+		Do:   "The node normally catches up automatically. If the lag grows, check its disk and network.",
 	}}
 }
 
@@ -65,8 +65,8 @@ func differing(v *api.Cluster) (found []api.Trouble) {
 			}
 			found = append(found, api.Trouble{
 				Check: invariants, Severe: true, Command: "stockade cluster replace " + wrong, Runbook: "StockadeInvariantViolated",
-				What: fmt.Sprintf("Buyers may be told wrong: the replicas of shard %d on %s and %s differ after the same commands.", s.Shard, other.Node, r.Node),
-				Do:   "This is a bug or a damaged disk. Keep both data directories, and replace the node that does not lead the shard.",
+				What: fmt.Sprintf("Responses may be incorrect: the replicas of shard %d on %s and %s have different states after applying the same commands.", s.Shard, other.Node, r.Node),
+				Do:   "The cause is a bug or disk corruption. Preserve both data directories, and replace the node that is not the shard's leader.",
 			})
 		}
 	}

@@ -25,8 +25,8 @@ func ofZones(v *api.Cluster) []api.Trouble {
 	if len(unnamed) > 0 {
 		return []api.Trouble{{
 			Check: zones, Nodes: unnamed, Command: `echo "zone: NAME" >> /etc/stockade/node.yaml`,
-			What: "Sales go on, and may stop when a zone fails: these nodes have no zone, and others have: " + strings.Join(unnamed, ", ") + ".",
-			Do:   "Name their zones, and restart one after the other.",
+			What: "Sales continue, but a zone failure could interrupt them. Some nodes have a zone, but these do not: " + strings.Join(unnamed, ", ") + ".",
+			Do:   "Set a zone on each of these nodes, and restart them one at a time.",
 		}}
 	}
 	needs := make(map[string][]int) // shards, by the zone that has a majority of their voters
@@ -44,8 +44,8 @@ func ofZones(v *api.Cluster) []api.Trouble {
 	for _, zone := range slices.Sorted(maps.Keys(needs)) {
 		found = append(found, api.Trouble{
 			Check: zones, Command: "stockade cluster status",
-			What: fmt.Sprintf("Sales go on, and stop when zone %s fails: it has most replicas of %s.", zone, api.ShardList(needs[zone])),
-			Do:   "Replicas move by themselves while there are nodes in three zones. If there are not, add one.",
+			What: fmt.Sprintf("Sales continue, but a failure of zone %s would interrupt them: %s would lose quorum.", zone, api.ShardList(needs[zone])),
+			Do:   "Replicas are redistributed automatically when the cluster has nodes in three zones. If it has fewer zones, add a node in another zone.",
 		})
 	}
 	return found

@@ -38,25 +38,25 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_http_requests_total",
-			Help: "HTTP requests answered, by operation, HTTP status and problem code (ok: none; client-gone: it left before).",
+			Help: "Completed HTTP requests, by operation, HTTP status and error code. The code is ok for success, and client-gone if the client disconnected before the response.",
 		}, []string{"operation", "status", "code"}),
 		items: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_http_batch_items_total",
-			Help: "Items of batches answered, by operation and problem code (ok: none).",
+			Help: "Completed batch items, by operation and error code. The code is ok for success.",
 		}, []string{"operation", "code"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:                        "stockade_http_request_duration_seconds",
-			Help:                        "Time from the arrival of a request's header to the end of its answer, by operation.",
+			Help:                        "Time from receiving the request headers to finishing the response, by operation.",
 			Buckets:                     []float64{.001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 10},
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}, []string{"operation"}),
 		inFlight: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "stockade_http_in_flight",
-			Help: "HTTP requests that are being answered now.",
+			Help: "HTTP requests currently being served.",
 		}),
 		panics: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_http_panics_total",
-			Help: "Panics in HTTP handlers, each answered with 500 and logged.",
+			Help: "Panics in HTTP handlers. Each panic is logged and returns status 500.",
 		}),
 	}
 	reg.MustRegister(m.requests, m.items, m.seconds, m.inFlight, m.panics)

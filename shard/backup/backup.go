@@ -32,7 +32,7 @@ type Backups struct {
 func New(cfg Config) *Backups {
 	b := &Backups{cfg: cfg, written: prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "stockade_backup_timestamp_seconds",
-		Help: "When the last backup of the cluster was taken through this node, in seconds since 1970; 0: none.",
+		Help: "Time of the last cluster backup taken through this node, as a Unix timestamp. 0 if there has been none.",
 	})}
 	if cfg.Metrics != nil {
 		cfg.Metrics.MustRegister(b.written)
@@ -62,7 +62,7 @@ func (b *Backups) connect(ctx context.Context, id shardrpc.NodeID, shard allocat
 	}
 	m, ok := b.cfg.Cluster().Member(id)
 	if !ok {
-		return nil, fmt.Errorf("node %s is no member of the cluster", id)
+		return nil, fmt.Errorf("node %s is not a cluster member", id)
 	}
 	c, err := b.cfg.Streams.Open(ctx, m.Server(), peernet.Backups, uint16(shard))
 	if err != nil {
@@ -91,7 +91,7 @@ func (b *Backups) askLeader(ctx context.Context, shard allocator.ShardID, q ques
 			}
 			if reason = a.Reason; err != nil {
 				reason = shardrpc.ReasonUnreachable
-				b.cfg.Log.Debug("the leader of a shard can't be asked", "shard", int(shard), "leader", string(id), "error", err)
+				b.cfg.Log.Debug("cannot reach shard leader", "shard", int(shard), "leader", string(id), "error", err)
 			}
 			if directory.Forget(shard, id); a.Leader != "" {
 				directory.Learn(shard, a.Leader)

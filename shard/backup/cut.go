@@ -25,7 +25,7 @@ import (
 const cutLimit = 30 * time.Second
 
 // errNoCut: see cutLimit.
-var errNoCut = errors.New("the shards exchange units too fast for one state of all: try again")
+var errNoCut = errors.New("cannot capture a consistent state because the shards are transferring stock too quickly: try again")
 
 // Backup writes a backup of the cluster. After an error what was written is no backup, and is refused
 // as one. An *shardrpc.UnavailableError says that a shard could not be used, and comes before anything
@@ -46,7 +46,7 @@ func (b *Backups) Backup(ctx context.Context, w io.Writer) error {
 		RetentionMS: cluster.RetentionMS, HashSecret: secret[:], InUse: cluster.InUse, Split: cut.split(), Shards: cut.states(),
 	})
 	if err != nil {
-		return fmt.Errorf("begin the backup: %w", err)
+		return fmt.Errorf("start backup: %w", err)
 	}
 	for i, h := range cut {
 		err := h.say(question{Ask: askSend})
@@ -59,11 +59,11 @@ func (b *Backups) Backup(ctx context.Context, w io.Writer) error {
 		_ = h.Close() // the leader lets its state go
 	}
 	if err := file.Close(); err != nil {
-		return fmt.Errorf("end the backup: %w", err)
+		return fmt.Errorf("finish backup: %w", err)
 	}
 	b.written.Set(float64(taken.Unix()))
 	if err := formation.KeepBackup(b.cfg.DataDir, taken); err != nil {
-		b.cfg.Log.Warn("after a restart this node will not know when it gave this backup", "error", err)
+		b.cfg.Log.Warn("cannot save the backup time; it will be lost when this node restarts", "error", err)
 	}
 	return nil
 }

@@ -83,10 +83,10 @@ func Recover(dirs []string) (*Recovery, error) {
 		}
 		all = append(all, s)
 		if first := slices.IndexFunc(all, func(o *survivor) bool { return o.Incarnation == s.Incarnation }); first < len(all)-1 {
-			return nil, fmt.Errorf("%s and %s are both of node %s: name one of them", all[first].dir, dir, s.NodeID)
+			return nil, fmt.Errorf("%s and %s both belong to node %s: specify only one of them", all[first].dir, dir, s.NodeID)
 		}
 		if r.Cluster != nil && r.Cluster.ID != s.Cluster.ID {
-			return nil, fmt.Errorf("%s and %s are of different clusters", all[0].dir, dir)
+			return nil, fmt.Errorf("%s and %s belong to different clusters", all[0].dir, dir)
 		}
 		if r.Cluster == nil || s.Cluster.Revision > r.Cluster.Revision {
 			r.Cluster = s.Cluster
@@ -102,14 +102,14 @@ func openSurvivor(dir string) (*survivor, error) {
 	case err != nil:
 		return nil, err
 	case !ok || found.Cluster == nil:
-		return nil, fmt.Errorf("%s is not the data directory of a node that belonged to a cluster", dir)
+		return nil, fmt.Errorf("%s is not the data directory of a cluster member", dir)
 	}
 	process, err := formation.User(dir)
 	if err != nil {
 		return nil, err
 	}
 	if process != "" {
-		return nil, fmt.Errorf("node %s still runs with %s, as process %s: stop it first", found.NodeID, dir, process)
+		return nil, fmt.Errorf("node %s is still running with data directory %s (process %s): stop it first", found.NodeID, dir, process)
 	}
 	log, err := journal.OpenReader(filepath.Join(dir, formation.JournalDir), found.Shards)
 	return &survivor{Found: found, dir: dir, log: log}, err
@@ -129,7 +129,7 @@ func (r *Recovery) read(all []*survivor) error {
 	}
 	chosen, ok := allocator.Newest(had)
 	if !ok {
-		return errors.New("these replicas are of such different times that their units don't add up: give the data directories of more nodes, or restore the last backup")
+		return errors.New("the replicas are from different points in time, and their stock totals are inconsistent: add the data directories of more nodes, or restore the latest backup")
 	}
 	for shard, p := range replayed {
 		s := &r.Shards[shard]
@@ -168,7 +168,7 @@ func (r *Recovery) best(all []*survivor, shard int) (best *replay, replicas int,
 	slices.SortStableFunc(candidates, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(b.last.Term, a.last.Term), cmp.Compare(b.last.Index, a.last.Index))
 	})
-	errs := []error{fmt.Errorf("none of these directories has a replica of shard %d that can be used: give those of more nodes, or restore the last backup", shard)}
+	errs := []error{fmt.Errorf("none of these directories contains a usable replica of shard %d: add the data directories of more nodes, or restore the latest backup", shard)}
 	for i, c := range candidates {
 		p, err := r.replay(c.survivor, shard, math.MaxUint64)
 		if err == nil {
@@ -229,7 +229,7 @@ func (r *Recovery) replay(from *survivor, shard int, until uint64) (*replay, err
 		p.note()
 	}
 	if p.fsm.Restoring() {
-		return nil, fmt.Errorf("%s: a backup was being restored into shard %d: restore it into a new cluster", from.dir, shard)
+		return nil, fmt.Errorf("%s: shard %d contains an unfinished restore: restore that backup into a new cluster", from.dir, shard)
 	}
 	from.newest = slices.MaxFunc([]time.Time{from.newest, p.time()}, time.Time.Compare)
 	return p, nil

@@ -29,11 +29,11 @@ const openLimit = time.Minute
 // cases nothing was changed.
 var (
 	// ErrClusterInUse: a restore would lose what there is.
-	ErrClusterInUse = errors.New("there is stock or a reservation in the cluster: restore into a new one, which is still empty")
+	ErrClusterInUse = errors.New("the cluster already contains stock or reservations: restore into a new, empty cluster")
 	// ErrOtherSettings: what can't be changed any more differs.
-	ErrOtherSettings = errors.New("the backup is of a cluster with other settings")
+	ErrOtherSettings = errors.New("the backup is from a cluster with different settings")
 	// ErrNodeMissing: each must learn how to hash keys before it sells again.
-	ErrNodeMissing = errors.New("a restore needs all nodes")
+	ErrNodeMissing = errors.New("a restore requires all nodes to be running")
 )
 
 // HalfRestoredError says that the shards are closed because a restore has failed.
@@ -41,7 +41,7 @@ type HalfRestoredError struct{ Err error }
 
 // Error implements error.
 func (e *HalfRestoredError) Error() string {
-	return fmt.Sprintf("the cluster is half restored, and sells nothing until a restore succeeds: repeat it: %v", e.Err)
+	return fmt.Sprintf("the restore is incomplete, and sales are unavailable until it succeeds; run the restore again: %v", e.Err)
 }
 
 // Unwrap gives the reason.
@@ -70,7 +70,7 @@ func (b *Backups) Restore(ctx context.Context, backup io.Reader) (Restored, erro
 		return done, fmt.Errorf("%w: start a new cluster with --shards %d --retention %v",
 			ErrOtherSettings, len(done.Shards), time.Duration(done.RetentionMS)*time.Millisecond)
 	case done.Format > cluster.Format:
-		return done, fmt.Errorf("%w: it has format %d, and the cluster uses %d until its upgrade is finished: run stockade cluster upgrade", ErrOtherSettings, done.Format, cluster.Format)
+		return done, fmt.Errorf("%w: the backup has format %d, but the cluster uses format %d until its upgrade is finalized: run stockade cluster upgrade", ErrOtherSettings, done.Format, cluster.Format)
 	}
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return done, err
@@ -81,7 +81,7 @@ func (b *Backups) Restore(ctx context.Context, backup io.Reader) (Restored, erro
 		return done, err
 	}
 	done.At = b.cfg.Clock.Wall().UTC()
-	b.cfg.Log.Warn("a backup was restored", "of_cluster", done.ClusterID, "taken", done.Taken, "skus", done.SKUs, "reservations", done.Reservations)
+	b.cfg.Log.Warn("backup restored", "of_cluster", done.ClusterID, "taken", done.Taken, "skus", done.SKUs, "reservations", done.Reservations)
 	return done, nil
 }
 
@@ -97,7 +97,7 @@ func (b *Backups) spool(backup io.Reader) (*os.File, error) {
 		_, err = file.Seek(0, io.SeekStart)
 	}
 	if err != nil {
-		err = errors.Join(fmt.Errorf("keep the backup in the data directory: %w", err), file.Close())
+		err = errors.Join(fmt.Errorf("save the backup to the data directory: %w", err), file.Close())
 		_ = os.Remove(file.Name())
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func (r *restore) meet() (states []raftfsm.RestoreState, err error) {
 	for _, m := range r.backups.cfg.Cluster().Members {
 		x, err := r.backups.connect(r.ctx, m.ID, 0)
 		if err != nil {
-			return nil, fmt.Errorf("%w, and node %s can't be reached: %w", ErrNodeMissing, m.ID, err)
+			return nil, fmt.Errorf("%w, but node %s is unreachable: %w", ErrNodeMissing, m.ID, err)
 		}
 		r.nodes[m.ID] = x
 	}
@@ -214,7 +214,7 @@ func (r *restore) load(file io.Reader) error {
 	for id, x := range r.nodes {
 		a, err := x.ask(ctx, question{Ask: askAdopt, Cluster: changed.Cluster})
 		if err = a.orError(err); err != nil {
-			return fmt.Errorf("node %s does not take over the backup's hash secret: %w", id, err)
+			return fmt.Errorf("node %s could not apply the backup's hash secret: %w", id, err)
 		}
 	}
 	return r.openAll(ctx, func(int) uint64 { return r.header.Number })

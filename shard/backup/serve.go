@@ -43,7 +43,7 @@ func (s *server) serve(c net.Conn, _ string, shard uint16) {
 		err = s.takeIn(x, allocator.ShardID(shard), q)
 	}
 	if err != nil {
-		s.cfg.Log.Debug("an exchange for a backup or a restore has ended", "shard", shard, "error", err)
+		s.cfg.Log.Debug("backup or restore stream ended", "shard", shard, "error", err)
 	}
 }
 
@@ -137,7 +137,7 @@ func (s *server) restoreStep(r *Replica, x *exchange, q question) error {
 		}
 		return s.serving(r)
 	}
-	return fmt.Errorf("a restore has no step %d", q.Ask)
+	return fmt.Errorf("unknown restore step %d", q.Ask)
 }
 
 // serving returns when the shard that was opened here is served, or led by somebody else.
@@ -153,7 +153,7 @@ func (s *server) serving(r *Replica) error {
 		select {
 		case <-pause.C:
 		case <-ctx.Done():
-			return fmt.Errorf("the shard is open, and its leader not ready: %w", ctx.Err())
+			return fmt.Errorf("the shard is open, but its leader is not ready: %w", ctx.Err())
 		}
 	}
 	return nil
@@ -164,7 +164,7 @@ func (s *server) rekey(q question) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderPatience)
 	defer cancel()
 	if len(q.Secret) != len([16]byte{}) {
-		return nil, errors.New("the hash secret has another length")
+		return nil, errors.New("the hash secret has the wrong length")
 	}
 	c, err := s.cfg.Change(ctx, formation.Rekey([16]byte(q.Secret), q.InUse, q.Split))
 	if err != nil {
@@ -178,7 +178,7 @@ func (s *server) rekey(q question) ([]byte, error) {
 func (s *server) takeCluster(x *exchange, q question) error {
 	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), openLimit)
 	defer cancel()
-	c, err := formation.Parse(q.Cluster, "the cluster of a restore")
+	c, err := formation.Parse(q.Cluster, "the cluster configuration in the restore request")
 	if err == nil {
 		err = s.cfg.Adopt(c)
 	}

@@ -97,7 +97,7 @@ func (c *Certs) Plain() bool { return c != nil && c.plain }
 func (c *Certs) Ends() time.Time { return c.now.Load().ends }
 
 // ErrEnded says what to do when Ended.
-var ErrEnded = errors.New("a certificate has ended, or this machine's clock is wrong: make new ones with stockade certs make, and copy them to the machines")
+var ErrEnded = errors.New("a certificate has expired, or this machine's clock is wrong: create new certificates with stockade certs create, and copy them to each machine")
 
 // Ended reports whether an error is that of a certificate whose time is over.
 func Ended(err error) bool {
@@ -131,7 +131,7 @@ func (c *Certs) Reload() (changed bool, err error) {
 	}
 	next := &loaded{files: all}
 	if err := next.load(files); err != nil {
-		return false, fmt.Errorf("the certificates in %s can't be used: %w", c.dir, err)
+		return false, fmt.Errorf("cannot use the certificates in %s: %w", c.dir, err)
 	}
 	c.now.Store(next)
 	return true, nil
@@ -150,7 +150,7 @@ func (l *loaded) load(files [][]byte) error {
 	if err := verify(l.own, l.roots); Ended(err) {
 		return fmt.Errorf("%s: %w (%w)", certFile, ErrEnded, err)
 	} else if err != nil {
-		return fmt.Errorf("%s is not one of the cluster's: %w", certFile, err)
+		return fmt.Errorf("%s is not a valid certificate for this cluster: %w", certFile, err)
 	}
 	all := append([]*x509.Certificate{l.own.Leaf}, authorities...)
 	presented := []tls.Certificate{l.own}
@@ -212,7 +212,7 @@ func ForClient(dir string) (*tls.Config, error) {
 	}
 	own, err := keyPair(files[1:], certFile, keyFile)
 	if err != nil {
-		return nil, fmt.Errorf("the certificate in %s can't be used: %w", dir, err)
+		return nil, fmt.Errorf("cannot use the certificate in %s: %w", dir, err)
 	}
 	t.Certificates = []tls.Certificate{own}
 	return t, nil
@@ -234,7 +234,7 @@ func Unproven(c net.Conn) bool {
 	return plain
 }
 
-var errOthersRead = errors.New("everybody can read it: chmod 600")
+var errOthersRead = errors.New("the file is world-readable: run chmod 600 on it")
 
 // readFiles reads files of a directory. Only the first one must be there. Keys must not be readable by
 // everybody; by a group they may, because Kubernetes mounts secrets so.
@@ -263,7 +263,7 @@ func readFiles(dir string, names ...string) (files [][]byte, err error) {
 func keyPair(files [][]byte, names ...string) (tls.Certificate, error) {
 	for i, name := range names {
 		if len(files[i]) == 0 {
-			return tls.Certificate{}, fmt.Errorf("there is no %s, or nothing in it", name)
+			return tls.Certificate{}, fmt.Errorf("%s is missing or empty", name)
 		}
 	}
 	pair, err := tls.X509KeyPair(files[0], files[1])
@@ -288,7 +288,7 @@ func parseAll(text []byte) (all []*x509.Certificate, err error) {
 		all = append(all, cert)
 	}
 	if len(all) == 0 {
-		return nil, errors.New("it has no certificate in PEM format")
+		return nil, errors.New("no PEM certificate found")
 	}
 	return all, nil
 }

@@ -130,8 +130,8 @@ func TestWhoIsLetIn(t *testing.T) {
 			{who: "a node", from: open(t, ours, "a"), to: "b", is: "a", isNot: "b"},
 			{who: "a router", from: open(t, ours, "r"), to: "b", isNot: "r"},
 			{who: "a member of a set", from: open(t, ours, anyNodeName), to: "b", is: "c", isNot: ""},
-			{who: "a node that looks for another one", from: open(t, ours, "a"), to: "c", wrong: "does not prove to be node c"},
-			{who: "a node that looks for a router", from: open(t, ours, "a"), to: "r", wrong: "does not prove to be node r"},
+			{who: "a node that looks for another one", from: open(t, ours, "a"), to: "c", wrong: "is node c"},
+			{who: "a node that looks for a router", from: open(t, ours, "a"), to: "r", wrong: "is node r"},
 			{who: "a node of another cluster", from: open(t, others, "a"), to: "b", wrong: "unknown authority"},
 			{who: "an ended certificate", from: ended, to: "b", wrong: "expired certificate"},
 		} {
@@ -362,7 +362,7 @@ func TestHalfWritten(t *testing.T) {
 	if _, err := Open(dir, false); !errors.Is(err, errOthersRead) {
 		t.Errorf("with a key that everybody can read: %v", err)
 	}
-	if _, err := Open(ca.dir, false); err == nil || !strings.Contains(err.Error(), "no "+certFile) {
+	if _, err := Open(ca.dir, false); err == nil || !strings.Contains(err.Error(), certFile+" is missing") {
 		t.Errorf("with the directory of the authority: %v", err)
 	}
 	check(t, os.Remove(filepath.Join(ca.dir, authorityKeyFile)))

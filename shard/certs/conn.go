@@ -31,19 +31,19 @@ const (
 	firstOfTLS = 0x16
 
 	// plainAnswer tells clients of HTTP what is wrong.
-	plainAnswer = "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port needs TLS: use https://\n"
+	plainAnswer = "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port requires TLS: use https://\n"
 )
 
 var (
 	// ErrPlain is returned by Secure when the node does not know TLS, and may be talked to without.
-	ErrPlain = errors.New("the node speaks no TLS")
+	ErrPlain = errors.New("the node does not use TLS")
 
 	// ErrSilent is why a connection was closed that did not get as far as a certificate: load balancers
 	// make such ones to see whether there is a port.
-	ErrSilent = errors.New("the connection ended without a handshake, or said nothing")
+	ErrSilent = errors.New("the connection closed or timed out before the handshake")
 
 	// ErrBusy is why a connection was closed at once.
-	ErrBusy = errors.New("too many connections have not said yet who they are")
+	ErrBusy = errors.New("too many pending handshakes")
 )
 
 // Secure secures a connection that was dialled to a node, and proves that it is the node. After an error
@@ -59,7 +59,7 @@ func (c *Certs) Secure(ctx context.Context, nc net.Conn, node string) (net.Conn,
 	if c.plain && brokenOff(err) {
 		return nil, ErrPlain
 	}
-	return nil, fmt.Errorf("the process at %s does not prove to be node %s: %w", nc.RemoteAddr(), node, err)
+	return nil, fmt.Errorf("cannot verify that the process at %s is node %s: %w", nc.RemoteAddr(), node, err)
 }
 
 // brokenOff reports whether the other side has closed the connection without a word.
@@ -170,7 +170,7 @@ type bounded struct {
 }
 
 // errLong is why a connection was closed whose handshake has no end.
-var errLong = fmt.Errorf("the handshake has more than %d bytes", maxHandshake)
+var errLong = fmt.Errorf("the handshake exceeds %d bytes", maxHandshake)
 
 // Read implements net.Conn.
 func (b *bounded) Read(p []byte) (int, error) {

@@ -54,7 +54,7 @@ func OpenAuthority(dir string) (*Authority, error) {
 	files, err := readFiles(a.dir, authorityKeyFile, authorityFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Stat(filepath.Join(a.dir, authorityFile)); err == nil {
-			return nil, fmt.Errorf("%s has an authority without its key: put %s back there", a.dir, authorityKeyFile)
+			return nil, fmt.Errorf("%s contains a CA certificate but not its key: put %s back in that directory", a.dir, authorityKeyFile)
 		}
 		return a, a.Renew()
 	}
@@ -63,7 +63,7 @@ func OpenAuthority(dir string) (*Authority, error) {
 	}
 	a.all = files[1]
 	if a.cert, err = tls.X509KeyPair(files[0], files[0]); err != nil {
-		return nil, fmt.Errorf("%s must have a key and its certificate: %w", filepath.Join(a.dir, authorityKeyFile), err)
+		return nil, fmt.Errorf("%s must contain a key and its certificate: %w", filepath.Join(a.dir, authorityKeyFile), err)
 	}
 	if own := encode("CERTIFICATE", a.cert.Leaf.Raw); !bytes.Contains(a.all, own) { // Renew was interrupted
 		return a, a.trust(append(own, a.all...))
@@ -108,7 +108,7 @@ func (a *Authority) Forget() error {
 			err = own.Leaf.CheckSignatureFrom(a.cert.Leaf)
 		}
 		if err != nil {
-			return fmt.Errorf("the certificate in %s is not of the newest authority: make it again first, and have the member use it: %w", dir, err)
+			return fmt.Errorf("the certificate in %s was not issued by the newest CA; reissue and deploy it first: %w", dir, err)
 		}
 	}
 	return a.trust(encode("CERTIFICATE", a.cert.Leaf.Raw))
@@ -188,7 +188,7 @@ func (a *Authority) write(dir string, cert *x509.Certificate, life time.Duration
 	cert.KeyUsage = x509.KeyUsageDigitalSignature
 	cert.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	if end := a.cert.Leaf.NotAfter; cert.NotAfter.After(end) {
-		return fmt.Errorf("the authority ends on %s, before such a certificate: renew it first", end.Format(time.DateOnly))
+		return fmt.Errorf("the CA expires on %s, before the new certificate would: renew the CA first", end.Format(time.DateOnly))
 	}
 	text, key, err := issue(cert, &a.cert)
 	if err != nil {

@@ -81,7 +81,7 @@ type reply struct {
 // hello takes the introduction of another node, and answers with that of this one.
 func (a *agreement) hello(ctx context.Context, in introduction) (r reply, err error) {
 	if from, ok := ctx.Value(callerKey{}).(Caller); ok && from.CheckNode(string(in.ID)) != nil {
-		return r, Refuse("the certificate of the process that says it is node %q is for another name: each node needs its own", in.ID)
+		return r, Refuse("the process claims to be node %q, but its certificate has a different name: each node requires its own certificate", in.ID)
 	}
 	if err := a.receive(&in); errors.Is(err, errOutdated) {
 		return r, err
@@ -180,7 +180,7 @@ func (a *agreement) candidate() *Cluster {
 func (a *agreement) receive(in *introduction) error {
 	id := in.ID
 	if !validNodeID(id) || !validIncarnation(in.Incarnation) {
-		return fmt.Errorf("the introduction of node %q is not well-formed", id)
+		return fmt.Errorf("malformed handshake from node %q", id)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -192,7 +192,7 @@ func (a *agreement) receive(in *introduction) error {
 	}
 	addr, ok := a.cfg.address(id)
 	if !ok {
-		return fmt.Errorf("node %q is not among the initial nodes that %q was started with (%s)", id, a.self.ID, peerList(a.cfg.Initial))
+		return fmt.Errorf("node %q is not in the --initial-cluster list of node %q (%s)", id, a.self.ID, peerList(a.cfg.Initial))
 	}
 	if err := a.compare(in); err != nil {
 		a.end(nil, err)
@@ -219,17 +219,17 @@ func (a *agreement) judge(in *introduction) error {
 }
 
 // errOutdated is the answer of a node that knows an older cluster than the one that asks.
-var errOutdated = errors.New("the node does not know the newest cluster yet")
+var errOutdated = errors.New("the node does not have the latest cluster configuration yet")
 
 // compare looks for what keeps this node from forming a cluster with another one. a.mu is
 // held.
 func (a *agreement) compare(in *introduction) error {
 	if d := differences(a.cfg.settings(), in.Settings); d != "" {
-		return fmt.Errorf("nodes %q and %q don't agree on the cluster to form: %s; start all initial nodes in the same version and with the same settings", a.self.ID, in.ID, d)
+		return fmt.Errorf("nodes %q and %q have conflicting cluster settings: %s; start all initial nodes with the same version and settings", a.self.ID, in.ID, d)
 	}
 	if m, ok := a.heard[in.ID]; ok && m.Incarnation != in.Incarnation {
-		return fmt.Errorf("node %q is there twice, or its data directory was replaced while the cluster formed (identities %s and %s): "+
-			"stop all nodes, remove their data directories, and start each once", in.ID, m.ShortIncarnation(), in.ShortIncarnation())
+		return fmt.Errorf("node %q is running twice, or its data directory was replaced while the cluster was forming "+
+			"(identities %s and %s): stop all nodes, delete their data directories, and start each node once", in.ID, m.ShortIncarnation(), in.ShortIncarnation())
 	}
 	return nil
 }
@@ -237,13 +237,13 @@ func (a *agreement) compare(in *introduction) error {
 // take uses what the node at p answered to this node's introduction.
 func (a *agreement) take(p Peer, in *reply) error {
 	if in.ID != p.ID {
-		return a.fail(fmt.Errorf("at %s, where node %q should be, node %q answers: check --initial-cluster", p.Addr, p.ID, in.ID))
+		return a.fail(fmt.Errorf("the node at %s should be %q but is %q: check --initial-cluster", p.Addr, p.ID, in.ID))
 	}
 	c := in.Cluster
 	if c == nil {
 		return a.receive(&in.introduction)
 	}
-	if err := c.check("the cluster of node " + string(p.ID)); err != nil {
+	if err := c.check("the cluster configuration from node " + string(p.ID)); err != nil {
 		return err
 	}
 	if c.has(a.self) { // else it joins, and takes the cluster as it is
@@ -321,11 +321,11 @@ func differences(ours, theirs settings) string {
 			all = append(all, fmt.Sprintf("%s: %v and %v", what, a, b))
 		}
 	}
-	differ("newest format that they know", ours.Newest, theirs.Newest)
+	differ("newest supported format", ours.Newest, theirs.Newest)
 	differ("--shards", ours.Shards, theirs.Shards)
 	differ("--in-use", ours.InUse, theirs.InUse)
-	differ("replicas of each shard", ours.Replicas, theirs.Replicas)
-	differ("retention in ms", ours.RetentionMS, theirs.RetentionMS)
+	differ("replicas per shard", ours.Replicas, theirs.Replicas)
+	differ("retention period in ms", ours.RetentionMS, theirs.RetentionMS)
 	differ("--initial-cluster", initialList(ours.Initial), initialList(theirs.Initial))
 	return strings.Join(all, "; ")
 }

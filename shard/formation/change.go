@@ -98,7 +98,7 @@ func (c *Cluster) Changed(by Change) (*Cluster, error) {
 	}
 	m, ok := c.Member(by.Node)
 	if !ok {
-		return nil, &RefusedError{Unknown: true, Reason: fmt.Sprintf("there is no node %q in the cluster: it has %s", by.Node, nameList(c.Members))}
+		return nil, &RefusedError{Unknown: true, Reason: fmt.Sprintf("node %q is not in the cluster (members: %s)", by.Node, nameList(c.Members))}
 	}
 	if m.State == Leaving && by.Op != Remove && by.Op != forget {
 		return nil, Refuse("node %s is being removed", m.ID)
@@ -115,7 +115,7 @@ func (c *Cluster) Changed(by Change) (*Cluster, error) {
 	case forget:
 		return c.without(m)
 	}
-	return nil, Refuse("this version knows no change %q of a cluster", by.Op)
+	return nil, Refuse("this version does not support the cluster change %q", by.Op)
 }
 
 // next is the cluster with other members, sorted by id.
@@ -145,9 +145,9 @@ func (c *Cluster) split() (*Cluster, error) {
 	case c.Split:
 		return c, nil
 	case c.Shards == 1:
-		return nil, Refuse("this cluster has one shard, and gets no more: only one that was created with several can be split")
+		return nil, Refuse("cannot activate more shards: this cluster was created with only one shard, and shards cannot be added")
 	case c.Used() > 1:
-		return nil, Refuse("this cluster sells from %d shards since it was created, and only one that sells from one can be split", c.Used())
+		return nil, Refuse("cannot activate more shards: this cluster was created with %d active shards, and only a cluster with one active shard can activate the rest", c.Used())
 	}
 	next := c.next(c.Members)
 	next.Split = true
@@ -173,7 +173,7 @@ func (c *Cluster) selling(by Change) *Cluster {
 func (c *Cluster) returning(span allocator.Millis) (*Cluster, error) {
 	switch {
 	case c.Format < format.Facts || span < 1 || span > allocator.MaxReturnsFor:
-		return nil, Refuse("units can't be returned for %d ms in format %d", span, c.Format)
+		return nil, Refuse("cannot set a return window of %d ms: the value is out of range or is not supported in format %d", span, c.Format)
 	case c.ReturnsMS == int64(span):
 		return c, nil
 	}
@@ -214,7 +214,7 @@ func (c *Cluster) with(m Member) *Cluster {
 
 func (c *Cluster) joined(m Member) (*Cluster, error) {
 	if !validNodeID(m.ID) || !validIncarnation(m.Incarnation) || m.Address == "" {
-		return nil, Refuse("node %q does not say who it is and where", m.ID)
+		return nil, Refuse("node %q did not provide a valid identity and address", m.ID)
 	}
 	m.State = Serving
 	if c.has(m) {
@@ -257,7 +257,7 @@ func (c *Cluster) planned(next *Cluster) (*Cluster, error) {
 		replicas = c.Replicas
 	}
 	if len(nodes) < replicas {
-		return nil, Refuse("each shard has %d replicas, and %d nodes would be left for them: add a node first; if one has lost its disk, replace it instead", replicas, len(nodes))
+		return nil, Refuse("each shard requires %d replicas, but only %d nodes would remain: add a node first, or use stockade cluster replace if the node has lost its disk", replicas, len(nodes))
 	}
 	hosts, err := placement.Plan(nodes, replicas, c.Hosts)
 	if err != nil {
@@ -270,14 +270,14 @@ func (c *Cluster) planned(next *Cluster) (*Cluster, error) {
 func (c *Cluster) drained(m Member) (*Cluster, error) {
 	others := func(o Member) bool { return o.ID != m.ID && o.State == Serving }
 	if m.State == Serving && !slices.ContainsFunc(c.Members, others) {
-		return nil, Refuse("no other node could lead the shards: node %s is the last one that is not drained", m.ID)
+		return nil, Refuse("cannot drain node %s: no other node could lead the shards, because all others are drained or are being removed or replaced", m.ID)
 	}
 	return c.inState(m, Drained), nil
 }
 
 func (c *Cluster) without(m Member) (*Cluster, error) {
 	if m.State != Leaving {
-		return nil, Refuse("node %s was not removed", m.ID)
+		return nil, Refuse("node %s has not been removed", m.ID)
 	}
 	return c.next(slices.DeleteFunc(slices.Clone(c.Members), func(o Member) bool { return o.ID == m.ID })), nil
 }
@@ -285,7 +285,7 @@ func (c *Cluster) without(m Member) (*Cluster, error) {
 // ledBy has a shard led by one of its hosts: the first one of its row.
 func (c *Cluster) ledBy(shard int, to shardrpc.NodeID) (*Cluster, error) {
 	if shard < 0 || shard >= c.Shards {
-		return nil, &RefusedError{Unknown: true, Reason: fmt.Sprintf("there is no shard %d: the cluster has 0 to %d", shard, c.Shards-1)}
+		return nil, &RefusedError{Unknown: true, Reason: fmt.Sprintf("shard %d does not exist: the cluster has shards 0 to %d", shard, c.Shards-1)}
 	}
 	hosts := slices.Clone(c.Hosts[shard])
 	i := slices.IndexFunc(hosts, func(h string) bool {
@@ -294,7 +294,7 @@ func (c *Cluster) ledBy(shard int, to shardrpc.NodeID) (*Cluster, error) {
 	})
 	switch {
 	case i < 0:
-		return nil, Refuse("shard %d can be led by its hosts %s, unless they are drained", shard, strings.Join(hosts, ", "))
+		return nil, Refuse("cannot transfer leadership of shard %d: the new leader must be a node that hosts a replica (%s) and is not drained", shard, strings.Join(hosts, ", "))
 	case i == 0:
 		return c, nil
 	}

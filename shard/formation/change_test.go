@@ -88,16 +88,16 @@ func TestRefusedChanges(t *testing.T) {
 			t.Errorf("%+v: %v", change, err)
 		}
 	}
-	refused(Change{Op: Remove, Node: "b"}, false, "3 replicas, and 2 nodes would be left for them: add a node first")
-	refused(Change{Op: Remove, Node: "x"}, true, `no node "x"`)
-	refused(Change{Op: Handoff, Shard: 2}, true, "no shard 2")
+	refused(Change{Op: Remove, Node: "b"}, false, "3 replicas, but only 2 nodes would remain: add a node first")
+	refused(Change{Op: Remove, Node: "x"}, true, `node "x" is not in the cluster`)
+	refused(Change{Op: Handoff, Shard: 2}, true, "shard 2 does not exist")
 	refused(Change{Op: Join, Member: newMember("b")}, false, "stockade cluster replace b")
-	refused(Change{Op: Join, Member: Member{ID: "d"}}, false, "who it is and where")
-	refused(Change{Op: "paint", Node: "a"}, false, "no change")
+	refused(Change{Op: Join, Member: Member{ID: "d"}}, false, "a valid identity and address")
+	refused(Change{Op: "paint", Node: "a"}, false, "does not support the cluster change")
 	must(Change{Op: Drain, Node: "a"})
 	must(Change{Op: Drain, Node: "b"})
-	refused(Change{Op: Drain, Node: "c"}, false, "the last one that is not drained")
-	refused(Change{Op: Handoff, Shard: 1, Node: "a"}, false, "unless they are drained")
+	refused(Change{Op: Drain, Node: "c"}, false, "all others are drained")
+	refused(Change{Op: Handoff, Shard: 1, Node: "a"}, false, "is not drained")
 	must(Change{Op: Handoff, Shard: 1, Node: "c"})
 	if now.Hosts[1][0] != "c" {
 		t.Errorf("shard 1 is on %v", now.Hosts[1])

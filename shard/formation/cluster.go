@@ -185,7 +185,7 @@ func (c *Cluster) UsedFirst() int { return cmp.Or(c.Founded, c.Used()) }
 
 // Settings says what is fixed for the cluster, for people who compare two nodes.
 func (c *Cluster) Settings() string {
-	return fmt.Sprintf("%d shards, a retention of %v", c.Shards, c.Retention())
+	return fmt.Sprintf("%d shards and a retention period of %v", c.Shards, c.Retention())
 }
 
 // Peers are the members with their addresses: those in known, else those of when they became
@@ -228,7 +228,7 @@ func nameList(members []Member) string { return strings.Join(namesOf(members), "
 func Parse(content []byte, where string) (*Cluster, error) {
 	c := new(Cluster)
 	if err := json.Unmarshal(content, c); err != nil {
-		return nil, fmt.Errorf("%s can't be read: %w", where, err)
+		return nil, fmt.Errorf("cannot read %s: %w", where, err)
 	}
 	return c, c.check(where)
 }
@@ -245,20 +245,20 @@ func (c *Cluster) check(where string) error {
 	const remedy = "copy cluster.json from another node of the cluster"
 	switch {
 	case c.Format == 0:
-		return fmt.Errorf("%s is damaged: it names no format; %s", where, remedy)
+		return fmt.Errorf("%s is corrupt: the format version is missing; %s", where, remedy)
 	case !validHash(c.ID), !validHash(c.HashSecret):
-		return fmt.Errorf("%s is damaged: its cluster id is not what one looks like; %s", where, remedy)
+		return fmt.Errorf("%s is corrupt: the cluster ID is invalid; %s", where, remedy)
 	case c.Shards < 1 || c.Shards > allocator.MaxShards, c.Replicas < 1 || c.Replicas > MaxReplicas, c.RetentionMS < 1, c.RetentionMS > math.MaxInt64/int64(time.Millisecond):
-		return fmt.Errorf("%s is damaged: there can't be %d shards with %d replicas each and a retention of %d ms; %s",
+		return fmt.Errorf("%s is corrupt: invalid settings (%d shards, %d replicas per shard, retention period %d ms); %s",
 			where, c.Shards, c.Replicas, c.RetentionMS, remedy)
 	case min(c.InUse, c.Founded) < 0, max(c.InUse, c.Founded) > c.Shards:
-		return fmt.Errorf("%s is damaged: %d of %d shards can't be in use; %s", where, max(c.InUse, c.Founded), c.Shards, remedy)
+		return fmt.Errorf("%s is corrupt: invalid number of active shards (%d of %d); %s", where, max(c.InUse, c.Founded), c.Shards, remedy)
 	case !validMembers(c.Members):
-		return fmt.Errorf("%s is damaged: a member's id or incarnation is not what one looks like; %s", where, remedy)
+		return fmt.Errorf("%s is corrupt: a member has an invalid ID or incarnation; %s", where, remedy)
 	case !c.validHosts():
-		return fmt.Errorf("%s is damaged: a shard has no hosts, or one that is no member; %s", where, remedy)
+		return fmt.Errorf("%s is corrupt: a shard has no hosts, or has a host that is not a member; %s", where, remedy)
 	case !validTokens(c.Tokens):
-		return fmt.Errorf("%s is damaged: a token is not what one looks like; %s", where, remedy)
+		return fmt.Errorf("%s is corrupt: an API token is invalid; %s", where, remedy)
 	}
 	return nil
 }
@@ -296,19 +296,19 @@ func (c *Cluster) validHosts() bool {
 func (c *Cluster) admits(id shardrpc.NodeID, incarnation string) error {
 	m, ok := c.Member(id)
 	if !ok {
-		return fmt.Errorf("node %q is not a member of cluster %s, which has %s: if it was removed, its data directory is of no use any more; with an empty one it joins as a new node",
+		return fmt.Errorf("node %q is not a member of cluster %s (members: %s): if the node was removed, its data directory can no longer be used; start it with an empty data directory to join as a new node",
 			id, c.ID, nameList(c.Members))
 	}
 	if m.Incarnation != incarnation && m.State != Lost {
-		return fmt.Errorf("node %q is a member of cluster %s under another identity (%s…, and it comes as %s…): its data directory was lost or replaced. "+
-			"Start it with its old data directory; if that is lost for good, run \"stockade cluster replace %s\" and start it again with an empty one",
+		return fmt.Errorf("node %q is a member of cluster %s with a different identity (expected %s…, found %s…), so its data directory was lost or replaced. Start "+
+			`the node with its original data directory. If that is permanently lost, run "stockade cluster replace %s" and start the node with an empty data directory`,
 			id, c.ID, m.ShortIncarnation(), incarnation[:shortIncarnation], id)
 	}
 	return nil
 }
 
 // ErrRemoved: the node was a member of its cluster, and is none any more.
-var ErrRemoved = errors.New("its data directory is of no use any more; with an empty one it can join as a new node")
+var ErrRemoved = errors.New("its data directory can no longer be used; start it with an empty data directory to join as a new node")
 
 // removed is why a node that was a member can't go on.
 func (c *Cluster) removed(id shardrpc.NodeID) error {
@@ -324,7 +324,7 @@ func (c *Cluster) knownTo(newest format.Version) error {
 	if c.Format <= newest {
 		return nil
 	}
-	return fmt.Errorf("cluster %s uses format %d, and this version of Stockade knows formats up to %d: start the version that the other nodes run", c.ID, c.Format, newest)
+	return fmt.Errorf("cluster %s uses format %d, but this version of Stockade supports formats up to %d: run the same version as the other nodes", c.ID, c.Format, newest)
 }
 
 // has reports whether exactly this node is a member.
@@ -339,20 +339,20 @@ func (c *Cluster) matches(cfg Config) error {
 		return err
 	}
 	if cfg.Shards != c.Shards {
-		return fmt.Errorf("cluster %s has %d shards, and this start asks for %d: start with --shards %d", c.ID, c.Shards, cfg.Shards, c.Shards)
+		return fmt.Errorf("cluster %s has %d shards, but this node is configured for %d: start with --shards %d", c.ID, c.Shards, cfg.Shards, c.Shards)
 	}
 	if cfg.Retention.Milliseconds() != c.RetentionMS {
-		return fmt.Errorf("cluster %s was created with a retention of %v, and this start asks for %v: the retention is fixed when a cluster is created; start with --retention %[2]v",
+		return fmt.Errorf("cluster %s was created with a retention period of %v, but this node is configured for %v: the retention period cannot be changed; start with --retention %[2]v",
 			c.ID, c.Retention(), cfg.Retention)
 	}
 	if cfg.Replicas != 0 && cfg.Replicas != c.Replicas {
-		return fmt.Errorf("cluster %s was created with %d replicas of each shard, and this start asks for %d: start with the former", c.ID, c.Replicas, cfg.Replicas)
+		return fmt.Errorf("cluster %s was created with %d replicas per shard, but this node is configured for %d: use the original value", c.ID, c.Replicas, cfg.Replicas)
 	}
 	if len(cfg.Initial) == 0 || c.Revision > 0 { // others have come and gone since
 		return nil
 	}
 	if len(cfg.Initial) != len(c.Members) || slices.ContainsFunc(cfg.Initial, func(p Peer) bool { _, ok := c.Member(p.ID); return !ok }) {
-		return fmt.Errorf("cluster %s was formed by %s, and this start names %s as initial nodes: give the same ids, or leave --initial-cluster away",
+		return fmt.Errorf("cluster %s was formed by %s, but --initial-cluster lists %s: list the original IDs, or omit --initial-cluster",
 			c.ID, nameList(c.Members), peerList(cfg.Initial))
 	}
 	return nil

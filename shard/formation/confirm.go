@@ -48,7 +48,7 @@ func (f *Formation) Confirm(ctx context.Context) error {
 			mu.Lock()
 			defer mu.Unlock()
 			if refused++; 2*refused > len(others) {
-				cancel(fmt.Errorf("the other nodes don't accept data directory %s, which belongs to cluster %s: node %s at %s: %w",
+				cancel(fmt.Errorf("the other nodes rejected data directory %s, which belongs to cluster %s: node %s at %s: %w",
 					f.cfg.DataDir, cluster.ID, p.ID, p.Addr, err))
 			}
 		})
@@ -85,8 +85,8 @@ func (f *Formation) ask(ctx context.Context, cluster string, p Peer) error {
 // sameCluster refuses the answer of a node that belongs to another cluster. One that has no
 // cluster yet, or one that this version can't read, proves nothing.
 func sameCluster(cluster string, id shardrpc.NodeID, in *reply) error {
-	if c := in.Cluster; c != nil && in.ID == id && c.check("its cluster") == nil && c.ID != cluster {
-		return fmt.Errorf("%w, %s", errOtherCluster, c.ID)
+	if c := in.Cluster; c != nil && in.ID == id && c.check("its cluster configuration") == nil && c.ID != cluster {
+		return fmt.Errorf("%w (%s)", errOtherCluster, c.ID)
 	}
 	return nil
 }

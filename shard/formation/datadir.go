@@ -67,7 +67,7 @@ type dataDir struct {
 // nothing that was there has changed.
 func openDataDir(path string, want identity) (*dataDir, error) {
 	if err := makeDataDir(path); err != nil {
-		return nil, fmt.Errorf("make data directory: %w", err)
+		return nil, fmt.Errorf("create data directory: %w", err)
 	}
 	d := &dataDir{path: path}
 	_, err := os.Lstat(d.file(nodeFile))
@@ -98,7 +98,7 @@ func makeDataDir(path string) error {
 	}
 	info, err := os.Stat(path)
 	if err == nil && !info.IsDir() {
-		return fmt.Errorf("%s is no directory: choose an empty or a new one with --data-dir", path)
+		return fmt.Errorf("%s is not a directory: set --data-dir to an empty or new directory", path)
 	}
 	exists := err == nil
 	if err = durable.MakeDir(path); exists && errors.Is(err, fs.ErrPermission) {
@@ -143,16 +143,16 @@ func (id identity) check(want identity, path string) error {
 	where := filepath.Join(path, nodeFile)
 	switch {
 	case id.Format < dataFormat:
-		return fmt.Errorf("%s was written before the first release, and this version of Stockade can't read it: nothing was changed; "+
-			"the version of commit 945f4d1 can list its stock, for an import into a new cluster", where)
+		return fmt.Errorf("%s was written by a pre-release version and cannot be read by this version of Stockade; "+
+			"nothing was changed. Use a build of commit 945f4d1 to list its stock, and import that into a new cluster", where)
 	case id.Format > dataFormat:
-		return fmt.Errorf("%s has format %d, and this version of Stockade reads format %d: start the version that wrote it", where, id.Format, dataFormat)
+		return fmt.Errorf("%s has format %d, but this version of Stockade reads format %d: run the version that wrote it", where, id.Format, dataFormat)
 	case id.NodeID != want.NodeID:
-		return fmt.Errorf("data directory %s belongs to node %q, not to node %q: start with --id %s, or give node %q a directory of its own", path, id.NodeID, want.NodeID, id.NodeID, want.NodeID)
+		return fmt.Errorf("data directory %s belongs to node %q, not to node %q: start with --id %s, or give node %q its own directory", path, id.NodeID, want.NodeID, id.NodeID, want.NodeID)
 	case id.Shards != want.Shards:
-		return fmt.Errorf("data directory %s belongs to a cluster of %d shards, and this start asks for %d: the number of shards is fixed when a cluster is created; start with --shards %d", path, id.Shards, want.Shards, id.Shards)
+		return fmt.Errorf("data directory %s belongs to a cluster with %d shards, but this node is configured for %d: the number of shards cannot be changed; start with --shards %d", path, id.Shards, want.Shards, id.Shards)
 	case !validIncarnation(id.Incarnation):
-		return fmt.Errorf("%s is damaged: its incarnation is not %d hex digits; restore the file, or start with an empty data directory as a new node", where, 2*incarnationBytes)
+		return fmt.Errorf("%s is corrupt: the incarnation must be %d hex digits; restore the file, or start as a new node with an empty data directory", where, 2*incarnationBytes)
 	}
 	return nil
 }
@@ -172,9 +172,9 @@ func (d *dataDir) checkEmpty() error {
 				return err
 			}
 		case clusterFile, ShardsDir, JournalDir:
-			return fmt.Errorf("data directory %s has %s but no %s: the node's identity is lost; restore %s from a copy, or move the directory away and start with an empty one as a new node", d.path, e.Name(), nodeFile, nodeFile)
+			return fmt.Errorf("data directory %s contains %s but no %s, so the node's identity is lost: restore %s from a copy, or move the directory away and start as a new node with an empty one", d.path, e.Name(), nodeFile, nodeFile)
 		default:
-			return fmt.Errorf("data directory %s is not empty and not Stockade's: it holds %q and no %s; choose an empty or a new directory with --data-dir", d.path, e.Name(), nodeFile)
+			return fmt.Errorf("data directory %s is not empty and is not a Stockade data directory (it contains %q but no %s): set --data-dir to an empty or new directory", d.path, e.Name(), nodeFile)
 		}
 	}
 	return nil
@@ -183,7 +183,7 @@ func (d *dataDir) checkEmpty() error {
 // saveCluster makes the cluster durable.
 func (d *dataDir) saveCluster(c clusterJSON) error {
 	if err := writeJSON(d.file(clusterFile), c); err != nil {
-		return fmt.Errorf("write the cluster's file: %w", err)
+		return fmt.Errorf("write the cluster configuration file: %w", err)
 	}
 	return nil
 }

@@ -105,7 +105,7 @@ func TestDataDirOfSomebodyElse(t *testing.T) {
 	otherNode, otherShards := wantIdentity(), wantIdentity()
 	otherNode.NodeID, otherShards.Shards = "n2", 8
 	refuses(t, dir, otherNode, dir, `node "n1"`, `not to node "n2"`, "--id n1")
-	refuses(t, dir, otherShards, dir, "4 shards", "asks for 8", "--shards 4")
+	refuses(t, dir, otherShards, dir, "4 shards", "configured for 8", "--shards 4")
 }
 
 func TestDataDirInUse(t *testing.T) {
@@ -124,7 +124,7 @@ func TestDataDirInUse(t *testing.T) {
 func TestDataDirIsAFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	check(t, os.WriteFile(path, []byte("x"), durable.FileMode))
-	if _, err := openDataDir(path, wantIdentity()); err == nil || !strings.Contains(err.Error(), path+" is no directory") {
+	if _, err := openDataDir(path, wantIdentity()); err == nil || !strings.Contains(err.Error(), path+" is not a directory") {
 		t.Error(err)
 	}
 	if got := readFile(t, path); string(got) != "x" {
@@ -144,9 +144,9 @@ func TestLockFileAfterAPowerFailure(t *testing.T) {
 
 func TestDataDirNotOurs(t *testing.T) {
 	tests := map[string]string{
-		"notes.txt":  "is not empty and not Stockade's",
+		"notes.txt":  "is not empty and is not a Stockade data directory",
 		clusterFile:  "the node's identity is lost",
-		lockFile:     "is not Stockade's lock file", // the content is not a process id
+		lockFile:     "is not a Stockade lock file", // the content is not a process id
 		"lost+found": "",                            // what a fresh file system has
 	}
 	for name, want := range tests {

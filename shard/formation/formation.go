@@ -68,13 +68,13 @@ func (c Config) Validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	wrong(!validNodeID(c.NodeID), "node id %q: it needs 1 to %d letters, digits, - or _", c.NodeID, maxNodeIDLen)
-	wrong(c.DataDir == "", "no data directory is given")
-	wrong(c.Shards < 1 || c.Shards > allocator.MaxShards, "%d shards: from 1 to %d are possible", c.Shards, allocator.MaxShards)
-	wrong(c.InUse < 0 || c.InUse > c.Shards, "%d shards in use: from 1 to %d are possible, which is the number of shards (--shards)", c.InUse, c.Shards)
-	wrong(c.Replicas < 0 || c.Replicas > MaxReplicas, "%d replicas: from 1 to %d are possible", c.Replicas, MaxReplicas)
-	wrong(c.Retention < time.Millisecond, "a retention of %v is too short", c.Retention)
-	wrong(c.Newest == 0, "the node knows no format")
+	wrong(!validNodeID(c.NodeID), "invalid node ID %q: must be 1 to %d letters, digits, dashes or underscores", c.NodeID, maxNodeIDLen)
+	wrong(c.DataDir == "", "no data directory is configured")
+	wrong(c.Shards < 1 || c.Shards > allocator.MaxShards, "invalid number of shards %d: must be 1 to %d", c.Shards, allocator.MaxShards)
+	wrong(c.InUse < 0 || c.InUse > c.Shards, "invalid number of active shards %d: --in-use must be 1 to %d, the value of --shards", c.InUse, c.Shards)
+	wrong(c.Replicas < 0 || c.Replicas > MaxReplicas, "invalid number of replicas %d: must be 1 to %d", c.Replicas, MaxReplicas)
+	wrong(c.Retention < time.Millisecond, "a retention period of %v is too short", c.Retention)
+	wrong(c.Newest == 0, "the node supports no format version")
 	return errors.Join(append(errs, c.validateInitial())...)
 }
 
@@ -85,7 +85,7 @@ func (c Config) validateInitial() error {
 	ids := make([]string, len(c.Initial))
 	for i, p := range c.Initial {
 		if !validNodeID(p.ID) || p.Addr == "" {
-			return fmt.Errorf("initial node %q: it needs an id of letters, digits, - and _, and an address", p)
+			return fmt.Errorf("invalid initial node %q: an ID (letters, digits, dashes or underscores) and an address are required", p)
 		}
 		ids[i] = string(p.ID)
 	}
@@ -174,14 +174,14 @@ func (f *Formation) load() (*Cluster, error) {
 		return nil, err
 	}
 	if file == nil && len(f.cfg.Initial) == 0 && f.cfg.Find == nil {
-		return nil, errors.New("a node that starts for the first time needs the list of the initial nodes: give --initial-cluster ID=ADDR,ID=ADDR,..., the same on each; or, to join a cluster, --join ADDR with the gossip address of any member")
+		return nil, errors.New("a new node must form or join a cluster: to form one, set the same --initial-cluster ID=ADDR,ID=ADDR,... on every initial node; to join one, set --join ADDR to the gossip address of any member")
 	}
 	if file == nil {
 		return nil, nil
 	}
 	f.bootstrapped = file.Bootstrapped
 	if f.cfg.InUse != 0 && f.cfg.InUse != file.Used() {
-		f.log.Warn("how many shards sell is fixed when a cluster is created: --in-use changes nothing", "in_use", file.Used(), "asked_for", f.cfg.InUse)
+		f.log.Warn("ignoring --in-use, which applies only when a cluster is created", "in_use", file.Used(), "asked_for", f.cfg.InUse)
 	}
 	return &file.Cluster, file.matches(f.cfg)
 }
@@ -196,7 +196,7 @@ func (id identity) readCluster(dir string) (*clusterJSON, error) {
 	case err != nil:
 		return nil, err
 	case !found && id.ClusterID != "":
-		return nil, fmt.Errorf("%s is missing, and node %q belongs to cluster %s: copy the file from another node of the cluster", path, id.NodeID, id.ClusterID)
+		return nil, fmt.Errorf("%s is missing, but node %q belongs to cluster %s: copy the file from another node of the cluster", path, id.NodeID, id.ClusterID)
 	case !found:
 		return nil, nil
 	}
@@ -207,7 +207,7 @@ func (id identity) readCluster(dir string) (*clusterJSON, error) {
 		return file, file.removed(id.NodeID)
 	}
 	if err := file.admits(id.NodeID, id.Incarnation); err != nil {
-		return nil, fmt.Errorf("%s does not fit %s in the same directory: %w", clusterFile, nodeFile, err)
+		return nil, fmt.Errorf("%s does not match %s in the same directory: %w", clusterFile, nodeFile, err)
 	}
 	return file, nil
 }
@@ -268,7 +268,7 @@ func (f *Formation) Join(ctx context.Context) (*Cluster, error) {
 	meet := f.meet
 	if f.cfg.joins() {
 		meet = func(ctx context.Context) error {
-			return f.insist(ctx, "the cluster that the node is to join has not been found", func() error { return f.search(ctx) })
+			return f.insist(ctx, "the cluster to join has not been found", func() error { return f.search(ctx) })
 		}
 	}
 	if err := meet(ctx); err != nil {
@@ -289,7 +289,7 @@ func (f *Formation) Join(ctx context.Context) (*Cluster, error) {
 	if err := f.dir.saveCluster(clusterJSON{*cluster, f.bootstrapped}); err != nil {
 		return nil, err
 	}
-	f.log.Info("the node belongs to a cluster", "cluster", cluster.ID, "nodes", nameList(cluster.Members), "shards", cluster.Shards)
+	f.log.Info("cluster membership confirmed", "cluster", cluster.ID, "nodes", nameList(cluster.Members), "shards", cluster.Shards)
 	return cluster, f.belong(cluster)
 }
 

@@ -181,7 +181,7 @@ func TestWaitsForAll(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		h := newHosts(t, "n1", "n2", "n3")
 		for _, err := range h.refused(h.config("n1"), h.config("n2")) {
-			says(t, err, "the cluster has not formed", "waiting for n3 at n3 since", "connection refused")
+			says(t, err, "the cluster has not formed", "waiting for n3 at n3 for", "connection refused")
 		}
 		if _, err := os.Stat(filepath.Join(h.dir, "n1", clusterFile)); err == nil {
 			t.Fatal("a cluster was formed without n3")
@@ -201,7 +201,7 @@ func TestSaysWhatDiffers(t *testing.T) {
 		other := h.config("n2")
 		other.Shards, other.Retention = 8, 2*time.Hour
 		for _, err := range h.refused(h.config("n1"), other) {
-			says(t, err, "don't agree", "--shards", "4", "8", "retention", "same settings")
+			says(t, err, "conflicting cluster settings", "--shards", "4", "8", "retention", "same version and settings")
 		}
 	})
 }
@@ -236,7 +236,7 @@ func TestNoticesMixedUpAddresses(t *testing.T) {
 		defer other.Wait()
 		other.Go(func() { h.refused(h.config("n3")) })
 		_, err := h.start(h.config("n1"), "n1", translated{h.net.Host("n1"), map[string]string{"n2": "n3"}})
-		says(t, err, "answers", "check --initial-cluster")
+		says(t, err, "should be", "check --initial-cluster")
 	})
 }
 
@@ -252,7 +252,7 @@ func TestWipedNodeIsRefused(t *testing.T) {
 		wiped := h.config("n3")
 		wiped.DataDir = filepath.Join(h.dir, "new")
 		_, err := h.start(wiped, "elsewhere", translated{h.net.Host("n3"), map[string]string{"n3": "elsewhere"}})
-		says(t, err, `node "n3" is a member`, "another identity", "old data directory", "stockade cluster replace n3")
+		says(t, err, `node "n3" is a member`, "a different identity", "original data directory", "stockade cluster replace n3")
 	})
 }
 
@@ -290,7 +290,7 @@ func TestNodeOfAnOlderVersion(t *testing.T) {
 		h := newHosts(t, "n1")
 		first := h.form("n1")[0]
 		const newer = format.Newest + 1
-		why := fmt.Sprintf("uses format %d, and this version of Stockade knows formats up to %d", newer, format.Newest)
+		why := fmt.Sprintf("uses format %d, but this version of Stockade supports formats up to %d", newer, format.Newest)
 		next, err := first.cluster.Changed(Change{Op: Upgrade, Format: newer})
 		check(t, err)
 		if old, err := next.Changed(Change{Op: Upgrade, Format: format.Newest}); old != next {
@@ -304,7 +304,7 @@ func TestNodeOfAnOlderVersion(t *testing.T) {
 		check(t, err)
 		late := h.config("n2")
 		late.Initial, late.Address = []Peer{{"n1", "n1"}}, "n2"
-		says(t, h.refused(late)[0], why, "the version that the other nodes run")
+		says(t, h.refused(late)[0], why, "the same version as the other nodes")
 		copied := h.config("n1")
 		copied.DataDir = filepath.Join(h.dir, "copy")
 		check(t, os.CopyFS(copied.DataDir, os.DirFS(h.config("n1").DataDir)))
@@ -369,10 +369,10 @@ func TestLaterStart(t *testing.T) {
 
 		other := h.config("n1")
 		other.Initial = append(other.Initial, Peer{ID: "n2", Addr: "n2"})
-		says(t, h.refused(other)[0], "formed by n1", "names n1, n2", "--initial-cluster")
+		says(t, h.refused(other)[0], "formed by n1", "lists n1, n2", "--initial-cluster")
 		other = h.config("n1")
 		other.Retention = time.Minute
-		says(t, h.refused(other)[0], "retention of 1h", "asks for 1m")
+		says(t, h.refused(other)[0], "retention period of 1h", "configured for 1m")
 
 		h.base.Initial = nil
 		again, err := h.start(h.config("n1"), "n1", h.net.Host("n1"))
@@ -394,7 +394,7 @@ func TestFirstStartNeedsTheList(t *testing.T) {
 // Two processes with the same id are noticed while the cluster forms.
 func TestNoticesTwins(t *testing.T) {
 	a := newAgreement(twoNodes(), Member{ID: "a", Incarnation: newIncarnation()}, nil)
-	for i, want := range []string{"", "there twice"} {
+	for i, want := range []string{"", "running twice"} {
 		in := a.introduction()
 		in.ID, in.Incarnation = "b", newIncarnation()
 		_, err := a.hello(t.Context(), in)
@@ -426,7 +426,7 @@ func TestUnreachableNodeDoesNotStart(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		h := newHosts(t, "n1", "n2")
 		_, err := h.start(h.config("n1"), "elsewhere", h.net.Host("n1"))
-		says(t, err, `look for node "n1" at n1`, "its peer port is elsewhere", "connection refused", "--peer n1", "--initial-cluster")
+		says(t, err, `expect node "n1" at n1`, "its peer port elsewhere", "connection refused", "--peer n1", "--initial-cluster")
 
 		all, _ := h.startAll(h.config("n1"), h.config("n2"))
 		all[0].stop(t)
@@ -434,9 +434,9 @@ func TestUnreachableNodeDoesNotStart(t *testing.T) {
 		later := h.config("n1")
 		later.Initial = nil
 		_, err = h.start(later, "elsewhere", h.net.Host("n1"))
-		says(t, err, `look for node "n1" at n1`, "its peer port is elsewhere", "--peer n1")
+		says(t, err, `expect node "n1" at n1`, "its peer port elsewhere", "--peer n1")
 		_, err = h.start(later, "elsewhere", translated{h.net.Host("n1"), map[string]string{"n1": "n2"}})
-		says(t, err, `look for node "n1" at n1`, "another node answers there")
+		says(t, err, `expect node "n1" at n1`, "a different node responds at that address")
 
 		behind, err := h.start(later, "elsewhere", translated{h.net.Host("n1"), map[string]string{"n1": "elsewhere"}})
 		check(t, err)
@@ -459,7 +459,7 @@ func TestDirectoryOfAnotherCluster(t *testing.T) {
 		all[1].stop(t)
 		wrong, err := h.start(other.config("n2"), "n2", h.net.Host("n2"))
 		check(t, err)
-		says(t, wrong.Confirm(t.Context()), "don't accept data directory "+filepath.Join(other.dir, "n2"), "another identity", "old data directory")
+		says(t, wrong.Confirm(t.Context()), "rejected data directory "+filepath.Join(other.dir, "n2"), "a different identity", "original data directory")
 		wrong.stop(t)
 		right := h.form("n2")[0]
 		check(t, right.Confirm(t.Context()))

@@ -50,7 +50,7 @@ func TestClusterFileIsLookedAt(t *testing.T) {
 		check(t, c.check("it"))
 		change(c)
 		c.ID, c.HashSecret = hashMembers(idPurpose, c.Members), hashMembers(secretPurpose, c.Members)
-		if err := c.check("it"); err == nil || !strings.Contains(err.Error(), "damaged") {
+		if err := c.check("it"); err == nil || !strings.Contains(err.Error(), "corrupt") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

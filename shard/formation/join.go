@@ -13,7 +13,7 @@ import (
 // How a node joins a cluster that has formed, and how changes get to the node that makes them.
 
 // ErrNotHere is returned by a node that can't make a change, because it does not lead shard 0.
-var ErrNotHere = errors.New("the node does not lead shard 0")
+var ErrNotHere = errors.New("the node is not the leader of shard 0")
 
 // OnChange has change make the changes that this node is asked for. It is called before Register.
 func (f *Formation) OnChange(change func(context.Context, Change) (*Cluster, error)) {
@@ -34,7 +34,7 @@ func (f *Formation) Tell(ctx context.Context, nodes []Peer) {
 	for _, node := range nodes {
 		told.Go(func() {
 			if _, err := f.hello(ctx, node); err != nil {
-				f.log.Info("a node was not told that the cluster has changed, and learns it later", "peer", string(node.ID), "error", err)
+				f.log.Info("cannot notify node of the cluster change; it will catch up later", "peer", string(node.ID), "error", err)
 			}
 		})
 	}
@@ -45,7 +45,7 @@ func (f *Formation) Tell(ctx context.Context, nodes []Peer) {
 // a certificate are let in; they may not make tokens, which would still be good afterwards.
 func (a *agreement) change(ctx context.Context, by Change) (reply, error) {
 	if from, ok := ctx.Value(callerKey{}).(Caller); ok && by.Token.Name != "" && from.Unproven() {
-		return reply{}, Refuse("node %s changes no tokens for a process without a certificate: ask a node or router that has --certs", a.self.ID)
+		return reply{}, Refuse("node %s does not accept API token changes from a process without a certificate: send the request to a node or router that runs with --certs", a.self.ID)
 	}
 	c, err := a.make(ctx, by)
 	return reply{introduction: introduction{Member: a.self}, Cluster: c}, err
@@ -54,7 +54,7 @@ func (a *agreement) change(ctx context.Context, by Change) (reply, error) {
 // Ask asks nodes for a change, one after the other until one makes or refuses it, and gives the cluster
 // as it is then.
 func Ask(ctx context.Context, d Dialer, nodes []Peer, change Change) (*Cluster, error) {
-	errs := []error{errors.New("no node could change the cluster")}
+	errs := []error{errors.New("no node could apply the cluster change")}
 	for _, node := range nodes {
 		c, err := askCluster(ctx, d, node, pathChange, change)
 		if _, refused := errors.AsType[*RefusedError](err); err == nil || refused {
@@ -70,10 +70,10 @@ func Ask(ctx context.Context, d Dialer, nodes []Peer, change Change) (*Cluster, 
 func Meet(ctx context.Context, d Dialer, m Member) error {
 	in, err := ask(ctx, d, Peer{ID: m.ID, Addr: m.Address}, pathCluster, struct{}{})
 	if err != nil {
-		return fmt.Errorf("node %s can't be reached at %s, where it says that its peer port is: %w", m.ID, m.Address, err)
+		return fmt.Errorf("node %s is unreachable at its advertised peer address %s: %w", m.ID, m.Address, err)
 	}
 	if in.ID != m.ID || in.Incarnation != m.Incarnation {
-		return Refuse("node %s says that its peer port is at %s, where another node answers: start it with --peer ADDR, where the other nodes reach it", m.ID, m.Address)
+		return Refuse("node %s advertises peer address %s, but a different node responds there: set --peer ADDR to an address where the other nodes can reach it", m.ID, m.Address)
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (f *Formation) enter(ctx context.Context, c *Cluster) (*Cluster, error) {
 		return nil, err
 	}
 	self := f.Self()
-	err := f.insist(ctx, "the node has not become a member of cluster "+c.ID, func() (err error) {
+	err := f.insist(ctx, "the node has not joined cluster "+c.ID, func() (err error) {
 		next, err := Ask(ctx, f.dialer, c.Peers(f.cfg.Initial), Change{Op: Join, Node: self.ID, Member: self})
 		if err == nil {
 			c = next

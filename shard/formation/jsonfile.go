@@ -22,7 +22,7 @@ const (
 
 var (
 	castagnoli    = crc32.MakeTable(crc32.Castagnoli)
-	errBrokenSeal = errors.New("its checksum is missing or wrong")
+	errBrokenSeal = errors.New("checksum is missing or does not match")
 )
 
 // writeJSON writes v, an object with fields, to path durably and with a checksum.
@@ -41,7 +41,7 @@ func readJSON(path string, v any) (found bool, err error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return false, nil
 	case errors.Is(err, durable.ErrTooLong):
-		return false, fmt.Errorf("%s is damaged (%w): restore it, or start with an empty data directory as a new node", path, err)
+		return false, fmt.Errorf("%s is corrupt (%w): restore the file, or start as a new node with an empty data directory", path, err)
 	case err != nil:
 		return false, err
 	}
@@ -50,7 +50,7 @@ func readJSON(path string, v any) (found bool, err error) {
 		err = json.Unmarshal(inner, v) // without the fields of later versions
 	}
 	if err != nil {
-		return false, fmt.Errorf("%s is damaged, or was changed by hand (%w): restore it, or start with an empty data directory as a new node", path, err)
+		return false, fmt.Errorf("%s is corrupt or was edited manually (%w): restore the file, or start as a new node with an empty data directory", path, err)
 	}
 	return true, nil
 }

@@ -28,7 +28,7 @@ func TestSmallFilesAreSealed(t *testing.T) {
 		var got Cluster
 		_, err := readJSON(path, &got)
 		switch {
-		case err != nil && !strings.Contains(err.Error(), "is damaged"):
+		case err != nil && !strings.Contains(err.Error(), "is corrupt"):
 			t.Errorf("byte %d: %v", at, err)
 		case err != nil:
 			noticed++

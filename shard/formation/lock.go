@@ -79,9 +79,9 @@ func writeHolder(f *os.File) error {
 func checkLockFile(path string) error {
 	info, err := os.Lstat(path)
 	if err != nil {
-		return fmt.Errorf("look at the lock file: %w", err)
+		return fmt.Errorf("inspect lock file: %w", err)
 	}
-	foreign := fmt.Errorf("%s is not Stockade's lock file: choose an empty or a new directory with --data-dir", path)
+	foreign := fmt.Errorf("%s is not a Stockade lock file: set --data-dir to an empty or new directory", path)
 	if !info.Mode().IsRegular() || info.Size() > maxHolderLen {
 		return foreign
 	}

@@ -46,7 +46,7 @@ func Inspect(path string) (Found, bool, error) {
 // LookUp asks nodes, one after the other until one answers, which cluster they belong to. If the node knows only
 // an older revision than the given one, its answer takes a second, or until it learns of a newer one.
 func LookUp(ctx context.Context, d Dialer, nodes []Peer, revision uint64) (*Cluster, error) {
-	errs := []error{errors.New("no node says which cluster there is")}
+	errs := []error{errors.New("no node returned a cluster configuration")}
 	for _, node := range nodes {
 		c, err := askCluster(ctx, d, node, pathCluster, lookUp{revision})
 		if err == nil {
@@ -64,7 +64,7 @@ func askCluster(ctx context.Context, d Dialer, node Peer, path string, request a
 		return nil, err
 	}
 	if in.Cluster == nil {
-		return nil, errors.New("it names no cluster")
+		return nil, errors.New("the response contains no cluster configuration")
 	}
-	return in.Cluster, in.Cluster.check("the cluster that it names")
+	return in.Cluster, in.Cluster.check("the returned cluster configuration")
 }

@@ -47,7 +47,7 @@ func (f *Formation) meet(ctx context.Context) error {
 			if f.search(ctx) == nil { // it formed long ago, and the others of the list have left it
 				return nil
 			}
-			f.log.Info("the cluster is forming: " + missing.of(f.cfg.Initial))
+			f.log.Info("forming the cluster: " + missing.of(f.cfg.Initial))
 		}
 	}
 }
@@ -113,11 +113,11 @@ func (m *missing) of(nodes []Peer) string {
 	var parts []string
 	for _, p := range nodes {
 		if a, ok := m.nodes[p.ID]; ok {
-			parts = append(parts, fmt.Sprintf("waiting for %s at %s since %v: %v", p.ID, p.Addr, time.Since(a.since).Round(time.Second), a.err))
+			parts = append(parts, fmt.Sprintf("waiting for %s at %s for %v: %v", p.ID, p.Addr, time.Since(a.since).Round(time.Second), a.err))
 		}
 	}
 	if len(parts) == 0 {
-		return "all nodes were heard, waiting for them to hear each other"
+		return "all nodes have responded; waiting for them to reach each other"
 	}
 	return strings.Join(parts, "; ")
 }
@@ -127,7 +127,7 @@ func (f *Formation) hello(ctx context.Context, p Peer) (*reply, error) {
 	return ask(ctx, f.dialer, p, pathHello, f.agreement.introduction())
 }
 
-var errSlow = fmt.Errorf("it has not answered within %v", helloTimeout)
+var errSlow = fmt.Errorf("no response within %v", helloTimeout)
 
 // ask asks a node something, over a connection of its own. The error may be a RefusedError.
 func ask(ctx context.Context, d Dialer, p Peer, path string, request any) (*reply, error) {

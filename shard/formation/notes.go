@@ -28,7 +28,7 @@ func Fault(dataDir string) *shardrpc.Fault {
 	f := new(shardrpc.Fault)
 	found, err := readNote(dataDir, FaultFile, f)
 	if err != nil {
-		f.Reason = FaultFile + " can't be read: " + err.Error()
+		f.Reason = FaultFile + " cannot be read: " + err.Error()
 	}
 	if !found {
 		return nil

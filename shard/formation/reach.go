@@ -7,7 +7,7 @@ import (
 	"net"
 )
 
-var errOtherAnswers = errors.New("another node answers there")
+var errOtherAnswers = errors.New("a different node responds at that address")
 
 // CheckReach returns an error if the other nodes can't reach this node's peer port,
 // which listens on the given address. Such a node could send and not hear: it would look
@@ -25,7 +25,7 @@ func (f *Formation) CheckReach(ctx context.Context, listens string) error {
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return fmt.Errorf("the other nodes look for node %q at %s, and its peer port is %s, where that does not lead (%w): start with --peer %s, or, if that address is old, with the new one in --initial-cluster on every node",
+	return fmt.Errorf("the other nodes expect node %q at %s, but that address does not reach its peer port %s (%w): start with --peer %s, or, if the address has changed, update --initial-cluster on every node",
 		f.cfg.NodeID, known, listens, err, known)
 }
 

@@ -69,7 +69,7 @@ func (c *Cluster) tokenChanged(op Op, t Token) (*Cluster, error) {
 	i, found := findToken(c.Tokens, t.Name)
 	switch {
 	case !found && (op == RevokeToken || op == SetToken && len(t.Hash) == 0):
-		return nil, &RefusedError{Unknown: true, Reason: fmt.Sprintf("there is no token %q", t.Name)}
+		return nil, &RefusedError{Unknown: true, Reason: fmt.Sprintf("API token %q does not exist", t.Name)}
 	case found && op == SetToken && len(t.Hash) == 0:
 		t.Hash = c.Tokens[i].Hash
 	}
@@ -78,19 +78,19 @@ func (c *Cluster) tokenChanged(op Op, t Token) (*Cluster, error) {
 	case op == RevokeToken:
 		tokens = slices.Delete(tokens, i, i+1)
 	case t.Role == RoleStock && c.Format < stockFormat:
-		return nil, Refuse("the role %s works when the upgrade of the cluster is finished: run stockade cluster upgrade", t.Role)
+		return nil, Refuse("the role %s is not available until the cluster upgrade is finalized: run stockade cluster upgrade", t.Role)
 	case t.Ends != 0 && c.Format < format.Facts:
-		return nil, Refuse("a token can have an end when the upgrade of the cluster is finished: run stockade cluster upgrade")
+		return nil, Refuse("token expiry is not available until the cluster upgrade is finalized: run stockade cluster upgrade")
 	case !t.valid():
-		return nil, Refuse("token %q is not complete: it needs a role and a secret", t.Name)
+		return nil, Refuse("API token %q is incomplete: a role and a secret are required", t.Name)
 	case found && c.Tokens[i].is(&t):
 		return c, nil
 	case found && op == NewToken:
-		return nil, Refuse("there is a token %q already: change or revoke it, or take another name", t.Name)
+		return nil, Refuse("API token %q already exists: change it, revoke it, or choose another name", t.Name)
 	case found:
 		tokens[i] = t
 	case len(tokens) >= MaxTokens:
-		return nil, Refuse("there are %d tokens, and there can't be more: revoke some first", len(tokens))
+		return nil, Refuse("the limit of %d API tokens has been reached: revoke unused tokens first", len(tokens))
 	default:
 		tokens = slices.Insert(tokens, i, t)
 	}
@@ -98,7 +98,7 @@ func (c *Cluster) tokenChanged(op Op, t Token) (*Cluster, error) {
 	admin := func(t Token) bool { return t.Role == RoleAdmin }
 	if (slices.ContainsFunc(c.Tokens, admin) || slices.ContainsFunc(tokens, admin)) &&
 		!slices.ContainsFunc(tokens, func(t Token) bool { return admin(t) && t.SKUPrefix == "" && t.Ends == 0 }) {
-		return nil, Refuse("then no token could administer everything: make one first with the role admin, no SKU prefix and no end")
+		return nil, Refuse("this change would leave no unrestricted admin token: first create a token with the admin role, no SKU prefix and no expiry")
 	}
 	next := c.next(c.Members)
 	next.Tokens = tokens

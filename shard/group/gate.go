@@ -46,7 +46,7 @@ func newGate(p past, log *slog.Logger) *gate {
 	return &gate{out: make(chan raft.RPC), past: p, log: log}
 }
 
-var errReplaced = errors.New("this replica has committed other entries, and ends")
+var errReplaced = errors.New("this replica has committed conflicting entries and is shutting down")
 
 // past is what a gate must know of the entries that its replica has; see history.
 type past interface {
@@ -67,7 +67,7 @@ func (g *gate) Check(rpc *raft.RPC) bool {
 	switch req := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		if err := checkEntries(req.Entries); err != nil {
-			g.log.Warn("entries of another replica were refused", "leader", string(req.ID), "error", err)
+			g.log.Warn("rejected log entries from another replica", "leader", string(req.ID), "error", err)
 			rpc.Respond(new(raft.AppendEntriesResponse), err)
 			return false
 		}
@@ -123,7 +123,7 @@ func checkEntries(entries []*raft.Log) error {
 		case l.Type > raft.LogConfiguration || l.Type == raft.LogAddPeerDeprecated || l.Type == raft.LogRemovePeerDeprecated:
 			return fmt.Errorf("entry %d has type %d, which no version of Stockade writes", l.Index, l.Type)
 		case l.Type == raft.LogConfiguration && !isConfiguration(l.Data):
-			return fmt.Errorf("entry %d is no configuration", l.Index)
+			return fmt.Errorf("entry %d is not a valid Raft configuration", l.Index)
 		}
 	}
 	return nil
@@ -168,7 +168,7 @@ func (g *gate) needless(req *raft.InstallSnapshotRequest) bool {
 	if req.Term < g.past.term() || !g.past.includes(req.LastLogIndex, req.LastLogTerm) {
 		return false // Raft itself refuses requests of an older term
 	}
-	g.log.Info("a snapshot came of what this replica has; it is not installed", "index", req.LastLogIndex, "leader", string(req.ID))
+	g.log.Info("skipping snapshot because this replica already has its entries", "index", req.LastLogIndex, "leader", string(req.ID))
 	return true
 }
 

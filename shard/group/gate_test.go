@@ -274,7 +274,7 @@ func lateSnapshot(t *testing.T, remedy bool) {
 	}
 	follower.trans.gate.out <- raft.RPC{Command: req, Reader: bytes.NewReader(data), RespChan: make(chan raft.RPCResponse, 1)}
 	// Without the guard the log would be emptied. The state goes back before that.
-	if err := <-follower.fatal; !strings.Contains(err.Error(), "was to be emptied for a snapshot") || !strings.Contains(err.Error(), "start it again") {
+	if err := <-follower.fatal; !strings.Contains(err.Error(), "the snapshot does not include the applied entries") || !strings.Contains(err.Error(), "restart it") {
 		t.Error(err)
 	}
 	if follower.fsm.Record().Revision == newest {

@@ -25,27 +25,27 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		elections: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_shard_elections_won_total",
-			Help: "Times that this node began to lead the shard.",
+			Help: "Number of times that this node became the shard's leader.",
 		}, byShard),
 		snapshots: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_snapshots_written_total",
-			Help: "Snapshots written by this node, own and received.",
+			Help: "Snapshots written by this node, including snapshots received from the leader.",
 		}, byShard),
 		bytes: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "stockade_snapshot_size_bytes",
-			Help: "Size of the last snapshot written, own or received.",
+			Help: "Size of the last snapshot that this node created or received.",
 		}, byShard),
 		taken: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "stockade_snapshot_timestamp_seconds",
-			Help: "When the last snapshot was written, own or received, in seconds since 1970; 0: none since the start.",
+			Help: "Time of the last snapshot that this node created or received, as a Unix timestamp. 0 if there has been none since the process started.",
 		}, byShard),
 		sent: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_snapshots_sent_total",
-			Help: "Snapshots that a follower took because it was too far behind for the log, or already had.",
+			Help: "Snapshots sent to a follower that was too far behind to catch up from the log. Includes snapshots that the follower already had.",
 		}, []string{"shard", "peer"}),
 		alarms: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_shard_follower_alarms_total",
-			Help: "Alarms of a leader about a follower, at most one a minute: it answers and takes no entries (stuck), or needs one snapshot after the other (snapshots).",
+			Help: "Follower problems detected by the leader, counted at most once per minute: the follower responds but accepts no log entries (stuck), or repeatedly needs snapshots (snapshots).",
 		}, []string{"shard", "peer", "why"}),
 	}
 	if r != nil {

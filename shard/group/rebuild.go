@@ -26,7 +26,7 @@ import (
 // rebuildPoll is how often the progress is looked at.
 const rebuildPoll = 200 * time.Millisecond
 
-var errVotesWithheld = errors.New("this replica is being rebuilt and does not vote yet")
+var errVotesWithheld = errors.New("this replica is being rebuilt and cannot vote yet")
 
 // A rebuild lets a replica vote whose votes are withheld when it starts.
 type rebuild struct {
@@ -43,15 +43,15 @@ func (r *rebuild) run(ctx context.Context) {
 	case r.votes == nil:
 		return
 	case own.Withheld():
-		r.cfg.Log.Warn("this replica's log is empty: it is being rebuilt from the others, and does not vote until it has caught up")
+		r.cfg.Log.Warn("replica log is empty; rebuilding from the other replicas, and not voting until caught up")
 	default:
 		had, knows := lost(r.began, r.cfg.Self, r.cfg.Shard, r.cfg.Before(ctx))
 		if had == (acknowledged{}) {
 			r.votes.open.Store(true)
 			return
 		}
-		r.cfg.Log.Error("this replica lacks entries that it had acknowledged: its disk has forgotten them, or was replaced by an older copy. "+
-			"It is filled from the others. Never start a node from a copy of its data directory: use stockade cluster replace",
+		r.cfg.Log.Error("replica is missing entries that it had acknowledged: the disk lost writes or was restored from an older copy. Rebuilding from the "+
+			"other replicas. Never start a node from a copy of its data directory; use stockade cluster replace (see docs/operations/recovery.md#stale-disks)",
 			"known_to", knows, "had", had.index, "has", r.began.index)
 		r.votes.allow(had)
 	}
@@ -68,7 +68,7 @@ func (r *rebuild) run(ctx context.Context) {
 		own.Withhold(false)
 	}
 	r.votes.open.Store(true)
-	r.cfg.Log.Info("this replica has been rebuilt and votes again")
+	r.cfg.Log.Info("replica rebuilt; voting resumed")
 }
 
 // voteFilter refuses to vote until it is opened; nil: it is open. It notes what the leader calls

@@ -83,8 +83,8 @@ func (t *transport) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, req 
 	t.metrics.sent.WithLabelValues(shardLabel(t.shard), string(peer)).Inc()
 	if t.followers.installed(id, time.Now()) {
 		t.metrics.alarm(t.shard, peer, alarmSnapshots)
-		t.log.Error("a follower needs one snapshot after the other: look whether it is slow or often cut off; "+
-			"if it is neither, move its replica away and start its node again", "peer", peer, "snapshots", loopInstalls, "within", loopSpan)
+		t.log.Error("follower repeatedly needs snapshots; check whether it is slow or often "+
+			"disconnected. If it is neither, move its replica directory away and restart its node", "peer", peer, "snapshots", loopInstalls, "within", loopSpan)
 	}
 	return nil
 }

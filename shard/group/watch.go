@@ -39,8 +39,8 @@ func (g *Group) Watch(ctx context.Context) {
 		case now := <-ticker.C:
 			g.watchFollowers(now, stuck)
 			if transfer.overdue(now, g.transferring(ctx)) {
-				g.cfg.Fatal(fmt.Errorf("shard %d has been handing its leadership over for %v and serves nobody: "+
-					"the node stops so that others take over; start it again", g.cfg.Shard, transferLimit))
+				g.cfg.Fatal(fmt.Errorf("the leadership transfer of shard %d has been stuck for %v, and the shard "+
+					"is unavailable: this node is exiting so that another node can take over; restart it", g.cfg.Shard, transferLimit))
 				return
 			}
 		}
@@ -60,7 +60,7 @@ func (g *Group) watchFollowers(now time.Time, stuck map[raft.ServerID]*stuckWatc
 		if w.alarm(now, followerState{lag: lag, matched: matched, answers: now.Sub(heard) < answeredWithin}) {
 			peer := formation.NodeOf(id)
 			g.cfg.Metrics.alarm(g.cfg.Shard, peer, alarmStuck)
-			g.cfg.Log.Error("a follower answers heartbeats and takes no entries: restart its node", "peer", peer, "lag_entries", lag, "since", w.since)
+			g.cfg.Log.Error("follower responds to heartbeats but accepts no log entries; restart its node", "peer", peer, "lag_entries", lag, "since", w.since)
 		}
 	}
 }

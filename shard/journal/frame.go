@@ -103,7 +103,7 @@ func appendEntry(b []byte, shard uint16, l *raft.Log) []byte {
 // openEntry decodes and verifies an entry without its kind and shard. The entry points into b.
 func openEntry(b []byte, l *raft.Log) error {
 	if len(b) < entryHeader || int(binary.LittleEndian.Uint32(b)) != len(b)-entryHeader {
-		return errors.New("the length of an entry is wrong")
+		return errors.New("invalid entry length")
 	}
 	*l = raft.Log{
 		Extensions: b[4:8:8], Index: binary.LittleEndian.Uint64(b[8:]), Term: binary.LittleEndian.Uint64(b[16:]),
@@ -121,7 +121,7 @@ func verifyEntry(l *raft.Log) error {
 	case len(l.Extensions) != checksumLen:
 		return fmt.Errorf("entry %d has no checksum", l.Index)
 	case binary.LittleEndian.Uint32(l.Extensions) != entryChecksum(l):
-		return fmt.Errorf("the checksum of entry %d is wrong", l.Index)
+		return fmt.Errorf("checksum mismatch in entry %d", l.Index)
 	}
 	return nil
 }
@@ -161,7 +161,7 @@ type reader interface {
 	segments(all []span)
 }
 
-var errRecord = errors.New("a record can't be read")
+var errRecord = errors.New("malformed record")
 
 // readRecords decodes the records of a frame whose checksum is valid, so an invalid record was
 // written that way.

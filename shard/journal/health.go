@@ -13,7 +13,7 @@ import (
 )
 
 // neverAgain is the advice after a failed write.
-const neverAgain = "A write that failed is never tried again, so the node stops: check the disk and its free space, then start the node again"
+const neverAgain = "The node is exiting because a failed write cannot be retried safely. Check the disk and its free space, then restart the node"
 
 // DamageError means that data on the disk was changed. The node must not continue, because
 // acknowledged entries may be lost.
@@ -32,11 +32,11 @@ func (e *DamageError) Error() string {
 	if e.Offset >= 0 {
 		where = fmt.Sprintf("%s at offset %d", e.Path, e.Offset)
 	}
-	wrong := "is damaged"
+	wrong := "is corrupt"
 	if e.Differs {
 		wrong = "differs from the other nodes"
 	}
-	return fmt.Sprintf("%s %s: %s. It was left as it is. %s", where, wrong, e.What, e.Repair)
+	return fmt.Sprintf("%s %s: %s. The data was not modified. %s", where, wrong, e.What, e.Repair)
 }
 
 // Unread reports whether an error says nothing of what a file has: this process may not open it, or can't open any more.
@@ -45,17 +45,17 @@ func Unread(err error) bool {
 }
 
 // onlyHere is what must hold before anything is moved away.
-const onlyHere = "check the disk, and ask another node with stockade health whether the cluster sells without this one. Only if it does, "
+const onlyHere = "check the disk, and run stockade health against another node to confirm that the cluster is healthy without this node. Only if it is, "
 
 // damage returns an error about a file of the journal.
 func (j *Journal) damage(path string, offset int64, format string, args ...any) error {
 	return &DamageError{Path: path, Offset: offset, What: fmt.Sprintf(format, args...), Repair: fmt.Sprintf(
-		"To repair it: "+onlyHere+"move the directory %s away and start again; "+
-			"all replicas of this node are then rebuilt from the others. Keep that directory until then", j.cfg.Dir)}
+		"To repair the node, "+onlyHere+"move the directory %s away and restart the node. "+
+			"All of its replicas are then rebuilt from the other nodes. Keep the moved directory until the rebuild is complete", j.cfg.Dir)}
 }
 
 // ErrHung is wrapped by errors about a write that does not return.
-var ErrHung = errors.New("the disk did not answer")
+var ErrHung = errors.New("the disk has not responded")
 
 const (
 	// deadlineSteps splits a deadline into steps. If the process was suspended, all timers expire
@@ -105,7 +105,7 @@ func (h *health) watch(deadline time.Duration, over <-chan struct{}) {
 			if now == nil || now != seen[i] {
 				seen[i], steps[i] = now, 0
 			} else if steps[i]++; steps[i] >= deadlineSteps-1 {
-				h.fail(fmt.Errorf("can't write in %s: %w for %v. %s", h.cfg.Dir, ErrHung, deadline, neverAgain))
+				h.fail(fmt.Errorf("cannot write to %s: %w for %v. %s", h.cfg.Dir, ErrHung, deadline, neverAgain))
 				return
 			}
 		}
@@ -135,7 +135,7 @@ func (h *health) Failure() error {
 func (h *health) Slow() error {
 	for _, w := range []*underWay{&h.writing, &h.voting} {
 		if began := w.began.Load(); began != nil && time.Since(*began) >= slow {
-			return fmt.Errorf("%w for %v: a write in %s is under way; check the disk", ErrHung, time.Since(*began).Round(10*time.Millisecond), h.cfg.Dir)
+			return fmt.Errorf("%w for %v: a write to %s is still pending; check the disk", ErrHung, time.Since(*began).Round(10*time.Millisecond), h.cfg.Dir)
 		}
 	}
 	return nil
@@ -153,7 +153,7 @@ func (h *health) Fail(err error) {
 func (h *health) Try(f func() error) error {
 	result := make(chan error, 1)
 	go func() {
-		err := errors.New("a write to the log failed")
+		err := errors.New("a write to the write-ahead log failed")
 		defer func() {
 			if first := h.Failure(); first != nil {
 				err = first

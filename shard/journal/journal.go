@@ -107,7 +107,7 @@ func (b *batch) empty() bool { return len(b.frame) == frameHeader }
 const maxKept = 4 << 20
 
 // errClosed is returned by writes after Close.
-var errClosed = errors.New("the journal is closed")
+var errClosed = errors.New("the write-ahead log is closed")
 
 // Open opens the journal in a directory, or creates one if the directory does not exist. It
 // verifies all content. If that fails with a *DamageError, nothing was changed.
@@ -120,7 +120,7 @@ func Open(cfg Config) (*Journal, error) {
 	}
 	if _, err := os.Stat(cfg.Dir); errors.Is(err, os.ErrNotExist) {
 		if err := create(cfg); err != nil {
-			return nil, fmt.Errorf("make the journal %s: %w", cfg.Dir, err)
+			return nil, fmt.Errorf("create write-ahead log %s: %w", cfg.Dir, err)
 		}
 	}
 	j := newJournal(cfg)
@@ -129,7 +129,7 @@ func Open(cfg Config) (*Journal, error) {
 		err = j.writer.settleLast(last)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open the journal %s: %w", cfg.Dir, err), j.writer.release())
+		return nil, errors.Join(fmt.Errorf("open write-ahead log %s: %w", cfg.Dir, err), j.writer.release())
 	}
 	j.done.Go(j.writer.run)
 	j.done.Go(func() { j.watch(cfg.Deadline, j.closed) })
@@ -230,7 +230,7 @@ func (w *writer) run() {
 		}
 		for b := w.take(spare); b != nil; b = w.take(spare) {
 			if err := w.write(b); err != nil {
-				j.fail(fmt.Errorf("can't write to the log in %s: %w. %s", j.cfg.Dir, err, neverAgain))
+				j.fail(fmt.Errorf("cannot write to the write-ahead log in %s: %w. %s", j.cfg.Dir, err, neverAgain))
 				return
 			}
 			spare = b

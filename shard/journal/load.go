@@ -59,12 +59,12 @@ func (w *writer) findSegments() error {
 		}
 	}
 	if w.newest == nil {
-		return j.damage(j.cfg.Dir, -1, "it has no segment that can be read")
+		return j.damage(j.cfg.Dir, -1, "no readable segment found")
 	}
 	for _, n := range named[:len(named)-1] {
 		s := j.segments[n.file]
 		if s == nil {
-			return j.damage(segmentPath(j.cfg.Dir, n.file), -1, "it is missing")
+			return j.damage(segmentPath(j.cfg.Dir, n.file), -1, "the segment is missing")
 		}
 		s.span = n
 		w.sealed = append(w.sealed, s)
@@ -167,14 +167,14 @@ func (l *loader) load(s *segment) error {
 		}
 		l.records = uint32(s.used) + frameHeader
 		if err := readRecords(records(frame), l); err != nil || l.wrong {
-			return j.damage(s.path, s.used, "a frame has invalid records")
+			return j.damage(s.path, s.used, "a frame contains invalid records")
 		}
 		l.last = frame
 		s.used += int64(len(frame))
 		w.position += uint64(len(frame))
 	}
 	if s != w.newest && w.position != s.end {
-		return j.damage(s.path, s.used, "a frame can't be read")
+		return j.damage(s.path, s.used, "a frame is unreadable")
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func (w *writer) checkLater() error {
 			begin = s.begin
 		}
 		if at := laterFrame(content, s.used, begin, j.votes.id); at >= 0 {
-			return j.damage(w.newest.path, w.newest.used, "a frame can't be read, and one that was written later can (%s at offset %d)", s.path, at)
+			return j.damage(w.newest.path, w.newest.used, "an unreadable frame is followed by a valid one (%s at offset %d)", s.path, at)
 		}
 	}
 	return nil
@@ -224,7 +224,7 @@ func (l *loader) finish() error {
 			index := log.now.first + uint64(i)
 			at, ok := l.entries[shard][index]
 			if !ok {
-				return j.damage(j.cfg.Dir, -1, "entry %d of shard %d is missing (it has %d to %d)", index, shard, log.now.first, log.now.last)
+				return j.damage(j.cfg.Dir, -1, "entry %d of shard %d is missing (the log covers entries %d to %d)", index, shard, log.now.first, log.now.last)
 			}
 			log.places[i] = at
 			j.segments[at.file].live += int64(at.size)

@@ -93,7 +93,7 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 		if len(e.Extensions) == 0 {
 			e.Extensions = binary.LittleEndian.AppendUint32(nil, entryChecksum(e))
 		} else if err := verifyEntry(e); err != nil {
-			l.journal.Fail(fmt.Errorf("an entry for shard %d was damaged in memory or on its way here: %w; check the machine's memory", l.shard, err))
+			l.journal.Fail(fmt.Errorf("an entry for shard %d was corrupted in memory or in transit: %w; check this machine's memory", l.shard, err))
 		}
 	}
 	written, err := l.append(entries)
@@ -200,7 +200,7 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 		// The segment may have been reused meanwhile. Then the entry was copied or deleted.
 		before := at
 		if at, s, ok = l.find(index, entry); at == before && s != nil {
-			l.journal.Fail(l.journal.damage(s.path, int64(at.offset), "entry %d of shard %d can't be read: %v", index, l.shard, err))
+			l.journal.Fail(l.journal.damage(s.path, int64(at.offset), "cannot read entry %d of shard %d: %v", index, l.shard, err))
 		}
 	}
 	if !ok {
@@ -270,7 +270,7 @@ func (l *Log) cut(low, high uint64) (written <-chan struct{}, err error) {
 		clear(l.recent[left:])
 		l.recent = l.recent[:left]
 	default:
-		return nil, fmt.Errorf("entries %d to %d of shard %d are in the middle of its log", low, high, l.shard)
+		return nil, fmt.Errorf("cannot delete entries %d to %d from the middle of the log of shard %d", low, high, l.shard)
 	}
 	for _, p := range gone {
 		if p != (place{}) {
@@ -289,8 +289,8 @@ func (l *Log) verifyCut(low, high uint64) error {
 	beyond := max(low, snapshot+1)
 	switch lost := beyond <= min(high, commit); {
 	case lost && low <= first:
-		return fmt.Errorf("the log of shard %d was to be emptied for a snapshot that lacks the applied entries from %d on: "+
-			"the node stops; nothing was changed; start it again", l.shard, beyond)
+		return fmt.Errorf("cannot truncate the log of shard %d, because the snapshot does not include "+
+			"the applied entries from %d onward: the node is exiting without changing any data; restart it", l.shard, beyond)
 	case lost:
 		return l.Differs(beyond)
 	case 0 < first && first < low && low <= snapshot:
@@ -301,13 +301,13 @@ func (l *Log) verifyCut(low, high uint64) error {
 
 // Differs is the error for an entry that was committed here, and that the others have replaced.
 func (l *Log) Differs(index uint64) error {
-	return &DamageError{Path: l.replica, Offset: -1, Differs: true, What: fmt.Sprintf("they have another entry %d than the one that was committed here", index),
-		Repair: "If nodes were started from older copies of their disks, what was sold since is only here: keep this data directory, and see " +
-			"\"Disks that went back in time\" in docs/operations.md. If not, this replica is wrong. " + RepairReplica(l.replica)}
+	return &DamageError{Path: l.replica, Offset: -1, Differs: true, What: fmt.Sprintf("their entry %d conflicts with the entry committed on this node", index),
+		Repair: "If other nodes were started from older copies of their disks, this node has the only record of later " +
+			"sales: keep this data directory and see docs/operations/recovery.md#stale-disks. Otherwise, this replica is incorrect. " + RepairReplica(l.replica)}
 }
 
 // RepairReplica is the advice for a damaged replica if the journal is intact.
 func RepairReplica(dir string) string {
-	return fmt.Sprintf("To repair it: "+onlyHere+
-		"move the directory %s away and start again; the replica is then rebuilt from the others. Keep that directory until then", dir)
+	return fmt.Sprintf("To repair the replica, "+onlyHere+
+		"move the directory %s away and restart the node. The replica is then rebuilt from the other nodes. Keep the moved directory until the rebuild is complete", dir)
 }

@@ -113,14 +113,14 @@ func ReadSegment(path string, entry func(shard int, l *raft.Log)) (s Segment, er
 		}
 		r := segmentReader{records: records(frame), tell: entry}
 		if err := errors.Join(readRecords(r.records, &r), r.err); err != nil {
-			return s, j.damage(path, s.Used, "a frame was written with records that make no sense")
+			return s, j.damage(path, s.Used, "a frame contains invalid records")
 		}
 		s.Frames++
 		s.Entries += r.entries
 		s.Used += int64(len(frame))
 	}
 	if at := laterFrame(content, s.Used, begin, j.votes.id); at >= 0 {
-		return s, j.damage(path, s.Used, "a frame can't be read, and one that was written later can (at offset %d)", at)
+		return s, j.damage(path, s.Used, "an unreadable frame is followed by a valid one (at offset %d)", at)
 	}
 	return s, nil
 }

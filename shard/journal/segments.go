@@ -55,7 +55,7 @@ func (w *writer) openSegment(file uint32, create bool) (*segment, error) {
 	path := segmentPath(j.cfg.Dir, file)
 	if create {
 		if err := j.cfg.Files.Create(path, int64(j.cfg.SegmentSize)); err != nil {
-			return nil, fmt.Errorf("make %s: %w", path, err)
+			return nil, fmt.Errorf("create %s: %w", path, err)
 		}
 	}
 	f, err := j.cfg.Files.Open(path)
@@ -110,7 +110,7 @@ func (w *writer) copySparse() error {
 	for i := range copies {
 		c := &copies[i]
 		if err := read(from, c.was, c.entry); err != nil {
-			return j.damage(from.path, int64(c.was.offset), "entry %d of shard %d can't be read: %v", c.index, c.log.shard, err)
+			return j.damage(from.path, int64(c.was.offset), "cannot read entry %d of shard %d: %v", c.index, c.log.shard, err)
 		}
 	}
 	j.mu.Lock()

@@ -132,7 +132,7 @@ func (v vote) encode() []byte {
 
 func decodeVote(b []byte) (v vote, err error) {
 	if len(b) < voteHeader || binary.LittleEndian.Uint32(b) != crc32.Checksum(b[checksumLen:], castagnoli) {
-		return v, errors.New("its checksum is wrong")
+		return v, errors.New("checksum mismatch")
 	}
 	return vote{
 		term: binary.LittleEndian.Uint64(b[4:]), votedTerm: binary.LittleEndian.Uint64(b[12:]),
@@ -169,7 +169,7 @@ func (j *Journal) loadVotes() error {
 		}
 		defer func() { _ = db.Close() }() // opened for reading
 		if j.votes.id, err = db.Get([]byte(idKey)); err != nil {
-			return fmt.Errorf("the journal's id: %w", err)
+			return fmt.Errorf("write-ahead log ID: %w", err)
 		}
 		j.votes.found = map[string][]byte{idKey: j.votes.id}
 		for shard, l := range j.logs {
@@ -180,7 +180,7 @@ func (j *Journal) loadVotes() error {
 				j.votes.found[l.votes.key] = value
 			}
 			if err != nil {
-				return fmt.Errorf("the vote of shard %d: %w", shard, err)
+				return fmt.Errorf("vote for shard %d: %w", shard, err)
 			}
 		}
 		return nil
@@ -204,7 +204,7 @@ func (v *Votes) change(to vote) {
 		return guardPanic(func() error { return s.set([]byte(v.key), to.encode()) })
 	}()
 	if err != nil {
-		v.journal.Fail(fmt.Errorf("can't write a vote in %s: %w. %s", v.journal.cfg.Dir, err, neverAgain))
+		v.journal.Fail(fmt.Errorf("cannot write a Raft vote to %s: %w. %s", v.journal.cfg.Dir, err, neverAgain))
 	}
 	if first := v.journal.Failure(); first != nil {
 		v.journal.Fail(first)

@@ -23,17 +23,17 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	m := &metrics{
 		polls: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_levels_polls_total",
-			Help: "Times that a node was asked for levels and terms, by how that ended.",
+			Help: "Requests to a node for stock levels and Raft terms, by result.",
 		}, []string{"result"}),
 		age: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:                        "stockade_levels_age_seconds",
-			Help:                        "Age of the oldest shard's levels, observed every 10 ms while any SKU is wanted.",
+			Help:                        "Age of the oldest shard's data in the stock level cache. Sampled every 10 ms while the cache tracks any SKU.",
 			Buckets:                     []float64{.005, .01, .015, .02, .03, .04, .05, .075, .1, .25, 1, 10},
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}),
 		wanted: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "stockade_levels_wanted_skus",
-			Help: "SKUs whose levels are kept fresh.",
+			Help: "SKUs that the stock level cache is currently keeping up to date.",
 		}),
 	}
 	if r != nil {

@@ -154,7 +154,7 @@ func (p *poller) converse(ctx context.Context, node shardrpc.Node) (answered boo
 		if err := p.poll(ctx, stream, f); err != nil {
 			if ctx.Err() == nil {
 				polls.WithLabelValues(pollFailed).Inc()
-				p.table.cfg.Log.Debug("a stream of levels broke", "peer", string(p.id), "error", err)
+				p.table.cfg.Log.Debug("stock level stream failed", "peer", string(p.id), "error", err)
 			}
 			return answered
 		}

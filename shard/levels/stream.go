@@ -22,7 +22,7 @@ const (
 	maxReplyRows = 24 * 1024
 )
 
-var errTooManyLevels = errors.New("more SKUs are asked for than a stream of levels has room for")
+var errTooManyLevels = errors.New("too many SKUs requested for one stock level stream")
 
 // Replica is one of this node's replicas, as the answers to polls need it.
 type Replica interface {

@@ -64,15 +64,15 @@ func (c *Config) nodes() map[string]string {
 func (c *Config) validate() error {
 	switch {
 	case c.Cluster == "" || len(c.Cluster) > maxLabel:
-		return fmt.Errorf("gossip needs the id of the cluster, of 1 to %d bytes", maxLabel)
+		return fmt.Errorf("gossip requires a cluster ID of 1 to %d bytes", maxLabel)
 	case c.Facts.ID == "" || c.Facts.Role != Node && c.Facts.Role != Router:
-		return errors.New("gossip needs the member's id and role")
+		return errors.New("gossip requires a member ID and role")
 	case c.Port == nil || c.Log == nil:
-		return errors.New("gossip needs an open port and a log")
+		return errors.New("gossip requires an open port and a logger")
 	}
 	if _, err := netip.ParseAddr(c.Advertise); err != nil && c.Advertise != "" {
 		if _, err := netip.ParseAddrPort(c.Advertise); err != nil {
-			return fmt.Errorf("advertised gossip address %q: it must be an IP address, with a port or without: %w", c.Advertise, err)
+			return fmt.Errorf("invalid advertised gossip address %q: must be IP or IP:PORT: %w", c.Advertise, err)
 		}
 	}
 	_, err := c.Facts.encode()

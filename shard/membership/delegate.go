@@ -121,14 +121,14 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	facts, err := decodeFacts(n.Meta)
 	if err == nil {
 		if _, ok := startOf(n.Name); !ok {
-			err = errors.New("its name is invalid")
+			err = errors.New("invalid member name")
 		} else {
 			err = d.cfg.admits(&facts)
 		}
 	}
 	if err != nil {
 		d.metrics.refused.WithLabelValues(refusedMember).Inc()
-		return fmt.Errorf("%s at %s does not belong here: %w", n.Name, addressOf(n), err)
+		return fmt.Errorf("rejected member %s at %s: %w", n.Name, addressOf(n), err)
 	}
 	return nil
 }
@@ -141,16 +141,16 @@ func (c *Config) admits(f *Facts) error {
 	case f.Role == Router:
 		return nil
 	case f.Fingerprint != "" && c.Facts.Fingerprint != "" && f.Fingerprint != c.Facts.Fingerprint:
-		return fmt.Errorf("node %q has %s, and the cluster has %s", f.ID, f.Fingerprint, c.Facts.Fingerprint)
+		return fmt.Errorf("node %q has %s, but the cluster has %s", f.ID, f.Fingerprint, c.Facts.Fingerprint)
 	case c.Nodes == nil:
 		return nil
 	}
 	incarnation, known := c.Nodes()[f.ID]
 	if !known {
-		return fmt.Errorf("node %q is not one of the cluster's", f.ID)
+		return fmt.Errorf("node %q is not a cluster member", f.ID)
 	}
 	if incarnation != f.Incarnation {
-		return fmt.Errorf("node %q of the cluster has the data directory %s…, and this one comes with %s…: its data was lost or replaced, or the id is used twice", f.ID, incarnation, f.Incarnation)
+		return fmt.Errorf("node %q is registered with data directory identity %s…, but this process has %s…: the node's data was lost or replaced, or two nodes use the same ID", f.ID, incarnation, f.Incarnation)
 	}
 	return nil
 }

@@ -42,12 +42,12 @@ func (f *Facts) encode() ([]byte, error) {
 		return nil, err
 	}
 	if len(b) > MaxFacts {
-		return nil, fmt.Errorf("the gossip data of %s %q take %d bytes, and %d are possible: give shorter host names", f.Role, f.ID, len(b), MaxFacts)
+		return nil, fmt.Errorf("the gossip metadata of %s %q is %d bytes, but the limit is %d: use shorter hostnames", f.Role, f.ID, len(b), MaxFacts)
 	}
 	return b, nil
 }
 
-var errFacts = errors.New("invalid facts")
+var errFacts = errors.New("invalid member metadata")
 
 // decodeFacts ignores fields of later versions.
 func decodeFacts(b []byte) (f Facts, err error) {

@@ -43,7 +43,7 @@ func greet(ctx context.Context, addr string, question hello) (answer hello, err 
 		if op := (*net.OpError)(nil); errors.As(err, &op) {
 			op.Source = nil // a port of each attempt's own: the same failure is to read the same, and be logged once
 		}
-		return answer, fmt.Errorf("no gossip port answers there: %w", err)
+		return answer, fmt.Errorf("no response from the gossip port: %w", err)
 	}
 	return answer, nil
 }
@@ -85,7 +85,7 @@ func (m *Membership) refusal(question hello) error {
 		return fmt.Errorf("it belongs to cluster %s, not to cluster %s", m.cfg.Cluster, question.Cluster)
 	}
 	if question.Facts == nil {
-		return errors.New("you did not say who you are")
+		return errors.New("the handshake does not identify the sender")
 	}
 	return m.cfg.admits(question.Facts)
 }
@@ -93,7 +93,7 @@ func (m *Membership) refusal(question hello) error {
 func writeHello(w io.Writer, h hello) error {
 	b, err := json.Marshal(h)
 	if err != nil || len(b) > maxGreeting {
-		return fmt.Errorf("a greeting of %d bytes: %w", len(b), err)
+		return fmt.Errorf("invalid handshake of %d bytes: %w", len(b), err)
 	}
 	_, err = w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(b))), b...))
 	return err
@@ -106,7 +106,7 @@ func readHello(r io.Reader) (h hello, err error) {
 	}
 	n := binary.BigEndian.Uint16(size[:])
 	if n > maxGreeting {
-		return h, fmt.Errorf("a greeting of %d bytes", n)
+		return h, fmt.Errorf("invalid handshake size: %d bytes", n)
 	}
 	b := make([]byte, n)
 	if _, err := io.ReadFull(r, b); err != nil {

@@ -21,7 +21,7 @@ type Keys struct {
 	ring *memberlist.Keyring
 }
 
-const keyForm = "a key is 16, 24 or 32 random bytes in base64, such as `head -c 32 /dev/urandom | base64` makes"
+const keyForm = "a key is 16, 24 or 32 random bytes in base64; generate one with `head -c 32 /dev/urandom | base64`"
 
 // ReadKeys reads a file with one key per line, the one for encryption first. Empty lines
 // and those that begin with # are ignored. Others must not be able to read the file; its
@@ -32,7 +32,7 @@ func ReadKeys(path string) (*Keys, error) {
 		return nil, fmt.Errorf("read the gossip keys: %w", err)
 	}
 	if info.Mode().Perm()&0o007 != 0 {
-		return nil, fmt.Errorf("the gossip keys in %s can be read by everybody (mode %v): chmod 600 %[1]s", path, info.Mode().Perm())
+		return nil, fmt.Errorf("the gossip key file %s is world-readable (mode %v): run chmod 600 %[1]s", path, info.Mode().Perm())
 	}
 	content, err := os.ReadFile(path)
 	if err != nil {
@@ -111,7 +111,7 @@ func (k *Keys) Write(path string) (err error) {
 // NewKeys returns keys of which the first encrypts.
 func NewKeys(all ...[]byte) (*Keys, error) {
 	if len(all) == 0 {
-		return nil, errors.New("there is no key")
+		return nil, errors.New("no gossip key provided")
 	}
 	ring, err := memberlist.NewKeyring(all, all[0])
 	if err != nil {
@@ -153,7 +153,7 @@ func parseKeys(content []byte) (*Keys, error) {
 		all = append(all, key)
 	}
 	if len(all) == 0 {
-		return nil, errors.New("there is none; " + keyForm)
+		return nil, errors.New("no key found: " + keyForm)
 	}
 	return NewKeys(all...)
 }
@@ -162,7 +162,7 @@ func parseKeys(content []byte) (*Keys, error) {
 func parseKey(text string) ([]byte, error) {
 	key, err := base64.StdEncoding.DecodeString(text)
 	if err != nil || memberlist.ValidateKey(key) != nil {
-		return nil, errors.New("this is no key: " + keyForm)
+		return nil, errors.New("invalid key: " + keyForm)
 	}
 	return key, nil
 }
@@ -173,7 +173,7 @@ func (k *Keys) Add(key []byte) error { return k.ring.AddKey(key) }
 // Use encrypts with a key that was added before. All members must have it.
 func (k *Keys) Use(key []byte) error {
 	if !k.has(key) {
-		return errors.New("the key is not among those that are accepted: add it on all members first")
+		return errors.New("the key is not installed: add it on all members first")
 	}
 	return k.ring.UseKey(key)
 }
@@ -181,7 +181,7 @@ func (k *Keys) Use(key []byte) error {
 // Remove stops accepting a key. The one for encryption can't be removed.
 func (k *Keys) Remove(key []byte) error {
 	if bytes.Equal(key, k.ring.GetPrimaryKey()) {
-		return errors.New("the key is the one in use: use another one first")
+		return errors.New("the key is in use for encryption: switch to another key first")
 	}
 	return k.ring.RemoveKey(key)
 }

@@ -64,7 +64,7 @@ func Start(cfg Config) (*Membership, error) {
 	m.port = newTransport(&m.cfg, m.answer, m.metrics)
 	if m.list, err = memberlist.Create(m.settings()); err != nil {
 		_ = m.port.Shutdown() // the first error matters more
-		return nil, fmt.Errorf("start the gossip at %s: %w", cfg.Port.addr(), err)
+		return nil, fmt.Errorf("start gossip on %s: %w", cfg.Port.addr(), err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	m.stop = cancel
@@ -116,7 +116,7 @@ func (m *Membership) Close() error {
 	err := m.Update(func(f *Facts) { f.Leaving = true })
 	_ = m.list.Leave(announceRounds * m.cfg.Timing.Gossip) // as in Update
 	if err = errors.Join(err, m.list.Shutdown()); err != nil {
-		return fmt.Errorf("end the gossip: %w", err)
+		return fmt.Errorf("stop gossip: %w", err)
 	}
 	return nil
 }

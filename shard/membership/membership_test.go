@@ -179,7 +179,7 @@ func TestMembersFindEachOther(t *testing.T) {
 	}
 	a.sees("that b said goodbye", in("b", Departed))
 	if err := testutil.GatherAndCompare(a.registry, strings.NewReader(`
-# HELP stockade_gossip_members Members known by gossip, by role and state (alive, left: stopped normally, dead: not answering).
+# HELP stockade_gossip_members Known gossip members, by role and state: alive, left (shut down gracefully) or dead (not responding).
 # TYPE stockade_gossip_members gauge
 stockade_gossip_members{role="node",state="alive"} 2
 stockade_gossip_members{role="node",state="dead"} 0
@@ -295,11 +295,11 @@ func TestStrangersAreRefused(t *testing.T) {
 		cfg  Config
 		want string
 	}{
-		{twin, `node \"c\" of the cluster has the data directory inc-c…, and this one comes with inc-x…`},
+		{twin, `node \"c\" is registered with data directory identity inc-c…, but this process has inc-x…`},
 		{other, "it belongs to cluster " + cluster + ", not to cluster " + other.Cluster},
-		{unknown, `node \"d\" is not one of the cluster's`},
-		{differs, `node \"b\" has 16 shards, and the cluster has 3 shards`},
-		{sealed, "give all members the same --gossip-key-file"},
+		{unknown, `node \"d\" is not a cluster member`},
+		{differs, `node \"b\" has 16 shards, but the cluster has 3 shards`},
+		{sealed, "use the same --gossip-key-file on all members"},
 	} {
 		p := begin(t, tt.cfg)
 		deadline := time.After(patience)
@@ -335,7 +335,7 @@ func TestDiscoverSaysWhatIsWrong(t *testing.T) {
 	cfg := node("b")
 	cfg.Cluster = strings.Repeat("f", 32)
 	b := begin(t, cfg)
-	if _, err := Discover(t.Context(), []string{a.Addr(), b.Addr()}); err == nil || !strings.Contains(err.Error(), "of different clusters") {
+	if _, err := Discover(t.Context(), []string{a.Addr(), b.Addr()}); err == nil || !strings.Contains(err.Error(), "belong to different clusters") {
 		t.Errorf("two clusters: %v", err)
 	}
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -349,7 +349,7 @@ func TestDiscoverSaysWhatIsWrong(t *testing.T) {
 			_ = c.Close()
 		}
 	}()
-	for addr, want := range map[string]string{l.Addr().String(): "no gossip port answers there", "no-such-host.invalid:1": "no-such-host.invalid", "port": "missing port"} {
+	for addr, want := range map[string]string{l.Addr().String(): "no response from the gossip port", "no-such-host.invalid:1": "no-such-host.invalid", "port": "missing port"} {
 		if _, err := Discover(t.Context(), []string{addr}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", addr, err)
 		}
@@ -373,7 +373,7 @@ func TestWhoHangsUpIsNoGossipPort(t *testing.T) {
 	}()
 	for range 500 {
 		_, err := greet(t.Context(), l.Addr().String(), hello{})
-		if err == nil || !strings.Contains(err.Error(), "no gossip port answers there") || strings.Contains(err.Error(), "->") {
+		if err == nil || !strings.Contains(err.Error(), "no response from the gossip port") || strings.Contains(err.Error(), "->") {
 			t.Fatal(err) // also when it names its own port, which differs each time
 		}
 	}
@@ -521,11 +521,11 @@ func TestNetworksThatAreNotAllowed(t *testing.T) {
 // TestConfigurationsThatMakeNoSense are rejected.
 func TestConfigurationsThatMakeNoSense(t *testing.T) {
 	for want, change := range map[string]func(*Config){
-		"id of the cluster":        func(c *Config) { c.Cluster = "" },
-		"the member's id and role": func(c *Config) { c.Facts.Role = "king" },
-		"open port and a log":      func(c *Config) { c.Port = nil },
-		"must be an IP address":    func(c *Config) { c.Advertise = "host:1" },
-		"and 512 are possible":     func(c *Config) { c.Facts.Peer = strings.Repeat("z", 500) },
+		"a cluster ID":           func(c *Config) { c.Cluster = "" },
+		"a member ID and role":   func(c *Config) { c.Facts.Role = "king" },
+		"open port and a logger": func(c *Config) { c.Port = nil },
+		"must be IP or IP:PORT":  func(c *Config) { c.Advertise = "host:1" },
+		"the limit is 512":       func(c *Config) { c.Facts.Peer = strings.Repeat("z", 500) },
 	} {
 		cfg := node("a")
 		cfg.Log, cfg.Port = slog.New(slog.DiscardHandler), open(t, "127.0.0.1:0")
@@ -572,10 +572,10 @@ func TestKeyFiles(t *testing.T) {
 	}
 	good := base64.StdEncoding.EncodeToString(newKey())
 	for want, path := range map[string]string{
-		"no such file":             filepath.Join(dir, "missing"),
-		"can be read by everybody": write("open", good, 0o644),
-		"there is none":            write("empty", "\n# nothing\n", 0o600),
-		"line 2: this is no key":   write("short", good+"\nYWJj\n", 0o600),
+		"no such file":        filepath.Join(dir, "missing"),
+		"is world-readable":   write("open", good, 0o644),
+		"no key found":        write("empty", "\n# nothing\n", 0o600),
+		"line 2: invalid key": write("short", good+"\nYWJj\n", 0o600),
 	} {
 		if _, err := ReadKeys(path); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", want, err)

@@ -42,11 +42,11 @@ func newMetrics(r prometheus.Registerer, view func() *View) *metrics {
 	m := &metrics{
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_gossip_refused_total",
-			Help: "Packets, connections and members that were rejected, by reason.",
+			Help: "Gossip packets, connections and members that were rejected, by reason.",
 		}, []string{"reason"}),
 		joins: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_gossip_joins_total",
-			Help: "Attempts to join a member that is missing, by result.",
+			Help: "Attempts to contact a missing gossip member, by result.",
 		}, []string{"result"}),
 	}
 	for _, reason := range refusals {
@@ -61,7 +61,7 @@ func newMetrics(r prometheus.Registerer, view func() *View) *metrics {
 }
 
 var membersDesc = prometheus.NewDesc("stockade_gossip_members",
-	"Members known by gossip, by role and state (alive, left: stopped normally, dead: not answering).",
+	"Known gossip members, by role and state: alive, left (shut down gracefully) or dead (not responding).",
 	[]string{"role", "state"}, nil)
 
 // memberCollector counts the members of the view.

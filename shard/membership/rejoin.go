@@ -84,7 +84,7 @@ func (m *Membership) try(ctx context.Context, target string, trouble map[string]
 		trouble[target] = "" // it may be starting, or not have heard yet that this member joins the cluster
 	} else if logged != err.Error() {
 		trouble[target] = err.Error()
-		m.cfg.Log.Warn("can't join a member of the cluster", "address", target, "error", err)
+		m.cfg.Log.Warn("cannot join cluster member", "address", target, "error", err)
 	}
 }
 
@@ -102,12 +102,12 @@ func (m *Membership) join(ctx context.Context, target string) error {
 		case answer.Name == m.name:
 			return nil // this member itself
 		case answer.Refused != "":
-			err = fmt.Errorf("the member at %s refuses this one: %s", addr, answer.Refused)
+			err = fmt.Errorf("the member at %s rejected this process: %s", addr, answer.Refused)
 		default:
 			if _, err = m.list.Join([]string{addr}); err == nil {
 				return nil
 			}
-			err = fmt.Errorf("%s is of this cluster but can't read this member's messages: give all members the same --gossip-key-file (%w)", addr, err)
+			err = fmt.Errorf("%s belongs to this cluster but cannot decrypt this member's messages: use the same --gossip-key-file on all members (%w)", addr, err)
 		}
 		errs = append(errs, err)
 	}
@@ -167,7 +167,7 @@ func Discover(ctx context.Context, join []string) (cluster string, err error) {
 	var where []string
 	err = greetAll(ctx, join, func(addr string, answer hello) error {
 		if cluster != "" && answer.Cluster != cluster {
-			return fmt.Errorf("the addresses are of different clusters: %s of %s, %s of %s", strings.Join(where, " and "), cluster, addr, answer.Cluster)
+			return fmt.Errorf("the addresses belong to different clusters: %s in cluster %s, %s in cluster %s", strings.Join(where, " and "), cluster, addr, answer.Cluster)
 		}
 		cluster = answer.Cluster
 		where = append(where, addr)
@@ -210,7 +210,7 @@ func greetAll(ctx context.Context, join []string, take func(addr string, answer 
 		}
 	}
 	if !answered {
-		return fmt.Errorf("no member of a cluster answers: %s", strings.Join(errs, "; "))
+		return fmt.Errorf("no cluster member responded: %s", strings.Join(errs, "; "))
 	}
 	return nil
 }

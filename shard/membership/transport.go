@@ -102,10 +102,10 @@ func (t *transport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error)
 	}
 	private, err := sockaddr.GetPrivateIP()
 	if err != nil {
-		return nil, 0, fmt.Errorf("look for an address to tell the other members: %w", err)
+		return nil, 0, fmt.Errorf("find an address to advertise for gossip: %w", err)
 	}
 	if private == "" {
-		return nil, 0, errors.New("this machine has no private IP address to tell the other members: give --gossip-advertise ADDR")
+		return nil, 0, errors.New("this machine has no private IP address to advertise for gossip: set --gossip-advertise ADDR")
 	}
 	return net.ParseIP(private), at.Port, nil
 }

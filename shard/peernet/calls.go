@@ -13,7 +13,7 @@ var (
 	// ErrUnsent is wrapped by errors of requests that were not sent.
 	ErrUnsent = errors.New("nothing was sent")
 	// ErrTimeout is the error of a request that was not answered in time.
-	ErrTimeout = errors.New("the node has not answered in time")
+	ErrTimeout = errors.New("timed out waiting for the node")
 )
 
 // call is a request without an answer so far.

@@ -25,9 +25,9 @@ const (
 
 var (
 	errClosed   = errors.New("the connection is closed")
-	errSilent   = errors.New("the node gives no sign of life")
+	errSilent   = errors.New("the node stopped responding")
 	errReplaced = errors.New("the node has opened a new connection")
-	errUnread   = errors.New("the node does not read what it is sent")
+	errUnread   = errors.New("the node is not reading from the connection")
 )
 
 // Conn is a connection on which both sides send requests. All methods are safe for concurrent use.

@@ -127,7 +127,7 @@ func (e *Endpoint) look() {
 }
 
 // ErrRefused is returned by Accept for a connection that is not for this node.
-var ErrRefused = errors.New("the greeting was refused")
+var ErrRefused = errors.New("handshake rejected")
 
 // Accept takes a connection whose first bytes, Magic, have been read. It answers the greeting
 // before the connection's deadline, and closes the connection if it returns an error.
@@ -176,7 +176,7 @@ func (e *Endpoint) judge(nc net.Conn, g greeting) verdict {
 
 // serveStream has a connection served that another node has opened.
 func (e *Endpoint) serveStream(nc net.Conn, g greeting) error {
-	err := fmt.Errorf("%w: a connection for the unknown purpose %d", ErrRefused, g.purpose)
+	err := fmt.Errorf("%w: unknown connection type %d", ErrRefused, g.purpose)
 	if g.purpose < purposes && e.streams[g.purpose] != nil {
 		err = e.Go(func(ctx context.Context) {
 			defer func() { _ = nc.Close() }()
@@ -235,7 +235,7 @@ func (e *Endpoint) add(c *Conn) (old *Conn, err error) {
 	e.done.Go(func() {
 		c.receive()
 		if err := c.why(); errors.Is(err, ErrFrame) {
-			e.cfg.Log.Warn("a node sends what this version does not understand", "peer", c.peer, "from", c.nc.RemoteAddr().String(), "error", err)
+			e.cfg.Log.Warn("received a message that this version does not understand", "peer", c.peer, "from", c.nc.RemoteAddr().String(), "error", err)
 		}
 		e.mu.Lock()
 		defer e.mu.Unlock()

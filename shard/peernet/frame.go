@@ -57,12 +57,12 @@ const (
 
 var (
 	// ErrFrame is wrapped by errors about invalid data.
-	ErrFrame = errors.New("damaged frame")
+	ErrFrame = errors.New("corrupt frame")
 
-	errTooLong = fmt.Errorf("%w: it is too long", ErrFrame)
-	errShort   = fmt.Errorf("%w: it ends within its content", ErrFrame)
+	errTooLong = fmt.Errorf("%w: too long", ErrFrame)
+	errShort   = fmt.Errorf("%w: truncated", ErrFrame)
 	errKind    = fmt.Errorf("%w: unknown kind", ErrFrame)
-	errPiece   = fmt.Errorf("%w: a piece of another message", ErrFrame)
+	errPiece   = fmt.Errorf("%w: fragment of another message", ErrFrame)
 )
 
 // Header starts a frame.

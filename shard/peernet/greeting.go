@@ -67,10 +67,10 @@ const (
 )
 
 var verdicts = map[verdict]string{
-	newerFormat:  "it runs an older version, which does not know the format that the cluster uses",
+	newerFormat:  "it runs an older version that does not support the cluster's format",
 	otherCluster: "it belongs to another cluster",
-	otherNode:    "another node answers at this address",
-	notThatNode:  "the certificate is not that of the node that the greeting names",
+	otherNode:    "a different node responds at this address",
+	notThatNode:  "the certificate does not match the node named in the handshake",
 	alreadyHere:  ErrTwin.Error(),
 }
 
@@ -95,7 +95,7 @@ func greet(c net.Conn, g greeting, deadline time.Time) (process uint16, err erro
 func readAnswer(r io.Reader) (process uint16, err error) {
 	var answer [3]byte
 	if _, err := io.ReadFull(r, answer[:1]); err != nil {
-		return 0, fmt.Errorf("no answer to the greeting: %w", err)
+		return 0, fmt.Errorf("no response to the handshake: %w", err)
 	}
 	switch v := verdict(answer[0]); v {
 	case welcome:
@@ -104,13 +104,13 @@ func readAnswer(r io.Reader) (process uint16, err error) {
 		_, err := io.ReadFull(r, answer[1:])
 		return binary.BigEndian.Uint16(answer[1:]), err
 	case alreadyHere:
-		return 0, fmt.Errorf("the peer refuses the connection: %w", ErrTwin)
+		return 0, fmt.Errorf("the peer rejected the connection: %w", ErrTwin)
 	default:
 		why := verdicts[v]
 		if why == "" {
-			why = fmt.Sprintf("it gave the unknown answer %d", v)
+			why = fmt.Sprintf("unknown handshake response %d", v)
 		}
-		return 0, errors.New("the peer refuses the connection: " + why)
+		return 0, errors.New("the peer rejected the connection: " + why)
 	}
 }
 
@@ -126,7 +126,7 @@ func (g greeting) answer(v verdict, process uint16) []byte {
 func (g greeting) encode() (b []byte, err error) {
 	cluster, err := hex.DecodeString(g.cluster)
 	if err != nil || len(cluster) != clusterLen || len(g.target) > 255 || len(g.self) > 255 {
-		return nil, fmt.Errorf("greeting can't be encoded: cluster %q, from %q to %q", g.cluster, g.self, g.target)
+		return nil, fmt.Errorf("cannot encode handshake: cluster %q, from %q to %q", g.cluster, g.self, g.target)
 	}
 	b = append(b, Magic...)
 	b = append(b, byte(g.format), byte(g.purpose))

@@ -29,8 +29,8 @@ func TestGreetingIsJudged(t *testing.T) {
 			{greeting{format: format.Newest + 1, cluster: testCluster, target: "b"}, "older version"},
 			{greeting{cluster: testCluster, target: "b", self: "a.1"}, ""},
 			{greeting{cluster: strings.Repeat("b2", clusterLen), target: "b"}, "another cluster"},
-			{greeting{cluster: testCluster, target: "c"}, "another node answers"},
-			{greeting{cluster: testCluster, target: "b.2"}, "another node answers"},
+			{greeting{cluster: testCluster, target: "c"}, "a different node responds"},
+			{greeting{cluster: testCluster, target: "b.2"}, "a different node responds"},
 		}
 		for _, tt := range tests {
 			if tt.g.format == 0 {

@@ -18,9 +18,9 @@ const (
 )
 
 // ErrUnreachable means that there is no connection to a node.
-var ErrUnreachable = errors.New("the node can't be reached")
+var ErrUnreachable = errors.New("the node is unreachable")
 
-var errUnwanted = errors.New("this process has nothing to ask of the node any more")
+var errUnwanted = errors.New("the connection to the node is no longer needed")
 
 // Peer is a node that this process has something to ask of. A goroutine keeps a connection to it
 // until the endpoint is closed or does not retain it. All methods are safe for concurrent use.
@@ -117,16 +117,16 @@ func (e *Endpoint) keep(p *Peer) {
 		if err == nil {
 			p.noteRefused(false) // also when the node has dialed
 			e.note("opened")
-			e.cfg.Log.Info("connected to a node", "peer", p.name, "dialled", c.dialled)
+			e.cfg.Log.Info("connected to node", "peer", p.name, "dialled", c.dialled)
 			<-c.life.Done()
 			pause = minRedial
 			if p.life.Err() == nil {
 				e.note("broken")
-				e.cfg.Log.Info("lost the connection to a node", "peer", p.name, "error", c.why())
+				e.cfg.Log.Info("lost connection to node", "peer", p.name, "error", c.why())
 			}
 		} else {
 			e.note("failed")
-			e.cfg.Log.Debug("can't connect to a node", "peer", p.name, "error", err)
+			e.cfg.Log.Debug("cannot connect to node", "peer", p.name, "error", err)
 		}
 		sleep.For(p.life, pause/2+rand.N(pause))
 		pause = min(2*pause, maxRedial)

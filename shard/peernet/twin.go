@@ -22,7 +22,7 @@ const (
 )
 
 // ErrTwin is why a process is refused, and in the end why it ends.
-var ErrTwin = errors.New("another process runs as the same node")
+var ErrTwin = errors.New("another process is running with the same node identity")
 
 // twin is a connection with another process that is the node; nil if there is none. e.mu is held.
 func (e *Endpoint) twin(node string, process uint16) *Conn {
@@ -47,8 +47,8 @@ func (e *Endpoint) refuseTwin(nc net.Conn, node string, process uint16) bool {
 	}
 	if now := time.Now(); now.Sub(e.twins[node]) >= twinPause {
 		e.twins[node] = now
-		e.cfg.Log.Error("two processes run as the same node, and the second is refused: stop the one that is a copy; "+
-			"to move a node or to bring it back, never copy its data directory, and use stockade cluster replace",
+		e.cfg.Log.Error("two processes are running as the same node; rejected the second. Stop the one that runs from a "+
+			"copied data directory. To move or recover a node, use stockade cluster replace, and never copy its data directory",
 			"peer", node, "connected", c.nc.RemoteAddr().String(), "refused", nc.RemoteAddr().String())
 	}
 	return true
@@ -67,7 +67,7 @@ func (e *Endpoint) endTwin() {
 		refused = refused || !since.IsZero() && time.Since(since) >= twinPatience
 	}
 	if refused && e.cfg.Twin != nil {
-		e.cfg.Twin(fmt.Errorf("%w, and the others are connected with that one: if this is a copy of its disk, remove it; "+
-			"never copy a data directory: stockade cluster replace gives a node an empty one", ErrTwin))
+		e.cfg.Twin(fmt.Errorf("%w, and the other nodes are connected to that process: if this process runs from a copy of the node's "+
+			"disk, delete the copy. Never copy a data directory; use stockade cluster replace to start a node with an empty one", ErrTwin))
 	}
 }

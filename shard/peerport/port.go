@@ -72,7 +72,7 @@ func Open(cfg Config) (*Port, error) {
 		cfg: cfg, listener: l, requests: newConnQueue(l.Addr()), strange: strangers.NewLog(cfg.Log), slots: make(chan struct{}, maxHandshakes),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_peer_refused_total",
-			Help: "Connections to the peer port that were closed, because they said nothing (silent), spoke no protocol of it (unknown), were not for this node and cluster (greeting), or were too many (busy); and requests that no node sends (request).",
+			Help: "Peer port connections that were closed because the client sent nothing (silent), used an unknown protocol (unknown), addressed another node or cluster (greeting), or exceeded the connection limit (busy). Also counts invalid requests (request).",
 		}, []string{"why"}),
 	}
 	if cfg.Metrics != nil {
@@ -114,7 +114,7 @@ func (p *Port) run() {
 			return
 		}
 		if err != nil {
-			p.cfg.Log.Warn("the peer port can't accept a connection", "error", err)
+			p.cfg.Log.Warn("cannot accept connection on the peer port", "error", err)
 			time.Sleep(pause)
 			pause = min(2*pause, maxAcceptPause)
 			continue
@@ -156,7 +156,7 @@ func (p *Port) route(c *trackedConn) (refused string) {
 	case peernet.Magic:
 		return p.routeStream(c)
 	}
-	p.strange.Refused("peer", c.RemoteAddr(), fmt.Errorf("it begins with %q, and speaks no protocol of this port", magic))
+	p.strange.Refused("peer", c.RemoteAddr(), fmt.Errorf("unknown protocol (first bytes: %q)", magic))
 	return "unknown"
 }
 
@@ -168,7 +168,7 @@ func (p *Port) routeRequests(c *trackedConn) {
 	}
 	p.requests.push(&requestConn{c, func(from net.Addr, answer string) {
 		p.refused.WithLabelValues("request").Inc()
-		p.strange.Refused("peer", from, fmt.Errorf("it sends requests that no node does, and is answered %q", answer))
+		p.strange.Refused("peer", from, fmt.Errorf("invalid peer request (returned status %q)", answer))
 	}})
 }
 

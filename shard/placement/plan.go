@@ -32,7 +32,7 @@ func Plan(nodes []Node, replicas int, now Table) (Table, error) {
 	p := &planner{nodes: make(map[string]Node, len(nodes)), load: make(map[string]int, len(nodes))}
 	for _, n := range nodes {
 		if _, twice := p.nodes[n.Name]; twice || n.Name == "" {
-			return nil, fmt.Errorf("node %q has no name or is listed twice", n.Name)
+			return nil, fmt.Errorf("node %q has an empty or duplicate name", n.Name)
 		}
 		p.nodes[n.Name] = n
 		p.names = append(p.names, n.Name)
@@ -40,9 +40,9 @@ func Plan(nodes []Node, replicas int, now Table) (Table, error) {
 	slices.Sort(p.names)
 	switch {
 	case replicas < 1 || len(now) < 1:
-		return nil, errors.New("a cluster needs at least one shard, and a shard at least one replica")
+		return nil, errors.New("a cluster requires at least one shard and one replica per shard")
 	case len(nodes) < replicas:
-		return nil, fmt.Errorf("%d replicas of each shard need at least as many nodes; there are %d", replicas, len(nodes))
+		return nil, fmt.Errorf("%d replicas per shard require at least that many nodes, but there are only %d", replicas, len(nodes))
 	}
 	p.keep(now, replicas)
 	for s := range p.table {

@@ -11,8 +11,8 @@ import (
 )
 
 var (
-	errShort = fmt.Errorf("%w: it ends within its content", peernet.ErrFrame)
-	errRest  = fmt.Errorf("%w: something follows its content", peernet.ErrFrame)
+	errShort = fmt.Errorf("%w: truncated", peernet.ErrFrame)
+	errRest  = fmt.Errorf("%w: trailing data", peernet.ErrFrame)
 )
 
 // The bodies of Raft's messages. A request has no raft.RPCHeader, since the receiver knows

@@ -131,7 +131,7 @@ func (n *Net) receiveSnapshot(nc net.Conn, from string, shard uint16) {
 	a, err := n.install(nc, peernet.NewReader(steady), raft.ServerID(from), shard)
 	frame := peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindAnswer}, a)
 	if err != nil {
-		n.cfg.Log.Info("a snapshot was not installed", "shard", shard, "from", from, "error", err)
+		n.cfg.Log.Info("snapshot not installed", "shard", shard, "from", from, "error", err)
 		frame = peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindRefusal}, peernet.Text(err.Error()))
 	}
 	_, _ = steady.Write(frame) // if this fails, the other side gets no answer

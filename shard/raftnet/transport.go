@@ -69,9 +69,9 @@ const (
 )
 
 var (
-	errBusy    = errors.New("the replica has too many requests to answer")
+	errBusy    = errors.New("the replica has too many pending requests")
 	errNoShard = errors.New("the shard has no open replica")
-	errNoNode  = errors.New("only nodes take part in Raft")
+	errNoNode  = errors.New("only nodes can participate in Raft")
 )
 
 // serve queues a request.

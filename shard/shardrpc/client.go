@@ -19,7 +19,7 @@ import (
 const statusTimeout = time.Second
 
 // ErrUnreachable is wrapped by errors of a Client's reads while there is no connection to the node.
-var ErrUnreachable = errors.New("the node can't be reached")
+var ErrUnreachable = errors.New("the node is unreachable")
 
 // ClientConfig configures a Client.
 type ClientConfig struct {
@@ -212,7 +212,7 @@ func (c *Client) failed(what string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("ask node %s for %s: %w", c.cfg.Node, what, err)
+	return fmt.Errorf("node %s: %s request: %w", c.cfg.Node, what, err)
 }
 
 // Down is since when there has been no connection to the node; zero if there is one.

@@ -285,7 +285,7 @@ func TestDoEndsWithItsCaller(t *testing.T) {
 
 func TestUnavailableErrorIsASentence(t *testing.T) {
 	err := error(&UnavailableError{Shard: 3, Reason: ReasonUnreachable, Since: epoch})
-	want := "shard 3 can't be used: its node can't be reached, since 2026-11-27T18:00:00Z"
+	want := "shard 3 is unavailable: its node is unreachable, since 2026-11-27T18:00:00Z"
 	if err.Error() != want {
 		t.Errorf("got %q, want %q", err, want)
 	}

@@ -53,8 +53,8 @@ const maxAge = 100 * 365 * 24 * 3600 * 1000
 
 // Errors of reading a frame; each wraps errFrame.
 var (
-	errFrame     = errors.New("damaged frame")
-	errTruncated = fmt.Errorf("%w: it ends within its content", errFrame)
+	errFrame     = errors.New("corrupt frame")
+	errTruncated = fmt.Errorf("%w: truncated", errFrame)
 	errNumber    = fmt.Errorf("%w: a number is out of range", errFrame)
 	errFlags     = fmt.Errorf("%w: unknown flags", errFrame)
 	errEnum      = fmt.Errorf("%w: unknown outcome or reason", errFrame)

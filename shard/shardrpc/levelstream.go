@@ -17,7 +17,7 @@ import (
 // maxLevelStreams newer ones were opened on it.
 const maxLevelStreams = 4
 
-var errNoStream = errors.New("the stream of levels has ended")
+var errNoStream = errors.New("the stock level stream has ended")
 
 // levelsPoll is a LevelsRequest on a stream.
 type levelsPoll struct {

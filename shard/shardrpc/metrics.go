@@ -22,27 +22,27 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		connects: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_rpc_connects_total",
-			Help: "Connections to other nodes that were opened, failed to open, or broke.",
+			Help: "Connection events to other nodes, by result: opened, failed to open, or broken.",
 		}, []string{"result"}),
 		attempts: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_dispatch_attempts_total",
-			Help: "Attempts to have a command applied, by how they ended.",
+			Help: "Attempts to send a command to a shard, by outcome and reason. Each retry counts.",
 		}, []string{"outcome", "reason"}),
 		proposals: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_dispatch_proposals_total",
-			Help: "Commands dispatched to shards, by how they ended after all attempts.",
+			Help: "Commands sent to shards, by final outcome and reason after all retries.",
 		}, []string{"outcome", "reason"}),
 		underWay: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "stockade_dispatch_under_way",
-			Help: "Commands being dispatched now.",
+			Help: "Commands currently being sent to shards.",
 		}),
 		refreshes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_directory_refreshes_total",
-			Help: "Times that all nodes were asked who leads which shard, and for log time.",
+			Help: "Number of times that this process queried all nodes for the shard leaders and the log time.",
 		}),
 		readRounds: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_dispatch_read_rounds_total",
-			Help: "Rounds of asking shards about a SKU or a reservation, repetitions included.",
+			Help: "Rounds of reading a SKU or reservation from the shards, including retries.",
 		}),
 	}
 	if r != nil {

@@ -9,7 +9,7 @@ import (
 	"stockade/shard/internal/peerhttp"
 )
 
-var errBounds = errors.New("the request is out of bounds")
+var errBounds = errors.New("the request exceeds a limit")
 
 // Register has a node answer the reads of other nodes and routers. See Serve for proposals.
 func Register(mux *http.ServeMux, node Node) {
@@ -59,7 +59,7 @@ func (r statusRequest) mismatch(self Status) error {
 		return fmt.Errorf("this is node %q, not %q", self.Node, r.Node)
 	}
 	if r.Cluster != "" && self.ClusterID != "" && r.Cluster != self.ClusterID {
-		return fmt.Errorf("this is a node of cluster %q, not %q", self.ClusterID, r.Cluster)
+		return fmt.Errorf("this node belongs to cluster %q, not %q", self.ClusterID, r.Cluster)
 	}
 	return nil
 }

@@ -30,8 +30,8 @@ func (s *Store) checkConflict(last Last) {
 	if err := s.cfg.Log.GetLog(last.Index, &l); err != nil || l.Term == last.Term {
 		return // an error: the log has no entry there
 	}
-	s.cfg.Fatal(fmt.Errorf("the log in %s holds entries that were never committed, and Raft can't cut them beside the snapshot "+
-		"that the leader sent (entry %d is of term %d, the snapshot's of %d): the node stops; start it again, and they are dropped",
+	s.cfg.Fatal(fmt.Errorf("the log in %s contains uncommitted entries that conflict with the leader's snapshot (entry "+
+		"%d has term %d, but the snapshot has term %d): the node is exiting; restart it to discard these entries",
 		s.cfg.Dir, last.Index, l.Term, last.Term))
 	runtime.Goexit()
 }
@@ -63,7 +63,7 @@ func (s *Store) fitLog(last Last) error {
 	}
 	// What a snapshot has is committed. So the log is another history: whatever it has beyond
 	// was never acknowledged.
-	s.cfg.Logger.Warn("dropping log entries that the newest snapshot includes, or that were never committed",
+	s.cfg.Logger.Warn("discarding log entries that are covered by the latest snapshot or were never committed",
 		"entries", end-first+1, "snapshot_index", last.Index)
 	return s.cfg.Log.DeleteRange(first, end)
 }
@@ -76,6 +76,6 @@ func CheckGap(replica string, first, end uint64, last Last) error {
 	}
 	return &journal.DamageError{
 		Path: replica, Offset: -1, Repair: journal.RepairReplica(replica),
-		What: fmt.Sprintf("the log begins with entry %d, and the newest snapshot ends with entry %d", first, last.Index),
+		What: fmt.Sprintf("the log starts at entry %d, but the latest snapshot ends at entry %d", first, last.Index),
 	}
 }

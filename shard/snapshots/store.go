@@ -66,7 +66,7 @@ func Open(cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, named: make(chan time.Time, 1)}
 	s.named <- time.Time{}
 	if err := durable.MakeDir(s.path()); err != nil {
-		return nil, fmt.Errorf("make the replica's directory: %w", err)
+		return nil, fmt.Errorf("create replica directory: %w", err)
 	}
 	var err error
 	// What it logs, it returns as well.
@@ -80,14 +80,14 @@ func Open(cfg Config) (*Store, error) {
 	s.newest.Store(&last)
 	// The log is cut by the newest snapshot, whose name may not be durable yet.
 	if err := platform.SyncDir(s.path()); err != nil {
-		return nil, fmt.Errorf("sync the names of the snapshots in %s: %w", cfg.Dir, err)
+		return nil, fmt.Errorf("fsync snapshot directory in %s: %w", cfg.Dir, err)
 	}
 	if err := s.fitLog(last); err != nil {
 		return nil, err
 	}
 	for _, path := range left {
 		if err := os.RemoveAll(path); err != nil {
-			return nil, fmt.Errorf("remove what is left of a snapshot: %w", err)
+			return nil, fmt.Errorf("remove incomplete snapshot: %w", err)
 		}
 	}
 	return s, nil
@@ -111,7 +111,7 @@ func Damage(replica, path string, err error) error {
 	if journal.Unread(err) {
 		return err
 	}
-	return &journal.DamageError{Path: path, Offset: -1, What: "the snapshot can't be read: " + err.Error(), Repair: journal.RepairReplica(replica)}
+	return &journal.DamageError{Path: path, Offset: -1, What: "cannot read the snapshot: " + err.Error(), Repair: journal.RepairReplica(replica)}
 }
 
 // Create implements raft.SnapshotStore.
@@ -132,7 +132,7 @@ func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, c raft.
 
 // fail ends the node for a snapshot that could not be written.
 func (s *Store) fail(err error) error {
-	err = fmt.Errorf("can't write a snapshot in %s: %w. The node stops: check the disk and its free space, then start it again", s.cfg.Dir, err)
+	err = fmt.Errorf("cannot write a snapshot to %s: %w. The node is exiting. Check the disk and its free space, then restart the node", s.cfg.Dir, err)
 	s.cfg.Fatal(err)
 	return err
 }
@@ -143,7 +143,7 @@ func (s *Store) written(last Last, size int64) {
 	for old := s.newest.Load(); last.Index > old.Index && !s.newest.CompareAndSwap(old, &last); {
 		old = s.newest.Load()
 	}
-	s.cfg.Logger.Debug("a snapshot was written", "index", last.Index, "term", last.Term, "bytes", size)
+	s.cfg.Logger.Debug("snapshot written", "index", last.Index, "term", last.Term, "bytes", size)
 	s.cfg.Written(size)
 	s.checkConflict(last)
 }

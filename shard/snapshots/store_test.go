@@ -167,7 +167,7 @@ func TestUnwritableSnapshotEndsTheNode(t *testing.T) {
 	if _, err := (&sink{SnapshotSink: brokenSink{}, store: s}).Write([]byte("x")); err == nil || fatal == nil {
 		t.Fatal("no error")
 	}
-	for _, want := range []string{"can't write a snapshot in DIR", "no space left", "The node stops"} {
+	for _, want := range []string{"cannot write a snapshot to DIR", "no space left", "The node is exiting"} {
 		if !strings.Contains(fatal.Error(), want) {
 			t.Errorf("%v does not say %q", fatal, want)
 		}

@@ -130,17 +130,17 @@ func checkMeta(snapshot string) error {
 	case err != nil:
 		return err
 	case !bytes.Equal(sum, metaSum(data)):
-		return errors.New("the checksum of its metadata is wrong")
+		return errors.New("metadata checksum mismatch")
 	}
 	var meta raft.SnapshotMeta
 	if err := json.Unmarshal(data, &meta); err != nil {
 		return err
 	}
 	if meta.Version != raft.SnapshotVersionMax { // Raft would pass it over, and take an older one
-		return fmt.Errorf("its metadata say that it has version %d", meta.Version)
+		return fmt.Errorf("unsupported metadata version %d", meta.Version)
 	}
 	if name := filepath.Base(snapshot); meta.ID != name || !strings.HasPrefix(name, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) {
-		return fmt.Errorf("it says that it is snapshot %q of term %d and index %d", meta.ID, meta.Term, meta.Index)
+		return fmt.Errorf("unexpected metadata: snapshot %q, term %d, index %d", meta.ID, meta.Term, meta.Index)
 	}
 	return nil
 }

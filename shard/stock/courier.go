@@ -102,7 +102,7 @@ func (c *courier) handle(e delivered) {
 // failed notes a step that will be retried.
 func (c *courier) failed(s delivery.Send, why string) {
 	if since, long := c.plan.Failed(time.Now(), s); long {
-		c.Log.Warn("transfers are not taken; the units stay in transit until they are",
+		c.Log.Warn("cannot deliver stock transfers; the units remain in transit until delivery succeeds",
 			"from", c.Shard, "to", s.To, "why", why, "since", since)
 	}
 }

@@ -24,36 +24,36 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		parked: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "stockade_shard_parked_requests",
-			Help: "Requests that stand in line for stock, at the shards that this node leads.",
+			Help: "Requests currently waiting for stock in the shards that this node leads.",
 		}),
 		waited: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "stockade_shard_parked_duration_seconds", Buckets: parked,
-			Help:                        "How long requests stood in line for stock, however it ended.",
+			Help:                        "Time that requests spent waiting for stock, regardless of outcome.",
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}),
 		pulls: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "stockade_shard_pull_duration_seconds", Buckets: pulled,
-			Help:                        "From asking another shard for units, or for a bucket, to its answer.",
+			Help:                        "Duration of a request to another shard for units or for a bucket.",
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_refusals_total",
-			Help: "Requests refused for lack of units in all shards together, without a log entry.",
+			Help: "Requests rejected, without writing a log entry, because all shards together had too few units.",
 		}),
 		falseRefusals: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_false_refusals_total",
-			Help: "Pictures of all shards that would have justified a refusal although units were missing in them. They were not used. Must be 0.",
+			Help: "Cross-shard stock reads that were missing units and would have caused an incorrect out-of-stock rejection. These reads were discarded. Must be 0.",
 		}),
 		homed: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_home_moves_total",
-			Help: "Moves of small rests of units back to their SKU's anchor.",
+			Help: "Transfers that returned a small remainder of units to the SKU's anchor shard.",
 		}),
 	}
 	if reg != nil {
 		reg.MustRegister(m.parked, m.waited, m.pulls, m.refused, m.falseRefusals, m.homed)
 		reg.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{ // released: dashboards may name it
 			Name: "stockade_shard_level_moves_total",
-			Help: "Always 0: units move only when a shard lacks them.",
+			Help: "Always 0. Units are transferred only on demand, when a shard runs out.",
 		}))
 	}
 	return m

@@ -34,7 +34,7 @@ func (l *Log) Refused(port string, from net.Addr, why error) {
 		host = from.String()
 	}
 	if l.First(host) {
-		l.to.Info("a connection was refused; further ones from there are only counted", "port", port, "from", host, "error", why)
+		l.to.Info("connection rejected; further rejections from this host are counted but not logged", "port", port, "from", host, "error", why)
 	}
 }
 

@@ -89,10 +89,10 @@ func (e *Exporter) Flush(ctx context.Context) {
 	}
 	err := e.send(ctx, spans)
 	if err != nil && !e.failing {
-		e.log.Warn("traces are lost until their receiver takes them: check --otlp", "error", err)
+		e.log.Warn("cannot export traces; dropping them until the receiver is available (check --otlp)", "error", err)
 	}
 	if dropped > 0 {
-		e.log.Warn("more requests are sampled than can be exported: have clients sample fewer", "spans_lost", dropped)
+		e.log.Warn("dropping spans because too many requests are sampled; lower the sampling rate in your clients", "spans_lost", dropped)
 	}
 	e.failing = err != nil
 }
@@ -118,10 +118,10 @@ func (e *Exporter) send(ctx context.Context, spans []*tracepb.Span) error {
 	defer func() { _ = answer.Body.Close() }()
 	_, _ = io.Copy(io.Discard, io.LimitReader(answer.Body, 1<<16)) // so that the connection is used again
 	if to := answer.Header.Get("Location"); answer.StatusCode/100 == 3 && to != "" {
-		return fmt.Errorf("%s answered %s, a redirect to %s", e.url, answer.Status, to)
+		return fmt.Errorf("%s returned %s, a redirect to %s", e.url, answer.Status, to)
 	}
 	if answer.StatusCode/100 != 2 {
-		return fmt.Errorf("%s answered %s", e.url, answer.Status)
+		return fmt.Errorf("%s returned %s", e.url, answer.Status)
 	}
 	return nil
 }

@@ -25,19 +25,19 @@ func (t *Table) checkRecords() error {
 			continue
 		}
 		if found, ok := t.SlotOf(p.Number); !ok || found != uint32(slot) {
-			return fmt.Errorf("page %d in slot %d is looked for in %d, %v", p.Number, slot, found, ok)
+			return fmt.Errorf("page %d is in slot %d, but the index points to slot %d (found: %v)", p.Number, slot, found, ok)
 		}
 		open, err := t.checkPage(uint32(slot), p)
 		if err != nil {
 			return err
 		}
 		if open != p.Open {
-			return fmt.Errorf("page %d: %d open, not %d", p.Number, open, p.Open)
+			return fmt.Errorf("page %d: counted %d open reservations, expected %d", p.Number, open, p.Open)
 		}
 		count, live, pages = count+p.Count, live+open, pages+1
 	}
 	if count != t.count || live != t.live || t.byKey.Len() != count+t.Receipts.keys() || t.byNumber.Len() != pages {
-		return fmt.Errorf("%d records of %d, %d live of %d, %d keys, %d pages of %d",
+		return fmt.Errorf("count mismatch: %d records (expected %d), %d open (expected %d), %d keys, %d pages (expected %d)",
 			count, t.count, live, t.live, t.byKey.Len(), pages, t.byNumber.Len())
 	}
 	return nil
@@ -49,10 +49,10 @@ func (t *Table) checkPage(slot uint32, p *Page) (open int, err error) {
 	for i := range p.Count {
 		r := &p.Records[i]
 		if h, _, ok := t.Find(&r.Key); !ok || h != (Handle{slot, i}) {
-			return 0, fmt.Errorf("record %d: its key leads to %v, %v", p.Seq(i), h, ok)
+			return 0, fmt.Errorf("record %d: its key resolves to %v (found: %v)", p.Seq(i), h, ok)
 		}
 		if (p.expires[i]&endedBit == 0) != r.Status.Open() {
-			return 0, fmt.Errorf("record %d is %v but runs out at %x", p.Seq(i), r.Status, p.expires[i])
+			return 0, fmt.Errorf("record %d has status %v but expires at %x", p.Seq(i), r.Status, p.expires[i])
 		}
 		if r.Status.Open() {
 			open++
@@ -61,11 +61,11 @@ func (t *Table) checkPage(slot uint32, p *Page) (open int, err error) {
 	}
 	for i := p.Count; i < PerPage; i++ {
 		if p.expires[i] != never {
-			return 0, fmt.Errorf("page %d: something runs out at %d, where no record is", p.Number, i)
+			return 0, fmt.Errorf("page %d: an expiry is set at position %d, which has no record", p.Number, i)
 		}
 	}
 	if lastEnded != p.LastEnded {
-		return 0, fmt.Errorf("page %d: last ended at %d, not %d", p.Number, lastEnded, p.LastEnded)
+		return 0, fmt.Errorf("page %d: computed last end time %d, expected %d", p.Number, lastEnded, p.LastEnded)
 	}
 	return open, nil
 }
@@ -77,17 +77,17 @@ func (t *Table) checkReceipts() error {
 	for i, p := range all.Pages {
 		_, recorded := t.SlotOf(p.Number)
 		if recorded || i > 0 && p.Number <= all.Pages[i-1].Number || all.Keep == 0 {
-			return fmt.Errorf("receipts of page %d, which has records: %v", p.Number, recorded)
+			return fmt.Errorf("invalid receipts for page %d (page has records: %v)", p.Number, recorded)
 		}
 		for key, place := range p.keys() {
 			if !t.leads(key, Handle{p.slot, int(place)}) {
-				return fmt.Errorf("receipts of page %d: the key at %d does not lead there", p.Number, place)
+				return fmt.Errorf("receipts for page %d: the key at position %d resolves to another position", p.Number, place)
 			}
 		}
 		count, lines = count+len(p.Receipts), lines+len(p.lines)
 	}
 	if count != all.count || lines != all.lines {
-		return fmt.Errorf("%d receipts of %d, %d lines of %d", count, all.count, lines, all.lines)
+		return fmt.Errorf("count mismatch: %d receipts (expected %d), %d lines (expected %d)", count, all.count, lines, all.lines)
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (t *Table) checkQueues() error {
 		expiry, release := t.expiry.of(uint32(slot)), t.release.of(uint32(slot))
 		if p == nil {
 			if expiry != nil || release != nil {
-				return fmt.Errorf("a free slot %d waits for something", slot)
+				return fmt.Errorf("free slot %d is still scheduled", slot)
 			}
 			continue
 		}
@@ -106,15 +106,15 @@ func (t *Table) checkQueues() error {
 		sealed := p.Open == 0 && p.Number < t.next/PerPage
 		switch {
 		case (expiry != nil) != (p.Open > 0), (release != nil) != sealed:
-			return fmt.Errorf("page %d with %d open waits for the wrong thing", p.Number, p.Open)
+			return fmt.Errorf("page %d with %d open reservations is in the wrong queue", p.Number, p.Open)
 		case expiry != nil && (expiry.number != p.Number || uint64(expiry.at) > first):
-			return fmt.Errorf("page %d: the next expiry is %d, not %d", p.Number, first, expiry.at)
+			return fmt.Errorf("page %d: the next expiry is %d, but %d is scheduled", p.Number, first, expiry.at)
 		case release != nil && (release.number != p.Number || release.at != t.releaseAt(p)):
-			return fmt.Errorf("page %d: released at %d, not %d", p.Number, release.at, t.releaseAt(p))
+			return fmt.Errorf("page %d: release is scheduled at %d, expected %d", p.Number, release.at, t.releaseAt(p))
 		}
 	}
 	if e := t.expiry.top(); e != nil && t.pages[e.slot].expires[e.record] != uint64(e.at) {
-		return fmt.Errorf("the first expiry %d is none", e.at)
+		return fmt.Errorf("the first scheduled expiry, %d, does not exist", e.at)
 	}
 	if err := t.expiry.check(); err != nil {
 		return err
@@ -127,10 +127,10 @@ func (h *pageHeap) check() error {
 	for i := range h.entries {
 		e := &h.entries[i]
 		if i > 0 && e.before(&h.entries[(i-1)/2]) {
-			return fmt.Errorf("page %d at %d waits behind a later one", e.number, e.at)
+			return fmt.Errorf("page %d, due at %d, is queued behind a later page", e.number, e.at)
 		}
 		if int(e.slot) >= len(h.places) || h.places[e.slot] != uint32(i+1) {
-			return fmt.Errorf("page %d is not where it should wait", e.number)
+			return fmt.Errorf("page %d is not at its recorded queue position", e.number)
 		}
 	}
 	return nil

@@ -30,7 +30,7 @@ func (r *reader) records(t *Table) {
 		}
 		ascending := len(t.pages) == 0 || p.Number > t.pages[len(t.pages)-1].Number
 		full := p.Number == last && p.Count == int(t.next%PerPage) || p.Number < last
-		if r.Check(ascending && full, "page in the wrong place"); r.Err != nil {
+		if r.Check(ascending && full, "page out of order"); r.Err != nil {
 			return
 		}
 		r.enter(t, p)
@@ -43,13 +43,13 @@ func (r *reader) records(t *Table) {
 
 func (r *reader) receipts(all *Table) {
 	t := &all.Receipts
-	t.Keep = allocator.Millis(r.UpTo(uint64(allocator.MaxReturnsFor), "time for returns"))
+	t.Keep = allocator.Millis(r.UpTo(uint64(allocator.MaxReturnsFor), "return window"))
 	t.From, t.over = r.UpTo(allocator.MaxSeq, "sequence number"), r.UpTo(allocator.MaxSeq, "page number")
-	t.Settled = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "time of a sale"))
-	r.Check(t.Keep > 0, "receipts without a time for returns")
-	for n := r.UpTo(maxSlots, "pages of receipts"); n > 0 && r.Err == nil; n-- {
+	t.Settled = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "sale time"))
+	r.Check(t.Keep > 0, "receipts without a return window")
+	for n := r.UpTo(maxSlots, "receipt page count"); n > 0 && r.Err == nil; n-- {
 		p := r.receiptPage(all.epoch)
-		r.Check(len(t.Pages) == 0 || p.Number > t.Pages[len(t.Pages)-1].Number, "receipts in the wrong place")
+		r.Check(len(t.Pages) == 0 || p.Number > t.Pages[len(t.Pages)-1].Number, "receipt page out of order")
 		if r.Err == nil {
 			t.add(p)
 			all.enterKeys(p)
@@ -61,7 +61,7 @@ func (r *reader) receipts(all *Table) {
 func (r *reader) receiptPage(epoch uint64) *ReceiptPage {
 	p := &ReceiptPage{epoch: epoch, Number: r.UpTo(allocator.MaxSeq/PerPage, "page number")}
 	p.Base = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "page base"))
-	receipts, lines := int(r.UpTo(PerPage, "receipts of a page")), int(r.UpTo(PerPage*allocator.MaxLines, "lines of a page"))
+	receipts, lines := int(r.UpTo(PerPage, "receipts per page")), int(r.UpTo(PerPage*allocator.MaxLines, "lines per page"))
 	p.Receipts, p.lines = make([]Receipt, 0, receipts), make([]ReceiptLine, 0, lines)
 	first := 0
 	for i := 0; i < receipts && r.Err == nil; i++ {
@@ -79,7 +79,7 @@ func (r *reader) receiptPage(epoch uint64) *ReceiptPage {
 	for i := 0; i < lines && r.Err == nil; i++ {
 		l := r.U64()
 		p.lines = append(p.lines, ReceiptLine{uint32(l >> 32), uint32(l)})
-		r.Check(int(l>>32) < r.buckets, "bad line of a receipt")
+		r.Check(int(l>>32) < r.buckets, "bad receipt line")
 	}
 	r.Check(first == lines, "lines without a receipt")
 	p.Moves = r.moves(func(place uint8) int {
@@ -100,8 +100,8 @@ func (r *reader) receiptPage(epoch uint64) *ReceiptPage {
 
 // done reads what remains of the keyed operations of a page.
 func (r *reader) done(p *ReceiptPage) {
-	p.LastEnded = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "end of a page"))
-	for n := r.UpTo(PerPage, "keyed operations of a page"); n > 0 && r.Err == nil; n-- {
+	p.LastEnded = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "page end time"))
+	for n := r.UpTo(PerPage, "keyed operations per page"); n > 0 && r.Err == nil; n-- {
 		d := Done{key: r.Bytes16(), Body: allocator.Fingerprint(r.U64()), Bucket: r.U32(), place: r.U8(), Kind: allocator.Kind(r.U8())}
 		_, sold := p.Search(d.place)
 		ascending := len(p.done) == 0 || p.done[len(p.done)-1].place < d.place
@@ -112,7 +112,7 @@ func (r *reader) done(p *ReceiptPage) {
 
 // moves reads those of a page. lines tells how many lines the sale at a place has.
 func (r *reader) moves(lines func(place uint8) int) (all Moves) {
-	for n := r.UpTo(PerPage*allocator.MaxLines, "moves of a page"); n > 0 && r.Err == nil; n-- {
+	for n := r.UpTo(PerPage*allocator.MaxLines, "moves per page"); n > 0 && r.Err == nil; n-- {
 		m, bits := Move{Place: r.U8(), Line: r.U8()}, r.Bits(3)
 		m.All, m.Order = bits&1 != 0, bits>>1
 		m.At, m.Shipped, m.Returned, m.Back, m.Backordered = r.U32(), r.U32(), r.U32(), r.U32(), r.U32()
@@ -150,9 +150,9 @@ func (r *reader) page(t *Table) *Page {
 	number := r.UpTo(allocator.MaxSeq/PerPage, "page number")
 	base := allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "page base"))
 	p := newPage(number, t.epoch, base)
-	p.Count = int(r.UpTo(PerPage, "records of a page"))
-	lines := int(r.UpTo(3*maxPageLines, "lines of a page"))
-	text := int(r.UpTo(1<<32-1, "text of a page"))
+	p.Count = int(r.UpTo(PerPage, "records per page"))
+	lines := int(r.UpTo(3*maxPageLines, "lines per page"))
+	text := int(r.UpTo(1<<32-1, "page text length"))
 	r.Check(p.Count > 0, "empty page")
 	for i := 0; i < p.Count && r.Err == nil; i++ {
 		r.record(p, i)

@@ -9,7 +9,7 @@ import (
 
 // ErrSnapshot is wrapped with a reason when a snapshot is damaged, incomplete,
 // or of another version.
-var ErrSnapshot = errors.New("allocator: bad snapshot")
+var ErrSnapshot = errors.New("allocator: invalid snapshot")
 
 // snapshotBuffer is how many bytes are written or read at a time.
 const snapshotBuffer = 64 * 1024
@@ -116,7 +116,7 @@ func (r *Reader) fill(n int) {
 		have += got
 		switch {
 		case err == io.EOF || err == io.ErrUnexpectedEOF:
-			r.Fail("it ends too early")
+			r.Fail("unexpected end of data")
 		case err != nil:
 			r.Err = fmt.Errorf("allocator: read snapshot: %w", err)
 		}
@@ -131,7 +131,7 @@ func (r *Reader) U64() uint64 { return binary.LittleEndian.Uint64(r.Take(8)) }
 func (r *Reader) UpTo(limit uint64, what string) uint64 {
 	v := r.U64()
 	if v > limit {
-		r.Fail("%s: %d is more than %d", what, v, limit)
+		r.Fail("%s: %d exceeds the limit of %d", what, v, limit)
 		return 0
 	}
 	return v
@@ -156,10 +156,10 @@ func (r *Reader) End() {
 	if r.Err != nil {
 		return
 	}
-	r.Check(len(r.rest) == 0, "something follows its end")
+	r.Check(len(r.rest) == 0, "trailing data")
 	switch n, err := io.ReadFull(r.r, r.buf[:1]); {
 	case n > 0:
-		r.Fail("something follows its end")
+		r.Fail("trailing data")
 	case err != io.EOF:
 		r.Err = fmt.Errorf("allocator: read snapshot: %w", err)
 	}

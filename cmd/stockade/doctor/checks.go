@@ -55,20 +55,20 @@ type check struct {
 var (
 	// clusterChecks judge what the node that was asked first knows of all.
 	clusterChecks = []check{
-		{"nodes", "all nodes run, and reach each other", checkNodes},
+		{"nodes", "all nodes are running and can reach each other", checkNodes},
 		{"versions", "all nodes run the same version", nil},
 		{"shards", "", checkShards},
-		{"replicas", "those that answer have what was committed", checkReplicas},
+		{"replicas", "all reachable replicas are caught up", checkReplicas},
 		{"zones", "", nil},
-		{"memory", "the nodes have room for more reservations", nil},
+		{"memory", "all nodes have memory available for new reservations", nil},
 	}
 	// nodeChecks judge what each node says of itself.
 	nodeChecks = []check{
-		{"invariants", "none was found broken", checkInvariants},
-		{"clocks", "the nodes' clocks agree", checkClocks},
-		{"disks", "the nodes' disks have room and are fast", checkDisks},
-		{"files", "the nodes may open enough files", checkFiles},
-		{"certs", "none ends soon", checkCertificates},
+		{"invariants", "no invariant violations", checkInvariants},
+		{"clocks", "node clocks are in sync", checkClocks},
+		{"disks", "all disks have enough free space and low write latency", checkDisks},
+		{"files", "open file limits are sufficient", checkFiles},
+		{"certs", "no certificate expires soon", checkCertificates},
 		{"backups", "", checkBackups},
 	}
 	// machineChecks judge the machine that doctor runs on.
@@ -88,7 +88,7 @@ const (
 // judge runs the checks.
 func (x *examination) judge() (all []Finding) {
 	for _, err := range x.silent {
-		f := newFinding(LevelProblem, cmp.Or(admin.WrongSetting(err), "Start the node, or correct --ops-url"), "no answer from %v", err)
+		f := newFinding(LevelProblem, cmp.Or(admin.WrongSetting(err), "Start the node, or correct --ops-url"), "request failed: %v", err)
 		f.Check = "ops-url"
 		all = append(all, f)
 	}
@@ -117,7 +117,7 @@ func (x *examination) judge() (all []Finding) {
 	case len(x.nodes):
 		run(nodeChecks, "")
 	default:
-		run(nodeChecks, fmt.Sprintf(" (%d of %d nodes answered)", answered, len(x.nodes)))
+		run(nodeChecks, fmt.Sprintf(" (%d of %d nodes responded)", answered, len(x.nodes)))
 	}
 	run(machineChecks, "")
 	return all
@@ -164,21 +164,21 @@ func checkNodes(x *examination) (found []Finding) {
 		missed := x.missing(n.ID)
 		switch {
 		case n.starting():
-			found = append(found, newFinding(levelWarning, "Look again soon; if that lasts, the end of its log says what it waits for",
+			found = append(found, newFinding(levelWarning, "Check again shortly. If the node is still starting, its latest log messages show what it is waiting for",
 				"node %s is starting", n.ID).helped("StockadeDown", "journalctl -u stockade@node -n 100", n.ID))
 		case n.err != nil && !n.Alive:
 		case n.err != nil && len(missed) > 0:
-			found = append(found, newFinding(LevelProblem, "Mend the network between their machines; the node needs no restart",
-				"node %s runs, but can't be reached from %s, nor from here (%v)", n.ID, strings.Join(missed, ", "), n.err).helped(cut, "stockade doctor", n.ID))
+			found = append(found, newFinding(LevelProblem, "Fix the network between these machines. The node does not need a restart",
+				"node %s is running but is unreachable from %s and from this machine (%v)", n.ID, strings.Join(missed, ", "), n.err).helped(cut, "stockade doctor", n.ID))
 		case n.err != nil:
-			found = append(found, newFinding(levelWarning, "Run doctor where that port can be reached, or change --ops or --ops-advertise of the node",
-				"node %s runs, but its administration port does not answer here (%v)", n.ID, n.err).helped(cut, "stockade doctor", n.ID))
+			found = append(found, newFinding(levelWarning, "Run doctor from a machine that can reach the admin port, or change the node's --ops or --ops-advertise",
+				"node %s is running, but its admin port is unreachable from this machine (%v)", n.ID, n.err).helped(cut, "stockade doctor", n.ID))
 		case len(missed) > 0:
-			found = append(found, newFinding(LevelProblem, "Open that port between their machines",
-				"node %s runs, but its peer port %s can't be reached from %s", n.ID, n.Peer, strings.Join(missed, ", ")).helped(cut, "stockade doctor", missed...))
+			found = append(found, newFinding(LevelProblem, "Allow connections to the peer port between these machines",
+				"node %s is running, but its peer port %s is unreachable from %s", n.ID, n.Peer, strings.Join(missed, ", ")).helped(cut, "stockade doctor", missed...))
 		case n.selling != nil:
-			found = append(found, newFinding(levelWarning, "Open that port to those who sell",
-				"the selling port of node %s does not answer here (%v)", n.ID, n.selling))
+			found = append(found, newFinding(levelWarning, "Make sure that your API clients can connect to the data port",
+				"the data port of node %s is unreachable from this machine (%v)", n.ID, n.selling))
 		}
 	}
 	return found
@@ -209,7 +209,7 @@ func checkShards(x *examination) []Finding {
 		return nil
 	}
 	return append(checkLeaders(x),
-		newFinding(levelOK, "", "each shard has a leader; nodes that may fail now without stopping one: %d", x.cluster.FailureTolerance))
+		newFinding(levelOK, "", "every shard has a leader; node failures that can be tolerated: %d", x.cluster.FailureTolerance))
 }
 
 func checkLeaders(x *examination) []Finding {
@@ -230,8 +230,8 @@ func checkLeaders(x *examination) []Finding {
 	if most-least <= 1 {
 		return nil
 	}
-	return []Finding{newFinding(levelWarning, "It costs throughput under high load; a node that is restarted hands its shards over",
-		"the shards are unevenly led: %s", strings.Join(words, ", ")).helped("", "stockade cluster handoff SHARD")}
+	return []Finding{newFinding(levelWarning, "This reduces throughput under high load. Transfer the leadership of some shards, or restart the busiest node, which transfers its leaderships",
+		"shard leadership is unbalanced: %s", strings.Join(words, ", ")).helped("", "stockade cluster handoff SHARD")}
 }
 
 // checkReplicas looks for replicas that are not ready for another reason than that they lag, which package findings
@@ -243,7 +243,7 @@ func checkReplicas(x *examination) (found []Finding) {
 			if missing == "" || s.Leader == nil || findings.Lag(s.CommitIndex, r.AppliedIndex) > findings.FarBehind {
 				continue
 			}
-			f := newFinding(levelWarning, "If that lasts, look at that node's log, disk and network",
+			f := newFinding(levelWarning, "If this persists, check the node's log, disk and network",
 				"the replica of shard %d on node %s is not ready: %s", s.Shard, r.Node, missing).helped("StockadeFollowerBehind", "journalctl -u stockade@node -n 100", r.Node)
 			f.Since = since
 			found = append(found, f)
@@ -269,11 +269,11 @@ func checkInvariants(x *examination) (found []Finding) {
 	for i := range x.nodes {
 		n := &x.nodes[i]
 		if n.Fault == nil && n.metrics.sum("stockade_invariant_violations_total") > 0 {
-			found = append(found, newFinding(LevelProblem, "Keep the data directories and logs as they are, and follow the runbook",
-				"node %s has found one broken", n.ID).helped("StockadeInvariantViolated", "journalctl -u stockade@node", n.ID))
+			found = append(found, newFinding(LevelProblem, "Preserve the data directories and logs, and follow the runbook",
+				"node %s detected an invariant violation", n.ID).helped("StockadeInvariantViolated", "journalctl -u stockade@node", n.ID))
 		} else if n.metrics.sum("stockade_shard_false_refusals_total") > 0 {
-			found = append(found, newFinding(levelWarning, "No buyer was refused for that; report it",
-				"since its start node %s has missed units in a read of all shards", n.ID).helped("StockadeInvariantViolated", "stockade support", n.ID))
+			found = append(found, newFinding(levelWarning, "No request was rejected as a result. Report this as a bug",
+				"since it started, node %s has read stock totals across shards that were missing units", n.ID).helped("StockadeInvariantViolated", "stockade support", n.ID))
 		}
 	}
 	return found
@@ -302,8 +302,8 @@ func checkClocks(x *examination) []Finding {
 	if ahead == "" {
 		return nil
 	}
-	return []Finding{newFinding(levelWarning, "Sales open and reservations expire by these clocks: look which of the two is not synchronized",
-		"the clock of node %s is %.1f s ahead of that of node %s", ahead, offset, behind).helped("StockadeClockSkew", "timedatectl", ahead, behind)}
+	return []Finding{newFinding(levelWarning, "Sale windows and reservation expiry depend on these clocks. Check time synchronization on both nodes",
+		"the clock on node %s is %.1f s ahead of the clock on node %s", ahead, offset, behind).helped("StockadeClockSkew", "timedatectl", ahead, behind)}
 }
 
 // checkDisks looks at what the nodes say of their disks.
@@ -320,8 +320,8 @@ func checkDisks(x *examination) (found []Finding) {
 				}
 			}
 			if slow > 10+all/100 { // a few may be slow while a node starts
-				found = append(found, newFinding(levelWarning, "Each sale waits for such writes: look who else writes to that disk",
-					"%d of %d writes to the log of node %s took longer than %v s since its start", slow, all, n.ID, findings.SlowWrite).helped("StockadeSlowSync", "iostat -x 1", n.ID))
+				found = append(found, newFinding(levelWarning, "Every sale waits for these writes. Check whether another process is writing to the same disk",
+					"%d of %d write-ahead log writes on node %s took longer than %v s since the node started", slow, all, n.ID, findings.SlowWrite).helped("StockadeSlowSync", "iostat -x 1", n.ID))
 			}
 		}
 	}
@@ -331,8 +331,8 @@ func checkDisks(x *examination) (found []Finding) {
 // checkRoom judges how much of a disk is left.
 func checkRoom(where string, left, size float64, on ...string) []Finding {
 	if left < findings.LeastFree*size {
-		return []Finding{newFinding(levelWarning, "A node whose disk is full ends itself: make room, but not in its data directory",
-			"the disk of %s is nearly full: %s of %s are left", where, gigabytes(left), gigabytes(size)).helped("StockadeDiskFilling", "df -h", on...)}
+		return []Finding{newFinding(levelWarning, "A node exits when its disk is full. Free up space, but do not delete anything in the data directory",
+			"the disk for %s is almost full: %s of %s free", where, gigabytes(left), gigabytes(size)).helped("StockadeDiskFilling", "df -h", on...)}
 	}
 	return nil
 }
@@ -343,8 +343,8 @@ func checkFiles(x *examination) (found []Finding) {
 		m := x.nodes[i].metrics
 		open, most := m.sum("process_open_fds"), m.sum("process_max_fds")
 		if most > 0 && (most < fewFiles || open > manyFiles*most) {
-			found = append(found, newFinding(levelWarning, "Each connection takes one: raise the limit (ulimit -n, or LimitNOFILE of the service) to 65536 and restart the node",
-				"node %s has %.0f files open and may open %.0f", x.nodes[i].ID, open, most).helped("", "systemctl edit stockade@node", x.nodes[i].ID))
+			found = append(found, newFinding(levelWarning, "Each connection uses one file descriptor. Raise the limit to 65536 (ulimit -n, or LimitNOFILE in the systemd unit) and restart the node",
+				"node %s has %.0f open files, and its limit is %.0f", x.nodes[i].ID, open, most).helped("", "systemctl edit stockade@node", x.nodes[i].ID))
 		}
 	}
 	return found
@@ -360,12 +360,12 @@ func checkCertificates(x *examination) (found []Finding) {
 			if time.Until(at) < findings.CertsNearly {
 				level = LevelProblem
 			}
-			found = append(found, newFinding(level, "Make new ones where the authority is, and copy them to the machines",
-				"a certificate of node %s ends on %s: nobody accepts it any more then", n.ID, at.UTC().Format(time.DateTime)).helped("StockadeCertificateEnds", "stockade certs make /etc/stockade/certs"))
+			found = append(found, newFinding(level, "Create new certificates on the machine that has the CA key, and copy them to the nodes and routers",
+				"a certificate used by node %s is valid only until %s UTC; TLS connections fail after that time", n.ID, at.UTC().Format(time.DateTime)).helped("StockadeCertificateEnds", "stockade certs create /etc/stockade/certs"))
 		}
 		if n.ready.AcceptsPlain {
-			found = append(found, newFinding(levelWarning, "When all nodes, routers and clients use TLS, restart it without --accept-plain",
-				"node %s accepts connections without TLS too", n.ID))
+			found = append(found, newFinding(levelWarning, "Once all nodes, routers and clients use TLS, restart the node without --accept-plain",
+				"node %s also accepts connections without TLS", n.ID))
 		}
 	}
 	return found
@@ -380,14 +380,14 @@ func checkBackups(x *examination) []Finding {
 			last, up = max(last, m.sum("stockade_backup_timestamp_seconds")), min(up, m.sum("process_start_time_seconds"))
 		}
 	}
-	message := "the last one was taken %v ago"
+	message := "the last backup was taken %v ago"
 	if last == 0 {
-		last, message = up, "no backup yet; the cluster has run for %v"
+		last, message = up, "no backup has been taken; the cluster has been running for %v"
 	}
 	age := time.Since(time.Unix(int64(last), 0))
 	f := newFinding(levelOK, "", message, age.Round(time.Minute))
 	if age > findings.OldBackup {
-		f.Level, f.Action = levelWarning, "If all disks are lost, so is what was sold since: take one; --every goes on with it"
+		f.Level, f.Action = levelWarning, "If all disks fail, every sale since the last backup is lost. Take a backup now, and add --every to repeat it on a schedule"
 		f = f.helped("StockadeBackupOld", "stockade backup --to /var/backups/stockade.backup")
 	}
 	return []Finding{f}

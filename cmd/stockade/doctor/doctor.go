@@ -105,9 +105,9 @@ func (x *examination) askNodes(ctx context.Context) {
 		x.nodes[i].Node = n
 		switch {
 		case n.Ops == "":
-			x.nodes[i].err = errors.New("it has told nobody its addresses yet")
+			x.nodes[i].err = errors.New("the node has not advertised its addresses yet")
 		case count[n.Ops] > 1: // it can't be told who answers there
-			x.nodes[i].err = errors.New("other nodes give the same address")
+			x.nodes[i].err = errors.New("another node advertises the same admin address")
 		default:
 			asking.Go(func() { x.askNode(ctx, &x.nodes[i]) })
 		}
@@ -180,7 +180,7 @@ func plainly(err error) error {
 	var u *url.Error
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("no answer within %v", timeout)
+		return fmt.Errorf("no response within %v", timeout)
 	case errors.As(err, &u):
 		return u.Err
 	}

@@ -110,57 +110,57 @@ func TestDoctorJudges(t *testing.T) {
 		"nothing": {func(*examination) {}, nil},
 		"node down": {func(x *examination) {
 			x.nodes[2].err, x.nodes[2].Alive, x.cluster.Nodes[2].Alive, x.cluster.FailureTolerance = refused, false, false, 0
-		}, []string{"problem nodes Sales go on: c is down (c: connection refused)"}},
+		}, []string{"problem nodes Sales continue, but node c is down (c: connection refused)"}},
 		"node starting": {func(x *examination) {
 			x.nodes[2].err, x.nodes[2].Alive = &admin.Problem{Problem: api.Problem{Code: problems.NotReady}}, false
 		}, []string{"warning nodes node c is starting"}},
-		"port closed here": {func(x *examination) { x.nodes[2].err = refused }, []string{"warning nodes node c runs, but its administration port"}},
+		"port closed here": {func(x *examination) { x.nodes[2].err = refused }, []string{"warning nodes node c is running, but its admin port"}},
 		"port closed between two": {func(x *examination) { x.nodes[0].cluster.Nodes[1].Alive = false },
-			[]string{"problem nodes node b runs, but its peer port 10.0.0.2:8402 can't be reached from a"}},
+			[]string{"problem nodes node b is running, but its peer port 10.0.0.2:8402 is unreachable from a"}},
 		"cut between two, seen from one": {func(x *examination) {
 			x.cluster.Nodes[1].Alive, x.nodes[1].Alive, x.nodes[1].err, x.cluster.FailureTolerance = false, false, refused, 0
 			x.nodes[0].cluster.Nodes[1].Alive, x.cluster.Shards[1].Leader, x.nodes[1].cluster = false, nil, api.Cluster{}
 			x.merge()
-		}, []string{"problem nodes node b runs, but can't be reached from a, nor from here"}},
-		"selling port closed": {func(x *examination) { x.nodes[1].selling = refused }, []string{"warning nodes the selling port of node b"}},
+		}, []string{"problem nodes node b is running but is unreachable from a and from this machine"}},
+		"selling port closed": {func(x *examination) { x.nodes[1].selling = refused }, []string{"warning nodes the data port of node b"}},
 		"lag": {func(x *examination) { x.cluster.Shards[0].Replicas[1].AppliedIndex = 100 },
-			[]string{"warning replicas Sales go on, but node b can't stand in for another one: it has 8900 entries"}},
+			[]string{"warning replicas Sales continue, but node b is too far behind to take over from another node: it has 8900 unapplied log entries"}},
 		"rebuilt": {func(x *examination) {
 			x.nodes[2].ready.Shards[0] = api.ShardReadiness{Shard: 0, Missing: "it is being rebuilt", Since: 1}
 		},
 			[]string{"warning replicas the replica of shard 0 on node c is not ready: it is being rebuilt"}},
 		"one leads all": {func(x *examination) { x.cluster.Shards[1].Leader = x.cluster.Shards[0].Leader },
-			[]string{"warning shards the shards are unevenly led: a leads 2, b leads 0, c leads 0"}},
-		"invariant":    {metric(1, `violations_total{shard="1"} 0`, `violations_total{shard="1"} 1`), []string{"problem invariants node b has found one broken"}},
-		"clock ahead":  {metric(1, `{peer="c"} 0.002`, `{peer="c"} 0.8`), []string{"warning clocks the clock of node c is 0.8 s ahead of that of node b"}},
-		"clock behind": {metric(1, `{peer="c"} 0.002`, `{peer="c"} -7`), []string{"warning clocks the clock of node b is 7.0 s ahead of that of node c"}},
-		"disk full":    {metric(0, "free_bytes 4e+10", "free_bytes 4e+09"), []string{"warning disks the disk of node a is nearly full: 4.0 GB of 100.0 GB are left"}},
-		"disk slow":    {metric(0, "4990", "4900"), []string{"warning disks 100 of 5000 writes to the log of node a took longer than 0.1 s"}},
-		"few files":    {metric(0, "65536", "1024"), []string{"warning files node a has 60 files open and may open 1024"}},
-		"certificate":  {metric(0, "4e+09", "1e+09"), []string{"problem certs a certificate of node a ends on 2001-09-09"}},
+			[]string{"warning shards shard leadership is unbalanced: a leads 2, b leads 0, c leads 0"}},
+		"invariant":    {metric(1, `violations_total{shard="1"} 0`, `violations_total{shard="1"} 1`), []string{"problem invariants node b detected an invariant violation"}},
+		"clock ahead":  {metric(1, `{peer="c"} 0.002`, `{peer="c"} 0.8`), []string{"warning clocks the clock on node c is 0.8 s ahead of the clock on node b"}},
+		"clock behind": {metric(1, `{peer="c"} 0.002`, `{peer="c"} -7`), []string{"warning clocks the clock on node b is 7.0 s ahead of the clock on node c"}},
+		"disk full":    {metric(0, "free_bytes 4e+10", "free_bytes 4e+09"), []string{"warning disks the disk for node a is almost full: 4.0 GB of 100.0 GB free"}},
+		"disk slow":    {metric(0, "4990", "4900"), []string{"warning disks 100 of 5000 write-ahead log writes on node a took longer than 0.1 s"}},
+		"few files":    {metric(0, "65536", "1024"), []string{"warning files node a has 60 open files, and its limit is 1024"}},
+		"certificate":  {metric(0, "4e+09", "1e+09"), []string{"problem certs a certificate used by node a is valid only until 2001-09-09"}},
 		"old backup": {func(x *examination) {
 			for i, at := range []string{"1.1e+09", "1.2e+09", "0"} {
 				x.nodes[i].metrics = readMetrics(t, strings.Replace(wellMetrics, "backup_timestamp_seconds 4e+09", "backup_timestamp_seconds "+at, 1))
 			}
-		}, []string{"warning backups the last one was taken "}},
+		}, []string{"warning backups the last backup was taken "}},
 		"no backup": {func(x *examination) {
 			for i := range x.nodes {
 				x.nodes[i].metrics = readMetrics(t, strings.Replace(wellMetrics, "backup_timestamp_seconds 4e+09", "backup_timestamp_seconds 0", 1))
 			}
-		}, []string{"warning backups no backup yet"}},
-		"many files": {metric(0, "open_fds 60", "open_fds 60000"), []string{"warning files node a has 60000 files open"}},
+		}, []string{"warning backups no backup has been taken"}},
+		"many files": {metric(0, "open_fds 60", "open_fds 60000"), []string{"warning files node a has 60000 open files"}},
 		"little memory": {func(x *examination) { x.machine = machine{memory: 16e9, memoryLeft: 1e9} },
-			[]string{"warning memory this machine has 1.0 GB of 16.0 GB left"}},
+			[]string{"warning memory this machine has 1.0 GB of 16.0 GB available"}},
 		"data directory": {func(x *examination) { x.machine = machine{dataDir: "/data", err: os.ErrPermission} },
-			[]string{"problem data-dir can't write in /data: permission denied"}},
+			[]string{"problem data-dir cannot write to /data: permission denied"}},
 		"data directory of a node that had to end": {func(x *examination) {
 			x.machine = machine{dataDir: "/data", fault: &shardrpc.Fault{Reason: "it is damaged"}}
-		}, []string{"problem data-dir the node of /data had to end: it is damaged"}},
+		}, []string{"problem data-dir the node that uses /data exited with a fatal error: it is damaged"}},
 		"data directory full": {func(x *examination) { x.machine = machine{dataDir: "/data", disk: 50e9, diskLeft: 2e9} },
-			[]string{"warning data-dir the disk of /data is nearly full"}},
+			[]string{"warning data-dir the disk for /data is almost full"}},
 		"slow sync": {func(x *examination) {
 			x.machine = machine{dataDir: "/data", disk: 50e9, diskLeft: 20e9, sync: 25 * time.Millisecond}
-		}, []string{"warning data-dir /data has 20.0 GB left, and a synced write takes 25 ms"}},
+		}, []string{"warning data-dir /data has 20.0 GB free, and a write with fsync takes 25 ms"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := wellNodes(t)
@@ -194,7 +194,7 @@ func TestDoctorClaimsOnlyWhatItSaw(t *testing.T) {
 		return all
 	}
 	x.nodes[0] = nodeAnswers{Node: x.nodes[0].Node, err: os.ErrDeadlineExceeded}
-	if all := claims(); !strings.Contains(all, "clocks agree (2 of 3 nodes answered)") {
+	if all := claims(); !strings.Contains(all, "clocks are in sync (2 of 3 nodes responded)") {
 		t.Errorf("with two answers: %s", all)
 	}
 	for i := range x.nodes {
@@ -212,7 +212,7 @@ func TestDoctorWhileNodesHang(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	found := Examine(ctx, http.DefaultClient, []string{hangs.URL, "http://127.0.0.1:1"}, "")
-	if len(found) < 2 || found[0].Level != LevelProblem || !strings.Contains(found[0].Message, hangs.URL+": no answer within") || found[1].Level != LevelProblem {
+	if len(found) < 2 || found[0].Level != LevelProblem || !strings.Contains(found[0].Message, hangs.URL+": no response within") || found[1].Level != LevelProblem {
 		t.Errorf("%+v", found)
 	}
 }

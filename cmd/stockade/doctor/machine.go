@@ -59,7 +59,7 @@ func examineMachine(ctx context.Context, dataDir string) machine {
 	case r := <-measured:
 		m.sync, m.err = r.Duration, r.error
 	case <-ctx.Done():
-		m.err = fmt.Errorf("a synced write did not end within %v", timeout)
+		m.err = fmt.Errorf("a test write with fsync did not complete within %v", timeout)
 	}
 	return m
 }
@@ -137,9 +137,9 @@ func checkMemory(x *examination) []Finding {
 	if m.memory == 0 {
 		return nil
 	}
-	f := newFinding(levelOK, "", "this machine has %s of %s left", gigabytes(float64(m.memoryLeft)), gigabytes(float64(m.memory)))
+	f := newFinding(levelOK, "", "this machine has %s of %s available", gigabytes(float64(m.memoryLeft)), gigabytes(float64(m.memory)))
 	if float64(m.memoryLeft) < findings.LeastFree*float64(m.memory) {
-		f.Level, f.Action = levelWarning, "The kernel kills a process when there is none left: end what else runs here, or give it more"
+		f.Level, f.Action = levelWarning, "The kernel kills a process when memory runs out. Stop other processes on this machine, or add memory"
 	}
 	return []Finding{f}
 }
@@ -151,19 +151,19 @@ func checkDataDir(x *examination) []Finding {
 	}
 	told := func(n nodeAnswers) bool { return n.Fault != nil && n.Fault.At == api.TimeOf(m.fault.At) }
 	if m.fault != nil && !slices.ContainsFunc(x.nodes, told) {
-		f := newFinding(LevelProblem, "Do what it says, and then start the node", "the node of %s had to end: %s", m.dataDir, m.fault.Reason)
+		f := newFinding(LevelProblem, "Follow the instructions in this message, then start the node", "the node that uses %s exited with a fatal error: %s", m.dataDir, m.fault.Reason)
 		f.Since = api.TimeOf(m.fault.At)
 		return []Finding{f}
 	}
 	if m.err != nil {
-		return []Finding{newFinding(LevelProblem, "Run doctor as the user who runs the node, and check the disk", "can't write in %s: %v", m.dataDir, m.err)}
+		return []Finding{newFinding(LevelProblem, "Run doctor as the same user as the node, and check the disk", "cannot write to %s: %v", m.dataDir, m.err)}
 	}
 	if found := checkRoom(m.dataDir, float64(m.diskLeft), float64(m.disk)); found != nil {
 		return found
 	}
-	f := newFinding(levelOK, "", "%s has %s left, and a synced write takes %.2g ms", m.dataDir, gigabytes(float64(m.diskLeft)), m.sync.Seconds()*1000)
+	f := newFinding(levelOK, "", "%s has %s free, and a write with fsync takes %.2g ms", m.dataDir, gigabytes(float64(m.diskLeft)), m.sync.Seconds()*1000)
 	if m.sync > slowSync {
-		f.Level, f.Action = levelWarning, "Each sale waits for two: take a solid-state disk that nobody else syncs on"
+		f.Level, f.Action = levelWarning, "Every sale waits for two fsyncs. Use a dedicated SSD"
 	}
 	return []Finding{f}
 }

@@ -56,5 +56,5 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", api.ProblemType)
 	w.Header().Set("Retry-After", "1")
 	w.WriteHeader(http.StatusServiceUnavailable)
-	_ = json.NewEncoder(w).Encode(problems.New(problems.NotReady, "The node is still starting.")) // the client may be gone
+	_ = json.NewEncoder(w).Encode(problems.New(problems.NotReady, "The node is still starting. Retry shortly.")) // the client may be gone
 }

@@ -59,9 +59,9 @@ func gossipOf(s settings.Values, def string) (*gossip, error) {
 	}
 	if g.keys == nil && !isLoopback(g.listen) && !s.Yes("insecure") && !s.Yes("accept-plain") {
 		if dir := s.Text("certs"); dir != "" {
-			return nil, fmt.Errorf("%s is missing, which encrypts the gossip: copy the file from another member's certificates, or have stockade certs make write them again", filepath.Join(dir, GossipKeys))
+			return nil, fmt.Errorf("the gossip key file %s is missing: copy it from another member's certificate directory, or run stockade certs create again", filepath.Join(dir, GossipKeys))
 		}
-		return nil, fmt.Errorf("--gossip %s can be reached from other machines, and nothing encrypts the gossip: give --gossip-key-file FILE, or pass --insecure if everyone on the network may be trusted", g.listen)
+		return nil, fmt.Errorf("--gossip %s is reachable from other machines, but gossip is not encrypted: set --gossip-key-file FILE, or pass --insecure if you trust every host on the network", g.listen)
 	}
 	return g, nil
 }
@@ -179,7 +179,7 @@ func (g *gossip) find(ctx context.Context, s *Service) error {
 	err := retry(ctx, lookUpPause, func() (err error) {
 		cluster, err = membership.Discover(ctx, g.settings.List("join"))
 		return err
-	}, func(err error) { s.log.Warn("no cluster has been found yet", "error", err) })
+	}, func(err error) { s.log.Warn("cluster not found yet", "error", err) })
 	if err != nil {
 		return err
 	}
@@ -187,14 +187,14 @@ func (g *gossip) find(ctx context.Context, s *Service) error {
 	if err := g.start(s, cluster, membership.Facts{ID: id, Role: membership.Router}, nil); err != nil {
 		return err
 	}
-	s.log.Info("looking for the nodes of the cluster", "cluster", cluster, "router", id)
+	s.log.Info("discovering cluster nodes", "cluster", cluster, "router", id)
 	return retry(ctx, lookUpPause, func() error {
 		if len(g.nodes()) == 0 {
-			return errors.New("no node is known to be alive")
+			return errors.New("no live node is known")
 		}
 		return nil
 	}, func(err error) {
-		s.log.Warn("no node of the cluster has been found yet", "cluster", cluster, "error", err)
+		s.log.Warn("no cluster node found yet", "cluster", cluster, "error", err)
 	})
 }
 

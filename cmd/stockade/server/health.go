@@ -145,12 +145,12 @@ func (h *health) outage(id allocator.ShardID, own *shardrpc.ShardStatus, led map
 		leader, node, ok := h.directory.Leader(id)
 		if !ok {
 			_, since := h.directory.Trouble(id)
-			return "no leader is known", since
+			return "no known leader", since
 		}
 		if why, since := h.unreachable(leader, node); why != "" || led == nil || led[id] {
 			return why, since
 		}
-		return fmt.Sprintf("node %s, its last known leader, leads it no longer", leader), time.Time{}
+		return fmt.Sprintf("the last known leader, node %s, is no longer the leader", leader), time.Time{}
 	case own.Leader == "":
 		// The directory may know of the same outage earlier, because a
 		// connection breaks before an election times out. Refused requests
@@ -159,14 +159,14 @@ func (h *health) outage(id allocator.ShardID, own *shardrpc.ShardStatus, led map
 		if _, failing := h.directory.Trouble(id); !failing.IsZero() && failing.Before(since) {
 			since = failing
 		}
-		return "the replica here knows no leader", since
+		return "the local replica has no known leader", since
 	case own.Restoring:
-		return "a backup is being restored, or that did not end: then repeat it", time.Time{}
+		return "a restore is in progress or was interrupted (if it was interrupted, run it again)", time.Time{}
 	case own.Leader != h.self:
 		node, _ := h.directory.Member(own.Leader)
 		return h.unreachable(own.Leader, node)
 	case !own.Ready:
-		return "the replica here leads, and is still applying earlier entries", own.LeaderSince
+		return "the local replica is the leader but is still applying earlier log entries", own.LeaderSince
 	}
 	return "", time.Time{}
 }
@@ -177,7 +177,7 @@ func (h *health) unreachable(leader shardrpc.NodeID, node shardrpc.Node) (string
 	if c, remote := node.(interface{ Down() time.Time }); remote {
 		if since := c.Down(); !since.IsZero() {
 			h.directory.Refresh()
-			return fmt.Sprintf("node %s, its last known leader, can't be reached", leader), since
+			return fmt.Sprintf("the last known leader, node %s, is unreachable", leader), since
 		}
 	}
 	return "", time.Time{}
@@ -190,11 +190,11 @@ func behind(own *shardrpc.ShardStatus) string {
 	}
 	switch lag := findings.Lag(own.CommitIndex, own.AppliedIndex); {
 	case own.Rebuilding:
-		return "the replica here is being rebuilt from the others and does not vote yet"
+		return "the local replica is being rebuilt from the other replicas and cannot vote yet"
 	case own.CommitIndex == 0:
-		return "the replica here has not heard yet how much it lacks"
+		return "the local replica has not received the commit index from the leader yet"
 	case lag > findings.FarBehind:
-		return fmt.Sprintf("the replica here has %d of %d entries still to apply", lag, own.CommitIndex)
+		return fmt.Sprintf("the local replica has not yet applied %d of %d log entries", lag, own.CommitIndex)
 	}
 	return ""
 }

@@ -41,11 +41,11 @@ func TestReady(t *testing.T) {
 		{"leads", shardrpc.ShardStatus{Leader: "a", Ready: true, CommitIndex: 1, AppliedIndex: 1}, "", 0},
 		{"a bit behind", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 900 - findings.FarBehind}, "", 0},
 		{"applied more than it knows committed", shardrpc.ShardStatus{Leader: "b", CommitIndex: 3, AppliedIndex: 900}, "", 0},
-		{"no leader", shardrpc.ShardStatus{LeaderSince: since}, "the replica here knows no leader", api.TimeOf(since)},
-		{"new leader", shardrpc.ShardStatus{Leader: "a", LeaderSince: since}, "still applying earlier entries", api.TimeOf(since)},
-		{"far behind", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 899 - findings.FarBehind}, "513 of 900 entries still to apply", -1},
-		{"has just heard of its leader", shardrpc.ShardStatus{Leader: "b"}, "not heard yet how much it lacks", -1},
-		{"being rebuilt", shardrpc.ShardStatus{Leader: "b", Rebuilding: true}, "does not vote yet", -1},
+		{"no leader", shardrpc.ShardStatus{LeaderSince: since}, "the local replica has no known leader", api.TimeOf(since)},
+		{"new leader", shardrpc.ShardStatus{Leader: "a", LeaderSince: since}, "still applying earlier log entries", api.TimeOf(since)},
+		{"far behind", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 899 - findings.FarBehind}, "not yet applied 513 of 900 log entries", -1},
+		{"has just heard of its leader", shardrpc.ShardStatus{Leader: "b"}, "not received the commit index", -1},
+		{"being rebuilt", shardrpc.ShardStatus{Leader: "b", Rebuilding: true}, "cannot vote yet", -1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
@@ -192,7 +192,7 @@ func TestReadyNeedsALeaderThatCanBeReached(t *testing.T) {
 			directory.Learn(0, "b")
 			h := &health{shards: 1, self: "a", node: own, directory: directory}
 			got := h.Ready(t.Context(), true)
-			if got.Ready || !strings.Contains(got.Shards[0].Missing, "node b, its last known leader, can't be reached") || got.Shards[0].Since != api.TimeOf(since) {
+			if got.Ready || !strings.Contains(got.Shards[0].Missing, "the last known leader, node b, is unreachable") || got.Shards[0].Since != api.TimeOf(since) {
 				t.Errorf("%+v", got)
 			}
 			directory.SetMember("b", downNode{statusNode: leads})

@@ -90,7 +90,7 @@ func limitedServer(h http.Handler, writeTimeout time.Duration, log *slog.Logger)
 func (s *httpServer) start() {
 	go func() {
 		if err := s.server.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
-			s.failed <- fmt.Errorf("the %s server can't go on: %w", s.name, err)
+			s.failed <- fmt.Errorf("the %s server failed: %w", s.name, err)
 		}
 	}()
 }

@@ -28,24 +28,24 @@ func cannotListen(name, addr string, err error) error {
 	advice := "check the address"
 	switch {
 	case platform.PortTaken(err):
-		advice = "the port is in use: stop the process that has it, or choose another port (0 picks a free one)"
+		advice = "the port is in use; stop the process that is using it, or choose another port (0 selects a free port)"
 	case errors.Is(err, syscall.EACCES):
-		advice = "this user may not use the port: choose one above 1023"
+		advice = "this user is not allowed to bind the port; choose a port above 1023"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		advice = "this machine does not have the address: choose one of its own, or 0.0.0.0 for all"
+		advice = "the address does not belong to this machine; choose a local address, or 0.0.0.0 for all interfaces"
 	}
-	return fmt.Errorf("can't listen on %s (--%s): %s: %w", addr, name, advice, err)
+	return fmt.Errorf("cannot listen on %s (--%s): %s: %w", addr, name, advice, err)
 }
 
 // PortAbove adds by to the port of an address; port 0 stays 0.
 func PortAbove(addr string, by int) (string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		return "", fmt.Errorf("read the address %s: %w", addr, err)
+		return "", fmt.Errorf("parse address %s: %w", addr, err)
 	}
 	number, err := strconv.Atoi(port)
 	if err != nil {
-		return "", fmt.Errorf("read the address %s: %w", addr, err)
+		return "", fmt.Errorf("parse address %s: %w", addr, err)
 	}
 	if number != 0 {
 		number += by
@@ -68,7 +68,7 @@ func advertised(listens, wanted string) (string, error) {
 		own, err = sockaddr.GetPublicIP()
 	}
 	if err != nil {
-		return "", fmt.Errorf("find an address of this machine to advertise instead of %s (--http-advertise and --ops-advertise set one): %w", listens, err)
+		return "", fmt.Errorf("cannot find a local address to advertise in place of %s (set --http-advertise and --ops-advertise): %w", listens, err)
 	}
 	if own == "" {
 		own = "127.0.0.1" // a machine without a network address is only reached locally
@@ -84,8 +84,8 @@ func checkReach(s settings.Values, names ...string) error {
 	}
 	for _, name := range names {
 		if addr := s.Text(name); !isLoopback(addr) {
-			return fmt.Errorf("--%s %s can be reached from other machines, and nothing protects it: use a loopback address such as 127.0.0.1, "+
-				"run a node or router with --certs DIR (stockade certs make makes them), or pass --insecure if everyone on the network may be trusted", name, addr)
+			return fmt.Errorf("--%s %s is reachable from other machines, but TLS is not configured: use a loopback address such as 127.0.0.1, "+
+				"start the node or router with --certs DIR (see stockade certs create), or pass --insecure if you trust every host on the network", name, addr)
 		}
 	}
 	return nil

@@ -30,7 +30,7 @@ const (
 // others. It respects a GOMEMLIMIT set by the user.
 func limitMemory(log *slog.Logger) {
 	if _, err := memlimit.Set(memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))); err != nil {
-		log.Warn("it is not known how much memory there is: set GOMEMLIMIT", "error", err)
+		log.Warn("cannot determine the available memory; set GOMEMLIMIT", "error", err)
 	}
 }
 

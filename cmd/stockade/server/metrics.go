@@ -26,7 +26,7 @@ func NewRegistry(version string) *prometheus.Registry {
 	registry := prometheus.NewRegistry()
 	build := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name:        "stockade_build_info",
-		Help:        "Always 1; the labels say which build this is.",
+		Help:        "Always 1. The labels identify the build.",
 		ConstLabels: prometheus.Labels{"version": version, "go_version": runtime.Version()},
 	}, func() float64 { return 1 })
 	registry.MustRegister(build, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -81,10 +81,10 @@ type outlook struct {
 func newOutlook(h *health, cluster func(context.Context) (api.Cluster, error)) *outlook {
 	return &outlook{
 		reaches: h.reaches, cluster: cluster,
-		reachable: prometheus.NewDesc("stockade_shard_reachable", "1 if this process reaches a leader of the shard, and so can sell from it, else 0.", []string{"shard"}, nil),
-		tolerance: prometheus.NewDesc("stockade_failure_tolerance", "Nodes that may fail now without stopping a shard, as this process sees it. A cluster of one or two nodes has no such series: none may ever fail.", nil, nil),
-		idle:      prometheus.NewDesc("stockade_shard_idle", "1 if the shard is not in use, so that no buyer needs it, else 0.", []string{"shard"}, nil),
-		fault:     prometheus.NewDesc("stockade_node_fault", "1 if a node has ended itself, as this process was told: over its data, until it runs again; or over an invariant, until fault.json is deleted.", []string{"node", "kind"}, nil),
+		reachable: prometheus.NewDesc("stockade_shard_reachable", "1 if this process can reach the shard's leader and can therefore serve requests for the shard, otherwise 0.", []string{"shard"}, nil),
+		tolerance: prometheus.NewDesc("stockade_failure_tolerance", "Number of additional node failures that every shard can tolerate, as seen by this process. Not exported for clusters of one or two nodes, which tolerate no failures.", nil, nil),
+		idle:      prometheus.NewDesc("stockade_shard_idle", "1 if the shard is inactive and serves no sales, otherwise 0.", []string{"shard"}, nil),
+		fault:     prometheus.NewDesc("stockade_node_fault", "1 if the node reported to this process that it exited with a fatal error. A data fault clears when the node starts successfully. An invariant fault clears when you delete fault.json.", []string{"node", "kind"}, nil),
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 	"stockade/shard/trace"
 )
 
-var errNoDataDir = errors.New("a node needs a data directory of its own, which must survive restarts: give --data-dir DIR")
+var errNoDataDir = errors.New("a node requires its own persistent data directory: set --data-dir DIR")
 
 // RunNode runs a node until ctx ends.
 func RunNode(ctx context.Context, load Loader, version string, log io.Writer) error {
@@ -40,7 +40,7 @@ func RunNode(ctx context.Context, load Loader, version string, log io.Writer) er
 		return nil
 	})
 	if err == nil && id != "" { // a machine may be taken away by somebody who does not know that this is not all
-		p.Log.Info("this node is still a member; before it goes for good, run: stockade cluster remove " + id)
+		p.Log.Info("this node is still a cluster member; before you decommission it, run: stockade cluster remove " + id)
 	}
 	return err
 }
@@ -65,7 +65,7 @@ func (p *Process) OpenNode(ctx context.Context, s settings.Values) (*Service, er
 		return nil, err
 	}
 	if cfg.NodeID == "" {
-		return nil, fmt.Errorf("the data directory %s is new, so the node needs an ID, which it keeps: give --id ID", cfg.DataDir)
+		return nil, fmt.Errorf("data directory %s is new, so the node requires a permanent ID: set --id ID", cfg.DataDir)
 	}
 	talk, err := nodeGossip(s, cfg)
 	if err != nil {
@@ -94,7 +94,7 @@ func nodeGossip(s settings.Values, cfg shard.Config) (*gossip, error) {
 	}
 	for _, p := range cfg.Initial {
 		if p.Addr == g.listen {
-			return nil, fmt.Errorf("the gossip port would be %s, which is the peer port of node %s: give another one with --gossip ADDR", g.listen, p.ID)
+			return nil, fmt.Errorf("the gossip address %s conflicts with the peer address of node %s: choose another address with --gossip ADDR", g.listen, p.ID)
 		}
 	}
 	return g, nil

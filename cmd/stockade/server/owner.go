@@ -32,7 +32,7 @@ func WithOwner(err error) error {
 	if !known || owner == os.Geteuid() {
 		return err
 	}
-	return fmt.Errorf("%w. Nothing is damaged: %s belongs to %s, and this runs as %s. Run chown -R %[4]s on the directories of --data-dir and --certs",
+	return fmt.Errorf("%w. The data is not corrupt: %s belongs to %s, but this process runs as %s. Run chown -R %[4]s on the --data-dir and --certs directories",
 		err, path, userName(owner), userName(os.Geteuid()))
 }
 

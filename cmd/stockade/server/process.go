@@ -71,7 +71,7 @@ func (p *Process) Run(ctx context.Context, start, whenReady func(context.Context
 	p.Log.Info("stopping")
 	p.leave()
 	if err := p.stop(); err != nil {
-		return fmt.Errorf("stop: %w", err)
+		return fmt.Errorf("shut down: %w", err)
 	}
 	p.Log.Info("stopped")
 	return nil
@@ -106,7 +106,7 @@ func (p *Process) untilEnd(ctx context.Context, start, whenReady func(context.Co
 // fatal logs why the process ends: operators of a running service look at its
 // log.
 func (p *Process) fatal(err error) error {
-	p.Log.Error("can't go on: " + WithOwner(err).Error())
+	p.Log.Error("fatal error: " + WithOwner(err).Error())
 	return errors.Join(ErrLogged, err)
 }
 
@@ -144,7 +144,7 @@ func (p *Process) missing(ctx context.Context) error {
 // notify tells systemd, if it asked to be told (Type=notify).
 func (p *Process) notify(state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
-		p.Log.Warn("can't tell systemd about this service", "state", state, "error", err)
+		p.Log.Warn("cannot notify systemd", "state", state, "error", err)
 	}
 }
 
@@ -153,7 +153,7 @@ func (p *Process) leave() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.depart() {
-		p.Log.Info("requests are still taken, until load balancers have noticed that /readyz says no", "for", noticeTime)
+		p.Log.Info("still accepting requests while load balancers detect that /readyz is failing", "for", noticeTime)
 		time.Sleep(noticeTime)
 	}
 }
@@ -199,7 +199,7 @@ func (p *Process) forgetAddresses() error {
 		return nil
 	}
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("--addr-file: %s is no file", path)
+		return fmt.Errorf("--addr-file: %s is not a regular file", path)
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("remove the old address file (--addr-file): %w", err)

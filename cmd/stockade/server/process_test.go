@@ -196,7 +196,7 @@ func TestStopIsBounded(t *testing.T) {
 	<-entered
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	if err := errors.Join(s.drain(ctx), s.close(ctx)); err == nil || !strings.Contains(err.Error(), "cut off") {
+	if err := errors.Join(s.drain(ctx), s.close(ctx)); err == nil || !strings.Contains(err.Error(), "requests were aborted") {
 		t.Errorf("stop: %v", err)
 	}
 	if err := <-broken; err == nil {
@@ -234,7 +234,7 @@ func TestHangup(t *testing.T) {
 	}
 	for _, step := range []struct{ args, says []string }{
 		{[]string{"--log-level", "debug", "--zone", "z1"}, []string{"log_level=debug", "settings=[zone]"}},
-		{nil, []string{"the previous ones stay in use"}},
+		{nil, []string{"keeping the previous settings"}},
 	} {
 		if step.args != nil {
 			loaded <- nodeSettings(t, step.args...)

@@ -33,7 +33,7 @@ func (p *Process) onHangup(load Loader) (stop func()) {
 func (p *Process) reload(load Loader) {
 	next, err := load()
 	if err != nil {
-		p.Log.Error("can't read the settings again; the previous ones stay in use", "error", err)
+		p.Log.Error("cannot reload the configuration; keeping the previous settings", "error", err)
 		return
 	}
 	var others []string
@@ -43,8 +43,8 @@ func (p *Process) reload(load Loader) {
 		}
 	}
 	_ = p.level.UnmarshalText([]byte(next.Text("log-level"))) // checked when loaded
-	p.Log.Info("the settings were read again", "log_level", next.Text("log-level"))
+	p.Log.Info("configuration reloaded", "log_level", next.Text("log-level"))
 	if len(others) > 0 {
-		p.Log.Warn("some settings have changed that need a restart", "settings", others)
+		p.Log.Warn("some changed settings require a restart", "settings", others)
 	}
 }

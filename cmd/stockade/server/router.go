@@ -23,9 +23,9 @@ import (
 // lookUpPause is the time between two rounds of asking all known nodes.
 const lookUpPause = 200 * time.Millisecond
 
-var errNoCluster = errors.New("a router must know a member of the cluster: give the gossip address of any member with --join ADDR, or some nodes with --initial-cluster ID=PEER_ADDR,ID=PEER_ADDR")
+var errNoCluster = errors.New("a router requires the address of a cluster member: set --join ADDR to the gossip address of any member, or list nodes with --initial-cluster ID=PEER_ADDR,ID=PEER_ADDR")
 
-var errNoMember = errors.New("a router with --gossip must know a member of the cluster: give the gossip address of any member with --join ADDR")
+var errNoMember = errors.New("a router with --gossip requires the address of a cluster member: set --join ADDR to the gossip address of any member")
 
 // RunRouter runs a router until ctx ends.
 func RunRouter(ctx context.Context, load Loader, version string, log io.Writer) error {
@@ -153,7 +153,7 @@ func (m *clusterMembers) follow(ctx context.Context, log *slog.Logger) {
 	for {
 		c, err := formation.LookUp(ctx, m.network, m.peers.Addresses(), m.Cluster().Revision+1)
 		if err != nil {
-			log.Debug("the nodes could not be asked which there are", "error", err)
+			log.Debug("cannot fetch the node list", "error", err)
 		} else if m.adopt(c, nil) {
 			continue // there may be more
 		}
@@ -174,6 +174,6 @@ func (s *Service) lookUp(ctx context.Context, known []formation.Peer) (cluster *
 			nodes = cluster.Peers(all)
 		}
 		return err
-	}, func(err error) { s.log.Warn("no node of the cluster answers yet", "error", err) })
+	}, func(err error) { s.log.Warn("no cluster node is responding yet", "error", err) })
 	return cluster, nodes, err
 }

@@ -14,8 +14,8 @@ import (
 )
 
 var (
-	errPlainOnly    = errors.New("--accept-plain accepts connections without TLS beside those with it: give --certs DIR too")
-	errBothSecurity = errors.New("--insecure and --certs exclude each other: leave one out, or, while an old cluster changes to TLS, give --certs and --accept-plain")
+	errPlainOnly    = errors.New("--accept-plain requires --certs DIR, because it allows connections without TLS in addition to TLS connections")
+	errBothSecurity = errors.New("--insecure and --certs are mutually exclusive: remove one of them, or use --certs with --accept-plain while you migrate a cluster to TLS")
 )
 
 // openCerts reads the certificates that a node or a router is given; nil: there are none.
@@ -50,11 +50,11 @@ const (
 func newSecurity(c *certs.Certs, r prometheus.Registerer, log *slog.Logger) *security {
 	s := &security{certs: c, log: log, told: strangers.NewLog(log), refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "stockade_tls_refused_total",
-		Help: "Connections that were closed in the TLS handshake, by port: they said nothing (silent), spoke no TLS or had no valid certificate (handshake), or there were too many of them (busy).",
+		Help: "Connections closed during the TLS handshake, by port and cause: the client sent nothing (silent), did not use TLS or had no valid certificate (handshake), or too many handshakes were pending (busy).",
 	}, []string{"port", "why"})}
 	ends := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "stockade_certificate_end_timestamp_seconds",
-		Help: "When the first of this process's certificates and authorities ends, in seconds since 1970; 0: it has none.",
+		Help: "Earliest expiry time of this process's certificates and CA certificates, as a Unix timestamp. 0 if the process has no certificates.",
 	}, func() float64 {
 		if c == nil {
 			return 0
@@ -95,7 +95,7 @@ func (s *security) covers(addresses ...string) {
 	for _, addr := range addresses {
 		host, _, _ := net.SplitHostPort(addr)
 		if err := s.certs.Covers(host); err != nil {
-			s.log.Warn("clients are told an address for which there is no certificate, and will not connect: make the certificate again with it, or give one that it has with --http-advertise and --ops-advertise", "address", addr, "error", err)
+			s.log.Warn("the certificate does not cover an advertised address, so clients cannot connect to it; reissue the certificate with this address, or set --http-advertise and --ops-advertise to addresses that it covers", "address", addr, "error", err)
 		}
 	}
 }

@@ -68,14 +68,14 @@ func (p *Process) open(ctx context.Context, wanted Addresses, own *certs.Certs) 
 	}
 	if own != nil {
 		if own.Plain() {
-			s.log.Warn("connections without TLS are accepted too: when all nodes, routers and clients use TLS, restart without --accept-plain")
+			s.log.Warn("also accepting connections without TLS; restart without --accept-plain once all nodes, routers and clients use TLS")
 		}
 		var told time.Time // the end that the log has
 		go s.follow("certificates", func() ([]any, error) {
 			changed, err := own.Reload()
 			if end := own.Ends(); time.Now().After(end) && !end.Equal(told) {
 				told = end
-				s.log.Error("no new connection can be made: "+certs.ErrEnded.Error(), "end", end)
+				s.log.Error("cannot establish new connections: "+certs.ErrEnded.Error(), "end", end)
 			}
 			if !changed {
 				return nil, err
@@ -221,7 +221,7 @@ func (s *Service) drain(ctx context.Context) error {
 	close(s.stopped)
 	s.leave() // a service that is killed has not done so yet
 	if err := s.data.stop(ctx); err != nil {
-		return fmt.Errorf("some requests were cut off: %w", err)
+		return fmt.Errorf("some in-flight requests were aborted: %w", err)
 	}
 	return nil
 }

@@ -48,7 +48,7 @@ func (s *Service) follow(what string, reload func() (news []any, err error)) {
 		}
 		news, err := reload()
 		if news != nil {
-			s.log.Info("the "+what+" have changed", news...)
+			s.log.Info("reloaded the "+what, news...)
 		}
 		if err == nil {
 			last, times = "", 0
@@ -58,7 +58,7 @@ func (s *Service) follow(what string, reload func() (news []any, err error)) {
 			last, times = err.Error(), 0
 		}
 		if times++; times == 2 { // the first time, the files may just be written
-			s.log.Error("can't reload the "+what+"; the previous ones stay in use", "error", WithOwner(err))
+			s.log.Error("cannot reload the "+what+"; keeping the previous ones", "error", WithOwner(err))
 		}
 	}
 }

@@ -60,6 +60,6 @@ func AddFlags(cmd *cobra.Command, s Scope) {
 			_ = cmd.Flags().MarkDeprecated(old.Name, old.Help) // it exists
 		}
 	}
-	cmd.Flags().String(configKey, "", "YAML `FILE` with settings, by the same names as the flags")
+	cmd.Flags().String(configKey, "", "read settings from a YAML `FILE` whose keys are the flag names")
 	_ = cmd.MarkFlagFilename(configKey, "yaml", "yml")
 }

@@ -35,10 +35,10 @@ type Kind struct {
 
 var (
 	errAddress = errors.New("must be HOST:PORT with a port from 0 to 65535, such as 127.0.0.1:8400")
-	errReach   = errors.New("must be HOST:PORT that others can connect to, such as 10.0.0.1:8400: neither 0.0.0.0 nor port 0")
-	errMembers = errors.New("must be a list of ID=HOST:PORT, each id and each address once, such as a=10.0.0.1:8402,b=10.0.0.2:8402")
-	errNetwork = errors.New("must be a list of networks, such as 10.0.0.0/8,fd00::/8")
-	errSeed    = fmt.Errorf("must be SKU=UNITS with 0 to %d units, each SKU once, or none", allocator.MaxQuantity)
+	errReach   = errors.New("must be a HOST:PORT that other machines can connect to, such as 10.0.0.1:8400 (not 0.0.0.0 or port 0)")
+	errMembers = errors.New("must be a list of ID=HOST:PORT with unique IDs and addresses, such as a=10.0.0.1:8402,b=10.0.0.2:8402")
+	errNetwork = errors.New("must be a list of networks in CIDR notation, such as 10.0.0.0/8,fd00::/8")
+	errSeed    = fmt.Errorf(`must be "none" or a list of SKU=UNITS with unique SKUs and 0 to %d units each`, allocator.MaxQuantity)
 	errURL     = errors.New("must be an http or https URL without a path, such as http://127.0.0.1:8401")
 )
 
@@ -64,7 +64,7 @@ func integer(low, high int) Kind {
 	return Kind{Arg: "N", check: func(text string) error {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < low || n > high {
-			return fmt.Errorf("must be a whole number from %d to %d", low, high)
+			return fmt.Errorf("must be an integer from %d to %d", low, high)
 		}
 		return nil
 	}}

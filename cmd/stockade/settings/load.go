@@ -98,13 +98,13 @@ func fileSource(path, from string) (source, error) {
 	}
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return src, fmt.Errorf("the configuration file %s (from %s) does not exist: create it or leave %s out", path, from, from)
+		return src, fmt.Errorf("configuration file %s (from %s) does not exist: create the file, or remove %s", path, from, from)
 	}
 	if err == nil {
 		err = src.parse(text)
 	}
 	if err != nil {
-		return src, fmt.Errorf("the configuration file %s (from %s) can't be read as YAML: %w", path, from, err)
+		return src, fmt.Errorf("cannot read configuration file %s (from %s) as YAML: %w", path, from, err)
 	}
 	return src, nil
 }
@@ -188,7 +188,7 @@ func (src source) mergeInto(merged Values, s Scope) error {
 			err = known.Kind.check(value.Text)
 		}
 		if err != nil {
-			return fmt.Errorf("setting %s is %q (%s): it %w", key, text, src.describe(key), err)
+			return fmt.Errorf("setting %s is %q (%s): the value %w", key, text, src.describe(key), err)
 		}
 		if known.Scope&s != 0 {
 			value.Text = cmp.Or(listed(known.Kind.values, value.Text), value.Text)
@@ -199,9 +199,9 @@ func (src source) mergeInto(merged Values, s Scope) error {
 }
 
 var (
-	errNoValue  = errors.New("must have a value: give one or leave the key out")
-	errNotPlain = errors.New("must be one plain value")
-	errNotList  = errors.New("must be a plain value or a list of them")
+	errNoValue  = errors.New("must not be empty: set a value or remove the key")
+	errNotPlain = errors.New("must be a single string, number or boolean")
+	errNotList  = errors.New("must be a string, number or boolean, or a list of these")
 )
 
 // plainText turns a YAML value into the text that a flag would have.

@@ -34,7 +34,7 @@ type Values map[string]Value
 func (s Values) Text(name string) string {
 	v, ok := s[name]
 	if !ok {
-		panic("stockade: no setting " + name)
+		panic("stockade: unknown setting " + name)
 	}
 	return v.Text
 }
@@ -51,7 +51,7 @@ func (s Values) Seeds(name string) []Seed             { return parsed(s, name, p
 func parsed[T any](s Values, name string, parse func(string) (T, error)) T {
 	v, err := parse(s.Text(name))
 	if err != nil {
-		panic("stockade: setting " + name + " was not checked: " + err.Error())
+		panic("stockade: setting " + name + " was not validated: " + err.Error())
 	}
 	return v
 }

@@ -23,7 +23,7 @@ const (
 const MaxFile = 1 << 20
 
 // ErrTooLong: a file is longer than MaxFile.
-var ErrTooLong = errors.New("it is longer than such a file can be")
+var ErrTooLong = errors.New("the file exceeds the maximum size")
 
 // ReadFile reads a file of at most MaxFile bytes.
 func ReadFile(path string) ([]byte, error) {

@@ -169,7 +169,7 @@ func CallEach[A any](ctx context.Context, c *http.Transport, path string, reques
 	defer func() { _ = answer.Body.Close() }()
 	if answer.StatusCode != http.StatusOK {
 		text, err := io.ReadAll(io.LimitReader(answer.Body, maxRefusal))
-		return errors.Join(fmt.Errorf("it answers: %s", bytes.TrimSpace(text)), err)
+		return errors.Join(fmt.Errorf("peer returned an error: %s", bytes.TrimSpace(text)), err)
 	}
 	limited := &io.LimitedReader{R: answer.Body}
 	documents := jsontext.NewDecoder(limited)
@@ -180,7 +180,7 @@ func CallEach[A any](ctx context.Context, c *http.Transport, path string, reques
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
-			return fmt.Errorf("read the answer: %w", err)
+			return fmt.Errorf("read response: %w", err)
 		}
 		if err := take(a); err != nil {
 			return err
