@@ -212,6 +212,7 @@ func (b *browser) changes() {
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=quantity]`), "-2\r")) // they broke
 	b.wait(`document.querySelector('.hero .number').textContent === '10'`)
 	b.press("Edit policy")
+	b.glance("light-policy")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=low_at]`), "2"), chromedp.SendKeys(chromedp.CSS(`dialog input[name=limit_group]`), "hats"),
 		chromedp.SendKeys(chromedp.CSS(`dialog input[name=max_per_buyer]`), "3\r"))
 	b.wait(`document.querySelectorAll('.policy dd')[1].textContent === '3 across limit group hats'`)

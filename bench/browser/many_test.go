@@ -123,12 +123,12 @@ func TestLargeCatalogue(t *testing.T) {
 	b.visit("/#/skus", pages[2].ready)
 	b.press("Stop all sales")
 	b.do(chromedp.Click(chromedp.CSS(`dialog[open] .main`)))
-	b.shows("All sales are stopped. Stopped at")
+	b.shows("All sales are stopped (since")
 	if status := b.reserve(t.Context(), "ART-174999-XL"); status != http.StatusConflict {
 		t.Errorf("the last SKU is answered with %d", status)
 	}
 	for _, path := range []string{"/#/wall/demo", "/#/cluster"} {
-		b.visit(path, `document.body.innerText.includes('All sales are stopped. Stopped at')`)
+		b.visit(path, `document.body.innerText.includes('All sales are stopped (since')`)
 		if eval[bool](b, `document.body.innerText.includes('read-only link')`) {
 			t.Error("without tokens no link only reads")
 		}

@@ -23,5 +23,5 @@ document.querySelector('header').append(line);
 // showStop shows since when all sales are stopped, or nothing.
 export function showStop(/** @type {{since: string, by: string} | null | undefined} */ s) {
   line.hidden = !s;
-  if (s) text(said, `All sales are stopped. Stopped at ${soon(s.since)}${s.by === 'unknown' ? '' : ` by ${s.by.replace(/^token /, '')}`}.`);
+  if (s) text(said, `All sales are stopped (since ${soon(s.since)}${s.by === 'unknown' ? '' : `, by ${s.by.replace(/^token /, '')}`}).`);
 }
