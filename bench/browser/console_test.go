@@ -293,7 +293,7 @@ func TestPictures(t *testing.T) {
 		t.Skip("only with -update")
 	}
 	b := open(t, startDemo(t, "--demo"))
-	b.view("light", 1200, 800)
+	b.view("light", 1200, 900)
 	b.visit("/#/", pages[0].ready)
 	b.wait(`Number(document.querySelector('.hero .number').textContent.replace(',', '')) < 8000`)
 	b.wait(`document.querySelector('.hero h1').textContent !== '` + demoSKU + `'`) // the browser's start has disturbed the first sale
@@ -304,7 +304,7 @@ func TestPictures(t *testing.T) {
 		}
 	}
 	for _, scheme := range []string{"light", "dark"} {
-		b.view(scheme, 1200, 800)
+		b.view(scheme, 1200, 900)
 		eval[any](b, `new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))`)
 		b.save(filepath.Join("..", "..", "docs", "console-"+scheme+".png"), chromedp.CaptureScreenshot())
 	}

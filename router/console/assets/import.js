@@ -43,7 +43,7 @@ export function importer(/** @type {() => void} */ done) {
     if (turn !== latest) return; // something else was chosen meanwhile
     if (read.recall(s?.reading ?? error.problem?.reading)) { await look(); return; }
     plan = s;
-    read.show(s?.reading ?? error.problem?.reading, !s || s.reasons.some((r) => r.detail.includes('choose with')));
+    read.show(s?.reading ?? error.problem?.reading, !s || s.reasons.some((r) => /specify \w+=/.test(r.detail)));
     found.replaceChildren(...(s ? goods(s) : [el('p.wrong.bad', {}, inWords(error.message.replace(/^(?=[a-z])/, 'The file ')))]));
     const lacks = !reference.hidden && !form.elements.delivery.value.trim();
     text(fate, lacks ? 'Enter a restock reference.' : s ? fateOf(s) : '');
@@ -60,7 +60,7 @@ export function importer(/** @type {() => void} */ done) {
       if (error.code !== 'precondition-failed') throw error;
       form.elements.booked.checked = false; // something came in or left, or may have
       await look();
-      throw new Error('Nothing was imported because the SKUs changed after the preview. Review the updated preview and import again.');
+      throw new Error(`Nothing was imported. ${inWords(error.message)}`);
     }
     read.keep();
     found.replaceChildren(...goods(s));
@@ -118,10 +118,11 @@ function outcome(s, words) {
 // inWords replaces the parameters that a problem names by what can be chosen here.
 function inWords(detail) {
   return detail
-    .replace(/several columns that may be on_hand/, 'several columns that may have the stock')
-    .replace(/if it is a count, choose with columns=.*?(?=\. |\.?$)/g, 'if it is a count, say below that it has the units in the house')
-    .replace(/choose with .*?(?=\. |\.?$)/g, 'choose below')
-    .replace(/Import with existing=.*$/, 'To change it, choose below what to take from the file.')
-    .replace(/: make a new one with dry_run=1/, '')
-    .replace(/say so with \/v1\/skus\/.*$/, 'choose the SKUs in the table, press “Shipped”, and write the counts into a new export.');
+    .replace(/more than one column that could be on_hand/, 'more than one column that could be the quantity')
+    .replace(/(To use it as an inventory count), specify columns=.*?(?=\. |\.?$)/g, '$1, map the column to “On hand” below')
+    .replace(/specify \w+=.*?(?=\. |\.?$)/g, 'select an option below')
+    .replace(/Import with existing=.*$/, 'To update it, use the import options below.')
+    .replace(/The import no longer matches its plan.*$/i, 'The SKUs changed after the preview. Review the new preview and import again.')
+    .replace(/after the plan was created/, 'after the preview')
+    .replace(/Call POST \/v1\/skus\/.*$/, 'Select the SKUs in the list and click “Mark as shipped”. Then enter the counts in a new export.');
 }
