@@ -4,10 +4,15 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"io"
+	"log/slog"
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +25,7 @@ import (
 	"stockade/router/api"
 	"stockade/router/httpapi/openapitest"
 	"stockade/router/httpapi/problems"
+	"stockade/router/sink"
 )
 
 // The tests in this file hold the handlers against openapi.json: every answer
@@ -67,6 +73,159 @@ func checkAnswer(t testing.TB, r *http.Request, a *answer) {
 	err := loadDoc().Check(openapitest.Answer{Method: r.Method, Path: path, Status: a.StatusCode, Header: a.Header, Body: a.body})
 	if err != nil {
 		t.Error(err)
+	} else if path != "" && r.Method != http.MethodHead && a.StatusCode >= http.StatusBadRequest {
+		checkErrorCode(t, r.Method, path, a)
+	}
+}
+
+// checkErrorCode checks that the operation documents the code of an error response.
+func checkErrorCode(t testing.TB, method, path string, a *answer) {
+	t.Helper()
+	var problem api.Problem
+	if err := json.Unmarshal(a.body, &problem); err != nil {
+		t.Error(err)
+		return
+	}
+	if problem.Code == problems.NotReady && strings.HasPrefix(path, "/v1/") {
+		return // occurs only during an upgrade, and is documented on the upgrade page
+	}
+	if problem.Code == "reservation-expired" && path == ofReservation+"/return" {
+		return // only a fake shard does this: real shards reject the return with reservation-not-confirmed
+	}
+	responses, _ := loadDoc().At("/paths/" + openapitest.Escape(path) + "/" + strings.ToLower(method) + "/responses")
+	if !slices.Contains(documentedCodes(responses.(map[string]any)[strconv.Itoa(a.StatusCode)]), problem.Code) {
+		t.Errorf("%s %s: the description of status %d does not list %s", method, path, a.StatusCode, problem.Code)
+	}
+}
+
+// errorCodeItem matches the start of a list item in the description of an error response.
+var errorCodeItem = regexp.MustCompile("(?m)^- `([a-z-]+)`: ")
+
+// documentedCodes returns the error codes that a response lists. A description next to a $ref overrides the
+// description of the shared response.
+func documentedCodes(response any) (codes []string) {
+	fields := response.(map[string]any)
+	description := fields["description"]
+	if description == nil {
+		description, _ = loadDoc().At(strings.TrimPrefix(fields["$ref"].(string), "#") + "/description")
+	}
+	for _, match := range errorCodeItem.FindAllStringSubmatch(description.(string), -1) {
+		codes = append(codes, match[1])
+	}
+	return codes
+}
+
+// TestOpenAPIListsErrorCodes checks that every error response lists codes that have its status, and that
+// every code is listed by some operation.
+func TestOpenAPIListsErrorCodes(t *testing.T) {
+	listed := make(map[string]bool)
+	for _, op := range documentedOperations() {
+		for status, response := range op.fields["responses"].(map[string]any) {
+			if status[0] == '2' {
+				continue
+			}
+			codes := documentedCodes(response)
+			if len(codes) == 0 {
+				t.Errorf("%s: status %s lists no error code", op.name, status)
+			}
+			for _, code := range codes {
+				listed[code] = true
+				if e, _ := problems.Explain(code); strconv.Itoa(e.Status) != status {
+					t.Errorf("%s: %s is not an error code with status %s", op.name, code, status)
+				}
+			}
+		}
+	}
+	for _, e := range problems.All() {
+		if !listed[e.Code] {
+			t.Errorf("no operation lists %s", e.Code)
+		}
+	}
+}
+
+// TestOpenAPIDescribesEverything checks that all operations, parameters, schemas and properties have a description.
+// Only operations may use several lines, because the other descriptions become table cells and doc comments.
+func TestOpenAPIDescribesEverything(t *testing.T) {
+	wantOneLine := func(name string, text any) {
+		if s, _ := text.(string); s == "" || strings.Contains(s, "\n") {
+			t.Errorf("%s needs a single line of text, has %q", name, s)
+		}
+	}
+	var checkProperties func(name string, schema map[string]any)
+	checkProperties = func(name string, schema map[string]any) {
+		properties, _ := schema["properties"].(map[string]any)
+		for key, property := range properties {
+			fields := property.(map[string]any)
+			wantOneLine(name+"."+key, fields["description"])
+			checkProperties(name+"."+key, fields)
+		}
+		if items, ok := schema["items"].(map[string]any); ok {
+			checkProperties(name, items)
+		}
+	}
+	components := loadDoc().Root["components"].(map[string]any)
+	for _, kind := range []string{"schemas", "parameters", "headers"} {
+		for name, component := range components[kind].(map[string]any) {
+			wantOneLine(name, component.(map[string]any)["description"])
+			checkProperties(name, component.(map[string]any))
+		}
+	}
+	for _, op := range documentedOperations() {
+		wantOneLine("the summary of "+op.name, op.fields["summary"])
+		if op.fields["description"] == nil {
+			t.Errorf("%s has no description", op.name)
+		}
+		parameters, _ := op.fields["parameters"].([]any)
+		for _, parameter := range parameters {
+			if fields := parameter.(map[string]any); fields["$ref"] == nil {
+				wantOneLine(op.name+" "+fields["name"].(string), fields["description"])
+			}
+		}
+	}
+}
+
+// TestOpenAPIDescribesTheWebhook compares a real delivery with the headers and the body in the document.
+func TestOpenAPIDescribesTheWebhook(t *testing.T) {
+	const operation = "/webhooks/event/post"
+	var header http.Header
+	var body []byte
+	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		header = r.Header
+		body, _ = io.ReadAll(r.Body)
+	}))
+	defer receiver.Close()
+	dir := t.TempDir()
+	webhook := &sink.Webhook{URL: receiver.URL, State: filepath.Join(dir, "state"), Secrets: filepath.Join(dir, "secrets"), Log: slog.Default()}
+	secrets := "whsec_" + strings.Repeat("A", 32) + "\nwhsec_" + strings.Repeat("B", 32) + "\n"
+	if err := os.WriteFile(webhook.Secrets, []byte(secrets), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := webhook.Open(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	defer webhook.Close()
+	event := api.Event{Cursor: "c1", ID: "e1", Type: api.EventBuyerErased, Timestamp: 1, Data: api.EventData{BuyerID: "ann"}}
+	if result, err := webhook.Write(t.Context(), []api.Event{event}, event.Cursor); err != nil || result.Taken != 1 {
+		t.Fatalf("delivered %d events: %v", result.Taken, err)
+	}
+
+	doc := loadDoc()
+	if err := doc.CheckSchema(operation+"/requestBody/content/"+openapitest.Escape(header.Get("Content-Type"))+"/schema", body); err != nil {
+		t.Error(err)
+	}
+	parameters, _ := doc.At(operation + "/parameters")
+	for i, parameter := range parameters.([]any) {
+		name := parameter.(map[string]any)["name"].(string)
+		value := header.Get(name)
+		if err := doc.CheckSchema(operation+"/parameters/"+strconv.Itoa(i)+"/schema", []byte(strconv.Quote(value))); err != nil || value == "" {
+			t.Errorf("the header %s is %q: %v", name, value, err)
+		}
+		header.Del(name)
+	}
+	for name := range header {
+		if strings.HasPrefix(name, "Webhook-") {
+			t.Errorf("the document lacks the header %s", name)
+		}
 	}
 }
 
