@@ -15,7 +15,7 @@ import (
 // withAPI gives a command that asks the administration API the flags for that.
 func withAPI(cmd *cobra.Command) *cobra.Command {
 	settings.AddFlags(cmd, settings.ForCommands)
-	cmd.Flags().Bool("json", false, "print the answer as JSON")
+	cmd.Flags().Bool("json", false, "print the response as JSON")
 	return cmd
 }
 
@@ -54,7 +54,7 @@ func printAnswer[T any](cmd *cobra.Command, body []byte, show func(io.Writer, *T
 // decode reads the document that a node answered with.
 func decode(body []byte, document any) error {
 	if err := json.Unmarshal(body, document); err != nil {
-		return fmt.Errorf("read the answer: %w", err)
+		return fmt.Errorf("cannot parse the response: %w", err)
 	}
 	return nil
 }

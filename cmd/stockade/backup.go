@@ -30,32 +30,42 @@ func newBackupCommand() *cobra.Command {
 	b := new(backupCommand)
 	cmd := &cobra.Command{
 		Use:     "backup [PLACE]",
-		Short:   "Save the state of the whole cluster while it sells",
+		Short:   "Back up a running cluster",
 		GroupID: "use",
-		Long: `Save one state of the whole cluster, with everything that was answered before,
-while it sells. "stockade restore" brings it back in a new cluster.
+		Long: `Take a consistent backup of the whole cluster while it keeps selling. The backup
+includes every write that was acknowledged before it started. To restore it into a
+new cluster, use "stockade restore".
 
-PLACE (or --to) is a file, or a directory that gets a file with the time and the
-cluster in its name, or - for standard output. A file is there only when it is
-complete. With --every it goes on until it is stopped. --keep removes the cluster's
-oldest backups from the directory, and nothing else.
+PLACE, or the value of --to, is one of these destinations:
 
-Any node gives a backup, and routers don't. Name several with --ops-url: each
-time they are asked in turn until one has given all of it.
+  - A file. The file appears only when the backup is complete.
+  - A directory. The command creates a file whose name contains the time and the
+    cluster ID.
+  - "-" for standard output.
 
-A backup has the secret that keys are hashed with: keep it like the data
-directories.`,
+With --every, the command takes backups on a schedule until you stop it. With
+--keep, it deletes this cluster's oldest backups from the directory. It leaves
+backups of other clusters and unrelated files alone.
+
+Any node can serve a backup, but a standalone router cannot. If you list several
+nodes in --ops-url, the command tries them in order until one sends a complete
+backup.
+
+A backup contains the secret that is used to hash idempotency keys. Protect backups
+as you protect the data directories.`,
 		Example: `  stockade backup /var/backups/stockade.backup
-  stockade backup --to /var/backups --keep 100 --ops-url http://a:8401,http://b:8401
+  stockade backup --to /var/backups --keep 100 \
+    --ops-url http://a:8401,http://b:8401
   stockade backup --to - | ssh elsewhere 'cat > stockade.backup'
   stockade backup verify /var/backups/stockade.backup`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: b.run,
 	}
-	cmd.Flags().StringVar(&b.to, "to", ".", "`PLACE` to save to: a file, a directory, or -")
-	cmd.Flags().Var((*settings.Span)(&b.every), "every", "`TIME` between two backups, such as 5m")
+	cmd.Flags().StringVar(&b.to, "to", ".", "`PLACE` to write the backup to: a file, a directory, or - for standard output")
+	cmd.Flags().Var((*settings.Span)(&b.every), "every", "take a backup at this `INTERVAL`, such as 5m")
 	cmd.Flags().IntVar(&b.keep, "keep", 0, "`NUMBER` of backups to keep in the directory (default: all)")
-	cmd.Flags().Bool("json", false, "print what was saved as JSON")
+	cmd.Flags().Bool("json", false, "print the result as JSON")
+	destructiveFlags(cmd, "keep")
 	settings.AddFlags(cmd, settings.ForCommands)
 	_ = cmd.RegisterFlagCompletionFunc("to", completeFiles)
 	cmd.AddCommand(newVerifyCommand())
@@ -73,7 +83,7 @@ type backupCommand struct {
 func (b *backupCommand) run(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		if cmd.Flags().Changed("to") {
-			return usagef(cmd, "%s and --to %s are two places: name one", args[0], b.to)
+			return usagef(cmd, "two destinations given (%s and --to %s): pass only one", args[0], b.to)
 		}
 		b.to = args[0]
 	}
@@ -81,13 +91,13 @@ func (b *backupCommand) run(cmd *cobra.Command, args []string) error {
 	b.dir = err == nil && info.IsDir()
 	switch {
 	case b.every != 0 && b.every < minEvery:
-		return usagef(cmd, "--every %v is too short: %v at the least", b.every, minEvery)
+		return usagef(cmd, "--every %v is too short: the minimum is %v", b.every, minEvery)
 	case b.keep < 0:
-		return usagef(cmd, "--keep %d: it must be a positive number", b.keep)
+		return usagef(cmd, "invalid value %d for --keep: must be a positive number", b.keep)
 	case !b.dir && (b.every != 0 || b.keep != 0):
-		return usagef(cmd, "--every and --keep need --to with a directory that exists, not %s", b.to)
+		return usagef(cmd, "--every and --keep require an existing directory as the destination, and %s is not one", b.to)
 	case b.to == "-" && wantsJSON(cmd):
-		return usagef(cmd, "--json needs a file: standard output gets the backup")
+		return usagef(cmd, "--json cannot be used when the backup is written to standard output")
 	}
 	if b.every == 0 {
 		return b.saveOnce(cmd)
@@ -99,7 +109,7 @@ func (b *backupCommand) run(cmd *cobra.Command, args []string) error {
 	defer tick.Stop()
 	for {
 		if err := b.saveOnce(cmd); err != nil && cmd.Context().Err() == nil {
-			fmt.Fprintf(cmd.ErrOrStderr(), "stockade: no backup at %s: %v\n", time.Now().Format(time.RFC3339), err)
+			fmt.Fprintf(cmd.ErrOrStderr(), "stockade: backup failed at %s: %v\n", time.Now().Format(time.RFC3339), err)
 		}
 		select {
 		case <-tick.C:
@@ -126,14 +136,14 @@ func (b *backupCommand) saveOnce(cmd *cobra.Command) error {
 	if err != nil || b.to == "-" {
 		return err
 	}
-	if err := output(cmd, done, func(w io.Writer, s saved) { fmt.Fprintf(w, "saved %s in %s\n", size(s.Bytes), s.File) }); err != nil {
+	if err := output(cmd, done, func(w io.Writer, s saved) { fmt.Fprintf(w, "Saved %s to %s\n", size(s.Bytes), s.File) }); err != nil {
 		return err
 	}
 	if b.keep == 0 {
 		return nil
 	}
 	if err := removeOldBackups(done.File, done.ClusterID, b.keep); err != nil {
-		return fmt.Errorf("the backup was saved, but older ones were not removed: %w", err)
+		return fmt.Errorf("the backup was saved, but older backups could not be deleted: %w", err)
 	}
 	return nil
 }
@@ -168,7 +178,7 @@ func (b *backupCommand) save(cmd *cobra.Command, node *admin.Client) (saved, err
 	defer shown.clear()
 	if b.to == "-" {
 		if _, err := io.Copy(cmd.OutOrStdout(), shown); err != nil { // no other node can go on in the middle
-			return saved{}, fmt.Errorf("the backup is not complete, and of no use: %w", err)
+			return saved{}, fmt.Errorf("the backup is incomplete and cannot be restored: %w", err)
 		}
 		return saved{}, nil
 	}
@@ -185,13 +195,15 @@ func (b *backupCommand) save(cmd *cobra.Command, node *admin.Client) (saved, err
 func newVerifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify FILE|DIR",
-		Short: "Check a backup to its end, without a cluster",
-		Long: `Read a backup to its end, and check all that a restore would: that nothing is
-damaged or missing, and that all units are accounted for in all shards
-together. It takes as much memory as the largest shard.
+		Short: "Verify a backup offline",
+		Long: `Read a whole backup and run the same checks as a restore: that no data is corrupt or
+missing, and that the stock balances across all shards. The command does not need a
+running cluster. It needs as much memory as the largest shard.
 
-Of a directory the newest backup of each cluster is checked. The exit code is 1 if
-one can't be restored, or there is none: a timer can go by that.`,
+Given a directory, the command verifies the newest backup of each cluster in it.
+
+The exit code is 1 if a backup cannot be restored or if there is no backup, so you
+can run the command as a scheduled check.`,
 		Example: "  stockade backup verify /var/backups/stockade.backup\n  stockade backup verify /var/backups",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -210,7 +222,7 @@ one can't be restored, or there is none: a timer can go by that.`,
 			return nil
 		},
 	}
-	cmd.Flags().Bool("json", false, "print what is in it as JSON")
+	cmd.Flags().Bool("json", false, "print the backup's summary as JSON")
 	cmd.ValidArgsFunction = completeFiles
 	return cmd
 }
@@ -243,29 +255,34 @@ type verified struct {
 
 // showBackup prints what a backup says of itself.
 func showBackup(w io.Writer, c *inspect.Backup) {
-	fmt.Fprintf(w, "whole and balanced\t\n")
-	fmt.Fprintf(w, "taken\t%s\n", c.TakenAt.Format(time.RFC3339))
-	fmt.Fprintf(w, "of cluster\t%s, version %s\n", c.ClusterID, c.Version)
+	fmt.Fprintf(w, "status\tintact and balanced\n")
+	fmt.Fprintf(w, "taken at\t%s\n", c.TakenAt.Format(time.RFC3339))
+	fmt.Fprintf(w, "cluster\t%s, version %s\n", c.ClusterID, c.Version)
 	fmt.Fprintf(w, "SKUs\t%d, with %d units\n", c.SKUs, c.Units)
 	fmt.Fprintf(w, "open reservations\t%d\n", c.Reservations)
-	fmt.Fprintf(w, "restore into a cluster with\t--shards %d --retention %s\n", c.Shards, c.Retention)
+	fmt.Fprintf(w, "restore requires\t--shards %d --retention %s\n", c.Shards, c.Retention)
 }
 
 func newRestoreCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:     "restore FILE",
-		Short:   "Bring a backup into a new cluster",
+		Short:   "Restore a backup into a new cluster",
 		GroupID: "use",
-		Long: `Bring a backup into a new cluster, in which there is no SKU and no reservation
-yet. It may have any number of nodes, all of which must run, and must have the
-number of shards and the retention of the backup. "stockade backup verify"
-shows these.
+		Long: `Restore a backup into a new cluster. The cluster can have any number of nodes,
+but it must meet these conditions:
 
-What happened after the backup was taken is missing: the answer says since
-when. Reservations whose time has run out meanwhile expire at once. Bearer tokens
-are in no backup. If a restore fails in the middle, the cluster sells nothing
-until it was repeated with success.`,
-		Example: "  stockade restore /var/backups/stockade.backup --ops-url http://10.0.0.1:8401",
+  - It has no SKUs and no reservations.
+  - All of its nodes are running.
+  - It has the same number of shards and the same retention period as the backup.
+    "stockade backup verify" shows both values.
+
+Changes made after the backup was taken are lost, and the command prints that time.
+Reservations whose TTL has passed in the meantime expire immediately. Backups do
+not contain API tokens, so you must create those again.
+
+If a restore fails partway, the cluster sells nothing until you repeat the restore
+successfully.`,
+		Example: "  stockade restore stockade.backup --ops-url http://10.0.0.1:8401",
 		Args:    cobra.ExactArgs(1),
 	})
 	cmd.ValidArgsFunction = completeFiles
@@ -288,14 +305,14 @@ until it was repeated with success.`,
 		shown.clear()
 		return printAnswer(cmd, body, showRestored)
 	}
-	return cmd
+	return destructive(cmd)
 }
 
 func showRestored(w io.Writer, r *api.Restored) {
-	fmt.Fprintf(w, "restored %d SKUs with %d units, and %d open reservations\nMISSING: everything since %s. The cluster sells again since %s.\n"+
-		"Bearer tokens are in no backup: make them again with stockade token make, also that of Prometheus.\n"+
-		"Give Prometheus the addresses of these nodes, instead of those that are gone.\n",
-		r.SKUs, r.OnHand, r.Reservations, r.TakenAt, r.RestoredAt)
+	fmt.Fprintf(w, "Restored %s with %s and %s.\nMISSING: all changes since %s. Sales resumed at %s.\n"+
+		"Backups do not contain API tokens. Create them again with \"stockade token create\", including the token for Prometheus.\n"+
+		"Update the Prometheus targets with the addresses of the new nodes.\n",
+		plural(r.SKUs, "SKU"), plural(r.OnHand, "unit"), plural(r.Reservations, "open reservation"), r.TakenAt, r.RestoredAt)
 }
 
 // progress shows on a terminal how much was read.

@@ -164,7 +164,7 @@ func TestBackupFromAnyNode(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a.backup")
 	bad := strings.Join([]string{down, half, page}, ",")
 	r := runArgs(t, "backup", "--to", file, "--ops-url", bad)
-	r.want(t, exitError, "can't reach the administration API at "+down, half+" sent only a part of the backup", page+" did not answer with a backup")
+	r.want(t, exitError, "cannot reach the admin API at "+down, half+" sent an incomplete backup", page+" did not respond with a backup")
 	if left := filesIn(t, filepath.Dir(file)); len(left) > 0 {
 		t.Errorf("there are %q", left)
 	}
@@ -173,7 +173,7 @@ func TestBackupFromAnyNode(t *testing.T) {
 	if !strings.Contains(r.stdout, `"cluster_id":"0123456789abcdef"`) || readText(t, file) != string(whole) {
 		t.Errorf("it says %s", r.stdout)
 	}
-	runArgs(t, "backup", "--to", "-", "--ops-url", half+","+servingBackup(t, whole, false)).want(t, exitError, "of no use")
+	runArgs(t, "backup", "--to", "-", "--ops-url", half+","+servingBackup(t, whole, false)).want(t, exitError, "incomplete and cannot be restored")
 }
 
 // A backup is taken on the command line, checked, and restored into a new cluster of another size.
@@ -199,20 +199,20 @@ func TestBackupOnTheCommandLine(t *testing.T) {
 	t.Setenv("STOCKADE_OPS_URL", "http://"+old.Ops)
 	says("available          10\n", "sku", "put", "shirt", "--on-hand", "10")
 	held := hold(t, old, "shirt", "order-1")
-	says("in "+file+"\n", "backup", file)
-	says("open reservations            1\n", "backup", "verify", file)
+	says("to "+file+"\n", "backup", file)
+	says("open reservations  1\n", "backup", "verify", file)
 	if x := inspected(t, exitOK, file, "--skus"); x.Backup == nil || x.Backup.Reservations != 1 || len(x.SKUs) != 1 || x.SKUs[0] != (inspect.SKU{SKU: "shirt", Available: 9, Reserved: 1}) {
 		t.Errorf("of a backup: %+v", x)
 	}
 	for range 2 {
-		says("in "+many, "backup", "--to", many, "--keep", "1")
+		says("to "+many, "backup", "--to", many, "--keep", "1")
 	}
 	if kept, err := os.ReadDir(many); err != nil || len(kept) != 1 {
 		t.Errorf("kept %v: %v", kept, err)
 	}
-	says("open reservations            1\n", "backup", "verify", many)
-	runArgs(t, "backup", "verify", t.TempDir()).want(t, exitError, "there is no backup in ")
-	runArgs(t, "backup", "--to", file, "--keep", "1").want(t, exitUsage, "a directory that exists")
+	says("open reservations  1\n", "backup", "verify", many)
+	runArgs(t, "backup", "verify", t.TempDir()).want(t, exitError, "no backup found in ")
+	runArgs(t, "backup", "--to", file, "--keep", "1").want(t, exitUsage, "an existing directory")
 	runArgs(t, "restore", file).want(t, exitError, "which is still empty. (stockade explain cluster-in-use")
 
 	t.Setenv("STOCKADE_OPS_URL", "http://"+dev("--nodes", "1", "--shards", "1").Ops)
@@ -231,18 +231,18 @@ func TestBackupOnTheCommandLine(t *testing.T) {
 	}
 
 	flipBit(t, file+".cut", 0)
-	if x := inspected(t, exitError, file+".cut"); len(x.Damage) != 1 || !strings.Contains(x.Damage[0], "is no backup, or its beginning is damaged") {
+	if x := inspected(t, exitError, file+".cut"); len(x.Damage) != 1 || !strings.Contains(x.Damage[0], "is not a backup, or its header is corrupt") {
 		t.Errorf("of a backup whose beginning is damaged: %+v", x)
 	}
 
 	restored := dev("--nodes", "3")
 	t.Setenv("STOCKADE_OPS_URL", "http://"+restored.Ops)
-	says("restored 1 SKUs with 10 units, and 1 open reservations\nMISSING: everything since 20", "restore", file)
+	says("Restored 1 SKU with 10 units and 1 open reservation.\nMISSING: all changes since 20", "restore", file)
 	if again := hold(t, restored, "shirt", "order-1"); again.ID != held.ID {
 		t.Errorf("%s was held, and once more %s", held.ID, again.ID)
 	}
 	says("balanced: 10 on hand = 9 available + 1 reserved", "sku", "audit", "shirt")
-	if r := runArgs(t, "cluster", "status"); r.code != exitOK || strings.Contains(r.stdout, "not in use") {
+	if r := runArgs(t, "cluster", "status"); r.code != exitOK || strings.Contains(r.stdout, "(inactive)") {
 		t.Errorf("it does not sell from both shards, as the old one: %s", r.stdout)
 	}
 }
@@ -255,14 +255,14 @@ func TestRecoverOnTheCommandLine(t *testing.T) {
 	left, file := filepath.Join(dir, "n2"), filepath.Join(dir, "a.backup")
 	runArgs(t, "cluster", "recover", left, "--to", file).want(t, exitError, "n2 still runs")
 	r.stop(t, exitOK)
-	runArgs(t, "cluster", "recover", left, "--to", file).want(t, exitError, "nothing was written")
+	runArgs(t, "cluster", "recover", left, "--to", file).want(t, exitError, "no backup was written")
 	runArgs(t, "cluster", "recover", left, left, "--to", file).want(t, exitError, "both of node n2")
 	if out := runArgs(t, "cluster", "recover", left, filepath.Join(dir, "n3"), "--to", file); !strings.Contains(out.stdout, "NOT NEEDED") {
 		t.Errorf("two of three nodes could go on, and it does not say so: %s", out.stdout)
 	}
 	out := runArgs(t, "cluster", "recover", left, "--to", file, "--give-up")
 	out.want(t, exitOK)
-	for _, want := range []string{"\n0      1 of 3    n2 ", "GIVEN UP", "open reservations            1\n"} {
+	for _, want := range []string{"\n0      1 of 3    n2 ", "DATA LOSS", "open reservations  1\n"} {
 		if !strings.Contains(out.stdout, want) {
 			t.Errorf("there is no %q: %s", want, out.stdout)
 		}

@@ -39,7 +39,7 @@ func backupName(at time.Time, clusterID string) string {
 // saveFile writes a file that has its name only when all of it is on the disk, and when it has passed a check, if there is one.
 func saveFile(path string, content io.Reader, check func(file string) error) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // such as /dev/stdout, whose place it would take
-		return fmt.Errorf("%s is no file", path)
+		return fmt.Errorf("%s is not a regular file", path)
 	}
 	if file, err := filepath.EvalSymlinks(path); err == nil {
 		path = file
@@ -48,7 +48,7 @@ func saveFile(path string, content io.Reader, check func(file string) error) err
 	removeUnfinished(dir)
 	f, err := os.CreateTemp(dir, unfinished)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("there is no directory %s", dir)
+		return fmt.Errorf("directory %s does not exist", dir)
 	}
 	if err != nil {
 		return err
@@ -118,7 +118,7 @@ func newestBackups(dir string) (newest []string, err error) {
 		}
 	}
 	if err == nil && len(newest) == 0 {
-		err = fmt.Errorf("there is no backup in %s", dir)
+		err = fmt.Errorf("no backup found in %s", dir)
 	}
 	return newest, err
 }

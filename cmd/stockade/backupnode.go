@@ -43,7 +43,7 @@ func (e *nodeError) Unwrap() error { return e.reason }
 func askForBackup(ctx context.Context, node *admin.Client) (*nodeBackup, error) {
 	n := &nodeBackup{node: node}
 	n.ctx, n.cancel = context.WithCancelCause(ctx)
-	n.silence = time.AfterFunc(nodePatience, func() { n.cancel(fmt.Errorf("it sent nothing for %v", nodePatience)) })
+	n.silence = time.AfterFunc(nodePatience, func() { n.cancel(fmt.Errorf("no data received for %v", nodePatience)) })
 	body, err := node.Stream(n.ctx, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/backup"})
 	if err != nil {
 		n.cancel(nil)
@@ -54,7 +54,7 @@ func askForBackup(ctx context.Context, node *admin.Client) (*nodeBackup, error) 
 	header, err := raftfsm.NewBackupReader(io.TeeReader(nodeReader{n}, &beginning))
 	if header == nil || errors.Is(err, raftfsm.ErrBackupDamaged) { // a newer format is no matter
 		n.close()
-		return nil, cmp.Or(n.failed, error(&nodeError{fmt.Errorf("%s did not answer with a backup: %w", node, err)}))
+		return nil, cmp.Or(n.failed, error(&nodeError{fmt.Errorf("%s did not respond with a backup: %w", node, err)}))
 	}
 	n.clusterID, n.Reader = header.Header.ClusterID, io.MultiReader(&beginning, nodeReader{n})
 	return n, nil
@@ -75,7 +75,7 @@ func (r nodeReader) Read(p []byte) (int, error) {
 	n, err := r.body.Read(p)
 	r.silence.Stop() // whoever reads may take his time
 	if err != nil && !errors.Is(err, io.EOF) {
-		r.failed = &nodeError{fmt.Errorf("%s sent only a part of the backup: %w", r.node, cmp.Or(context.Cause(r.ctx), err))}
+		r.failed = &nodeError{fmt.Errorf("%s sent an incomplete backup: %w", r.node, cmp.Or(context.Cause(r.ctx), err))}
 	}
 	return n, err
 }

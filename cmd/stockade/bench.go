@@ -36,26 +36,29 @@ type resultFile struct {
 
 func newBenchCommand() *cobra.Command {
 	b := &benchCommand{cfg: bench.Default(), files: []resultFile{
-		{flag: "html", usage: "write a report with charts to `FILE`", write: report.HTML},
-		{flag: "csv", usage: "write a line for each second to `FILE`", write: report.CSV},
+		{flag: "html", usage: "write an HTML report with charts to `FILE`", write: report.HTML},
+		{flag: "csv", usage: "write per-second results as CSV to `FILE`", write: report.CSV},
 		{flag: "result", usage: "write the result as JSON to `FILE`", write: writeJSON},
 	}}
 	cmd := &cobra.Command{
 		Use:     "bench [WORKLOAD]",
-		Short:   "Put a cluster under load, and check that the units add up",
+		Short:   "Run a load test and verify that the stock balances",
 		GroupID: "use",
-		Long: `Put a running cluster under load, and report reservations a second, latencies, and
-whether the units add up at the end. It creates SKUs of its own, which stay.
-Their sale ends ten minutes after the run.
+		Long: `Run a load test against a running cluster. The command reports throughput and
+latency, and then verifies that the stock balances.
 
-The workloads, which "stockade bench list" explains:
+The test creates its own SKUs and does not delete them. Their sale ends ten minutes
+after the run.
+
+WORKLOAD is one of the following, which "stockade bench list" describes:
 ` + workloadNames() + `.
 
-Latency is measured from when a request was due. With --rate requests are due at
-their own times, however long earlier ones take (an open loop); without it each
-connection sends its next request when the last was answered.
+By default, each connection sends its next request when it receives the previous
+response (closed loop). With --rate, requests are scheduled independently of
+earlier responses (open loop). Latency is measured from the time at which a request
+was scheduled.
 
-The exit code is 1 when the units do not add up, or the run was interrupted.`,
+The exit code is 1 if the stock does not balance or the run was interrupted.`,
 		Example: `  stockade dev &
   stockade bench
   stockade bench sellout --rate 5000 --duration 30s --html sellout.html
@@ -80,28 +83,28 @@ func workloadNames() string {
 
 func (b *benchCommand) attach(cmd *cobra.Command) {
 	f, c := cmd.Flags(), &b.cfg
-	f.StringSliceVar(&c.Nodes, "target", nil, "send requests to this data port, `HOST:PORT`; may be repeated (default: all nodes of the cluster)")
-	f.Float64Var(&c.Rate, "rate", 0, "reservations a second, in an open loop; the peak for workloads that vary it")
-	f.StringVar(&b.arrivals, "arrivals", string(bench.Poisson), "how requests are spread with --rate: `poisson|constant`")
-	f.IntVar(&c.Connections, "connections", c.Connections, "connections, and so the most requests in flight")
+	f.StringSliceVar(&c.Nodes, "target", nil, "data port to send requests to, as `HOST:PORT` (repeatable; default: all nodes of the cluster)")
+	f.Float64Var(&c.Rate, "rate", 0, "reservations per second, in an open loop; for workloads with a varying rate, the peak rate")
+	f.StringVar(&b.arrivals, "arrivals", string(bench.Poisson), "distribution of request arrivals with --rate: `poisson|constant`")
+	f.IntVar(&c.Connections, "connections", c.Connections, "number of connections, which limits the requests in flight")
 	f.DurationVar(&c.Duration, "duration", c.Duration, "how long to measure")
 	f.DurationVar(&c.Warmup, "warmup", c.Warmup, "how long to run before measuring")
-	f.DurationVar(&c.Timeout, "timeout", c.Timeout, "deadline of a request, from when it is due")
+	f.DurationVar(&c.Timeout, "timeout", c.Timeout, "request timeout, measured from the request's scheduled time")
 	f.DurationVar(&c.Patience, "patience", 0, "how long a request waits for a free connection (default: --timeout)")
-	f.Int64Var(&c.Stock, "stock", 0, "units of each SKU (default: what the workload says)")
-	f.IntVar(&c.SKUs, "skus", 0, "SKUs (default: what the workload says)")
-	f.IntVar(&c.Cart, "cart", 0, "SKUs of a reservation, for carts and catalogue (default: what the workload says)")
-	f.IntVar(&c.Batch, "batch", 0, "reservations a request (default: what the workload says)")
-	f.BoolVar(&c.Client, "client", false, "use the Go client, which makes batches by itself; --connections is the number of callers")
-	f.BoolVar(&c.Keyed, "keyed", c.Keyed, "give each request an idempotency key")
-	f.Float64Var(&c.Repeat, "repeat", c.Repeat, "share of reservations to send twice with the same key, 0 to 1")
-	f.Uint64Var(&c.Seed, "seed", 0, "seed of the random choices (default: a random one)")
+	f.Int64Var(&c.Stock, "stock", 0, "initial units of each SKU (default: set by the workload)")
+	f.IntVar(&c.SKUs, "skus", 0, "number of SKUs (default: set by the workload)")
+	f.IntVar(&c.Cart, "cart", 0, "SKUs per reservation in the carts and catalogue workloads (default: set by the workload)")
+	f.IntVar(&c.Batch, "batch", 0, "reservations per request (default: set by the workload)")
+	f.BoolVar(&c.Client, "client", false, "use the Go client, which batches requests automatically; --connections then sets the number of concurrent callers")
+	f.BoolVar(&c.Keyed, "keyed", c.Keyed, "send an idempotency key with every request")
+	f.Float64Var(&c.Repeat, "repeat", c.Repeat, "fraction of reservations to send twice with the same key, from 0 to 1")
+	f.Uint64Var(&c.Seed, "seed", 0, "seed for the random number generator (default: random)")
 	f.Bool("json", false, "print the result as JSON")
-	f.BoolVar(&b.quiet, "quiet", false, "show no progress")
+	f.BoolVar(&b.quiet, "quiet", false, "do not show progress")
 	for _, file := range b.files {
 		f.String(file.flag, "", file.usage)
 	}
-	_ = f.MarkDeprecated("result", "--json prints the same") // it exists
+	_ = f.MarkDeprecated("result", "use --json instead") // it exists
 }
 
 func (b *benchCommand) run(cmd *cobra.Command, s settings.Values) (err error) {
@@ -132,7 +135,7 @@ func (b *benchCommand) run(cmd *cobra.Command, s settings.Values) (err error) {
 		return b.report(cmd, result)
 	}
 	if cmd.Context().Err() != nil {
-		err = errors.New("interrupted before there was anything to measure")
+		err = errors.New("the run was interrupted before measurement started")
 	}
 	return errors.Join(err, b.closeFiles())
 }
@@ -185,7 +188,7 @@ func (b *benchCommand) report(cmd *cobra.Command, r *bench.Result) error {
 	case !r.Proof.Holds():
 		return errors.Join(err, errors.New(report.ProofLine(&r.Proof)))
 	case r.Interrupted:
-		return errors.Join(err, errors.New("the run was interrupted; the results so far were reported"))
+		return errors.Join(err, errors.New("the run was interrupted; the report contains partial results"))
 	}
 	return err
 }
@@ -250,7 +253,7 @@ func (v *liveView) end() {
 func newBenchListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the workloads",
+		Short: "List the available workloads",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return output(cmd, bench.Workloads(), func(w io.Writer, all []bench.Workload) {
 				for i := range all {
@@ -266,9 +269,12 @@ func newBenchCheckCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "check --slo FILE [RESULT]",
-		Short: "Check a result against objectives",
-		Long: `Check the result of a run (the output of --json, by default from standard input)
-against a YAML file of objectives, and print PASS or FAIL for each:
+		Short: "Check a load test result against objectives",
+		Long: `Check a load test result against service level objectives, and print PASS or FAIL
+for each objective. RESULT is a file with the output of "stockade bench --json". By
+default, the command reads the result from standard input.
+
+The objectives are a YAML file such as this:
 
   objectives:
     - name: buyers do not wait
@@ -279,10 +285,12 @@ against a YAML file of objectives, and print PASS or FAIL for each:
     - measure: proof.holds
       at_least: 1
 
-The measures are
+These measures are available:
+
 ` + report.Measures() + `
 
-The exit code is 1 when an objective is not met, and 2 when the file can't be used.`,
+The exit code is 1 if an objective is not met, and 2 if the objectives file is
+missing or invalid.`,
 		Example: `  stockade bench check --slo slo.yaml result.json`,
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -304,7 +312,7 @@ The exit code is 1 when an objective is not met, and 2 when the file can't be us
 
 func readObjectives(path string) (o report.Objectives, err error) {
 	if path == "" {
-		return o, errors.New("--slo FILE is needed: the objectives to check the result against")
+		return o, errors.New("--slo is required: pass a YAML file with the objectives")
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -322,7 +330,7 @@ func readResult(stdin io.Reader, args []string) (*bench.Result, error) {
 	if len(args) > 0 && args[0] != "-" {
 		text, err := os.ReadFile(args[0])
 		if err != nil {
-			return nil, fmt.Errorf("read the result: %w", err)
+			return nil, fmt.Errorf("cannot read the result: %w", err)
 		}
 		name, from = args[0], bytes.NewReader(text)
 	}
@@ -331,13 +339,13 @@ func readResult(stdin io.Reader, args []string) (*bench.Result, error) {
 		return nil, fmt.Errorf("%s is not a result of \"stockade bench --json\": %w", name, err)
 	}
 	if r.Format != bench.ResultFormat {
-		return nil, fmt.Errorf("%s has format %d and this program reads %d: make it with the same version", name, r.Format, bench.ResultFormat)
+		return nil, fmt.Errorf("%s has result format %d, but this version reads format %d: run the load test and the check with the same version", name, r.Format, bench.ResultFormat)
 	}
 	return &r, nil
 }
 
 // errObjectives ends a check that failed; its output has the details.
-var errObjectives = errors.New("not all objectives are met")
+var errObjectives = errors.New("one or more objectives were not met")
 
 func checkResult(out io.Writer, r *bench.Result, o report.Objectives, asJSON bool) error {
 	verdicts := report.Check(r, o)

@@ -80,7 +80,7 @@ func TestBenchReports(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	r = runArgs(t, "bench", "check", "--slo", fail, result, "--json")
-	r.want(t, exitError, "not all objectives are met")
+	r.want(t, exitError, "one or more objectives were not met")
 	if strings.Count(r.stdout, `"pass":true`) != 1 || strings.Count(r.stdout, `"pass":false`) != 1 {
 		t.Errorf("%s", r.stdout)
 	}
@@ -110,7 +110,7 @@ func TestBenchMistakes(t *testing.T) {
 	runArgs(t, "bench", "--html", filepath.Join(dir, "no", "r.html")).want(t, exitError, "--html", "no such file")
 	runArgs(t, "bench", "nothing").want(t, exitUsage, `no workload "nothing"`, "sellout")
 	runArgs(t, "bench", "--connections", "0").want(t, exitUsage, "connections")
-	runArgs(t, "bench", "check").want(t, exitUsage, "--slo FILE")
+	runArgs(t, "bench", "check").want(t, exitUsage, "--slo is required")
 	runArgs(t, "bench", "check", "--slo", filepath.Join(dir, "none")).want(t, exitUsage, "--slo", "no such file")
 	runArgs(t, "bench", "check", "--slo", writeFile(t, "a.yaml", "objectives: [{measure: x, at_most: 1}]")).want(t, exitUsage, `no measure "x"`)
 	good := writeFile(t, "b.yaml", "objectives: [{measure: proof.over, at_most: 0}]")

@@ -15,10 +15,11 @@ import (
 func newBuyerCommand() *cobra.Command {
 	group := &cobra.Command{
 		Use:     "buyer",
-		Short:   "Forget who a buyer is",
+		Short:   "Erase a buyer's personal data",
 		GroupID: "use",
-		Long: `Forget who a buyer is, through the administration API of a running node. How many
-units count against a buyer's limit is told by "stockade sku buyer".`,
+		Long: `Erase a buyer's personal data. This calls the admin API of a running node.
+
+To see a buyer's usage of a per-buyer limit, use "stockade sku buyer".`,
 		Example: "  stockade buyer erase b-17",
 	}
 	group.AddCommand(newBuyerEraseCommand())
@@ -28,13 +29,19 @@ units count against a buyer's limit is told by "stockade sku buyer".`,
 func newBuyerEraseCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:   "erase BUYER",
-		Short: "Erase a buyer's id from everything that the cluster keeps",
-		Long: `Erase a buyer's id from reservations, receipts and the diary, and tell all who
-read events to do the same. What was bought stays sold, and can be shipped and
-returned. A buyer who holds something, or waits, is refused. Backups that were
-taken before keep the id.
+		Short: "Erase a buyer ID from the cluster",
+		Long: `Erase a buyer ID from reservations, receipts and the audit log. The cluster also
+emits a buyer.erased event, so that event consumers can erase their copies. This
+cannot be undone.
 
-On a terminal the command says what the buyer has bought, and asks.`,
+The buyer's purchases stay sold, and can still be shipped and returned. Existing
+backups still contain the ID.
+
+The request is rejected while the buyer has an open reservation or a waitlist
+entry.
+
+On a terminal, the command lists the buyer's reservations and asks for
+confirmation.`,
 		Args: cobra.ExactArgs(1),
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -56,7 +63,7 @@ func tellErasure(cmd *cobra.Command, w io.Writer, args []string) (words string, 
 		}
 		query["cursor"] = *page.NextCursor
 	}
-	fmt.Fprintf(w, "Buyer %q is in %d reservations and receipts, and can't be found by that name afterwards.\n", args[0], len(all))
+	fmt.Fprintf(w, "Buyer %q appears in %s (reservations and receipts). After erasure, you can no longer find them by this ID.\n", args[0], plural(len(all), "record"))
 	for _, r := range all[max(0, len(all)-most):] {
 		var lines []string
 		for _, l := range r.Lines {
@@ -68,8 +75,8 @@ func tellErasure(cmd *cobra.Command, w io.Writer, args []string) (words string, 
 }
 
 func showErased(w io.Writer, e *api.ErasedBuyer) {
-	fmt.Fprintf(w, "erased from %d reservations and receipts\n", e.Erased)
+	fmt.Fprintf(w, "Erased the buyer ID from %s (reservations and receipts)\n", plural(e.Erased, "record"))
 	if len(e.Silent) > 0 {
-		fmt.Fprintf(w, "repeat this when these nodes are back, whose diary may still have the id: %s\n", strings.Join(e.Silent, ", "))
+		fmt.Fprintf(w, "No response from these nodes: %s. Their audit logs may still contain the ID. Run the command again when they are back.\n", strings.Join(e.Silent, ", "))
 	}
 }

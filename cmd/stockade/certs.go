@@ -23,26 +23,32 @@ const maxCertDays = 3650
 func newCertsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "certs",
-		Short:   "Make and renew the certificates of a cluster",
+		Short:   "Create and renew TLS certificates",
 		GroupID: "use",
-		Long: `Make and renew the certificates of a cluster. DIR has the cluster's authority, and a
-directory for each node and router with all that --certs needs. Copy that to its
-machine; what runs there takes over a change within seconds.
+		Long: `Create and renew the TLS certificates of a cluster. The directory DIR contains the
+cluster's certificate authority (CA) and one subdirectory for each node and router.
+Copy each subdirectory to its machine and pass it to --certs. A running process
+reloads changed certificates within seconds.
 
-Who has DIR/ca.key can make certificates for this cluster: keep it where no node
-runs.
+Anyone who has DIR/ca.key can issue certificates for the cluster. Keep that file on
+a machine that does not run a node.
 
-To change the authority, do each step on all machines before the next one:
-  1. add-authority: everybody trusts both
-  2. make, without names: everybody has a certificate of the new one
-  3. remove-authority: the old one is not trusted any more`,
-		Example: `  stockade certs make certs a=10.0.0.1 b=10.0.0.2 c=10.0.0.3 --router r=10.0.0.4
-  stockade certs make certs
+To rotate the CA, run these commands in order. After each step, copy the changed
+files to all machines.
+
+  1. Run "add-authority". Members trust both the old and the new CA.
+  2. Run "create" without names. Members get certificates from the new CA.
+  3. Run "remove-authority". Members no longer trust the old CA.`,
+		Example: `  stockade certs create certs a=10.0.0.1 b=10.0.0.2 c=10.0.0.3 \
+    --router r=10.0.0.4
+  stockade certs create certs
   stockade certs add-authority certs`,
 	}
-	cmd.AddCommand(newCertsMakeCommand(),
-		newAuthorityCommand("add-authority", "Make another authority, beside the old one", (*certs.Authority).Renew),
-		newAuthorityCommand("remove-authority", "Trust only the newest authority", (*certs.Authority).Forget))
+	cmd.AddCommand(createAndMake(newCertsCreateCommand)...)
+	cmd.AddCommand(
+		newAuthorityCommand("add-authority", "Create a new CA and keep trusting the old one", (*certs.Authority).Renew),
+		destructive(newAuthorityCommand("remove-authority", "Stop trusting all CAs except the newest", (*certs.Authority).Forget)),
+	)
 	return cmd
 }
 
@@ -55,34 +61,40 @@ func newAuthorityCommand(use, short string, change func(*certs.Authority) error)
 				err = change(a)
 			}
 			if err == nil {
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "copy ca.crt of %s to all machines\n", args[0])
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "Copy ca.crt from %s to all machines\n", args[0])
 			}
 			return err
 		},
 	}
 }
 
-func newCertsMakeCommand() *cobra.Command {
+func newCertsCreateCommand() *cobra.Command {
 	var routers []string
 	var days int
 	cmd := &cobra.Command{
-		Use:   "make DIR [NODE=ADDRESS,...]...",
-		Short: "Make certificates for nodes and routers",
-		Long: `Make certificates for nodes and routers, and what else they need: an authority and a
-key for the gossip, unless DIR has them. Nodes are given by their --id, with the
-host names and IP addresses by which clients know them. What DIR has already is made
-again for the same addresses: those that are named alone, or all without names.
-Delete the directory of a member that is gone for good.
+		Use:   "create DIR [NODE=ADDRESS,...]...",
+		Short: "Create or renew certificates for nodes and routers",
+		Long: `Create certificates for nodes and routers. The command also creates a CA and a
+gossip key if DIR does not contain them yet.
 
-* stands for any node. It is for Kubernetes, where all pods of a set get the same
-files: then a node can't be told from another one.`,
-		Example: `  stockade certs make certs a=10.0.0.1 b=10.0.0.2,stock.example.com
-  stockade certs make certs b
-  stockade certs make certs '*=*.stockade.stockade' --router router=stockade-http`,
+NODE is the node's --id. ADDRESS is a host name or IP address that clients use to
+reach the node.
+
+To renew a certificate for the same addresses, pass the name without addresses. To
+renew all certificates in DIR, pass no names. When you remove a member permanently,
+delete its subdirectory so that its certificate is no longer renewed.
+
+The name * creates a certificate that is valid for any node. Use it on Kubernetes,
+where all pods of a StatefulSet mount the same files. With such a certificate, TLS
+cannot distinguish one node from another.`,
+		Example: `  stockade certs create certs a=10.0.0.1 b=10.0.0.2,stock.example.com
+  stockade certs create certs b
+  stockade certs create certs '*=*.stockade.stockade' \
+    --router router=stockade-http`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if days < 1 || days > maxCertDays {
-				return usagef(cmd, "--days %d: it must be from 1 to %d", days, maxCertDays)
+				return usagef(cmd, "invalid value %d for --days: must be from 1 to %d", days, maxCertDays)
 			}
 			members, err := certMembers(args[1:], routers)
 			if err != nil {
@@ -95,8 +107,8 @@ files: then a node can't be told from another one.`,
 			return err
 		},
 	}
-	cmd.Flags().StringArrayVar(&routers, "router", nil, "make one for a router, `NAME=ADDRESS,...`; may be repeated")
-	cmd.Flags().IntVar(&days, "days", 365, "how many days they are valid")
+	cmd.Flags().StringArrayVar(&routers, "router", nil, "create a certificate for a router, given as `NAME=ADDRESS,...` (repeatable)")
+	cmd.Flags().IntVar(&days, "days", 365, "number of days that the certificates are valid")
 	return cmd
 }
 
@@ -105,7 +117,7 @@ func certMembers(nodes, routers []string) (members []certs.Member, err error) {
 	for i, text := range append(nodes, routers...) {
 		name, addresses, _ := strings.Cut(text, "=")
 		if !settings.ValidID(name) && (name != certs.AnyNode || i >= len(nodes)) {
-			return nil, fmt.Errorf("%q must be NAME=ADDRESS,... with a name of letters, digits, dashes and underscores", text)
+			return nil, fmt.Errorf("invalid member %q: must be NAME=ADDRESS,... where NAME contains only letters, digits, dashes and underscores", text)
 		}
 		members = append(members, certs.Member{Name: name, Router: i >= len(nodes), Addresses: strings.FieldsFunc(addresses, func(r rune) bool { return r == ',' || r == ' ' })})
 	}
@@ -151,7 +163,7 @@ func issue(a *certs.Authority, members []certs.Member, life time.Duration) (made
 	again := func(m certs.Member) bool { return len(m.Addresses) == 0 && slices.Contains(there, a.Dir(m)) }
 	for _, m := range members { // before any is made; the first ones of all may be for this machine alone
 		if len(m.Addresses) == 0 && len(there) > 0 && !again(m) {
-			return nil, fmt.Errorf("there is no certificate of %s to make again: if it is new, give the address by which clients know it, as in %s=10.0.0.9", m.Name, m.Name)
+			return nil, fmt.Errorf("%s has no certificate to renew: for a new member, pass the address that clients use to reach it, as in %s=10.0.0.9", m.Name, m.Name)
 		}
 	}
 	for _, m := range members {

@@ -25,12 +25,14 @@ func newClusterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "cluster",
 		SuggestFor: []string{"status", "nodes"},
-		Short:      "Show and change the nodes of a cluster",
+		Short:      "Show cluster status and manage nodes",
 		GroupID:    "use",
-		Long: `Show and change the nodes of a running cluster, through the administration API
-of any of them (--ops-url or STOCKADE_OPS_URL). A new node needs no command: start
-it with "stockade node", a new --id, and the --initial-cluster of the others or
-the gossip address of any member in --join.`,
+		Long: `Show the status of a running cluster and manage its nodes. Most of these commands
+call the admin API of any node. Set its address with --ops-url or STOCKADE_OPS_URL.
+
+There is no command for adding a node. Start the new node with "stockade node" and
+a new --id. Pass either --join with the gossip address of any member, or the same
+--initial-cluster as on the other nodes.`,
 		Example: `  stockade cluster status
   stockade cluster drain b --wait
   stockade cluster remove b --wait
@@ -49,27 +51,34 @@ func newMembersCommands() []*cobra.Command {
 			return admin.Request{Method: method, Path: "/v1/cluster/nodes/" + url.PathEscape(node) + action}
 		})
 	}
-	handoff := &cobra.Command{Use: "handoff SHARD", Short: "Have another node lead a shard"}
-	to := handoff.Flags().String("to", "", "the `NODE` that shall lead: one that hosts the shard (default: the next one)")
+	handoff := &cobra.Command{Use: "handoff SHARD", Short: "Transfer leadership of a shard to another node"}
+	to := handoff.Flags().String("to", "", "`NODE` that becomes the leader; it must have a replica of the shard (default: the next such node)")
 	return []*cobra.Command{
 		newStatusCommand(),
-		onNode("drain", "Have a node lead no shards, before a restart", `Have a node lead no shards, so that its restart is not noticed. It keeps its
-replicas.`, http.MethodPost, "/drain"),
-		onNode("undrain", "Have a node lead shards again", `Have a node lead shards again. Also takes back a replace that no new node has
-come for.`, http.MethodPost, "/undrain"),
-		afterQuestion(onNode("remove", "Take a node out of the cluster", `Take a node out of the cluster: its replicas go to other nodes, and then it ends.
-It need not be running. A node that lost its disk is replaced instead, unless
-there are enough others.
+		onNode("drain", "Move shard leadership off a node before a restart", `Transfer leadership of all shards from a node to other nodes, so that clients do not
+notice when it restarts. The node keeps its replicas. It leads no shards until you
+run "stockade cluster undrain".`, http.MethodPost, "/drain"),
+		onNode("undrain", "Allow a drained node to lead shards again", `Allow a drained node to lead shards again.
 
-This can't be taken back. On a terminal the command shows what will move, and
-asks.`, http.MethodDelete, ""), tellRemoval),
-		onNode("replace", "Let an empty node take the place of one that lost its data", `Let an empty node take the place of one that lost its data. Then start the new
-one as the old one was started: with the same --id, and an empty data directory.`, http.MethodPost, "/replace"),
+This command also cancels "stockade cluster replace" if the replacement node has
+not joined yet.`, http.MethodPost, "/undrain"),
+		afterQuestion(onNode("remove", "Remove a node from the cluster permanently", `Remove a node from the cluster permanently. Its replicas move to other nodes, and
+then the node exits. You can also remove a node that is not running.
+
+The remaining nodes must be able to hold all replicas. If they cannot, and the node
+has lost its disk, use "stockade cluster replace" instead.
+
+This cannot be undone. On a terminal, the command shows which replicas will move
+and asks for confirmation.`, http.MethodDelete, ""), tellRemoval),
+		destructive(onNode("replace", "Replace a node that has lost its data", `Allow an empty node to take the place of a node that has lost its data.
+
+After you run this command, start the replacement with the same --id and settings
+as the old node, and with an empty data directory.`, http.MethodPost, "/replace")),
 		changing(handoff, func(shard string) admin.Request {
 			return admin.Request{Method: http.MethodPost, Path: "/v1/cluster/shards/" + url.PathEscape(shard) + "/handoff", Query: map[string]string{"to": *to}}
 		}),
-		{Use: "add", Short: "Tell how to add a node", Hidden: true, Args: cobra.ArbitraryArgs, RunE: func(cmd *cobra.Command, _ []string) error {
-			return usagef(cmd.Parent(), "a new node needs no command: start it with stockade node --id NEW --join ADDR, and the gossip address of any member")
+		{Use: "add", Short: "Explain how to add a node", Hidden: true, Args: cobra.ArbitraryArgs, RunE: func(cmd *cobra.Command, _ []string) error {
+			return usagef(cmd.Parent(), `there is no command for adding a node: start the new node with "stockade node --id NEW --join ADDR", where ADDR is the gossip address of any member`)
 		}},
 	}
 }
@@ -78,7 +87,7 @@ one as the old one was started: with the same --id, and an empty data directory.
 func tellRemoval(cmd *cobra.Command, w io.Writer, args []string) (words string, err error) {
 	body, err := fetch(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/nodes/" + url.PathEscape(args[0]) + "/removal"})
 	if old, _ := errors.AsType[*admin.Problem](err); old != nil && old.Code == problems.NoPath {
-		return "", fmt.Errorf("nothing was done: the node that was asked has an older version, which can't tell what would move; --yes removes %s without", args[0])
+		return "", fmt.Errorf("cannot preview the removal: the node that received the request runs an older version; pass --yes to remove %s without a preview", args[0])
 	}
 	if err != nil {
 		return "", err
@@ -102,19 +111,19 @@ func showRemoval(node string) func(io.Writer, *api.Operations) {
 				gets[o.Node] = append(gets[o.Node], *o.Shard)
 			}
 		}
-		fmt.Fprintf(w, "Removing node %s for good:\n", node)
+		fmt.Fprintf(w, "Node %s will be removed permanently:\n", node)
 		for _, other := range slices.Sorted(maps.Keys(gets)) {
-			fmt.Fprintf(w, "- node %s gets a replica of %s\n", other, api.ShardList(gets[other]))
+			fmt.Fprintf(w, "- node %s will receive a replica of %s\n", other, api.ShardList(gets[other]))
 		}
 		if left.FailureTolerance != nil {
-			fmt.Fprintf(w, "- nodes that may fail after that without stopping a shard: %d\n", *left.FailureTolerance)
+			fmt.Fprintf(w, "- node failures that the cluster can tolerate afterward: %d\n", *left.FailureTolerance)
 		}
 	}
 }
 
 // changing has a command send the request for its argument, and show what the cluster has to do then.
 func changing(cmd *cobra.Command, request func(arg string) admin.Request) *cobra.Command {
-	wait := withAPI(cmd).Flags().Bool("wait", false, "wait until the cluster is done, and show how far it is")
+	wait := withAPI(cmd).Flags().Bool("wait", false, "wait until the operation is complete, and show its progress")
 	cmd.Args = cobra.ExactArgs(1)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		body, err := fetch(cmd, request(args[0]))
@@ -172,8 +181,10 @@ func watch(cmd *cobra.Command, body []byte) error {
 // showOperations prints what the cluster is not done with.
 func showOperations(w io.Writer, left *api.Operations) {
 	if len(left.Operations) == 0 {
-		fmt.Fprintln(w, "done: everything is where it shall be")
+		fmt.Fprintln(w, "No pending operations")
+		return
 	}
+	fmt.Fprintln(w, "Pending operations:")
 	new(clusterProgress).show(w, left.Operations, time.Now())
 }
 
@@ -206,7 +217,7 @@ func (p *clusterProgress) show(w io.Writer, left []api.Operation, now time.Time)
 		p.most, p.since = work, now
 	} else if !slices.Equal(lines, p.lines) {
 		rest := now.Sub(p.since) * time.Duration(work) / time.Duration(p.most-work)
-		fmt.Fprintf(w, "%d left, about %v\n", len(left), rest.Round(time.Second))
+		fmt.Fprintf(w, "%s pending, about %v remaining\n", plural(len(left), "operation"), rest.Round(time.Second))
 	}
 	p.lines = lines
 }
@@ -226,7 +237,7 @@ func blocked(left []api.Operation) (lines []string) {
 		shards[names] = append(shards[names], shard)
 	}
 	for _, names := range slices.Sorted(maps.Keys(shards)) {
-		lines = append(lines, fmt.Sprintf("no majority of %s: no answer from %s", api.ShardList(shards[names]), names))
+		lines = append(lines, fmt.Sprintf("no quorum for %s: no response from %s", api.ShardList(shards[names]), names))
 	}
 	return lines
 }
@@ -243,11 +254,11 @@ func operation(o api.Operation) string {
 		if o.Percent != nil {
 			percent = *o.Percent
 		}
-		return fmt.Sprintf("node %s gets a replica of shard %d: %d %%", o.Node, shard, percent)
+		return fmt.Sprintf("node %s is receiving a replica of shard %d: %d%%", o.Node, shard, percent)
 	case "drops":
-		return fmt.Sprintf("shard %d gives up its old replica on node %s", shard, o.Node)
+		return fmt.Sprintf("shard %d is removing its old replica from node %s", shard, o.Node)
 	case "leads":
-		return fmt.Sprintf("node %s is to lead shard %d", o.Node, shard)
+		return fmt.Sprintf("node %s is taking over leadership of shard %d", o.Node, shard)
 	case "leaves":
 		return fmt.Sprintf("node %s is being removed", o.Node)
 	case "missing":
@@ -257,7 +268,7 @@ func operation(o api.Operation) string {
 }
 
 func newStatusCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{Use: "status", Short: "Show the nodes, the shards, and what is not done yet"})
+	cmd := withAPI(&cobra.Command{Use: "status", Short: "Show nodes, shards and pending operations"})
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return ask(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}, showCluster)
 	}
@@ -279,13 +290,13 @@ func showCluster(w io.Writer, c *api.Cluster) {
 			leads[*s.Leader]++
 		}
 	}
-	fmt.Fprintln(w, "NODE\tSTATE\tANSWERS\tREPLICAS\tLEADS\tMEMORY\tZONE\tVERSION\tADMINISTRATION")
+	fmt.Fprintln(w, "NODE\tSTATE\tREACHABLE\tREPLICAS\tSHARDS LED\tMEMORY\tZONE\tVERSION\tADMIN ADDRESS")
 	for _, n := range c.Nodes {
 		answers := "yes"
 		if !n.Alive {
 			answers = "NO"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.0f %%\t%s\t%s\t%s\n", n.ID, n.State, answers, votes[n.ID], leads[n.ID], 100*n.MemoryUsed, n.Zone, n.Version, n.Ops)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.0f%%\t%s\t%s\t%s\n", n.ID, n.State, answers, votes[n.ID], leads[n.ID], 100*n.MemoryUsed, n.Zone, n.Version, n.Ops)
 	}
 	fmt.Fprintln(w, "\nSHARD\tLEADER\tVOTERS\tLAG")
 	for _, s := range c.Shards {
@@ -299,14 +310,14 @@ func showCluster(w io.Writer, c *api.Cluster) {
 		}
 		use := ""
 		if s.Idle {
-			use = " (not in use)"
+			use = " (inactive)"
 		}
 		fmt.Fprintf(w, "%d%s\t%s\t%s\t%s\n", s.Shard, use, leader, strings.Join(s.Voters, " "), lag)
 	}
-	fmt.Fprintf(w, "\nNodes that may fail now without stopping a shard: %d\n", c.FailureTolerance)
-	fmt.Fprintf(w, "The nodes write format %d\n", c.Format)
+	fmt.Fprintf(w, "\nNode failures that the cluster can tolerate: %d\n", c.FailureTolerance)
+	fmt.Fprintf(w, "Format version: %d\n", c.Format)
 	if c.ReturnsForSeconds > 0 {
-		fmt.Fprintf(w, "Units can be returned for %s\n", inWords(c.ReturnsForSeconds))
+		fmt.Fprintf(w, "Return window: %s\n", inWords(c.ReturnsForSeconds))
 	}
 	if len(c.Operations) > 0 || findings.Outage(c) == nil {
 		showOperations(w, &api.Operations{Operations: c.Operations})
@@ -319,7 +330,7 @@ func showCluster(w io.Writer, c *api.Cluster) {
 // helps says which command helps against a finding and on which machines, and which page has more.
 func helps(command string, nodes []string, runbook string) (text string) {
 	if command != "" && len(nodes) > 0 {
-		text = " On " + strings.Join(nodes, " and ") + ": " + command
+		text = " Run on " + strings.Join(nodes, " and ") + ": " + command
 	} else if command != "" {
 		text = " Run: " + command
 	}

@@ -13,7 +13,7 @@ import (
 func newConfigCommand() *cobra.Command {
 	group := &cobra.Command{
 		Use:     "config",
-		Short:   "Look at settings",
+		Short:   "Show the configuration",
 		GroupID: "help",
 	}
 	group.AddCommand(newConfigPrintCommand())
@@ -24,14 +24,16 @@ func newConfigPrintCommand() *cobra.Command {
 	var origins bool
 	cmd := &cobra.Command{
 		Use:   "print",
-		Short: "Print every setting, and where it comes from",
-		Long: `Print every setting as a YAML file for --config. With --origins each line says
-where its value comes from: a flag, the environment, the file or the default. It
-takes the flags of all commands, to show what they would do.
+		Short: "Print all settings and their sources",
+		Long: `Print all settings as a YAML file that you can pass to --config. With --origins,
+each line also shows the source of its value.
+
+The command accepts the setting flags of all other commands, so that you can
+preview their effect.
 ` + settingsHelp,
 		Example: "  STOCKADE_SHARDS=8 stockade config print --origins --log-level debug",
 	}
-	cmd.Flags().BoolVar(&origins, "origins", false, "say where each value comes from")
+	cmd.Flags().BoolVar(&origins, "origins", false, "show the source of each value")
 	return withSettings(cmd, settings.ForAll, func(cmd *cobra.Command, s settings.Values) error { return printSettings(cmd, s, origins) })
 }
 

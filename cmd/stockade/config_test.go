@@ -141,7 +141,7 @@ func TestUnknownSettings(t *testing.T) {
 	})
 	t.Run("command", func(t *testing.T) {
 		runArgs(t, "nod").want(t, exitUsage, `unknown command "nod"`, `did you mean "node"?`)
-		runArgs(t, "sku", "gett", "demo").want(t, exitUsage, `unknown command "gett" of stockade sku`)
+		runArgs(t, "sku", "gett", "demo").want(t, exitUsage, `unknown command "gett" for "stockade sku"`)
 		runArgs(t, "sku", "create", "mug", "--on-hand", "5").want(t, exitUsage, `unknown command "create"`, `did you mean "put"?`)
 		runArgs(t, "sku", "shwo", "mug").want(t, exitUsage, `did you mean "get"?`)
 	})

@@ -41,7 +41,7 @@ var (
 // a command, and every requested path is one of the ops port.
 func TestDeployedSettingsExist(t *testing.T) {
 	help := ""
-	for _, command := range []string{"node", "router", "health", "certs make", "sku put", "token make", "backup"} {
+	for _, command := range []string{"node", "router", "health", "certs create", "sku put", "token create", "backup"} {
 		help += runArgs(t, append(strings.Fields(command), "--help")...).stdout
 	}
 	known := func(flag string) bool {

@@ -15,22 +15,27 @@ import (
 func newDoctorCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "doctor",
-		Short:   "Look for what is wrong with a cluster and this machine",
+		Short:   "Diagnose problems with a cluster and this machine",
 		GroupID: "use",
-		Long: `Look for what is wrong with a running cluster and with this machine, and say what to
-do. The node behind --ops-url names the others, and each is asked for itself; give
-more than one --ops-url for when the first does not answer. Nothing is changed.
+		Long: `Diagnose problems with a running cluster and with this machine, and recommend fixes.
+The command changes nothing in the cluster.
 
-Each line is a finding: ok, a warning (it works, and may not for long) or a problem.
-The exit code is 0 if there is no problem, else 1.
+The command gets the list of nodes from --ops-url and then queries each node
+directly. Pass several URLs in case the first node is down.
 
-With --data-dir it also looks at that directory's disk, and for a moment writes a
-small file there, to see how long a synced write takes: each sale waits for two.`,
+Each line of output is one finding, with one of these levels:
+
+  - ok: the check passed.
+  - warning: the cluster works, but may not keep working.
+  - problem: something needs to be fixed. The exit code is then 1.
+
+With --data-dir, the command also checks the disk of that directory. It writes a
+small temporary file there to measure fsync latency. Each sale waits for two fsyncs.`,
 		Example: `  stockade doctor
   stockade doctor --ops-url http://10.0.0.1:8401 --data-dir /var/lib/stockade
   stockade doctor --json`,
 	}
-	cmd.Flags().Bool("json", false, "print the findings as JSON, one a line")
+	cmd.Flags().Bool("json", false, "print one line of JSON per finding")
 	return withSettings(cmd, settings.ForCommands|settings.ForDoctor, func(cmd *cobra.Command, s settings.Values) error {
 		client, err := admin.HTTPClientOf(s)
 		if err != nil {

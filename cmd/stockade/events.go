@@ -24,36 +24,44 @@ func newEventsCommand() *cobra.Command {
 	e := new(eventsCommand)
 	cmd := &cobra.Command{
 		Use:     "events",
-		Short:   "Show what happens to reservations and stock, or bring it elsewhere",
+		Short:   "Stream events, or forward them to PostgreSQL, a webhook or a file",
 		GroupID: "use",
-		Long: `Show every change of reservations, and of the stock and policy of SKUs, as it
-happens: a JSON document a line. With --to it goes elsewhere, until the command
-is stopped:
+		Long: `Stream an event for every change to a reservation, or to a SKU's stock or policy. By
+default, the command prints one JSON document per line. It runs until you stop it.
 
-  postgres://…   tables stockade_reservations, stockade_lines and stockade_skus,
-                 which equal the cluster, stockade_movements with a row for each
-                 change, and stockade_preorders. They are made if there are none.
-  https://…      each event in a request, signed as Standard Webhooks says with
-                 the secrets in --secrets (whsec_…, one a line; two while they
-                 rotate). --state keeps how far it is. To make a secret:
-                 echo "whsec_$(head -c 32 /dev/urandom | base64)" >secrets
-  FILE           lines are added to a file.
+With --to, the command forwards the events to one of these destinations:
 
-It goes on where it was, also after it was killed. Several may run for one place
-at the same time: one works, and another one follows when it ends. If it was
-away for longer than nodes keep events, it begins with all that there is.`,
+  - A postgres:// URL. The tables stockade_reservations, stockade_lines and
+    stockade_skus mirror the cluster. stockade_movements has one row per stock
+    movement, and stockade_preorders has one row per pre-order. The command
+    creates the tables if they do not exist.
+  - An https:// URL. Each event is sent as one webhook request, signed according to
+    the Standard Webhooks specification. Webhooks require --secrets and --state.
+  - A file name. Each event is appended to the file as one line.
+
+The file in --secrets contains one secret per line: normally one, and two during a
+rotation. To generate a secret, run:
+
+  echo "whsec_$(head -c 32 /dev/urandom | base64)" >secrets
+
+Forwarding resumes where it stopped, even if the process was killed. If it was
+stopped for longer than the nodes retain events, it starts again with a snapshot of
+the current state.
+
+You can run several processes for the same destination. One forwards the events,
+and another takes over if that process exits.`,
 		Example: `  stockade events
   stockade events --target 10.0.0.1:8400 --to postgres://shop@db/shop
   stockade events --to https://shop.example.com/stock --secrets secrets \
     --state stock.state`,
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&e.targets, "target", nil, "read from this data port, `HOST:PORT`, and the others of its cluster; may be repeated (default: all nodes of the cluster)")
-	f.StringVar(&e.to, "to", "", "bring events to this `PLACE` (default: print them)")
-	f.StringVar(&e.after, "after", "", "begin behind the event with this `CURSOR`; 0: with all that there is (default: now, for tables 0)")
-	f.StringVar(&e.secrets, "secrets", "", "`FILE` with the secrets of a webhook")
-	f.StringVar(&e.state, "state", "", "`FILE` that keeps how far a webhook is")
-	f.StringVar(&e.metrics, "metrics", "", "serve /metrics at this address, `HOST:PORT`")
+	f.StringSliceVar(&e.targets, "target", nil, "data port of a node to read from, as `HOST:PORT`; the other nodes are discovered from it (repeatable; default: all nodes of the cluster)")
+	f.StringVar(&e.to, "to", "", "forward events to this `DESTINATION` (default: print them)")
+	f.StringVar(&e.after, "after", "", "start after the event with this `CURSOR`; 0 starts with a snapshot of the current state (default: now, or 0 for PostgreSQL)")
+	f.StringVar(&e.secrets, "secrets", "", "`FILE` that contains the webhook signing secrets")
+	f.StringVar(&e.state, "state", "", "`FILE` that stores the webhook's delivery progress")
+	f.StringVar(&e.metrics, "metrics", "", "serve /metrics on `HOST:PORT`")
 	for _, name := range []string{"to", "secrets", "state"} {
 		_ = cmd.RegisterFlagCompletionFunc(name, completeFiles)
 	}
@@ -74,9 +82,9 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	hook := strings.HasPrefix(e.to, "https://") || strings.HasPrefix(e.to, "http://")
 	switch {
 	case hook != (e.secrets != "") || hook != (e.state != ""):
-		return usagef(cmd, "--secrets and --state are needed for a webhook, and for nothing else")
+		return usagef(cmd, "--secrets and --state are both required for a webhook, and are not allowed for other destinations")
 	case e.to == "" && e.metrics != "":
-		return usagef(cmd, "--metrics needs --to")
+		return usagef(cmd, "--metrics requires --to")
 	}
 	c, err := e.connect(cmd, s)
 	if err != nil {

@@ -278,7 +278,7 @@ postgres = host=%[1]s user=postgres pool_mode=session connect_query='SET default
 		eventually(t, "what lends connections is refused", startTimeout, func() error {
 			s := &sink.Postgres{URL: through("lends"), Timeout: startTimeout, Owns: anyCluster}
 			defer s.Close()
-			if _, err := s.Open(t.Context()); err == nil || err.Error() != "PgBouncer must have pool_mode = session for this database" {
+			if _, err := s.Open(t.Context()); err == nil || err.Error() != "PgBouncer must use pool_mode = session for this database" {
 				return fmt.Errorf("%w", err)
 			}
 			return nil

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"stockade/cmd/stockade/settings"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 )
@@ -18,12 +18,13 @@ import (
 func newExplainCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "explain [CODE|STATUS]",
-		Short:   "Explain an error code, and what to do about it",
+		Short:   "Explain an API error code",
 		GroupID: "help",
-		Long: `Explain the code of an error answer: what happened, whether anything was changed,
-whether to retry, and what to do. The same text is at /problems/CODE of a running
-node. Given an HTTP status it lists the codes with that status, and without an
-argument all codes.`,
+		Long: `Explain an API error code: what happened, whether anything was changed, whether
+to retry, and what to do. A running node serves the same text at /problems/CODE.
+
+With an HTTP status, the command lists the codes that have that status. Without an
+argument, it lists all codes.`,
 		Example: `  stockade explain insufficient-stock
   stockade explain 409`,
 		ValidArgs: problemCodes(),
@@ -36,7 +37,7 @@ argument all codes.`,
 			if status, err := strconv.Atoi(args[0]); err == nil {
 				all = slices.DeleteFunc(all, func(e api.Explanation) bool { return e.Status != status })
 				if len(all) == 0 {
-					return fmt.Errorf("no code comes with the status %d; all codes are listed by: stockade explain", status)
+					return fmt.Errorf(`no error code has HTTP status %d; run "stockade explain" to list all codes`, status)
 				}
 				return output(cmd, all, showCodes)
 			}
@@ -47,12 +48,21 @@ argument all codes.`,
 			} else if !ok && len(about) == 1 {
 				explanation = about[0]
 			} else if !ok {
-				return fmt.Errorf("there is no code %q: did you mean %q? All are listed by: stockade explain", code, settings.Nearest(code, problemCodes()))
+				return unknownCode(code)
 			}
-			_, err := fmt.Fprint(cmd.OutOrStdout(), explanationText(explanation))
+			_, err := fmt.Fprint(cmd.OutOrStdout(), explanationText(explanation, textWidth(cmd.OutOrStdout())))
 			return err
 		},
 	}
+}
+
+// unknownCode returns the error for a code that does not exist.
+func unknownCode(typed string) error {
+	candidates := make(map[string]candidate)
+	for _, code := range problemCodes() {
+		candidates[code] = candidate{display: strconv.Quote(code)}
+	}
+	return fmt.Errorf("unknown error code %q%s", typed, cmp.Or(didYouMean(typed, candidates), `; run "stockade explain" to list all codes`))
 }
 
 // aboutWords finds the explanations that have all words of what was typed, such as sold-out.
@@ -70,14 +80,14 @@ func aboutWords(all []api.Explanation, typed string) []api.Explanation {
 	})
 }
 
-// explanationText writes an explanation as plain text.
-func explanationText(e api.Explanation) string {
+// explanationText writes an explanation as plain text, wrapped to width.
+func explanationText(e api.Explanation, width int) string {
 	var b strings.Builder
-	b.WriteString(e.Code + " (HTTP " + strconv.Itoa(e.Status) + "): " + e.Title + "\n\n")
+	b.WriteString(wrap("", e.Code+" (HTTP "+strconv.Itoa(e.Status)+"): "+e.Title, width) + "\n")
 	for _, part := range []struct{ head, text string }{
-		{"What happened", e.What}, {"Was anything done?", e.Done}, {"Retry?", e.Retry}, {"What to do", e.Do},
+		{"What happened", e.What}, {"Was anything changed?", e.Done}, {"Should you retry?", e.Retry}, {"What to do", e.Do},
 	} {
-		b.WriteString(part.head + "\n  " + part.text + "\n")
+		b.WriteString(part.head + "\n" + wrap("  ", part.text, width))
 	}
 	return b.String()
 }

@@ -17,8 +17,8 @@ func TestOldFlags(t *testing.T) {
 	}{
 		{"config print --log-store wal --config " + file, exitOK, []string{"Flag --log-store has", "(environment STOCKADE_LOG_STORE) has", "(file " + file + ") has"}},
 		{"config print", exitOK, []string{"Setting log-store"}},
-		{"sku put shirt --create-only --replace", exitUsage, []string{"put only creates unless there is --replace", "can't be combined"}},
-		{"bench --result " + file + "/none", exitError, []string{"--json prints the same", "stockade: --result: open"}},
+		{"sku put shirt --create-only --replace", exitUsage, []string{"this is the default unless you pass --replace", "cannot be combined"}},
+		{"bench --result " + file + "/none", exitError, []string{"use --json instead", "stockade: --result: open"}},
 	} {
 		r := runArgs(t, strings.Fields(tc.args)...)
 		if r.code != tc.code || strings.Contains(r.stdout, "deprecated") {

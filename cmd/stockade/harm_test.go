@@ -35,20 +35,20 @@ func TestHarmIsTold(t *testing.T) {
 	must(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "k", map[string]any{"sku": "demo", "quantity": 2, "buyer_id": "b17"}).into(t, &held)
 	must(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+held.ID+"/confirm", "", nil)
 	does(exitOK, "confirmed: 2 × demo", "buyer", "erase", "b17", "--dry-run")
-	does(exitOK, "is in 1 reservations", "buyer", "erase", "b17", "--dry-run") // it still is
-	does(exitOK, "of which 2 are sold. Its stock and its rules go for good.\nIt was last asked for", "sku", "delete", "demo", "--dry-run")
+	does(exitOK, "appears in 1 record ", "buyer", "erase", "b17", "--dry-run") // it still is
+	does(exitOK, "of which 2 are committed. Its stock and policy will be deleted permanently.\nThe SKU was last requested", "sku", "delete", "demo", "--dry-run")
 
-	does(exitError, "for 1 hour, instead of 60 days", "cluster", "set", "returns-for", "60m")
-	does(exitOK, "returned for 60 days", "cluster", "status")
-	does(exitOK, "returned for 90 days", "cluster", "set", "returns-for", "90d")
+	does(exitError, "from 60 days to 1 hour", "cluster", "set", "returns-for", "60m")
+	does(exitOK, "Return window: 60 days", "cluster", "status")
+	does(exitOK, "Return window: 90 days", "cluster", "set", "returns-for", "90d")
 	does(exitOK, "", "cluster", "set", "returns-for", "30d", "--yes")
 	does(exitOK, "", "cluster", "split", "--yes")
-	does(exitOK, "returned for 30 days", "cluster", "status")
+	does(exitOK, "Return window: 30 days", "cluster", "status")
 
-	token = strings.TrimSpace(does(exitOK, "stk_", "token", "make", "boss", "--role", "admin"))
+	token = strings.TrimSpace(does(exitOK, "stk_", "token", "create", "boss", "--role", "admin"))
 	does(exitOK, "stk_", "token", "make", "shop", "--role", "sell", "--valid-for", "90d")
 	does(exitUsage, "negative", "token", "change", "shop", "--valid-for", "-1h")
-	does(exitOK, "Last use: none known", "token", "revoke", "shop", "--dry-run")
+	does(exitOK, "Last used: no use on record", "token", "revoke", "shop", "--dry-run")
 	does(exitOK, "ago, from 127.0.0.1", "token", "revoke", "boss", "--dry-run")
 
 	file, data := filepath.Join(t.TempDir(), "support.zip"), filepath.Join(dir, "n1")

@@ -26,21 +26,25 @@ func newHealthCommand() *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:     "health",
-		Short:   "Tell whether all is well, as a node or a router sees it",
+		Short:   "Check the health of a node or router",
 		GroupID: "use",
-		Long: `Tell whether all is well, as the node or router behind --ops-url sees it, by the
-exit code: 0 if every shard has a leader and the replicas there are caught up, 1 if
-not, or if there is no answer. In an upgrade ask the process that was restarted
-before you restart the next one; --wait gives it time.
+		Long: `Check the health of the node or router at --ops-url. The exit code is 0 if every
+shard has a leader and the replicas on that node are caught up. Otherwise, or if
+the process does not respond, the exit code is 1.
 
-One that fails may still sell from other shards: load balancers ask /readyz, which
-is about that. With --live only a process that does not answer fails: for a health
-check that has a container restarted.`,
+During a rolling restart, check each restarted process before you restart the next
+one. Use --wait to give the process time to catch up.
+
+A process that fails this check may still be able to sell from some shards. Load
+balancers should use /readyz instead, which succeeds in that case.
+
+With --live, the check fails only if the process does not respond. Use this mode
+for a liveness probe that restarts a container.`,
 		Example: "  stockade health --wait 60s\n  stockade health --ops-url http://10.0.0.1:8401 --json",
 	}
-	cmd.Flags().BoolVar(&live, "live", false, "only whether the process answers")
-	cmd.Flags().Var((*settings.Span)(&wait), "wait", "ask again until it is ready, for so long")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print the answer of /readyz as it comes")
+	cmd.Flags().BoolVar(&live, "live", false, "check only that the process responds")
+	cmd.Flags().Var((*settings.Span)(&wait), "wait", "retry for up to this long until the check succeeds")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the /readyz response as JSON")
 	return withSettings(cmd, settings.ForCommands, func(cmd *cobra.Command, s settings.Values) error {
 		all, err := admin.ClientOf(s)
 		if err != nil {

@@ -18,24 +18,28 @@ import (
 func newSKUHistoryCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:   "history SKU",
-		Short: "Show what was sold and refused, and when",
-		Long: `Show what was sold and refused, and when. Seconds are kept for a day, minutes for
-60 days. The last ten seconds are not known yet, and refusals of a node that was
-killed are lost for its last ten seconds.`,
+		Short: "Show a SKU's sales history",
+		Long: `Show a SKU's sales history. Each row covers one interval. It shows the units that
+were reserved, sold and released (canceled or expired), the units that were
+available at the end, and the number of rejected requests.
+
+Per-second data is retained for one day, and per-minute data for 60 days. The last
+ten seconds are not available yet. If a node is killed, the rejections from its
+last ten seconds are lost.`,
 		Example: `  stockade sku history sneaker --since 2h --step 1m
   stockade sku history sneaker --since 2026-11-27T20:00:00+01:00 --step 1s`,
 		Args: cobra.ExactArgs(1),
 	})
-	since := cmd.Flags().String("since", "24h", "from when on: a `TIME` as in RFC 3339, or how long ago")
-	until := cmd.Flags().String("until", "", "until when: a `TIME`, or how long ago (default: now)")
+	since := cmd.Flags().String("since", "24h", "start of the period: a `TIME` in RFC 3339 format, or a duration before now, such as 2h")
+	until := cmd.Flags().String("until", "", "end of the period: a `TIME` in RFC 3339 format, or a duration before now (default: now)")
 	var step settings.Span
-	cmd.Flags().Var(&step, "step", "what is added up in a line, such as 1m (default: what fits)")
+	cmd.Flags().Var(&step, "step", "interval that each row covers, such as 1m (default: chosen to fit the period)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		query := make(map[string]string)
 		for name, text := range map[string]string{"since": *since, "until": *until} {
 			at, err := ago(text)
 			if err != nil {
-				return usagef(cmd, "--%s is %q: it must be a time such as 2026-11-27T20:00:00+01:00, or how long ago, such as 2h", name, text)
+				return usagef(cmd, "invalid value %q for --%s: must be a time such as 2026-11-27T20:00:00+01:00, or a duration such as 2h", text, name)
 			}
 			query[name] = at
 		}
@@ -64,16 +68,16 @@ func showHistory(w io.Writer, h *api.History) {
 	if len(h.Data) > 0 {
 		showSale(w, h)
 	} else {
-		fmt.Fprintln(w, "Nothing was reserved, sold or refused in this time. The last ten seconds are not known yet. As far back as possible: --since 60d")
+		fmt.Fprintln(w, "No reservations, sales or rejections in this period. The last ten seconds are not available yet. To see the full history, use --since 60d.")
 	}
 	if len(h.Silent) > 0 {
-		fmt.Fprintf(w, "No answer from %s: what only they know is missing\n", strings.Join(h.Silent, ", "))
+		fmt.Fprintf(w, "No response from %s. The history may be incomplete.\n", strings.Join(h.Silent, ", "))
 	}
 }
 
 func showSale(w io.Writer, h *api.History) {
 	codes := make(map[string]int64)
-	fmt.Fprintln(w, "TIME\tHELD\tSOLD\tFREED\tFOR SALE\tREFUSED")
+	fmt.Fprintln(w, "TIME\tRESERVED\tSOLD\tRELEASED\tAVAILABLE\tREJECTED")
 	for i := range h.Data {
 		r := &h.Data[i]
 		refused := int64(0)
@@ -95,5 +99,5 @@ func showSale(w io.Writer, h *api.History) {
 		all = append(all, fmt.Sprintf("%s %d", code, n))
 	}
 	slices.Sort(all)
-	fmt.Fprintf(w, "\nAnswers: %s\n", strings.Join(all, ", "))
+	fmt.Fprintf(w, "\nResponses by code: %s\n", strings.Join(all, ", "))
 }

@@ -11,7 +11,7 @@ import (
 func TestShowHistory(t *testing.T) {
 	var out strings.Builder
 	showHistory(&out, &api.History{Data: []api.HistoryRow{{Held: 1}}})
-	if strings.Contains(out.String(), "Answers") {
+	if strings.Contains(out.String(), "Responses") {
 		t.Error(out.String())
 	}
 }

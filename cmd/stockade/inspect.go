@@ -17,17 +17,22 @@ func newInspectCommand() *cobra.Command {
 	var entries, skus bool
 	cmd := &cobra.Command{
 		Use:     "inspect PATH",
-		Short:   "Show what is on a node's disk or in a backup, and whether it is whole",
+		Short:   "Inspect a data directory or backup and check its integrity",
 		GroupID: "use",
-		Long: `Show what is on a node's disk or in a backup, and whether it is whole. PATH is one
-of
-  DATA_DIR                                 a node: its identity, logs, snapshots
-  DATA_DIR/journal/*.log                   a segment of the log
-  DATA_DIR/shards/*/snapshots/*/state.bin  a snapshot
-  FILE                                     a backup
+		Long: `Show the contents of a node's data directory or of a backup, and check their
+integrity. The command does not modify any files.
 
-Nothing is changed. What is damaged is named with what to do about it, and the exit
-code is 1. While the node runs its log is not read, because that changes meanwhile.`,
+PATH is one of these:
+
+  - A data directory. The command shows the node's identity, write-ahead log and
+    snapshots.
+  - A segment of the write-ahead log: DATA_DIR/journal/*.log
+  - A snapshot: DATA_DIR/shards/*/snapshots/*/state.bin
+  - A backup file.
+
+If data is corrupt, the command names the file, explains what to do and exits with
+code 1. It does not read the write-ahead log of a running node, because that log is
+still changing.`,
 		Example: `  stockade inspect /var/lib/stockade
   stockade inspect /var/lib/stockade/journal/000001.log --entries
   stockade inspect /var/backups/stockade.backup --skus`,
@@ -45,9 +50,9 @@ code is 1. While the node runs its log is not read, because that changes meanwhi
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&entries, "entries", false, "show each entry of a segment, also those that were replaced or dropped since")
-	cmd.Flags().BoolVar(&skus, "skus", false, "show the units of each SKU in a snapshot or a backup")
-	cmd.Flags().Bool("json", false, "print it as JSON")
+	cmd.Flags().BoolVar(&entries, "entries", false, "list every entry of a log segment, including entries that were later overwritten or discarded")
+	cmd.Flags().BoolVar(&skus, "skus", false, "list the stock levels of each SKU in a snapshot or backup")
+	cmd.Flags().Bool("json", false, "print the result as JSON")
 	return cmd
 }
 
@@ -59,18 +64,18 @@ func showInspection(w io.Writer, x *inspect.Contents) {
 	if x.Backup != nil {
 		showBackup(w, x.Backup)
 	}
-	list(w, "SHARD\tTERM\tVOTE\tENTRIES\tOF TERMS", x.Shards, func(s *inspect.Shard) string {
+	list(w, "SHARD\tTERM\tVOTE\tENTRIES\tENTRY TERMS", x.Shards, func(s *inspect.Shard) string {
 		vote := "none"
 		if s.VotedFor != "" {
 			vote = fmt.Sprintf("%s in term %d", s.VotedFor, s.VotedTerm)
 		}
 		if s.VotesWithheld {
-			vote = "withheld: it is being rebuilt"
+			vote = "not voting: the replica is being rebuilt"
 		}
 		return fmt.Sprintf("%d\t%d\t%s\t%d to %d\t%d to %d", s.Shard, s.Term, vote, s.First, s.Last, s.FirstTerm, s.LastTerm)
 	})
 	list(w, "SHARD\tSNAPSHOT UP TO\tWRITTEN\tBYTES\tFILE", x.Snapshots, func(s *inspect.Snapshot) string {
-		return fmt.Sprintf("%d\t%d of term %d\t%v ago\t%d\t%s", s.Shard, s.Index, s.Term, time.Since(s.Written).Round(time.Second), s.Size, s.Path)
+		return fmt.Sprintf("%d\t%d (term %d)\t%v ago\t%d\t%s", s.Shard, s.Index, s.Term, time.Since(s.Written).Round(time.Second), s.Size, s.Path)
 	})
 	list(w, "SEGMENT\tBYTES\tUSED\tFRAMES\tENTRIES", x.Segments, func(s *inspect.Segment) string {
 		spare := ""
@@ -86,7 +91,7 @@ func showInspection(w io.Writer, x *inspect.Contents) {
 		}
 		return fmt.Sprintf("%d\t%d\t%d\t%s\t%s", e.Shard, e.Index, e.Term, e.Type, strings.Join(words, ", "))
 	})
-	list(w, "SKU\tAVAILABLE\tRESERVED\tCOMMITTED\tIN TRANSIT\tSAFETY", x.SKUs, func(s *inspect.SKU) string {
+	list(w, "SKU\tAVAILABLE\tRESERVED\tCOMMITTED\tIN TRANSIT\tSAFETY STOCK", x.SKUs, func(s *inspect.SKU) string {
 		return fmt.Sprintf("%s\t%d\t%d\t%d\t%d\t%d", s.SKU, s.Available, s.Reserved, s.Committed, s.InTransit, s.SafetyStock)
 	})
 	for _, damage := range x.Damage {
@@ -100,13 +105,13 @@ func showNode(w io.Writer, n *inspect.Node) {
 		fmt.Fprintf(w, "removed\t%s\n", n.Removed)
 	}
 	if n.Process != "" {
-		fmt.Fprintf(w, "running\tas process %s; its log is not read meanwhile\n", n.Process)
+		fmt.Fprintf(w, "running\tas process %s; the write-ahead log was not read\n", n.Process)
 	}
 	if c := n.Cluster; c != nil {
 		fmt.Fprintf(w, "cluster\t%s, formed %s\n", c.ID, c.Formed)
-		fmt.Fprintf(w, "format\t%d\n", c.Format)
+		fmt.Fprintf(w, "format version\t%d\n", c.Format)
 		fmt.Fprintf(w, "shards\t%d with %d replicas each\n", c.Shards, c.Replicas)
-		fmt.Fprintf(w, "retention\t%v\n", time.Duration(c.RetentionSeconds)*time.Second)
+		fmt.Fprintf(w, "retention period\t%v\n", time.Duration(c.RetentionSeconds)*time.Second)
 		fmt.Fprintf(w, "members\t%s\n", strings.Join(c.Members, ", "))
 	} else {
 		fmt.Fprintf(w, "cluster\tnot formed yet\n")

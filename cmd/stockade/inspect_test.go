@@ -26,10 +26,10 @@ func TestInspect(t *testing.T) {
 	}
 	data := filepath.Join(dir, "n1")
 	segment := filepath.Join(data, "journal", "000001.log")
-	if out := runArgs(t, "inspect", data); out.code != exitOK || !strings.Contains(out.stdout, "its log is not read meanwhile") {
+	if out := runArgs(t, "inspect", data); out.code != exitOK || !strings.Contains(out.stdout, "the write-ahead log was not read") {
 		t.Errorf("of a node that runs: %+v", out)
 	}
-	runArgs(t, "inspect", segment).want(t, exitError, "stop the node first")
+	runArgs(t, "inspect", segment).want(t, exitError, "while the node is running: stop the node")
 	r.stop(t, exitOK)
 	snapshot := takeSnapshot(t, data, r.addrs.Peer)
 
@@ -51,7 +51,7 @@ func TestInspect(t *testing.T) {
 	}
 	out := runArgs(t, "inspect", data)
 	out.want(t, exitOK)
-	for _, want := range []string{"node       n1 (", "\nSHARD  TERM  VOTE ", "\nSHARD  SNAPSHOT UP TO ", "\nSEGMENT "} {
+	for _, want := range []string{"node              n1 (", "\nSHARD  TERM  VOTE ", "\nSHARD  SNAPSHOT UP TO ", "\nSEGMENT "} {
 		if !strings.Contains(out.stdout, want) {
 			t.Errorf("there is no %q: %s", want, out.stdout)
 		}

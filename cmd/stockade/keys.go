@@ -15,25 +15,27 @@ import (
 func newKeysCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "keys",
-		Short: "Change the keys that encrypt the gossip",
-		Long: `Change the keys that encrypt the gossip, in the file that --gossip-key-file names.
-Members that run look at their file every two seconds and take over what has
-changed; nobody is restarted. Keys never go over the network: change the file on
-each machine, or on one and copy it.
+		Short: "Manage gossip encryption keys",
+		Long: `Manage the gossip encryption keys in the file given with --gossip-key-file. Running
+nodes and routers reload their key file every two seconds, so no restart is needed.
 
-To change to a new key, do each step on all members before the next one:
-  1. add the new key: everybody accepts both
-  2. use it: everybody sends with it
-  3. remove the old one
+Keys are never sent over the network. Change the file on each machine, or change
+it on one machine and copy it to the others.
 
-Keys are shown by a name that does not tell them.`,
+To rotate the key, complete each step on all members before you start the next:
+
+  1. Run "add" to generate a new key. Members accept both keys.
+  2. Run "use" with the new key. Members encrypt with the new key.
+  3. Run "remove" with the old key.
+
+The commands identify each key by a short name that does not reveal the key.`,
 		Example: `  stockade cluster keys add --gossip-key-file keys
   stockade cluster keys use 1a2b3c4d --gossip-key-file keys
   stockade cluster keys remove 5e6f7a8b --gossip-key-file keys
   stockade cluster keys list --gossip-key-file keys --json`,
 	}
-	path := cmd.PersistentFlags().String("gossip-key-file", "", "the file with the keys")
-	cmd.PersistentFlags().Bool("json", false, "print the keys' names as JSON")
+	path := cmd.PersistentFlags().String("gossip-key-file", "", "`FILE` that contains the keys")
+	cmd.PersistentFlags().Bool("json", false, "print the key names as JSON")
 	save := func(cmd *cobra.Command, keys *membership.Keys, err error) error {
 		if err == nil {
 			err = keys.Write(*path)
@@ -51,20 +53,20 @@ Keys are shown by a name that does not tell them.`,
 			}
 			i := slices.IndexFunc(keys.All(), func(key []byte) bool { return args[0] == membership.KeyName(key) })
 			if i < 0 {
-				return fmt.Errorf("%s has no key %q: stockade cluster keys list shows their names", *path, args[0])
+				return fmt.Errorf(`%s has no key named %q: run "stockade cluster keys list" to see the key names`, *path, args[0])
 			}
 			return save(cmd, keys, do(keys, keys.All()[i]))
 		}}
 	}
 	cmd.AddCommand(
-		&cobra.Command{Use: "list", Short: "Show the keys' names, the one that is sent with first", RunE: func(cmd *cobra.Command, _ []string) error {
+		&cobra.Command{Use: "list", Short: "List the key names, starting with the primary key", RunE: func(cmd *cobra.Command, _ []string) error {
 			keys, err := readKeys(*path)
 			if err != nil {
 				return err
 			}
 			return printKeys(cmd, keys)
 		}},
-		&cobra.Command{Use: "add", Short: "Make a key, and accept it too", RunE: func(cmd *cobra.Command, _ []string) error {
+		&cobra.Command{Use: "add", Short: "Generate a key and add it to the accepted keys", RunE: func(cmd *cobra.Command, _ []string) error {
 			key := membership.NewKey()
 			keys, err := readKeys(*path)
 			switch {
@@ -75,8 +77,8 @@ Keys are shown by a name that does not tell them.`,
 			}
 			return save(cmd, keys, err)
 		}},
-		change("use", "Send with a key that is accepted already", (*membership.Keys).Use),
-		change("remove", "Accept a key no more", (*membership.Keys).Remove),
+		change("use", "Make a key the primary key, which encrypts outgoing gossip", (*membership.Keys).Use),
+		destructive(change("remove", "Remove a key from the accepted keys", (*membership.Keys).Remove)),
 	)
 	return cmd
 }
@@ -84,7 +86,7 @@ Keys are shown by a name that does not tell them.`,
 // readKeys reads the file that --gossip-key-file names.
 func readKeys(path string) (*membership.Keys, error) {
 	if path == "" {
-		return nil, errors.New("give the file with the keys: --gossip-key-file FILE")
+		return nil, errors.New("--gossip-key-file is required")
 	}
 	return membership.ReadKeys(path)
 }
@@ -103,7 +105,7 @@ func printKeys(cmd *cobra.Command, keys *membership.Keys) error {
 	}
 	names.SendsWith = names.Accepts[0]
 	return output(cmd, names, func(w io.Writer, names keyNames) {
-		fmt.Fprintf(w, "%s (sends)\n", names.SendsWith)
+		fmt.Fprintf(w, "%s (primary)\n", names.SendsWith)
 		for _, name := range names.Accepts[1:] {
 			fmt.Fprintln(w, name)
 		}

@@ -188,11 +188,11 @@ func TestProgressOfTheCluster(t *testing.T) {
 		left []api.Operation
 		want string
 	}{
-		{[]api.Operation{fills(0, 0), fills(1, 0)}, "- node d gets a replica of shard 0: 0 %\n- node d gets a replica of shard 1: 0 %\n"},
-		{[]api.Operation{fills(0, 50), fills(1, 0)}, "- node d gets a replica of shard 0: 50 %\n2 left, about 30s\n"},
+		{[]api.Operation{fills(0, 0), fills(1, 0)}, "- node d is receiving a replica of shard 0: 0%\n- node d is receiving a replica of shard 1: 0%\n"},
+		{[]api.Operation{fills(0, 50), fills(1, 0)}, "- node d is receiving a replica of shard 0: 50%\n2 operations pending, about 30s remaining\n"},
 		{[]api.Operation{fills(0, 50), fills(1, 0)}, ""},
-		{[]api.Operation{fills(1, 0)}, "1 left, about 30s\n"},
-		{[]api.Operation{awaits(0, "n3"), awaits(1, "n3"), awaits(0, "n2"), awaits(1, "n2")}, "- no majority of shards 0-1: no answer from n2, n3\n"},
+		{[]api.Operation{fills(1, 0)}, "1 operation pending, about 30s remaining\n"},
+		{[]api.Operation{awaits(0, "n3"), awaits(1, "n3"), awaits(0, "n2"), awaits(1, "n2")}, "- no quorum for shards 0-1: no response from n2, n3\n"},
 	} {
 		var got strings.Builder
 		if p.show(&got, step.left, now.Add(time.Duration(i)*10*time.Second)); got.String() != step.want {

@@ -33,7 +33,7 @@ func (m *momentFlag) Set(text string) error {
 	}
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return errors.New("must be a time such as 2026-11-27T18:00:00+01:00, or now")
+		return errors.New(`must be a time such as 2026-11-27T18:00:00+01:00, or "now"`)
 	}
 	*m.at = api.TimeOf(at)
 	return nil

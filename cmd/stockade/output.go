@@ -9,8 +9,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 )
 
 // wantsJSON reports whether a command has --json.
@@ -32,12 +32,12 @@ func output[T any](cmd *cobra.Command, document T, show func(io.Writer, T)) erro
 // isTerminal reports whether somebody watches what is written to a stream, or types what is read from it.
 func isTerminal(stream any) bool {
 	file, ok := stream.(*os.File)
-	return ok && isatty.IsTerminal(file.Fd())
+	return ok && term.IsTerminal(int(file.Fd()))
 }
 
 // typed asks on w for some words, and reports whether they were typed.
 func typed(cmd *cobra.Command, w io.Writer, word string) bool {
-	fmt.Fprintf(w, "\nType %q to go on: ", word)
+	fmt.Fprintf(w, "\nType %q to continue: ", word)
 	line, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
 	return strings.TrimSpace(line) == word
 }

@@ -17,14 +17,17 @@ func newSKUPreordersCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:        "preorders [SKU]",
 		SuggestFor: []string{"backorders", "ready"},
-		Short:      "List the orders that were sold ahead and can go out",
-		Long: `List the orders that were sold before their units were there, have got all of them,
-and have not left yet: the oldest first, of one SKU or of all. With --waiting those
-that still lack units. With --json every order is one line of JSON.`,
+		Short:      "List pre-orders that are ready to ship",
+		Long: `List pre-orders that are ready to ship, oldest first. A pre-order is a confirmed
+reservation that included backordered units. It is ready when all of its units
+have arrived, and it stays in the list until it has shipped.
+
+Without a SKU, the command lists the pre-orders of all SKUs. With --json, it
+prints one line of JSON per order.`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: completeSKU,
 	})
-	waiting := cmd.Flags().Bool("waiting", false, "list those that still lack units instead")
+	waiting := cmd.Flags().Bool("waiting", false, "list the pre-orders that are still waiting for stock instead")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		query := map[string]string{"preorders": "ready", "limit": strconv.Itoa(listPage)}
 		if *waiting {
@@ -44,13 +47,13 @@ that still lack units. With --json every order is one line of JSON.`,
 func showPreorders(w io.Writer, all []api.Reservation, waiting bool) {
 	switch {
 	case len(all) == 0 && waiting:
-		fmt.Fprintln(w, "No order lacks units.")
+		fmt.Fprintln(w, "No pre-orders are waiting for stock.")
 	case len(all) == 0:
-		fmt.Fprintln(w, "No order that was sold ahead is ready to go out. --waiting lists those that lack units.")
+		fmt.Fprintln(w, "No pre-orders are ready to ship. Use --waiting to list those that are waiting for stock.")
 	case waiting:
-		fmt.Fprintf(w, "RESERVATION\tSOLD\tLINES\tSTILL TO COME\n")
+		fmt.Fprintf(w, "RESERVATION\tCONFIRMED\tLINES\tBACKORDERED\n")
 	default:
-		fmt.Fprintf(w, "RESERVATION\tSOLD\tLINES\tREADY SINCE\n")
+		fmt.Fprintf(w, "RESERVATION\tCONFIRMED\tLINES\tREADY SINCE\n")
 	}
 	for _, r := range all {
 		last := r.ReadyAt.String()

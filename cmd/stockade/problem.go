@@ -30,18 +30,20 @@ var flagHeaders = map[string]string{
 // arguments maps fields to the arguments in usage lines.
 var arguments = map[string]string{"sku": "SKU", "buyer": "BUYER", "quantity": "UNITS"}
 
+// retryAdvice is the API's advice for a request whose outcome is unknown.
+const retryAdvice = "Retry the same request, with the same Idempotency-Key if it had one"
+
 // line describes a problem in one line.
 func (v vocabulary) line(p *admin.Problem) string {
-	again := "Run the same command again"
-	if v.key != "" {
-		again = "Run it again with " + v.sameAgain() + " (without, it may count twice)"
-	}
 	pairs := []string{
 		"the new ETag", "its new version",
 		"send the header Authorization: Bearer TOKEN", "set STOCKADE_TOKEN or --token",
-		"use /restock", `use "stockade sku restock"`, "use /adjust", `use "stockade sku adjust"`, "use /count", `use "stockade sku count"`, "with /pause", `with "stockade sku pause"`,
-		"or components,", "or --components,",
-		"Send the same request again, with the same Idempotency-Key if it had one", again,
+		"or components.", "or --components.",
+	}
+	if v.key != "" {
+		pairs = append(pairs, retryAdvice, "Run the command again with "+v.sameAgain()+" (without this key, the change may be applied twice)")
+	} else {
+		pairs = append(pairs, retryAdvice, "Run the same command again")
 	}
 	v.flags.VisitAll(func(f *pflag.Flag) {
 		if header, ok := flagHeaders[f.Name]; ok {
@@ -55,14 +57,18 @@ func (v vocabulary) line(p *admin.Problem) string {
 	return withCommands(p.Line(strings.NewReplacer(pairs...), v.name))
 }
 
-var shippedPath = regexp.MustCompile(`/v1/skus/(\S+)/ship on the ops port`)
+var (
+	// shipPath matches the API's references to the endpoint that marks a SKU's sold units as shipped.
+	shipPath = regexp.MustCompile(`(?:POST )?/v1/skus/(\S+)/ship(?: on the admin port| with sold_before)`)
+	// actionPath matches references to the endpoints that have a "stockade sku" command of the same name.
+	actionPath = regexp.MustCompile(`\b(use|with) /(restock|adjust|count|pause|resume)\b(?: on the admin port)?`)
+)
 
-var shipPath = regexp.MustCompile(`/v1/skus/\S+/ship, read booked again, and send the count. If none has, sold_before`)
-
-// withCommands names commands instead of paths.
+// withCommands replaces the API paths in a message with the equivalent commands.
 func withCommands(text string) string {
-	text = shippedPath.ReplaceAllString(text, `"stockade sku ship $1 --sold-before now"`)
-	return shipPath.ReplaceAllString(text, `"stockade sku ship SKU --sold-before now", and count again. If none has, --sold-before`)
+	text = shipPath.ReplaceAllString(text, `"stockade sku ship $1 --sold-before TIME"`)
+	text = strings.ReplaceAll(text, `Call "stockade `, `Run "stockade `)
+	return actionPath.ReplaceAllString(text, `$1 "stockade sku $2"`)
 }
 
 // name is the flag or argument that a field error is about.
@@ -128,7 +134,7 @@ func translate(cmd *cobra.Command, key string, err error) error {
 	case isProblem:
 		return translated{err, vocabulary{cmd.Flags(), key}.line(p), key}
 	case err != nil && key != "":
-		return translated{err, err.Error() + "; run it again with " + vocabulary{cmd.Flags(), key}.sameAgain() + " (without, it may count twice)", key}
+		return translated{err, err.Error() + "; to retry, run the command again with " + vocabulary{cmd.Flags(), key}.sameAgain() + " (without this key, the change may be applied twice)", key}
 	}
 	return err
 }

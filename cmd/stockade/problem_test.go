@@ -8,7 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/router"
 	"stockade/router/api"
+	"stockade/router/httpapi/problems"
 )
 
 // answering is an API that always answers with the same problem. It records the
@@ -29,14 +31,11 @@ func answering(t *testing.T, p api.Problem, key *string) string {
 // must contain it, since a retry needs it.
 func TestUnknownOutcomeCanBeRepeated(t *testing.T) {
 	var sent string
-	url := answering(t, api.Problem{
-		Status: http.StatusGatewayTimeout, Code: "outcome-unknown", Retryable: true,
-		Detail: "It is not known. Send the same request again, with the same Idempotency-Key if it had one, until another answer comes.",
-	}, &sent)
+	url := answering(t, *problems.Describe(&router.UnknownOutcome{}, problems.Origin{Keyed: true}), &sent)
 	args := []string{"sku", "restock", "demo", "5", "--ops-url", url}
 	r := runArgs(t, args...)
-	r.want(t, exitError, "(without, it may count twice), until another answer comes.", "(stockade explain outcome-unknown)")
-	told := regexp.MustCompile(`Run it again with --idempotency-key (\S+) \(`).FindStringSubmatch(r.stderr)
+	r.want(t, exitError, "may be applied twice), until you get a different response.", "(stockade explain outcome-unknown)")
+	told := regexp.MustCompile(`Run the command again with --idempotency-key (\S+) \(`).FindStringSubmatch(r.stderr)
 	if sent == "" || told == nil || told[1] != sent {
 		t.Errorf("the key was %q, and the error says %s", sent, r.stderr)
 	}
@@ -48,8 +47,23 @@ func TestUnknownOutcomeCanBeRepeated(t *testing.T) {
 	r = runArgs(t, append(args, "--json")...)
 	r.want(t, exitError, `"code":"outcome-unknown"`, `"idempotency_key":"`+sent+`"`)
 	// Without a problem document the outcome is unknown too.
-	r = runArgs(t, "sku", "restock", "demo", "5", "--ops-url", "http://127.0.0.1:1", "--json")
+	broken := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer broken.Close()
+	r = runArgs(t, "sku", "restock", "demo", "5", "--ops-url", broken.URL, "--json")
 	r.want(t, exitError, `"type":"about:blank"`, "--idempotency-key ")
+}
+
+func TestPathsBecomeCommands(t *testing.T) {
+	for text, want := range map[string]string{
+		"Call POST /v1/skus/mug/ship with sold_before (if nothing has shipped":  `Run "stockade sku ship mug --sold-before TIME" (if nothing has shipped`,
+		"for example with POST /v1/skus/mug/ship on the admin port.":            `for example with "stockade sku ship mug --sold-before TIME".`,
+		"To add units, use /restock. To record an inventory count, use /count.": `To add units, use "stockade sku restock". To record an inventory count, use "stockade sku count".`,
+		"resume the SKU with /resume on the admin port, or":                     `resume the SKU with "stockade sku resume", or`,
+	} {
+		if got := withCommands(text); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
 }
 
 // TestRefusalIsSaidOnce: a refusal may have the same text in its detail and its

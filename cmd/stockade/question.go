@@ -10,9 +10,16 @@ import (
 // harm tells what a command would do that can't be taken back, and gives the words to type for it; "": it does no harm.
 type harm func(cmd *cobra.Command, w io.Writer, args []string) (words string, err error)
 
+// addYesFlag gives a command --yes, which skips its confirmation prompt.
+func addYesFlag(cmd *cobra.Command) *bool {
+	yes := cmd.Flags().Bool("yes", false, "skip the confirmation prompt")
+	destructiveFlags(cmd, "yes")
+	return yes
+}
+
 // afterQuestion has a command tell its harm first, and ask. It asks only who can answer: scripts go on without.
 func afterQuestion(cmd *cobra.Command, tell harm) *cobra.Command {
-	yes, dry := cmd.Flags().Bool("yes", false, "don't ask"), cmd.Flags().Bool("dry-run", false, "only show what would happen")
+	yes, dry := addYesFlag(destructive(cmd)), cmd.Flags().Bool("dry-run", false, "show what would happen without changing anything")
 	do := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *dry {
@@ -25,7 +32,7 @@ func afterQuestion(cmd *cobra.Command, tell harm) *cobra.Command {
 				return err
 			}
 			if words != "" && !typed(cmd, cmd.ErrOrStderr(), words) {
-				return fmt.Errorf("nothing was done: that was not %q", words)
+				return fmt.Errorf("canceled: the input did not match %q", words)
 			}
 		}
 		return do(cmd, args)

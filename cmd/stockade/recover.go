@@ -18,17 +18,21 @@ func newRecoverCommand() *cobra.Command {
 	var agreed bool
 	cmd := &cobra.Command{
 		Use:   "recover DATA_DIR...",
-		Short: "Save what is left after a majority of disks was lost for good",
-		Long: `Save what is left after the disks of a majority of nodes were lost for good, so
-that shards can't elect leaders any more. It reads the data directories of the
-other nodes, which must not run, and makes a backup of what they have. Copy them
-to one machine and name them all: each may have what the others lack. "stockade
-restore" brings the backup into a new cluster. The directories are not changed.
+		Short: "Create a backup from surviving disks after quorum is lost",
+		Long: `Create a backup from the surviving data directories. Use this command when a
+majority of the nodes have permanently lost their disks, so that shards can no
+longer elect a leader. If you can still start a quorum of nodes for every shard,
+start them instead, and no data is lost.
 
-What only lost nodes had is given up, and the newest entries of other shards if
-they don't fit without it. The command shows since when, and asks. If enough
-nodes can still be started for a majority of each shard, start them instead:
-then nothing is lost.`,
+  1. Stop all surviving nodes.
+  2. Copy their data directories to one machine.
+  3. Run this command with all of the directories, because each may contain data
+     that the others lack. The command does not modify them.
+  4. Restore the backup into a new cluster with "stockade restore".
+
+Writes that were stored only on the lost disks cannot be recovered. The newest log
+entries of other shards are also discarded if they depend on those writes. The
+command shows the time from which data is missing and asks for confirmation.`,
 		Example: "  stockade cluster recover /var/lib/stockade /mnt/b --to recovered.backup",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, dirs []string) error {
@@ -40,13 +44,14 @@ then nothing is lost.`,
 				return err
 			}
 			if !agreed && !typed(cmd, cmd.OutOrStdout(), giveUp) {
-				return fmt.Errorf("nothing was written: that needs %q to be typed, or --give-up", giveUp)
+				return fmt.Errorf("canceled: no backup was written; to accept the data loss, type %q or pass --give-up", giveUp)
 			}
 			return saveRecovery(cmd, found, to)
 		},
 	}
-	cmd.Flags().StringVar(&to, "to", "", "the `FILE` to write the backup to")
-	cmd.Flags().BoolVar(&agreed, "give-up", false, "give up what is missing, without being asked")
+	cmd.Flags().StringVar(&to, "to", "", "`FILE` to write the backup to")
+	cmd.Flags().BoolVar(&agreed, "give-up", false, "accept the data loss without a confirmation prompt")
+	destructiveFlags(destructive(cmd), "give-up")
 	_ = cmd.MarkFlagRequired("to")
 	cmd.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
 	return cmd
@@ -54,18 +59,19 @@ then nothing is lost.`,
 
 // showRecovery says what there is, and what would be given up.
 func showRecovery(w io.Writer, r *backup.Recovery) {
-	fmt.Fprintln(w, "SHARD\tREPLICAS\tBEST ON\tLAST ENTRY\tOF\tLEFT OUT")
+	fmt.Fprintln(w, "SHARD\tREPLICAS\tSOURCE NODE\tLAST ENTRY\tENTRY TIME\tDISCARDED ENTRIES")
 	for i, s := range r.Shards {
 		fmt.Fprintf(w, "%d\t%d of %d\t%s\t%d\t%s\t%d\n", i, s.Replicas, len(r.Cluster.Hosts[i]), s.Node, s.Index, s.Time.Format(time.RFC3339), s.LeftOut)
 	}
 	if r.Majority() {
-		fmt.Fprintln(w, "\nTHIS IS NOT NEEDED if the nodes of these directories can still start: they have a\nmajority of each shard. Start them instead, and nothing is lost.")
+		fmt.Fprintln(w, "\nRECOVERY IS NOT NEEDED if the nodes of these directories can still start. They\nform a quorum for every shard. Start them instead, and no data is lost.")
 	}
 	fmt.Fprintf(w, `
-GIVEN UP: the reservations, confirmations and changes of stock that only lost
-nodes had. All since %s are missing, and some of the moment
-before may be. Never start a node of cluster %s again:
-it would help to sell the same units once more.
+DATA LOSS: reservations, confirmations and stock changes that were stored only
+on the lost nodes cannot be recovered. All writes since %s
+are missing, and some from just before that time may be missing too.
+Never start a node of cluster %s again.
+It could sell the same units a second time.
 `, r.Until.Format(time.RFC3339), r.Cluster.ID)
 }
 
@@ -75,7 +81,7 @@ func saveRecovery(cmd *cobra.Command, found *backup.Recovery, path string) error
 	go func() { _ = to.CloseWithError(found.Backup(to, buildVersion())) }() // until from is closed
 	err := saveFile(path, from, func(file string) error {
 		if err := verify(cmd, file, path); err != nil {
-			return fmt.Errorf("what these directories have does not add up: name those of more nodes, or restore the last backup: %w", err)
+			return fmt.Errorf("the data in these directories is inconsistent (add the directories of more nodes, or restore the latest backup): %w", err)
 		}
 		return nil
 	})

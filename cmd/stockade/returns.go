@@ -17,13 +17,17 @@ import (
 func newSetCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:   "set returns-for SPAN",
-		Short: "Set how long sold units can be returned",
-		Long: `Set how long sold units can be returned, and what was done is known by its
-Idempotency-Key. From then on the nodes' own setting of that name does not count;
-until then it can only raise the time.
+		Short: "Set the cluster's return window",
+		Long: `Set the return window of the whole cluster. The return window is how long sold units
+can be returned. It is also how long the idempotency keys of sales and stock
+movements are retained.
 
-A shorter time forgets the sales from before it, for good. So the command says how
-many these are, and asks; without a terminal it needs --yes for that.`,
+After you have run this command, the cluster ignores the nodes' --returns-for
+setting. Until then, that setting can only lengthen the window.
+
+Shortening the window permanently purges the records of older sales. The command
+shows how many sales are affected and asks for confirmation. Without a terminal,
+you must pass --yes to shorten the window.`,
 		Example:   "  stockade cluster set returns-for 30d",
 		Args:      cobra.ExactArgs(2),
 		ValidArgs: []string{"returns-for"},
@@ -31,10 +35,10 @@ many these are, and asks; without a terminal it needs --yes for that.`,
 	request := func(args []string, dry string) (admin.Request, error) {
 		var span settings.Span
 		if args[0] != "returns-for" {
-			return admin.Request{}, usagef(cmd, "%q is no setting of the whole cluster: that is only returns-for", args[0])
+			return admin.Request{}, usagef(cmd, "unknown cluster setting %q: the only one is returns-for", args[0])
 		}
 		if err := span.Set(args[1]); err != nil {
-			return admin.Request{}, usagef(cmd, "%q %v", args[1], err)
+			return admin.Request{}, usagef(cmd, "invalid value %q for SPAN: %v", args[1], err)
 		}
 		body := api.ReturnsForRequest{Seconds: int64(time.Duration(span) / time.Second)}
 		return admin.Request{Method: http.MethodPut, Path: "/v1/cluster/returns-for", Query: map[string]string{"dry_run": dry}, Body: body}, nil
@@ -48,7 +52,7 @@ many these are, and asks; without a terminal it needs --yes for that.`,
 		if err != nil {
 			return "", err
 		}
-		fmt.Fprintf(w, "Units could be returned for %s, instead of %s. That forgets %s sales for good, at most.\n", inWords(would.Seconds), inWords(would.WasSeconds), grouped(int64(would.Forgets)))
+		fmt.Fprintf(w, "The return window would change from %s to %s. Up to %s sales would be purged permanently.\n", inWords(would.WasSeconds), inWords(would.Seconds), grouped(int64(would.Forgets)))
 		if would.Seconds >= would.WasSeconds && would.Forgets == 0 {
 			return "", nil
 		}
@@ -59,14 +63,14 @@ many these are, and asks; without a terminal it needs --yes for that.`,
 		if yes, _ := cmd.Flags().GetBool("yes"); err == nil && !yes && !isTerminal(cmd.InOrStdin()) {
 			var words string
 			if words, err = tell(cmd, cmd.ErrOrStderr(), args); words != "" {
-				err = errors.New("nothing was done: a shorter time needs --yes")
+				err = errors.New("the return window was not changed: shortening it requires --yes")
 			}
 		}
 		if err != nil {
 			return err
 		}
 		return ask(cmd, r, func(w io.Writer, done *api.ReturnsFor) {
-			fmt.Fprintf(w, "Units can be returned for %s\n", inWords(done.Seconds))
+			fmt.Fprintf(w, "Return window: %s\n", inWords(done.Seconds))
 		})
 	}
 	return afterQuestion(cmd, tell)
@@ -75,7 +79,7 @@ many these are, and asks; without a terminal it needs --yes for that.`,
 // inWords writes seconds in the largest unit that they are a whole number of: "60m" and "60d" look too much alike.
 func inWords(seconds int64) string {
 	if seconds == 0 {
-		return "a time that is not known yet"
+		return "an unknown duration"
 	}
 	name := "second"
 	for _, next := range []struct {

@@ -12,25 +12,49 @@ import (
 	"stockade/cmd/stockade/settings"
 )
 
-const rootLong = `Stockade holds stock counts in memory, replicates them with Raft, and hands out
-reservations at flash-sale rates without ever overselling.
+const rootLong = `Stockade is an inventory reservation service for flash sales. It keeps stock
+levels in memory, replicates them with Raft, and never oversells.
 
-To try it, run "stockade dev": three nodes in one process, with stock to sell,
-and curl commands to paste. To run a real cluster, start "stockade node" on each
-machine. To manage stock from the command line, use "stockade sku"; to see what a
-cluster can do, "stockade bench".`
+To get started:
+
+  stockade dev     Try a local three-node cluster
+  stockade node    Run one node of a production cluster
+  stockade sku     Manage SKUs and their stock
+  stockade bench   Run a load test`
 
 const settingsHelp = `
-Settings come from flags, the environment (STOCKADE_DATA_DIR for --data-dir), a YAML
-file (--config; its keys are the flags' names) and defaults, in this order of
-precedence. "stockade config print --origins" shows where each one comes from.`
+Settings are read from these sources, in order of precedence:
+
+  1. Flags.
+  2. Environment variables, such as STOCKADE_DATA_DIR for --data-dir.
+  3. The YAML file given with --config. Its keys are the flag names.
+  4. Defaults.
+
+Run "stockade config print --origins" to see the source of each setting.`
 
 // completeFiles has the shell offer files. By itself it offers none.
 var completeFiles = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
 
+// addSettingFlags gives a command one flag for each setting in a scope.
+func addSettingFlags(cmd *cobra.Command, s settings.Scope) {
+	settings.AddFlags(cmd, s)
+	destructiveFlags(cmd, "insecure", "accept-plain")
+}
+
+// createAndMake returns a "create" command and the same command under the name "make". The second is a separate
+// command and not an alias, so that the list of commands shows it.
+func createAndMake(newCreateCommand func() *cobra.Command) []*cobra.Command {
+	create, same := newCreateCommand(), newCreateCommand()
+	create.SuggestFor = append(create.SuggestFor, "make")
+	same.Use = strings.Replace(same.Use, "create", "make", 1)
+	same.Short = "Same as create"
+	same.Long = "This command is the same as \"create\".\n\n" + same.Long
+	return []*cobra.Command{create, same}
+}
+
 // withSettings gives a command the flags of a scope, and run what they and the other sources say.
 func withSettings(cmd *cobra.Command, s settings.Scope, run func(*cobra.Command, settings.Values) error) *cobra.Command {
-	settings.AddFlags(cmd, s)
+	addSettingFlags(cmd, s)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		loaded, err := settings.Load(cmd.Flags(), s)
 		if err != nil {
@@ -45,7 +69,7 @@ func withSettings(cmd *cobra.Command, s settings.Scope, run func(*cobra.Command,
 func newRootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "stockade",
-		Short: "Reservations of stock that never oversell",
+		Short: "Inventory reservation service that never oversells",
 		Long:  rootLong,
 		// run prints errors itself, in one line and without the whole help.
 		SilenceErrors: true,
@@ -53,6 +77,7 @@ func newRootCommand() *cobra.Command {
 		Version:       buildVersion(),
 	}
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
+	root.SetHelpFunc(printHelp)
 	root.SetVersionTemplate("stockade {{.Version}}\n")
 	root.AddGroup(
 		&cobra.Group{ID: "run", Title: "Run:"},
@@ -78,6 +103,7 @@ func strictUsage(cmd *cobra.Command) {
 	fail := func(c *cobra.Command, reason string) error {
 		return &usageError{command: c.CommandPath(), reason: reason}
 	}
+	cmd.DisableSuggestions = true // cobra would suggest destructive commands: see unknownCommand
 	takes := cmd.Args
 	group := !cmd.Runnable()
 	cmd.Flags().SetOutput(errOutput{cmd}) // by itself cobra prints what pflag says of old flags to standard output
@@ -113,27 +139,10 @@ type errOutput struct{ *cobra.Command }
 // Write implements io.Writer.
 func (o errOutput) Write(p []byte) (int, error) { return o.ErrOrStderr().Write(p) }
 
-// unknownCommand suggests commands: those that begin with what was typed, else
-// the one whose name or synonym has the fewest differences.
-func unknownCommand(c *cobra.Command, typed string) string {
-	near := c.SuggestionsFor(typed)
-	if len(near) == 0 {
-		var words []string
-		command := make(map[string]string)
-		for _, sub := range c.Commands() {
-			for _, word := range append([]string{sub.Name()}, sub.SuggestFor...) {
-				words, command[word] = append(words, word), sub.Name()
-			}
-		}
-		near = []string{command[settings.Nearest(typed, words)]}
-	}
-	return fmt.Sprintf("unknown command %q of %s: did you mean %q?", typed, c.CommandPath(), near[0])
-}
-
 // argsReason says what a command takes.
 func argsReason(c *cobra.Command, args []string) string {
 	_, takes, _ := strings.Cut(c.Use, " ")
-	return fmt.Sprintf("%s takes %s, and got %s", c.Name(), cmp.Or(takes, "nothing"), cmp.Or(strings.Join(args, " "), "nothing"))
+	return fmt.Sprintf("wrong number of arguments for %q: expected %s, got %s", c.Name(), cmp.Or(takes, "none"), cmp.Or(strings.Join(args, " "), "none"))
 }
 
 // mustBe says what flags of a type take.
@@ -147,21 +156,22 @@ func flagReason(c *cobra.Command, err error) string {
 		if known := mustBe[f.Value.Type()]; known != "" && !strings.HasPrefix(why, "must ") {
 			why = "must be " + known
 		}
-		return fmt.Sprintf("--%s is %q: it %s", f.Name, wrong.GetValue(), why)
+		return fmt.Sprintf("invalid value %q for --%s: %s", wrong.GetValue(), f.Name, why)
 	}
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {
 		return err.Error()
 	}
 	if n := unknown.GetSpecifiedShortnames(); n != "" && n[0] >= '0' && n[0] <= '9' {
-		return fmt.Sprintf(`-%s is below 0: to take units away use "stockade sku adjust SKU --delta -%s --reason TEXT"`, n, n)
+		if c.Name() != "restock" {
+			return fmt.Sprintf("invalid argument -%s: must not be negative", n)
+		}
+		return fmt.Sprintf(`invalid argument -%s: must not be negative; to remove units, run "stockade sku adjust SKU --delta -%s --reason TEXT"`, n, n)
 	}
 	if len(unknown.GetSpecifiedName()) < 2 {
 		return err.Error()
 	}
-	var names []string
-	c.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
-	return fmt.Sprintf("unknown flag --%s: did you mean --%s?", unknown.GetSpecifiedName(), settings.Nearest(unknown.GetSpecifiedName(), names))
+	return unknownFlag(c, unknown.GetSpecifiedName())
 }
 
 // usagef reports a command line that parses but is invalid.

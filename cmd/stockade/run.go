@@ -14,16 +14,18 @@ import (
 func newDevCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "dev",
-		Short:   "Run a whole cluster in this process, to try things out",
+		Short:   "Run a local cluster for development",
 		GroupID: "run",
-		Long: `Run a cluster of three nodes in this process, on loopback, with stock to sell, and
-print curl commands to paste. With --demo a flash sale runs by itself, to watch in
-the console.
+		Long: `Run a three-node cluster in this process, on the loopback interface. The command
+creates a sample SKU and prints curl commands to try. With --demo, it also runs
+a simulated flash sale that you can watch in the console.
 
-Without --data-dir everything is in a temporary directory, which is removed at the
-end, or by the next dev if this one is killed. The addresses given are those of the
-first node; each further node listens 10 ports higher. Without --peer the peer port
-is two above that of --http.
+Without --data-dir, the data is stored in a temporary directory that is deleted
+on exit. If the process is killed, the next "stockade dev" deletes the directory.
+
+The address flags apply to the first node. Each additional node listens on ports
+that are 10 higher than those of the previous node. Without --peer, the peer port
+is the --http port plus 2.
 ` + settingsHelp,
 		Example: `  stockade dev
   stockade dev --demo
@@ -40,17 +42,27 @@ func newNodeCommand() *cobra.Command {
 		Use:     "node",
 		Short:   "Run one node of a cluster",
 		GroupID: "run",
-		Long: `Run one node of a cluster. The first time, give it a name, a data directory of its
-own and the list of the first nodes, the same on each of them. A node that is not
-in the list joins the cluster; the gossip address of any member in --join does as
-well. The data directory remembers: later starts need --data-dir, and --http and
---ops if they are not the default; what else is given is compared.
-Without --peer the peer port listens where the others look for the node; with it,
-the node does not start when they would not find it there.
+		Long: `Run one node of a cluster.
 
-Stop it with SIGTERM or SIGINT: it finishes what is in flight and hands its
-leaderships over. A second signal ends it at once; nothing acknowledged is lost.
-SIGHUP has it read its settings again, and take over the log level.
+On the first start, give the node an ID (--id), its own data directory
+(--data-dir), and the list of initial nodes (--initial-cluster). Use the same list
+on every initial node. A node that is not in the list joins the existing cluster.
+A new node can also join with --join and the gossip address of any member.
+
+The node stores its identity and the cluster's settings in the data directory.
+Later starts need only --data-dir, plus --http and --ops if you do not use the
+default addresses. If you repeat a stored setting, its value must match.
+
+Without --peer, the peer port listens on the address that the other nodes have
+for this node. With --peer, the node does not start if the other nodes could not
+reach it there.
+
+The node handles these signals:
+
+  - SIGTERM or SIGINT: finish the requests in flight, transfer leadership to
+    other nodes, and exit. A second signal exits immediately. No acknowledged
+    write is lost in either case.
+  - SIGHUP: reload the settings and apply the new log level.
 ` + settingsHelp,
 		Example: `  stockade node --id a --data-dir /var/lib/stockade \
     --initial-cluster a=10.0.0.1:8402,b=10.0.0.2:8402,c=10.0.0.3:8402 --insecure
@@ -62,12 +74,14 @@ SIGHUP has it read its settings again, and take over the log level.
 func newRouterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "router",
-		Short:   "Run a router without a node",
+		Short:   "Run a standalone router",
 		GroupID: "run",
-		Long: `Run a router without a node: it serves the same API as a node and keeps no data.
-Run it where the clients are, or run several in front of a cluster. Give it the
-gossip address of any member with --join, or nodes with --initial-cluster; it
-finds the others through them.
+		Long: `Run a standalone router. A router serves the same API as a node, but stores no
+data. Run one close to your clients, or run several in front of a cluster.
+
+To connect the router to a cluster, pass the gossip address of any member with
+--join, or list some nodes with --initial-cluster. The router discovers the other
+nodes automatically.
 ` + settingsHelp,
 		Example: `  stockade router --join 10.0.0.1:8403 --gossip 10.0.0.9:8403 \
     --gossip-key-file keys --http 10.0.0.9:8400 --insecure
@@ -79,7 +93,7 @@ finds the others through them.
 
 // serving has a command run a server, which may load its settings again while it runs.
 func serving(cmd *cobra.Command, s settings.Scope, run func(context.Context, server.Loader, string, io.Writer) error) *cobra.Command {
-	settings.AddFlags(cmd, s)
+	addSettingFlags(cmd, s)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		load := func() (settings.Values, error) { return settings.Load(cmd.Flags(), s) }
 		return run(cmd.Context(), load, buildVersion(), cmd.ErrOrStderr())

@@ -12,15 +12,18 @@ import (
 )
 
 func newSalesCommands() []*cobra.Command {
-	all := []*cobra.Command{{
-		Use: "stop-sales", Short: "Stop all sales at once",
-		Long: `Stop all sales: nobody can reserve any SKU, nor one that is made later, until
-"stockade cluster resume-sales". What buyers hold can still be confirmed, canceled
-and extended. It is in effect when the command ends; a shard that does not answer
-is named, and stops as soon as it has a leader that knows.`,
-	}, {
-		Use: "resume-sales", Short: "Sell again after stop-sales",
-		Long: `Sell again after "stockade cluster stop-sales". SKUs that were paused themselves
+	all := []*cobra.Command{destructive(&cobra.Command{
+		Use: "stop-sales", Short: "Stop sales of all SKUs",
+		Long: `Stop sales of all SKUs until you run "stockade cluster resume-sales". The cluster
+rejects all new reservations, including those for SKUs that are created later.
+Open reservations can still be confirmed, canceled and extended.
+
+Sales have stopped when the command returns. If a shard does not respond, the
+command names that shard. The shard stops selling as soon as it has a leader that
+has received the change.`,
+	}), {
+		Use: "resume-sales", Short: "Resume sales after stop-sales",
+		Long: `Resume sales after "stockade cluster stop-sales". SKUs that were paused individually
 stay paused.`,
 	}}
 	for _, cmd := range all {
@@ -36,16 +39,16 @@ stay paused.`,
 func showSales(w io.Writer, s *api.Sales) {
 	switch {
 	case s.BySKU != nil:
-		fmt.Fprintln(w, `The cluster's upgrade is not finished, so each SKU was paused by itself. New ones will sell.`)
+		fmt.Fprintln(w, `The cluster upgrade is not finished, so each SKU was paused individually. SKUs that you create later will be on sale.`)
 		showBulk(w, s.BySKU)
 	case s.Stopped && s.By != "unknown":
-		fmt.Fprintf(w, "ALL SALES ARE STOPPED, since %s, by %s. \"stockade cluster resume-sales\" ends that\n", s.Since, s.By)
+		fmt.Fprintf(w, "ALL SALES ARE STOPPED (since %s, by %s). To resume, run: stockade cluster resume-sales\n", s.Since, s.By)
 	case s.Stopped:
-		fmt.Fprintf(w, "ALL SALES ARE STOPPED, since %s. \"stockade cluster resume-sales\" ends that\n", s.Since)
+		fmt.Fprintf(w, "ALL SALES ARE STOPPED (since %s). To resume, run: stockade cluster resume-sales\n", s.Since)
 	default:
-		fmt.Fprintln(w, `The cluster sells, but for SKUs that were paused themselves: "stockade sku list --filter paused"`)
+		fmt.Fprintln(w, `Sales are running, except for SKUs that were paused individually. To list those, run: stockade sku list --filter paused`)
 	}
 	if s.PendingShards != nil {
-		fmt.Fprintf(w, "No answer from %s: repeat the command to check\n", api.ShardList(s.PendingShards))
+		fmt.Fprintf(w, "No response from %s. Run the command again to check.\n", api.ShardList(s.PendingShards))
 	}
 }

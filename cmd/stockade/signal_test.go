@@ -62,7 +62,7 @@ func TestSecondSignal(t *testing.T) {
 	before := left()
 	p.start(t)
 	p.ready(t)
-	if left() == before || !strings.Contains(p.logTail(), "removed the temporary directories") || !strings.Contains(p.logTail(), before) {
+	if left() == before || !strings.Contains(p.logTail(), "removed temporary directories") || !strings.Contains(p.logTail(), before) {
 		t.Errorf("%s is not removed, or the log does not say so: %s", before, p.logTail())
 	}
 }

@@ -23,25 +23,27 @@ import (
 func newSKUCommand() *cobra.Command {
 	group := &cobra.Command{
 		Use:     "sku",
-		Short:   "Create, look at and change stock",
+		Short:   "Manage SKUs and their stock",
 		GroupID: "use",
-		Long: `Create, look at and change stock through the administration API of a running
-node (--ops-url or STOCKADE_OPS_URL). With --json answers are printed unchanged,
-and errors as problem documents, one line each, on standard error.`,
+		Long: `Manage SKUs and their stock. These commands call the admin API of a running node.
+Set its address with --ops-url or STOCKADE_OPS_URL.
+
+With --json, a command prints the API response unchanged. It prints an error to
+standard error as a one-line problem document.`,
 		Example: `  stockade sku put demo --on-hand 1000 --max-per-buyer 2
   stockade sku set demo --max-per-buyer 4
   stockade sku get demo
   stockade sku availability demo --strong
-  stockade sku restock demo 500 --reference delivery-4711
+  stockade sku restock demo 500 --reference receipt-4711
   stockade sku audit demo --json
   stockade sku import inventory.xlsx --dry-run`,
 	}
 	group.AddCommand(
 		newSKUPutCommand(), newSKUSetCommand(), newSKUGetCommand(), newSKUListCommand(), newSKUAvailabilityCommand(),
 		newSKURestockCommand(), newSKUAdjustCommand(), newSKUMoveCommand(), newSKUCountCommand(), newSKUShipCommand(), newSKUPreordersCommand(),
-		newSKUPauseCommand("pause", "Stop selling a SKU", `Stop selling a SKU, and say since when no shard sells it. Open reservations
-can still be confirmed, canceled and extended.`),
-		newSKUPauseCommand("resume", "Sell a paused SKU again", `Sell a paused SKU again, and say since when all shards do.`),
+		destructive(newSKUPauseCommand("pause", "Pause sales of a SKU", `Pause sales of a SKU. New reservations are rejected. Open reservations can still
+be confirmed, canceled and extended.`)),
+		newSKUPauseCommand("resume", "Resume sales of a paused SKU", `Resume sales of a paused SKU.`),
 		newSKUBuyerCommand(), newSKUAuditCommand(), newSKUHistoryCommand(), newSKUDeleteCommand(), newSKUBulkCommand(), newSKUUndoCommand(),
 		newSKUImportCommand(), newSKUExportCommand(),
 	)
@@ -59,7 +61,7 @@ func newSKUGetCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:        "get SKU",
 		SuggestFor: []string{"show", "describe"},
-		Short:      "Show a SKU's policy and where its units are",
+		Short:      "Show a SKU's stock levels and policy",
 		Args:       cobra.ExactArgs(1),
 	})
 	query := reading(cmd)
@@ -72,11 +74,13 @@ func newSKUGetCommand() *cobra.Command {
 func newSKUAvailabilityCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:   "availability SKU",
-		Short: "Show whether a SKU can be bought",
-		Long: `Show whether a SKU can be bought, and how many units. With --strong every shard is
-asked, and the answer shows its evidence: "sold out" then means that there are no
-units in any bucket or message between shards, and no request waits, after as many
-commands as APPLIED says.`,
+		Short: "Show how many units of a SKU are available",
+		Long: `Show whether a SKU is on sale and how many units are available.
+
+With --strong, the command reads from every shard and prints a row for each. The
+APPLIED column is the number of commands that the shard had applied when it was
+read. "Sold out" then means that no shard has available units, no units are in
+transit between shards, and no request is waiting.`,
 		Args: cobra.ExactArgs(1),
 	})
 	query := reading(cmd)
@@ -88,7 +92,7 @@ commands as APPLIED says.`,
 
 // reading gives a command --strong, and returns the query of its request by that.
 func reading(cmd *cobra.Command) func() map[string]string {
-	strong := cmd.Flags().Bool("strong", false, "ask the shards' leaders, to see everything answered so far")
+	strong := cmd.Flags().Bool("strong", false, "read from the shard leaders, so that the result includes every acknowledged write")
 	return func() map[string]string {
 		if *strong {
 			return map[string]string{"consistency": "strong"}
@@ -102,15 +106,15 @@ func newSKURestockCommand() *cobra.Command {
 	var key string
 	cmd := withAPI(&cobra.Command{
 		Use:   "restock SKU UNITS",
-		Short: "Add units to a SKU",
+		Short: "Add incoming stock to a SKU",
 		Args:  cobra.ExactArgs(2),
 	})
-	cmd.Flags().StringVar(&body.Reference, "reference", "", "`TEXT` kept with the deposit")
-	addMomentFlag(cmd, &body.HappenedAt, "happened-at", "when it happened, as in RFC 3339 (default: now)")
+	cmd.Flags().StringVar(&body.Reference, "reference", "", "`TEXT` to store with the restock, such as a goods receipt number")
+	addMomentFlag(cmd, &body.HappenedAt, "happened-at", "when the stock movement happened, in RFC 3339 format (default: now)")
 	addKeyFlag(cmd, &key)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if body.Quantity, err = strconv.ParseInt(args[1], 10, 64); err != nil {
-			return usagef(cmd, "UNITS is %q: it must be a whole number", args[1])
+			return usagef(cmd, "invalid value %q for UNITS: must be a whole number", args[1])
 		}
 		return ask(cmd, admin.Request{
 			Method: http.MethodPost, Path: skuPath(args[0], "/restock"),
@@ -125,17 +129,17 @@ func newSKUAdjustCommand() *cobra.Command {
 	var key string
 	cmd := withAPI(&cobra.Command{
 		Use:     "adjust SKU --delta UNITS --reason TEXT",
-		Short:   "Correct a SKU's count, up or down",
-		Example: "  stockade sku adjust demo --delta -3 --reason \"broken in transport\"",
+		Short:   "Adjust a SKU's stock up or down",
+		Example: "  stockade sku adjust demo --delta -3 --reason \"damaged in transit\"",
 		Args:    cobra.ExactArgs(1),
 	})
-	cmd.Flags().Int64Var(&body.Delta, "delta", 0, "`UNITS` to add, or with a minus to take away")
-	cmd.Flags().StringVar(&body.Reason, "reason", "", "`TEXT` that says why")
-	addMomentFlag(cmd, &body.HappenedAt, "happened-at", "when it happened, as in RFC 3339 (default: now)")
+	cmd.Flags().Int64Var(&body.Delta, "delta", 0, "`UNITS` to add; a negative number removes units")
+	cmd.Flags().StringVar(&body.Reason, "reason", "", "`TEXT` that explains the adjustment")
+	addMomentFlag(cmd, &body.HappenedAt, "happened-at", "when the stock movement happened, in RFC 3339 format (default: now)")
 	addKeyFlag(cmd, &key)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if body.Delta == 0 || body.Reason == "" {
-			return usagef(cmd, "--delta and --reason are needed")
+			return usagef(cmd, "--delta and --reason are required, and --delta must not be 0")
 		}
 		return ask(cmd, admin.Request{
 			Method: http.MethodPost, Path: skuPath(args[0], "/adjust"),
@@ -149,20 +153,24 @@ func newSKUMoveCommand() *cobra.Command {
 	var body api.MoveRequest
 	var key string
 	cmd := withAPI(&cobra.Command{
-		Use:     "move SKU UNITS --to-sku SKU",
-		Short:   "Put units aside for another SKU, also until a time",
-		Example: "  stockade sku move lamp 20 --to-sku partner --back-at 2026-11-27T18:00:00+01:00",
+		Use:   "move SKU UNITS --to-sku SKU",
+		Short: "Move units to another SKU",
+		Long: `Move available units from one SKU to another.
+
+With --back-at, the move is a temporary allocation. At that time, the units that
+are still unsold return to the source SKU.`,
+		Example: "  stockade sku move lamp 20 --to-sku partner --back-at 2026-11-27T18:00:00Z",
 		Args:    cobra.ExactArgs(2),
 	})
-	cmd.Flags().StringVar(&body.ToSKU, "to-sku", "", "the `SKU` that gets them")
-	addMomentFlag(cmd, &body.BackAt, "back-at", "when those that are not sold go back, as in RFC 3339")
+	cmd.Flags().StringVar(&body.ToSKU, "to-sku", "", "`SKU` that receives the units")
+	addMomentFlag(cmd, &body.BackAt, "back-at", "when unsold units return to the source SKU, in RFC 3339 format")
 	addKeyFlag(cmd, &key)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if body.Quantity, err = strconv.ParseInt(args[1], 10, 64); err != nil {
-			return usagef(cmd, "UNITS is %q: it must be a whole number", args[1])
+			return usagef(cmd, "invalid value %q for UNITS: must be a whole number", args[1])
 		}
 		if body.ToSKU == "" {
-			return usagef(cmd, "--to-sku is needed")
+			return usagef(cmd, "--to-sku is required")
 		}
 		return ask(cmd, admin.Request{
 			Method: http.MethodPost, Path: skuPath(args[0], "/move"),
@@ -177,21 +185,25 @@ func newSKUCountCommand() *cobra.Command {
 	var key string
 	cmd := withAPI(&cobra.Command{
 		Use:   "count SKU UNITS",
-		Short: "Bring in how many units were counted",
-		Long: `Bring in how many units of a SKU are in the house, also those that are sold and not
-shipped yet. Units may have come and gone since they were counted: say when that was
-with --counted-at. When fewer are there than are held and sold, the SKU is short of
-the rest, and what comes in pays that first.`,
+		Short: "Record an inventory count",
+		Long: `Record a physical inventory count. UNITS is the number of units on hand, including
+units that are sold but not yet shipped.
+
+If you counted earlier, pass the time of the count with --counted-at. Stockade
+then adds the stock movements that have happened since.
+
+If the count is lower than the reserved and committed units together, the SKU has
+a shortfall. Incoming stock covers the shortfall first.`,
 		Example: "  stockade sku count demo 97 --counted-at 2026-11-27T20:00:00+01:00",
 		Args:    cobra.ExactArgs(2),
 	})
-	addMomentFlag(cmd, &body.CountedAt, "counted-at", "when they were counted, as in RFC 3339 and up to three days ago (default: now)")
-	cmd.Flags().Int64Var(&body.Booked, "booked", 0, "instead, the SKU's booked `UNITS` when it was counted")
-	cmd.Flags().StringVar(&body.Reason, "reason", "", "`TEXT` kept with the count")
+	addMomentFlag(cmd, &body.CountedAt, "counted-at", "when the units were counted, in RFC 3339 format and at most three days ago (default: now)")
+	cmd.Flags().Int64Var(&body.Booked, "booked", 0, "the SKU's book inventory in `UNITS` at the time of the count; an alternative to --counted-at")
+	cmd.Flags().StringVar(&body.Reason, "reason", "", "`TEXT` to store with the count")
 	addKeyFlag(cmd, &key)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if body.Counted, err = strconv.ParseInt(args[1], 10, 64); err != nil {
-			return usagef(cmd, "UNITS is %q: it must be a whole number", args[1])
+			return usagef(cmd, "invalid value %q for UNITS: must be a whole number", args[1])
 		}
 		if !cmd.Flags().Changed("booked") && body.CountedAt == 0 {
 			var now api.SKU
@@ -225,33 +237,37 @@ func newSKUShipCommand() *cobra.Command {
 	var body api.ShipSKURequest
 	cmd := withAPI(&cobra.Command{
 		Use:   "ship SKU --sold-before TIME",
-		Short: "Tell that everything sold before a time has left the house",
-		Long: `Tell that everything that was sold of a SKU before a time has left the house, so
-that it is no longer on hand. For shops that don't tell of each parcel.`,
+		Short: "Mark all units sold before a given time as shipped",
+		Long: `Mark all units of a SKU that were sold before a given time as shipped. Shipped
+units no longer count as on hand. Use this command if you do not report individual
+shipments. It cannot be undone.`,
 		Example: "  stockade sku ship demo --sold-before 2026-11-27T18:00:00+01:00",
 		Args:    cobra.ExactArgs(1),
 	})
-	addMomentFlag(cmd, &body.SoldBefore, "sold-before", "as in RFC 3339, or now")
-	addMomentFlag(cmd, &body.HappenedAt, "happened-at", "when the rest left, as in RFC 3339 (default: now)")
+	addMomentFlag(cmd, &body.SoldBefore, "sold-before", `cutoff time, in RFC 3339 format or "now"`)
+	addMomentFlag(cmd, &body.HappenedAt, "happened-at", "when the units were shipped, in RFC 3339 format (default: now)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if body.SoldBefore == 0 {
-			return usagef(cmd, "--sold-before is needed: a time such as 2026-11-27T18:00:00+01:00, or now")
+			return usagef(cmd, `--sold-before is required: pass a time such as 2026-11-27T18:00:00+01:00, or "now"`)
 		}
 		return ask(cmd, admin.Request{Method: http.MethodPost, Path: skuPath(args[0], "/ship"), Body: body}, showSKU)
 	}
-	return cmd
+	return destructive(cmd)
 }
 
 func addKeyFlag(cmd *cobra.Command, key *string) {
-	cmd.Flags().StringVar(key, "idempotency-key", "", "`KEY` that makes the command repeatable (default: a new one)")
+	cmd.Flags().StringVar(key, "idempotency-key", "", "idempotency `KEY`; pass the same key to retry safely (default: a new key)")
 }
 
 func newSKUPauseCommand(verb, short, long string) *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use: verb + " SKU", Short: short, Args: cobra.ExactArgs(1),
 		Long: long + `
-A shard that does not answer in time is named: the change is stored anyway, and
-the shard applies it as soon as it can be reached. Repeat the command to check.`,
+
+The command prints the time at which the change took effect on all shards. If a
+shard does not respond in time, the command names that shard. The change is still
+stored, and the shard applies it as soon as it is reachable. Run the command again
+to check.`,
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return ask(cmd, admin.Request{Method: http.MethodPost, Path: skuPath(args[0], "/"+verb)}, showSKU)
@@ -263,11 +279,18 @@ func newSKUDeleteCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:   "delete SKU",
 		Short: "Delete a SKU that is not on sale",
-		Long: `Delete a SKU whose sale is paused or over, of which nobody holds any units, and
-which is no component of another one. What is left of it is no longer on hand.
-If you tell of shipments, sold units must have left. They can still be returned.
+		Long: `Permanently delete a SKU, including its policy and its remaining stock. Units that
+were sold can still be returned.
 
-On a terminal the command says what it has and when it was asked for, and asks.`,
+A SKU can be deleted only if all of these conditions are met:
+
+  - Its sale is paused or has ended.
+  - It has no open reservations.
+  - It is not a component of another SKU.
+  - If you report shipments, all of its sold units have shipped.
+
+On a terminal, the command shows the SKU's stock and when it was last requested,
+and then asks for confirmation.`,
 		Args: cobra.ExactArgs(1),
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -282,15 +305,15 @@ func tellDeletion(cmd *cobra.Command, w io.Writer, args []string) (words string,
 	if err != nil {
 		return "", err
 	}
-	fmt.Fprintf(w, "SKU %s has %s units on hand, of which %s are sold. Its stock and its rules go for good.\n", strings.TrimSpace(s.SKU+" "+api.NameIn(s.Metadata)), grouped(s.OnHand), grouped(s.Committed))
+	fmt.Fprintf(w, "SKU %s has %s units on hand, of which %s are committed. Its stock and policy will be deleted permanently.\n", strings.TrimSpace(s.SKU+" "+api.NameIn(s.Metadata)), grouped(s.OnHand), grouped(s.Committed))
 	since := map[string]string{"since": api.TimeOf(time.Now().AddDate(0, 0, -60)).String(), "step": "60"}
 	if h, err := answerTo[api.History](cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/history"), Query: since}); err == nil && len(h.Data) > 0 {
-		fmt.Fprintf(w, "It was last asked for about %s.\n", howLongAgo(h.Data[len(h.Data)-1].At))
+		fmt.Fprintf(w, "The SKU was last requested about %s.\n", howLongAgo(h.Data[len(h.Data)-1].At))
 	} else {
-		fmt.Fprintln(w, "No request for it is known.")
+		fmt.Fprintln(w, "No requests for the SKU are on record.")
 	}
 	if !s.Paused && (s.SaleEndsAt == 0 || s.SaleEndsAt > s.AsOf) {
-		fmt.Fprintln(w, "It is on sale, so this will be refused: pause it first.")
+		fmt.Fprintln(w, "The SKU is on sale, so the deletion will be rejected. Pause the SKU first.")
 		return "", nil
 	}
 	return "delete " + args[0], nil
@@ -300,12 +323,14 @@ func newSKUBuyerCommand() *cobra.Command {
 	var reset bool
 	cmd := withAPI(&cobra.Command{
 		Use:   "buyer SKU BUYER",
-		Short: "Show how many units count against a buyer's limit",
-		Long: `Show how many units count against a buyer's limit: those the buyer holds, or has
-bought and not returned. --reset starts the count again at zero.`,
+		Short: "Show a buyer's usage of the per-buyer limit",
+		Long: `Show how many units count toward a buyer's per-buyer limit. The count includes
+units that the buyer has reserved, and units that the buyer has bought and not
+returned.`,
 		Args: cobra.ExactArgs(2),
 	})
-	cmd.Flags().BoolVar(&reset, "reset", false, "start the count again at zero")
+	cmd.Flags().BoolVar(&reset, "reset", false, "reset the buyer's count to zero")
+	destructiveFlags(cmd, "reset")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		path := skuPath(args[0], "/buyers/"+url.PathEscape(args[1]))
 		if reset {
@@ -321,9 +346,19 @@ bought and not returned. --reset starts the count again at zero.`,
 func newSKUAuditCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:   "audit SKU",
-		Short: "Prove that every unit of a SKU is accounted for",
-		Long: `Ask every shard for what it holds, sold and exchanged, and check that the units add
-up. Exit code 1 when they do not.`,
+		Short: "Reconcile a SKU's stock across all shards",
+		Long: `Run a stock reconciliation. The command reads the SKU from every shard and checks
+that no unit was created or lost. The exit code is 1 if the stock does not balance.
+
+On every shard, IN - OUT must equal UNSOLD + COMMITTED. The columns are:
+
+  - IN: units from restocks, adjustments, moves and other shards.
+  - OUT: units that were shipped or transferred to other shards.
+  - UNSOLD: available units, reserved units and safety stock together. With
+    --json, this field is called "held".
+  - COMMITTED: units that are confirmed and not yet shipped. With --json, this
+    field is called "sold".
+  - WAITING: requests in the wait queue.`,
 		Args: cobra.ExactArgs(1),
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -336,7 +371,7 @@ up. Exit code 1 when they do not.`,
 			err = decode(body, &audit)
 		}
 		if err == nil && !audit.Balanced {
-			err = fmt.Errorf("the units of %s do not add up: %s: stop selling it, keep the data directories, and report this", audit.SKU, strings.Join(audit.Problems, "; "))
+			err = fmt.Errorf("the stock of SKU %s does not balance: %s; pause the SKU, preserve the data directories and report this as a bug", audit.SKU, strings.Join(audit.Problems, "; "))
 		}
 		return err
 	}
@@ -352,10 +387,9 @@ const listTimeout = 10 * time.Second
 func newSKUListCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:   "list",
-		Short: "List the SKUs",
-		Long: `List the SKUs by name, with the units for sale on all shards together and all
-that are in the house. With --json every SKU is one line of JSON, printed as soon as
-it is known.`,
+		Short: "List SKUs",
+		Long: `List SKUs in order of name, with their available and on-hand units across all
+shards. With --json, the command streams one line of JSON per SKU.`,
 	})
 	selection := selectionFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -394,7 +428,7 @@ func listAll[T any](cmd *cobra.Command, path string, query map[string]string, sh
 			}
 		}
 		if more = page.NextCursor != ""; more && page.NextCursor == query["cursor"] {
-			return fmt.Errorf("the server gave the same page twice, with the cursor %q: report it", page.NextCursor)
+			return fmt.Errorf("the server returned the same page twice (cursor %q); report this as a bug", page.NextCursor)
 		}
 		query["cursor"] = page.NextCursor
 	}

@@ -18,9 +18,9 @@ import (
 
 // selectionFlags adds the flags that select SKUs, and returns the query of a request by them.
 func selectionFlags(cmd *cobra.Command) func() map[string]string {
-	prefix := cmd.Flags().String("prefix", "", "only SKUs that begin with this `TEXT`")
-	search := cmd.Flags().String("search", "", "only those that have all these `WORDS` somewhere in the SKU or its name, in any case")
-	filter := cmd.Flags().String("filter", "", "only those that are all of these: `paused,sold_out,opens,ends,limited`, each also with not_")
+	prefix := cmd.Flags().String("prefix", "", "select SKUs that start with `TEXT`")
+	search := cmd.Flags().String("search", "", "select SKUs whose SKU or product name contains all of these `WORDS`, ignoring case")
+	filter := cmd.Flags().String("filter", "", "select SKUs that match all of these comma-separated `FILTERS`: paused, sold_out, opens (the sale opens later), ends (the sale has an end time), limited (has a per-buyer or per-reservation limit); add the prefix not_ to negate a filter")
 	return func() map[string]string {
 		return map[string]string{"prefix": *prefix, "search": *search, "filter": *filter}
 	}
@@ -31,24 +31,34 @@ func newSKUBulkCommand() *cobra.Command {
 	var key string
 	cmd := withAPI(&cobra.Command{
 		Use:   "bulk [NAME...]",
-		Short: "Pause, resume, restock or change the rules of many SKUs",
-		Long: `Do one thing with the SKUs that are named, or that --prefix, --search and --filter
-select as for "stockade sku list", or with --all. The node finishes it even if the
-command is ended. It is one line in the diary; "stockade sku undo" takes it back.
+		Short: "Apply one change to many SKUs",
+		Long: `Apply one change to many SKUs: pause them, resume them, adjust their stock, mark
+their sold units as shipped, or change their policy.
 
-On a terminal the command shows how many are selected, and asks.`,
-		Example: `  stockade sku bulk --search sneaker --sale-starts-at 2026-11-27T20:00:00+01:00
+Select the SKUs in one of these ways:
+
+  - List them as arguments.
+  - Use --prefix, --search and --filter, as for "stockade sku list".
+  - Use --all.
+
+The node completes the change even if you interrupt the command. The change is
+recorded as one entry in the audit log. To revert it, use "stockade sku undo".
+
+On a terminal, the command shows how many SKUs are selected and asks for
+confirmation.`,
+		Example: `  stockade sku bulk --search sneaker --sale-starts-at 2026-11-27T20:00:00Z
   stockade sku bulk --filter not_limited --max-per-buyer 2
   stockade sku bulk --prefix TEE- --pause`,
 		Args: cobra.ArbitraryArgs,
 	})
 	f, selection := cmd.Flags(), selectionFlags(cmd)
-	f.BoolVar(&body.All, "all", false, "all SKUs")
-	pause, resume := f.Bool("pause", false, "stop selling them"), f.Bool("resume", false, "sell them again")
-	f.Int64Var(&body.Delta, "delta", 0, "`UNITS` that came in for each, or with a minus that are gone")
-	addMomentFlag(cmd, &body.SoldBefore, "sold-before", "all that was sold before has left the house; this can't be undone")
-	f.StringVar(&body.Reference, "reference", "", "`TEXT` that says why")
-	dry, yes := f.Bool("dry-run", false, "say which SKUs are selected, and change nothing"), f.Bool("yes", false, "don't ask")
+	f.BoolVar(&body.All, "all", false, "select all SKUs")
+	pause, resume := f.Bool("pause", false, "pause sales of the selected SKUs"), f.Bool("resume", false, "resume sales of the selected SKUs")
+	f.Int64Var(&body.Delta, "delta", 0, "`UNITS` to add to each SKU; a negative number removes units")
+	addMomentFlag(cmd, &body.SoldBefore, "sold-before", "mark all units sold before this time as shipped; this cannot be undone")
+	f.StringVar(&body.Reference, "reference", "", "`TEXT` that explains the change")
+	dry, yes := f.Bool("dry-run", false, "show the selected SKUs without changing anything"), addYesFlag(cmd)
+	destructiveFlags(destructive(cmd), "all", "pause", "sold-before")
 	addKeyFlag(cmd, &key)
 	policy := newPolicyFlags(cmd)
 	for _, own := range []string{"components", "metadata", "if-match"} {
@@ -72,7 +82,7 @@ On a terminal the command shows how many are selected, and asks.`,
 			body.SKUs = args
 		}
 		if body.Validate() != nil || len(header) > 0 {
-			return usagef(cmd, "select SKUs in one way (names, --all, or --prefix, --search and --filter), and give one of --pause, --resume, --delta, --sold-before, or rules")
+			return usagef(cmd, "invalid bulk change: select SKUs in exactly one way (by name, with --all, or with --prefix, --search and --filter), and pass exactly one kind of change (--pause, --resume, --delta, --sold-before, or policy flags)")
 		}
 		if *dry || !*yes && isTerminal(cmd.InOrStdin()) {
 			if err := lookFirst(cmd, &body, *dry); err != nil || *dry {
@@ -92,13 +102,13 @@ func lookFirst(cmd *cobra.Command, body *api.BulkRequest, only bool) error {
 		return err
 	}
 	show := func(w io.Writer, r *api.BulkResult) {
-		fmt.Fprintf(w, "%d SKUs are selected: %s%s\n", r.Total, strings.Join(r.SKUs, ", "), strings.Repeat(", …", min(1, r.Total-len(r.SKUs))))
+		fmt.Fprintf(w, "%s selected: %s%s\n", plural(r.Total, "SKU"), strings.Join(r.SKUs, ", "), strings.Repeat(", …", min(1, r.Total-len(r.SKUs))))
 	}
 	if only {
 		return output(cmd, &selected, show)
 	}
 	if show(cmd.ErrOrStderr(), &selected); !typed(cmd, cmd.ErrOrStderr(), "yes") {
-		return errors.New("nothing was done")
+		return errors.New("canceled: no SKUs were changed")
 	}
 	body.Expect = new(int64(selected.Total))
 	return nil
@@ -107,17 +117,28 @@ func lookFirst(cmd *cobra.Command, body *api.BulkRequest, only bool) error {
 func newSKUUndoCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:   "undo ID",
-		Short: "Take back a change of many SKUs",
-		Long: `Take back what "stockade sku bulk", or the console, has done within 60 days. The
-command and the diary have its ID. What has happened since stands: a change of the
-same rules, any change after a pause, a count, units that buyers have. What was
-taken back once is left alone when it is repeated.`,
+		Short: "Undo a bulk change",
+		Long: `Undo a bulk change that was made with "stockade sku bulk" or in the console within
+the last 60 days. You can find the ID in the output of the bulk command and in the
+audit log.
+
+An undo does not override later activity:
+
+  - A policy setting that was changed again keeps its newer value.
+  - A pause or resume is not undone if the SKU's policy was changed afterward.
+  - A stock change is not undone if the SKU was counted afterward.
+  - Units that buyers have reserved or bought are not removed.
+  - A SKU that was deleted and created again is not changed.
+
+A bulk change with --sold-before cannot be undone.
+
+It is safe to repeat the command. It skips SKUs that were already reverted.`,
 		Args: cobra.ExactArgs(1),
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return follow(cmd, "/v1/bulk/undo", api.UndoRequest{ID: args[0]}, "")
 	}
-	return cmd
+	return destructive(cmd)
 }
 
 // follow sends a change of many SKUs, and shows how far it is.
@@ -134,32 +155,32 @@ func follow(cmd *cobra.Command, path string, body any, key string) error {
 	var r api.BulkResult
 	for lines := json.NewDecoder(answer); !r.Done; {
 		if err := lines.Decode(&r); err != nil {
-			return fmt.Errorf("the answer ended early (%w). The node goes on if it lives; to do the rest otherwise, repeat the command%s", err, strings.Repeat(" with --idempotency-key "+key, min(1, len(key))))
+			return fmt.Errorf("the response ended early (%w); the node completes the change if it is still running; otherwise, run the command again%s", err, strings.Repeat(" with --idempotency-key "+key, min(1, len(key))))
 		}
 		if done := r.Changed + r.Same + r.Refused; done > 0 && done < r.Total {
-			fmt.Fprintf(cmd.ErrOrStderr(), "%d of %d SKUs\n", done, r.Total)
+			fmt.Fprintf(cmd.ErrOrStderr(), "Processed %d of %d SKUs\n", done, r.Total)
 		}
 	}
 	if err := output(cmd, &r, showBulk); err != nil || r.Refused == 0 {
 		return err
 	}
-	return fmt.Errorf("refused: %d of %d SKUs", r.Refused, r.Total)
+	return fmt.Errorf("%d of %d SKUs were rejected", r.Refused, r.Total)
 }
 
 // showBulk prints what became of the SKUs.
 func showBulk(w io.Writer, r *api.BulkResult) {
 	if r.Total == 0 {
-		fmt.Fprintln(w, "No SKU is like that, so nothing was done")
+		fmt.Fprintln(w, "No SKUs match the selection, so nothing was changed")
 		return
 	}
-	fmt.Fprintf(w, "%d of %d SKUs changed, %d were like that already, %d refused\n", r.Changed, r.Total, r.Same, r.Refused)
+	fmt.Fprintf(w, "%d of %d SKUs changed, %d already up to date, %d rejected\n", r.Changed, r.Total, r.Same, r.Refused)
 	for _, why := range r.Reasons {
-		fmt.Fprintf(w, "%d like %s: %s\n", why.Count, why.SKU, withCommands(why.Detail))
+		fmt.Fprintf(w, "%s, for example %s: %s\n", plural(why.Count, "SKU"), why.SKU, withCommands(why.Detail))
 	}
 	if r.PendingShards != nil {
-		fmt.Fprintf(w, "No answer from %s, where it holds as soon as that can be reached\n", api.ShardList(r.PendingShards))
+		fmt.Fprintf(w, "No response from %s. Each shard applies the change as soon as it is reachable.\n", api.ShardList(r.PendingShards))
 	}
 	if r.ID != "" && r.Changed > 0 {
-		fmt.Fprintf(w, "To take it back: stockade sku undo %s\n", r.ID)
+		fmt.Fprintf(w, "To undo this change, run: stockade sku undo %s\n", r.ID)
 	}
 }

@@ -14,16 +14,18 @@ import (
 func newSKUExportCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:   "export [FILE]",
-		Short: "Save all SKUs as a table for spreadsheets",
-		Long: `Save all SKUs as comma-separated values, to FILE or standard output: their units and
-their policies. "stockade sku import" reads the table again, also when a spreadsheet
-has changed it. For programs there is "stockade sku list --json".`,
+		Short: "Export SKUs as a CSV file",
+		Long: `Export SKUs with their stock levels and policies as CSV, to FILE or to standard
+output. By default, the command exports all SKUs.
+
+You can edit the file in a spreadsheet and load it with "stockade sku import". For
+scripts, use "stockade sku list --json" instead.`,
 		Args: cobra.MaximumNArgs(1),
 	})
 	selection := selectionFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 && strings.HasPrefix(strings.ToLower(filepath.Ext(args[0])), ".xls") {
-			return usagef(cmd, "an export is comma-separated text, which spreadsheets open: name the file .csv")
+			return usagef(cmd, "cannot export an Excel workbook: use a file name that ends in .csv, which spreadsheets can open")
 		}
 		client, err := clientFor(cmd)
 		if err != nil {

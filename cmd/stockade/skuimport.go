@@ -28,35 +28,37 @@ import (
 
 // importFlags are the parameters of an import that are texts, each with its help.
 var importFlags = [][2]string{
-	{"existing", "what to change of SKUs that exist: `policy,count`, or one of them"},
-	{"booked", "`now`: nothing came in or left since the count, for a file without the column booked"},
-	{"delivery", "the units have come in with the delivery `REFERENCE`: add them, once for each SKU"},
-	{"encoding", "the `NAME` of the file's encoding, such as windows-1250"},
-	{"separator", "what is between cells: `comma`, semicolon, tab, spaces, or one character"},
-	{"sheet", "the `NAME` of the sheet of a workbook"},
-	{"heading", "the `LINE` with the headings; 0: there are none"},
-	{"columns", "which columns to take, as `FIELD=HEADING,...`; #3 is the third column, and FIELD= takes none"},
-	{"decimal", "the decimal mark: `point` or comma"},
-	{"dates", "the order of dates such as 1/5/2027: `dmy` or mdy"},
-	{"time_zone", "the time `ZONE` of times without one, such as Europe/Berlin"},
-	{"rows", "several rows of one SKU: `add` them up, or take the first"},
-	{"locations", "`all`: the file has all places where its SKUs are, so add them up"},
-	{"skip", "places and conditions that are no stock, besides the usual ones, as `NAME,...`; none first takes those away"},
-	{"sums", "rows that may add others up: `skip` them, or they are goods"},
+	{"existing", "what to update in existing SKUs: policy, count, or both as `policy,count`"},
+	{"booked", "pass `now` to state that no stock has moved since the count; for files without a booked column"},
+	{"delivery", "treat the file as a goods receipt with this `REFERENCE`, and add its units; each reference is applied once per SKU"},
+	{"encoding", "`NAME` of the file's character encoding, such as windows-1250"},
+	{"separator", "column `SEPARATOR`: comma, semicolon, tab, spaces, or a single character"},
+	{"sheet", "`NAME` of the workbook sheet to read"},
+	{"heading", "number of the `LINE` that contains the column headings (0: no headings)"},
+	{"columns", "column mapping, as `FIELD=HEADING,...`; use #3 for the third column, or an empty heading to leave a field unmapped"},
+	{"decimal", "decimal `MARK`: point or comma"},
+	{"dates", "`ORDER` of day and month in dates such as 1/5/2027: dmy or mdy"},
+	{"time_zone", "time `ZONE` for times that do not specify one, such as Europe/Berlin"},
+	{"rows", "how to handle several rows for one SKU, `add|first`: add their units, or use the first row"},
+	{"locations", "pass `all` to state that the file lists every location of its SKUs; the locations are then added up"},
+	{"skip", "additional locations and conditions to exclude from stock, as `NAME,...`; start the list with none to clear the default exclusions"},
+	{"sums", "how to handle rows that look like totals, `skip|goods`: skip them, or import them as SKUs"},
 }
 
 func newSKUImportCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:   "import FILE",
-		Short: "Create and change many SKUs from a file",
-		Long: `Create a SKU for each row of FILE: the stock export of a shop, a spreadsheet (.xlsx,
-.csv, .txt), or JSON, of any size. - reads standard input.
+		Short: "Create or update SKUs from a stock file",
+		Long: `Create a SKU for each row of a stock file. FILE can be a shop platform's stock
+export, a spreadsheet (.xlsx, .csv, .txt) or JSON, of any size. Use - to read from
+standard input.
 
---dry-run shows how the file is read and what would happen, and changes nothing.
-Each part of the reading has a flag. Where a file may mean two things it says so,
-and names the flag. A wrong row is refused alone, and an import can be
-repeated: SKUs that exist stay as they are, unless --existing or --delivery says
-what to change.`,
+Start with --dry-run, which shows how the file is interpreted and what would
+change. The command detects the format and the columns, and you can override each
+choice with a flag. If the file is ambiguous, the command names the flag to set.
+
+An invalid row is rejected without affecting the other rows. It is safe to repeat
+an import: existing SKUs are not changed unless you pass --existing or --delivery.`,
 		Example: `  stockade sku import inventory.csv --dry-run
   stockade sku import tonight.xlsx --opens-at 2026-11-27T20:00:00+01:00
   stockade sku import note.csv --delivery DN-4711
@@ -65,13 +67,14 @@ what to change.`,
 	})
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.Bool("dry-run", false, "say what would happen, and change nothing")
-	f.Bool("paused", false, "new SKUs are paused")
-	addMomentFlag(cmd, new(api.Time), "opens-at", "when new SKUs open, unless their rows say")
-	addMomentFlag(cmd, new(api.Time), "counted-at", "when the units were counted, for a file without the column counted_at")
+	f.Bool("dry-run", false, "show what would happen without changing anything")
+	f.Bool("paused", false, "create new SKUs as paused")
+	addMomentFlag(cmd, new(api.Time), "opens-at", "when the sale of new SKUs opens, unless their row specifies a time")
+	addMomentFlag(cmd, new(api.Time), "counted-at", "when the units were counted; for files without a counted_at column")
 	for _, flag := range importFlags {
 		f.String(strings.ReplaceAll(flag[0], "_", "-"), "", flag[1])
 	}
+	destructiveFlags(cmd, "existing")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		u, err := newUpload(cmd)
 		if err == nil {
@@ -89,7 +92,7 @@ what to change.`,
 		if err := output(cmd, s, showImport); err != nil || s.Refused == 0 {
 			return err
 		}
-		return fmt.Errorf("refused: %d of %d SKUs in %s", s.Refused, s.Created+s.Changed+s.Same+s.Refused, args[0])
+		return fmt.Errorf("%d of %d SKUs in %s were rejected", s.Refused, s.Created+s.Changed+s.Same+s.Refused, args[0])
 	}
 	return cmd
 }
@@ -135,7 +138,7 @@ func (u *upload) read(name string) error {
 		}
 		defer func() { _ = opened.Close() }() // it was only read
 		if is, err := opened.Stat(); err == nil && is.IsDir() {
-			return fmt.Errorf("%s is a directory: name a file in it", name)
+			return fmt.Errorf("%s is a directory, not a stock file", name)
 		}
 		file = opened
 	}
@@ -188,7 +191,7 @@ func (u *upload) send() (failed error) {
 			break
 		}
 		if rest, u.sent = rest[n:], u.sent+n; len(rows) > n {
-			fmt.Fprintf(u.cmd.ErrOrStderr(), "%d of %d rows\n", u.sent, len(rows))
+			fmt.Fprintf(u.cmd.ErrOrStderr(), "Sent %d of %d rows\n", u.sent, len(rows))
 		}
 	}
 	return failed
@@ -196,7 +199,7 @@ func (u *upload) send() (failed error) {
 
 // giveUp gives rows that have no result the problem that ended the import.
 func (u *upload) giveUp(rows []int, why error) {
-	p := problems.New(problems.UnknownOutcome, "The import ended here: "+why.Error()+". Import the file again: nothing is done twice.")
+	p := problems.New(problems.UnknownOutcome, "The import stopped here: "+why.Error()+". Import the file again. No row is applied twice.")
 	for _, i := range rows {
 		if r := &u.results[i]; r.Outcome == "" {
 			r.Outcome, r.Status, r.Problem = api.ImportRefused, p.Status, p
@@ -234,7 +237,7 @@ func (u *upload) insist(rows []int) error {
 		if len(rows) == 0 || try == importTries || answered && !p.Retryable || try == 1 && u.sent == 0 && admin.Unreached(err) || !sleep.For(u.cmd.Context(), importPause) {
 			return err
 		}
-		fmt.Fprintf(u.cmd.ErrOrStderr(), "%d rows are sent again\n", len(rows))
+		fmt.Fprintf(u.cmd.ErrOrStderr(), "Retrying %s\n", plural(len(rows), "row"))
 	}
 }
 
@@ -255,7 +258,7 @@ func (u *upload) post(ctx context.Context, query map[string]string, rows []int) 
 	for _, i := range rows {
 		var r api.ImportResult
 		if err := lines.Decode(&r); err != nil {
-			return fmt.Errorf("read the answer: %w", err)
+			return fmt.Errorf("cannot read the response: %w", err)
 		}
 		u.results[i] = u.Adopt(i, r)
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	importChoice = regexp.MustCompile(`choose with .*?(\. |\.?$)`) // to the end of the sentence
+	importChoice = regexp.MustCompile(`specify [a-z_]+=.*?(\. |\.?$)`) // to the end of the sentence
 	importWords  = strings.NewReplacer("existing=", "--existing ")
 )
 
@@ -22,13 +22,13 @@ var (
 func asFlags(text string) string {
 	return importWords.Replace(importChoice.ReplaceAllStringFunc(withCommands(text), func(choice string) string {
 		rest := strings.TrimRight(choice, ". ")
-		answers := strings.Split(strings.TrimPrefix(rest, "choose with "), " or ")
+		answers := strings.Split(strings.TrimPrefix(rest, "specify "), " or ")
 		for i, answer := range answers {
 			if name, value, ok := strings.Cut(answer, "="); ok {
 				answers[i] = asFlag(name, value)
 			}
 		}
-		return "choose with " + strings.Join(answers, " or ") + choice[len(rest):]
+		return "specify " + strings.Join(answers, " or ") + choice[len(rest):]
 	}))
 }
 
@@ -58,25 +58,23 @@ func rulesOf(patch api.MergePatch) string {
 
 // showImport prints what an import did, or would do.
 func showImport(w io.Writer, s *api.ImportSummary) {
-	is := "now"
 	if s.DryRun {
-		fmt.Fprintf(w, "Nothing was changed. The import would do this:\n")
-		is = "will be"
+		fmt.Fprintf(w, "Dry run: nothing was changed. The import would have this result:\n")
 	}
 	for _, line := range []struct {
 		n    int
 		what string
 	}{
-		{s.Created, "created, with " + strconv.FormatInt(s.Units, 10) + " units"}, {s.OnSale, is + " on sale at once"}, {s.Paused, is + " paused"},
-		{s.Created - s.OnSale - s.Paused, "will open " + openings(s)},
-		{s.Changed, "changed"}, {s.Same, "already as in the file"}, {s.Skipped, "left out"}, {s.Refused, "refused"},
+		{s.Created, "created, with " + plural(s.Units, "unit")}, {s.OnSale, "of them on sale immediately"}, {s.Paused, "of them paused"},
+		{s.Created - s.OnSale - s.Paused, "of them scheduled to open " + openings(s)},
+		{s.Changed, "changed"}, {s.Same, "already up to date"}, {s.Skipped, "skipped"}, {s.Refused, "rejected"},
 	} {
 		if line.n > 0 {
 			fmt.Fprintf(w, "%d\t%s\n", line.n, line.what)
 		}
 	}
 	if s.DryRun && s.OnSale > 0 {
-		fmt.Fprintln(w, "--paused, or --opens-at with a time to come, keeps new SKUs from being sold at once.")
+		fmt.Fprintln(w, "To keep new SKUs from going on sale immediately, pass --paused, or --opens-at with a future time.")
 	}
 	showGoods(w, s)
 	for _, r := range s.Reasons {
@@ -89,7 +87,7 @@ func showImport(w io.Writer, s *api.ImportSummary) {
 	fmt.Fprintln(w)
 	showReading(w, &s.Reading, s.DryRun)
 	if len(s.Sheets) > 0 {
-		fmt.Fprintf(w, "These sheets were not read: %s. --sheet takes another one\n", strings.Join(s.Sheets, ", "))
+		fmt.Fprintf(w, "Sheets not read: %s. Use --sheet to read a different sheet.\n", strings.Join(s.Sheets, ", "))
 	}
 	if len(s.Similar) > 0 {
 		fmt.Fprintf(w, "These SKUs differ only by case: %s\n", strings.Join(s.Similar, ", "))
@@ -100,16 +98,16 @@ func openings(s *api.ImportSummary) string {
 	if s.FirstOpening == s.LastOpening {
 		return "at " + s.FirstOpening.String()
 	}
-	return "from " + s.FirstOpening.String() + " to " + s.LastOpening.String()
+	return "between " + s.FirstOpening.String() + " and " + s.LastOpening.String()
 }
 
 // showGoods prints some new SKUs, and the largest changes.
 func showGoods(w io.Writer, s *api.ImportSummary) {
 	if len(s.New) > 0 {
-		fmt.Fprintln(w, "\nNEW\tUNITS\tAMONG THE\tNAME\tRULES")
+		fmt.Fprintln(w, "\nNEW SKU\tUNITS\tSAMPLE\tNAME\tPOLICY")
 	}
 	for _, n := range s.New {
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\n", n.SKU, n.Units, n.Why, n.Name, rulesOf(n.Rules))
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\n", n.SKU, n.Units, strings.Replace(n.Why, "strangest", "unusual name", 1), n.Name, rulesOf(n.Rules))
 	}
 	if len(s.Changes) > 0 {
 		fmt.Fprintln(w)
@@ -122,7 +120,7 @@ func showGoods(w io.Writer, s *api.ImportSummary) {
 		fmt.Fprintf(w, "%s: %s\n", c.SKU, strings.TrimSuffix(strings.Join(what, ", "), ", "))
 	}
 	if more := s.Changed - len(s.Changes); more > 0 {
-		fmt.Fprintf(w, "and smaller changes of %d more\n", more)
+		fmt.Fprintf(w, "and smaller changes to %s\n", plural(more, "other SKU"))
 	}
 }
 
@@ -142,7 +140,7 @@ func showReading(w io.Writer, r *api.ImportReading, all bool) {
 		fmt.Fprintf(w, "Columns: %s\n", strings.Join(taken, ", "))
 	}
 	if ignored != nil {
-		fmt.Fprintf(w, "These columns mean nothing here, unless --columns takes them: %s\n", strings.Join(ignored, ", "))
+		fmt.Fprintf(w, "Ignored columns (use --columns to map them): %s\n", strings.Join(ignored, ", "))
 	}
 	for _, p := range r.Parts {
 		if all && !p.Asked && p.Value != "" {
@@ -151,7 +149,7 @@ func showReading(w io.Writer, r *api.ImportReading, all bool) {
 	}
 	for _, p := range r.Parts {
 		if p.Asked {
-			fmt.Fprintf(w, "Choose with --%s: %s\n", strings.ReplaceAll(p.Parameter, "_", "-"), p.Reason)
+			fmt.Fprintf(w, "Set --%s: %s\n", strings.ReplaceAll(p.Parameter, "_", "-"), p.Reason)
 		}
 		for i := 0; i < len(p.Options) && p.Asked; i++ {
 			fmt.Fprintf(w, "  %s\t%s\n", asFlag(p.Parameter, p.Options[i].Value), p.Options[i].Result)

@@ -24,21 +24,26 @@ func newSKUPutCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:        "put SKU",
 		SuggestFor: []string{"create", "add", "new"},
-		Short:      "Create a SKU, or replace its whole policy",
-		Long: `Create a SKU with --on-hand units, or one that consists of others with --components.
-If it exists, nothing is changed, and the command says what --replace would reset:
-that replaces the whole policy, and what is not given gets its default.
-"stockade sku set" changes only what is given.`,
-		Args: cobra.ExactArgs(1),
+		Short:      "Create a SKU or replace its policy",
+		Long: `Create a SKU. Pass its initial stock with --on-hand, or pass --components to create
+a bundle of other SKUs.
+
+If the SKU already exists, the command changes nothing and lists the settings that
+--replace would reset. With --replace, it replaces the whole policy, and every
+setting that you omit returns to its default. To change individual settings, use
+"stockade sku set".`,
+		Example: "  stockade sku put demo --on-hand 1000 --max-per-buyer 2",
+		Args:    cobra.ExactArgs(1),
 	})
-	cmd.Flags().Int64Var(&onHand, "on-hand", 0, "units to create the SKU with")
-	cmd.Flags().BoolVar(&replace, "replace", false, "replace the policy of a SKU that exists")
-	createOnly := cmd.Flags().Bool("create-only", false, "fail when the SKU exists")
-	_ = cmd.Flags().MarkDeprecated("create-only", "put only creates unless there is --replace") // it exists
+	cmd.Flags().Int64Var(&onHand, "on-hand", 0, "initial stock of a new SKU, in `UNITS`")
+	cmd.Flags().BoolVar(&replace, "replace", false, "replace the whole policy of an existing SKU")
+	destructiveFlags(cmd, "replace")
+	createOnly := cmd.Flags().Bool("create-only", false, "fail if the SKU exists")
+	_ = cmd.Flags().MarkDeprecated("create-only", "this is the default unless you pass --replace") // it exists
 	policy := newPolicyFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *createOnly && replace {
-			return usagef(cmd, "--create-only can't be combined with --replace")
+			return usagef(cmd, "--create-only cannot be combined with --replace")
 		}
 		body, header, err := policy.request(cmd)
 		if err != nil {
@@ -55,7 +60,7 @@ that replaces the whole policy, and what is not given gets its default.
 		header["Idempotency-Key"] = client.NewKey()
 		if !replace {
 			if header["If-Match"] != "" {
-				return usagef(cmd, "--if-match is for --replace")
+				return usagef(cmd, "--if-match requires --replace")
 			}
 			header["If-None-Match"] = "*"
 		} else if header["If-Match"] == "" && !cmd.Flags().Changed("on-hand") {
@@ -75,10 +80,15 @@ func newSKUSetCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:        "set SKU",
 		SuggestFor: []string{"update", "change", "edit", "patch"},
-		Short:      "Change a part of a SKU's policy",
-		Long: `Change what is given of a SKU's policy, and nothing else. An empty text resets to
-the default, as in --sale-ends-at "". --metadata is merged into the existing object;
-a null removes a name.`,
+		Short:      "Change individual settings of a SKU's policy",
+		Long: `Change individual settings of a SKU's policy. Settings that you omit keep their
+current values.
+
+To reset a text or time setting to its default, pass an empty string, as in
+--sale-ends-at "".
+
+The object in --metadata is merged into the existing metadata. A null value
+removes that key.`,
 		Example: "  stockade sku set demo --max-per-buyer 2 --sale-ends-at 2026-11-28T00:00:00Z",
 		Args:    cobra.ExactArgs(1),
 	})
@@ -89,7 +99,7 @@ a null removes a name.`,
 			return err
 		}
 		if len(body) == 0 {
-			return usagef(cmd, "give at least one field to change")
+			return usagef(cmd, "nothing to change: pass at least one policy flag")
 		}
 		return ask(cmd, admin.Request{Method: http.MethodPatch, Path: skuPath(args[0], ""), Header: header, Body: body}, showSKU)
 	}
@@ -101,26 +111,26 @@ type policyFlags struct{ *pflag.FlagSet }
 
 func newPolicyFlags(cmd *cobra.Command) policyFlags {
 	f := pflag.NewFlagSet("policy", pflag.ContinueOnError)
-	f.Int64("safety-stock", 0, "units withheld from sale")
-	f.Int64("backorder-limit", 0, "units that may be sold before they are there")
-	f.String("expected-at", "", "`TIME` when more units are to come, for the shop window")
-	f.Int64("low-at", 0, "tell by an event when so few units are left (0: never)")
-	f.Int64("max-per-reservation", 0, "most units in one reservation (0: no limit)")
-	f.Int64("max-per-buyer", 0, "most units one buyer may hold and have bought (0: no limit)")
-	f.String("limit-group", "", "`NAME` of the SKUs that share max-per-buyer, such as the sizes of a product")
-	f.Int64("default-ttl-seconds", int64(allocator.DefaultTTL/1000), "lifetime of a reservation that does not ask for another")
-	f.Int64("max-ttl-seconds", int64(allocator.MaxTTL/1000), "longest time that a reservation or an extension may ask for")
-	f.Int64("max-hold-seconds", 0, "longest hold over all extensions (0: no limit)")
-	f.String("late-confirm", string(api.LateConfirmRetake), "what confirming an expired reservation does: `retake|reject`")
-	f.String("sale-starts-at", "", "`TIME` the sale opens, as 2026-11-27T09:00:00Z")
-	f.String("sale-ends-at", "", "`TIME` the sale closes")
-	f.Bool("watch", false, "give the SKU metric series of its own (stockade_watched_units)")
-	f.Bool("require-token", false, "reserve only with a purchase token")
-	f.Bool("buyer-required", false, "reserve only with a buyer's id, without which no limit for buyers holds")
-	f.String("components", "", "`SKU=UNITS,...` that one unit consists of, instead of stock of its own")
-	f.String("metadata", "", "a `JSON` object to keep with the SKU")
+	f.Int64("safety-stock", 0, "`UNITS` of safety stock, which are not offered for sale")
+	f.Int64("backorder-limit", 0, "maximum `UNITS` that can be backordered")
+	f.String("expected-at", "", "`TIME` of the next expected restock, for display in the storefront")
+	f.Int64("low-at", 0, "low-stock threshold: emit an event when this many `UNITS` or fewer are left (0: never)")
+	f.Int64("max-per-reservation", 0, "maximum `UNITS` in one reservation (0: no limit)")
+	f.Int64("max-per-buyer", 0, "maximum `UNITS` that one buyer can reserve and buy in total (0: no limit)")
+	f.String("limit-group", "", "`NAME` of a group of SKUs that share one per-buyer limit, such as the sizes of a product")
+	f.Int64("default-ttl-seconds", int64(allocator.DefaultTTL/1000), "TTL of a reservation that does not specify one")
+	f.Int64("max-ttl-seconds", int64(allocator.MaxTTL/1000), "maximum TTL that a reservation or an extension can request")
+	f.Int64("max-hold-seconds", 0, "maximum lifetime of a reservation, including all extensions (0: no limit)")
+	f.String("late-confirm", string(api.LateConfirmRetake), "how to handle the confirmation of an expired reservation, `retake|reject`; retake confirms it if the units are still available")
+	f.String("sale-starts-at", "", "`TIME` when the sale opens, such as 2026-11-27T09:00:00Z")
+	f.String("sale-ends-at", "", "`TIME` when the sale ends")
+	f.Bool("watch", false, "export metrics for this SKU (stockade_watched_units)")
+	f.Bool("require-token", false, "require a purchase token for every reservation")
+	f.Bool("buyer-required", false, "require a buyer ID for every reservation; the per-buyer limit does not apply to reservations without one")
+	f.String("components", "", "components of one unit of a bundle, as `SKU=UNITS,...`; a bundle has no stock of its own")
+	f.String("metadata", "", "`JSON` object to store with the SKU")
 	cmd.Flags().AddFlagSet(f)
-	cmd.Flags().Uint64("if-match", 0, "change this `VERSION` only")
+	cmd.Flags().Uint64("if-match", 0, "apply the change only if the policy is at this `VERSION`")
 	_ = cmd.RegisterFlagCompletionFunc("late-confirm", cobra.FixedCompletions( // the flag exists: see above
 		[]cobra.Completion{string(api.LateConfirmRetake), string(api.LateConfirmReject)}, cobra.ShellCompDirectiveNoFileComp))
 	return policyFlags{f}
@@ -133,7 +143,7 @@ func components(cmd *cobra.Command, text string) (json.RawMessage, error) {
 		at := strings.LastIndexByte(part, '=')
 		units, err := strconv.ParseInt(part[at+1:], 10, 64)
 		if at < 1 || err != nil {
-			return nil, usagef(cmd, "--components %q is not like lamp=1,bulb=2", text)
+			return nil, usagef(cmd, "invalid value %q for --components: must be a list such as lamp=1,bulb=2", text)
 		}
 		all = append(all, api.Component{SKU: part[:at], Quantity: units})
 	}
@@ -156,7 +166,7 @@ func (p policyFlags) request(cmd *cobra.Command) (body map[string]json.RawMessag
 	if version, _ := cmd.Flags().GetUint64("if-match"); version != 0 {
 		header["If-Match"] = fmt.Sprintf("%q", strconv.FormatUint(version, 10))
 	} else if err == nil && cmd.Flags().Changed("if-match") {
-		err = usagef(cmd, "--if-match is 0: versions begin with 1")
+		err = usagef(cmd, "invalid value 0 for --if-match: versions start at 1")
 	}
 	return body, header, err
 }
@@ -173,11 +183,11 @@ func fieldValue(cmd *cobra.Command, f *pflag.Flag) (json.RawMessage, error) {
 		return json.RawMessage(text), nil
 	case f.Name == "metadata":
 		if !json.Valid([]byte(text)) {
-			return nil, usagef(cmd, "--metadata is not JSON")
+			return nil, usagef(cmd, "invalid value for --metadata: must be valid JSON")
 		}
 		return json.RawMessage(text), nil
 	case strings.HasSuffix(f.Name, "-at") && new(api.Time).UnmarshalText([]byte(text)) != nil:
-		return nil, usagef(cmd, "--%s %q is not a time such as %s", f.Name, text, time.DateOnly+"T09:00:00Z")
+		return nil, usagef(cmd, "invalid value %q for --%s: must be a time such as %s", text, f.Name, time.DateOnly+"T09:00:00Z")
 	}
 	return json.Marshal(text)
 }
@@ -196,10 +206,10 @@ func (p policyFlags) resets(cmd *cobra.Command, sku string) string {
 			}
 		})
 	}
-	text := "SKU " + sku + " exists, and nothing was changed. "
+	text := "SKU " + sku + " already exists, so nothing was changed. "
 	if len(lost) > 0 {
 		text += "Replacing its policy would reset " + strings.Join(lost, ", ") + ". "
 	}
-	return text + `To change only what you name use "stockade sku set", to add units "stockade sku restock", ` +
-		"to replace the whole policy --replace (stockade explain precondition-failed)"
+	return text + `To change individual settings, use "stockade sku set". To add units, use "stockade sku restock". ` +
+		"To replace the whole policy, pass --replace. (stockade explain precondition-failed)"
 }

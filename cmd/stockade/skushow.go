@@ -13,14 +13,14 @@ import (
 // showSKU prints a SKU for people.
 func showSKU(w io.Writer, sku *api.SKU) {
 	if sku.AsOf == 0 { // the change is done, but reading the SKU back failed
-		fmt.Fprintf(w, "done; %s is at version %d; its counts can't be read just now\n%s", sku.SKU, sku.Version, effect(sku.Effect))
+		fmt.Fprintf(w, "The change was applied, and SKU %s is at version %d. Its stock levels are temporarily unavailable.\n%s", sku.SKU, sku.Version, effect(sku.Effect))
 		return
 	}
 	fmt.Fprintf(w, "sku\t%s\n", sku.SKU)
 	if len(sku.Components) > 0 {
 		fmt.Fprintf(w, "available\t%d\n", sku.Available)
 		for _, c := range sku.Components {
-			fmt.Fprintf(w, "  consists of\t%d %s\n", c.Quantity, c.SKU)
+			fmt.Fprintf(w, "  component\t%d %s\n", c.Quantity, c.SKU)
 		}
 	} else {
 		showStock(w, sku)
@@ -28,11 +28,11 @@ func showSKU(w io.Writer, sku *api.SKU) {
 	fmt.Fprintf(w, "max per reservation\t%s\n", limit(sku.MaxPerReservation))
 	fmt.Fprintf(w, "max per buyer\t%s\n", limit(sku.MaxPerBuyer))
 	if sku.LimitGroup != "" {
-		fmt.Fprintf(w, "  shared by the group\t%s\n", sku.LimitGroup)
+		fmt.Fprintf(w, "  limit group\t%s\n", sku.LimitGroup)
 	}
-	fmt.Fprintf(w, "holds\t%d s, at most %d s\n", sku.DefaultTTLSeconds, sku.MaxTTLSeconds)
+	fmt.Fprintf(w, "reservation TTL\t%d s by default, %d s maximum\n", sku.DefaultTTLSeconds, sku.MaxTTLSeconds)
 	if sku.MaxHoldSeconds != 0 {
-		fmt.Fprintf(w, "  with all extensions\t%d s\n", sku.MaxHoldSeconds)
+		fmt.Fprintf(w, "  with extensions\t%d s maximum\n", sku.MaxHoldSeconds)
 	}
 	fmt.Fprintf(w, "late confirm\t%s\n", sku.LateConfirm)
 	fmt.Fprintf(w, "sale\t%s\n", sale(sku))
@@ -57,18 +57,18 @@ func showStock(w io.Writer, sku *api.SKU) {
 	fmt.Fprintf(w, "  in transit\t%d%s\n", sku.InTransit, arriving(sku.InTransit))
 	fmt.Fprintf(w, "  safety stock\t%d\n", sku.SafetyStock)
 	if sku.Short != 0 {
-		fmt.Fprintf(w, "  short\t%d (not found by a count, or shipped before their delivery was told: what comes in pays this first)\n", sku.Short)
+		fmt.Fprintf(w, "  shortfall\t%d (missing in a count, or shipped before the restock was reported; incoming stock covers this first)\n", sku.Short)
 	}
 	if sku.BackorderLimit != 0 || sku.Backordered != 0 {
-		fmt.Fprintf(w, "  backordered\t%d (held or sold ahead, and still to come; the limit is %d)\n", sku.Backordered, sku.BackorderLimit)
+		fmt.Fprintf(w, "  backordered\t%d (reserved or sold, and not yet in stock; limit %d)\n", sku.Backordered, sku.BackorderLimit)
 	}
 	if sku.ExpectedAt != 0 {
-		fmt.Fprintf(w, "  more expected\t%s\n", sku.ExpectedAt)
+		fmt.Fprintf(w, "  restock expected\t%s\n", sku.ExpectedAt)
 	}
 	for _, b := range sku.Borrowed {
-		fmt.Fprintf(w, "  borrowed\t%d (of %s; those that are not sold go back at %s)\n", b.Quantity, b.From, b.BackAt)
+		fmt.Fprintf(w, "  allocated\t%d (temporarily, from %s; unsold units return at %s)\n", b.Quantity, b.From, b.BackAt)
 	}
-	fmt.Fprintf(w, "booked\t%d\n", sku.Booked)
+	fmt.Fprintf(w, "book inventory\t%d\n", sku.Booked)
 }
 
 // arriving explains units that are in no bucket.
@@ -76,7 +76,7 @@ func arriving(units int64) string {
 	if units == 0 {
 		return ""
 	}
-	return " (in transit between shards, for sale in a moment)"
+	return " (moving between shards; available again shortly)"
 }
 
 // effect says in a line whether a change has reached all shards; "" without a
@@ -84,9 +84,9 @@ func arriving(units int64) string {
 func effect(e api.Effect) string {
 	switch {
 	case len(e.PendingShards) > 0:
-		return fmt.Sprintf("NOT YET IN EFFECT on %s: they did not confirm the change in time. It is stored, and they apply it as soon as they can be reached; repeat the command to check.\n", api.ShardList(e.PendingShards))
+		return fmt.Sprintf("NOT YET IN EFFECT on %s: no acknowledgment arrived in time. The change is stored, and each shard applies it as soon as it is reachable. Run the command again to check.\n", api.ShardList(e.PendingShards))
 	case e.EffectiveAt != 0:
-		return fmt.Sprintf("in effect on all shards since %s\n", e.EffectiveAt)
+		return fmt.Sprintf("In effect on all shards since %s\n", e.EffectiveAt)
 	}
 	return ""
 }
@@ -114,13 +114,13 @@ func showSKUs(w io.Writer, all []api.SKUSummary) {
 
 // showBuyer prints how much of a buyer's limit is used.
 func showBuyer(w io.Writer, b *api.Buyer) {
-	fmt.Fprintf(w, "%s: %d count against the limit of buyer %s (max per buyer: %s)\n", b.SKU, b.Counted, b.BuyerID, limit(b.MaxPerBuyer))
+	fmt.Fprintf(w, "%s: buyer %s has %s counted toward the per-buyer limit (max per buyer: %s)\n", b.SKU, b.BuyerID, plural(b.Counted, "unit"), limit(b.MaxPerBuyer))
 }
 
 func showAvailability(w io.Writer, a *api.Availability) {
 	expected := ""
 	if a.ExpectedAt != 0 {
-		expected = ", more expected at " + a.ExpectedAt.String()
+		expected = ", restock expected at " + a.ExpectedAt.String()
 	}
 	fmt.Fprintf(w, "%s: %s%s, as of %s\n", a.SKU, saleStatus(a), expected, a.AsOf)
 	if len(a.Shards) > 0 {
@@ -137,17 +137,25 @@ func saleStatus(a *api.Availability) string {
 	case a.Status == api.SalePaused:
 		return "the sale is paused"
 	case a.Status == api.SaleNotOpen:
-		return "not open before " + a.OpensAt.String()
+		return "the sale opens at " + a.OpensAt.String()
 	case a.Status == api.SaleEnded:
 		return "the sale ended at " + a.EndsAt.String()
 	case a.Status == api.SaleSoldOut && a.MayReturn:
-		return "all units are held or sold; some may come back"
+		return "all units are reserved or sold; reserved units may become available again"
 	case a.Status == api.SaleSoldOut:
 		return "sold out"
 	case a.InStock < a.Available:
-		return fmt.Sprintf("%d for sale, of which %d are in stock", a.Available, a.InStock)
+		return fmt.Sprintf("%d available (%d in stock, the rest on backorder)", a.Available, a.InStock)
 	}
-	return fmt.Sprintf("%d for sale", a.Available)
+	return fmt.Sprintf("%d available", a.Available)
+}
+
+// plural writes a number with a noun in the matching form, such as "1 unit" or "2 units".
+func plural[N int | int64](n N, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
 }
 
 // limit writes a limit, for which 0 means none.
@@ -177,10 +185,11 @@ func sale(sku *api.SKU) string {
 }
 
 func showAudit(w io.Writer, audit *api.Audit) {
-	fmt.Fprintf(w, "SHARD\tIN\tOUT\tHELD\tSOLD\tAVAILABLE\tRESERVED\tSAFETY\tWAITING\n")
+	fmt.Fprintf(w, "SHARD\tIN\tOUT\tUNSOLD\tCOMMITTED\tAVAILABLE\tRESERVED\tSAFETY STOCK\tWAITING\n")
 	for _, s := range audit.Shards {
 		fmt.Fprintf(w, "%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\n", s.Shard, s.In, s.Out, s.Held, s.Sold, s.Available, s.Reserved, s.SafetyStock, s.Waiting)
 	}
+	fmt.Fprintln(w, "\nUNSOLD = available + reserved + safety stock")
 	verdict := "balanced"
 	if !audit.Balanced {
 		verdict = "NOT BALANCED"
@@ -191,7 +200,7 @@ func showAudit(w io.Writer, audit *api.Audit) {
 	fmt.Fprintf(w, "\n%s: %d on hand = %d available + %d reserved + %d committed + %d in transit + %d safety stock", verdict,
 		audit.OnHand, audit.Available, audit.Reserved, audit.Committed, audit.InTransit, audit.SafetyStock)
 	if missing := audit.Available + audit.Reserved + audit.Committed + audit.InTransit + audit.SafetyStock - audit.OnHand; missing > 0 {
-		fmt.Fprintf(w, " - %d not there", missing)
+		fmt.Fprintf(w, " - %d backordered or short", missing)
 	}
 	fmt.Fprintln(w)
 }

@@ -15,26 +15,34 @@ import (
 func newSplitCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:   "split",
-		Short: "Have all shards sell, instead of one",
-		Long: `Have all shards sell, instead of the one with which a cluster begins: when the
-machine of its leader is full and the others are not, or so that a node that fails
-stops only a part of the buyers for a second. Six shards take about twice the
-processor time of one: where all machines are full, a split sells less.
+		Short: "Activate all shards (irreversible)",
+		Long: `Activate all shards. By default, a new cluster has one active shard. Activate the
+others in either of these cases:
 
-It sells on meanwhile. Retries of earlier requests get their first answers, and
-nothing is moved: units go to the other shards as they sell there. Set limits for
-buyers before: one that is set later does not count what most of them had by then.
+  - The leader of the active shard is CPU-bound, and other nodes have spare CPU.
+  - A node failure should pause sales for only some buyers. With one active shard,
+    a failure of its leader pauses all sales for about a second.
 
-This can't be taken back. On a terminal the command asks.`,
+Six active shards use about twice as much CPU time as one. If all nodes are already
+CPU-bound, activating more shards lowers throughput.
+
+Sales continue during the change, and retries of earlier requests return their
+original responses. No stock moves immediately. Units are transferred to the other
+shards as those shards need them.
+
+Set per-buyer limits before you run this command. For most buyers, a limit that you
+set later does not count units from before the activation.
+
+This cannot be undone. On a terminal, the command asks for confirmation.`,
 		Args: cobra.NoArgs,
 	})
-	yes := cmd.Flags().Bool("yes", false, "don't ask")
+	yes := addYesFlag(destructive(cmd))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if !*yes && isTerminal(cmd.InOrStdin()) {
 			asked := cmd.ErrOrStderr()
-			fmt.Fprintln(asked, "All shards will sell, for good. stockade cluster split --help says when that is better than one, and what to do before.")
+			fmt.Fprintln(asked, `This activates all shards and cannot be undone. See "stockade cluster split --help" for when it helps and how to prepare.`)
 			if !typed(cmd, asked, "split") {
-				return errors.New("nothing was done: the cluster sells from one shard")
+				return errors.New("canceled: no shards were activated")
 			}
 		}
 		if _, err := fetch(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/cluster/split"}); err != nil {
@@ -53,5 +61,5 @@ func showSplit(w io.Writer, c *api.Cluster) {
 			leads[*s.Leader]++
 		}
 	}
-	fmt.Fprintf(w, "%d shards sell, on %d nodes; the console shows how the stock of a SKU moves to them\n", len(c.Shards), len(leads))
+	fmt.Fprintf(w, "All shards are active: %s, led by %s. The console shows how each SKU's stock is rebalanced.\n", plural(len(c.Shards), "shard"), plural(len(leads), "node"))
 }

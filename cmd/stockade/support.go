@@ -27,18 +27,24 @@ import (
 func newSupportCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "support",
-		Short:   "Write one file with what whoever helps you will ask for",
+		Short:   "Create a support bundle",
 		GroupID: "use",
-		Long: `Write one ZIP file with what doctor finds, and of each node its view of the cluster,
-its readiness, its metrics and its goroutines. Of this machine it has the end
-of the services' log and, with --data-dir, what "stockade inspect" says and why the
-node has ended. What can't be had is named in missing.txt.
+		Long: `Create a support bundle. The bundle is a ZIP file that contains:
 
-It has no token, key, certificate or stock. Logs name SKUs, addresses, and buyers
-for whom an administrator has done something.`,
+  - The findings of "stockade doctor".
+  - Each node's view of the cluster, readiness, metrics and goroutine dump.
+  - The most recent logs of the Stockade services on this machine.
+  - With --data-dir, the output of "stockade inspect" and, if the node has stopped
+    because of a fault, the reason.
+
+The file missing.txt in the bundle lists everything that could not be collected.
+
+The bundle contains no tokens, keys, certificates or inventory data. However, the
+logs can contain SKUs, network addresses, and the IDs of buyers who were affected
+by an admin action.`,
 		Example: "  stockade support --ops-url https://10.0.0.1:8401 --data-dir /var/lib/stockade",
 	}
-	to := cmd.Flags().String("to", "", "the `FILE` to write (default: stockade-support-TIME.zip)")
+	to := cmd.Flags().String("to", "", "`FILE` to write the bundle to (default: stockade-support-TIME.zip)")
 	return withSettings(cmd, settings.ForCommands|settings.ForDoctor, func(cmd *cobra.Command, s settings.Values) error {
 		client, err := admin.HTTPClientOf(s)
 		if err != nil {
@@ -76,7 +82,7 @@ type bundle struct {
 // add adds a part, or why there is none.
 func (b *bundle) add(name string, content []byte, lack error) {
 	if lack != nil {
-		b.missing = append(b.missing, fmt.Sprintf("without %s: %v\n", name, lack))
+		b.missing = append(b.missing, fmt.Sprintf("could not collect %s: %v\n", name, lack))
 		return
 	}
 	w, err := b.zip.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Deflate, Modified: time.Now()})
@@ -133,7 +139,7 @@ func (b *bundle) nodes(ctx context.Context, urls []string) {
 func (b *bundle) machine(ctx context.Context, dataDir string) {
 	log, err := exec.CommandContext(ctx, "journalctl", "--unit", "stockade*", "--lines", "100000", "--output", "short-iso", "--quiet").Output()
 	if err != nil || len(log) == 0 {
-		err = errors.New("journalctl has no line of it for this user")
+		err = errors.New("journalctl returned no Stockade logs for this user")
 	}
 	if b.add("log.txt", log, err); dataDir == "" {
 		b.add("inspect.json", nil, errors.New("--data-dir was not given"))

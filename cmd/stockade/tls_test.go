@@ -36,7 +36,7 @@ func TestCertificatesMadeAgain(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "certs")
 	runArgs(t, "certs", "make", dir, "a=a.shop", "b=10.0.0.2").want(t, exitOK)
 	before := readText(t, filepath.Join(dir, "b", "tls.crt"))
-	runArgs(t, "certs", "make", dir, "a", "x").want(t, exitError, "no certificate of x", "x=10.0.0.9")
+	runArgs(t, "certs", "make", dir, "a", "x").want(t, exitError, "x has no certificate to renew", "x=10.0.0.9")
 	if r := runArgs(t, "certs", "make", dir, "a"); r.stdout != filepath.Join(dir, "a")+"\n" {
 		t.Errorf("%+v", r)
 	}

@@ -23,32 +23,43 @@ const tokensPath = "/v1/cluster/tokens"
 func newTokenCommand() *cobra.Command {
 	group := &cobra.Command{
 		Use:     "token",
-		Short:   "Make, change and revoke the tokens that requests need",
+		Short:   "Manage API tokens",
 		GroupID: "use",
-		Long: `Make, change and revoke bearer tokens, through the administration API of a running
-node. With --certs each request needs one, or a certificate of the cluster;
-without, as soon as there is an administrator's, which must be the first. When a
-command ends, its change counts on all nodes and routers that can be reached.
+		Long: `Create, change and revoke API tokens (bearer tokens). These commands call the admin
+API of a running node. When a command returns, its change is in effect on every
+reachable node and router.
 
-A token has a role: read sees everything, sell also makes and ends reservations,
-stock also tells what has left, and admin may do everything. With a SKU prefix it
-is good only for SKUs that begin with it.`,
-		Example: `  stockade token make boss --role admin > boss.token
-  export STOCKADE_TOKEN=@boss.token
-  stockade token make shop --role sell --sku-prefix shop: --requests-per-second 5000
+If the cluster runs with --certs, every request needs a token or a certificate of
+the cluster. Without --certs, authentication is off until you create the first
+token. That token must have the admin role.
+
+Each token has one role:
+
+  - read: can read everything.
+  - sell: can also create and manage reservations.
+  - stock: can also record inventory counts, move stock between SKUs, and mark a
+    SKU's sold units as shipped.
+  - admin: can do everything.
+
+A token with a SKU prefix is valid only for SKUs that start with that prefix.`,
+		Example: `  stockade token create admin --role admin > admin.token
+  export STOCKADE_TOKEN=@admin.token
+  stockade token create shop --role sell --sku-prefix shop: \
+    --requests-per-second 5000
   stockade token change shop --new-secret
   stockade token revoke shop`,
 	}
-	group.AddCommand(newTokenMakeCommand(), newTokenListCommand(), newTokenChangeCommand(), newTokenRevokeCommand())
+	group.AddCommand(createAndMake(newTokenCreateCommand)...)
+	group.AddCommand(newTokenListCommand(), newTokenChangeCommand(), newTokenRevokeCommand())
 	return group
 }
 
 // withToken gives a command flags for what a token is good for.
 func withToken(cmd *cobra.Command, want *api.PutTokenRequest) *cobra.Command {
-	cmd.Flags().StringVar((*string)(&want.Role), "role", "", "what it is good for: `read|sell|stock|admin`")
-	cmd.Flags().StringVar(&want.SKUPrefix, "sku-prefix", "", "only for SKUs that begin with `TEXT`")
-	cmd.Flags().Int64Var(&want.RequestsPerSecond, "requests-per-second", 0, "the most requests it may send to each node; 0: no limit")
-	cmd.Flags().Var(new(settings.Span), "valid-for", "how long from now on it is good; 0: for ever")
+	cmd.Flags().StringVar((*string)(&want.Role), "role", "", "the token's role: `read|sell|stock|admin`")
+	cmd.Flags().StringVar(&want.SKUPrefix, "sku-prefix", "", "restrict the token to SKUs that start with `TEXT`")
+	cmd.Flags().Int64Var(&want.RequestsPerSecond, "requests-per-second", 0, "rate limit of the token on each node and router (0: no limit)")
+	cmd.Flags().Var(new(settings.Span), "valid-for", "time from now until the token expires (0: never expires)")
 	return withAPI(cmd)
 }
 
@@ -63,7 +74,7 @@ func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecr
 	if flag := cmd.Flags().Lookup("valid-for"); flag.Changed {
 		span := time.Duration(*flag.Value.(*settings.Span))
 		if span < 0 {
-			return usagef(cmd, "--valid-for can't be negative: to end a token now, revoke it")
+			return usagef(cmd, "--valid-for cannot be negative: to invalidate a token now, revoke it")
 		}
 		if want.ExpiresAt = 0; span > 0 {
 			want.ExpiresAt = api.TimeOf(time.Now().Add(span).Round(time.Second))
@@ -107,16 +118,19 @@ func ownersAlone(out io.Writer) error {
 	return f.Chmod(0o600)
 }
 
-func newTokenMakeCommand() *cobra.Command {
+func newTokenCreateCommand() *cobra.Command {
 	var want api.PutTokenRequest
 	cmd := &cobra.Command{
-		Use: "make NAME --role ROLE", Short: "Make a token and print it", Args: cobra.ExactArgs(1),
-		Long: `Make a token and print it. The cluster keeps only its hash, so it can't be shown
-again. A file that it is written to can be read by its owner alone.`,
+		Use: "create NAME --role ROLE", Short: "Create an API token and print it", Args: cobra.ExactArgs(1),
+		Long: `Create an API token and print it. The cluster stores only a hash of the token, so
+it cannot be shown again.
+
+If you redirect the output to a file, the command makes the file readable only by
+its owner.`,
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if want.Role == "" {
-			return usagef(cmd, "--role is needed: read, sell, stock or admin")
+			return usagef(cmd, "--role is required: read, sell, stock or admin")
 		}
 		return putToken(cmd, args[0], want, true, map[string]string{"If-None-Match": "*"})
 	}
@@ -126,12 +140,15 @@ again. A file that it is written to can be read by its owner alone.`,
 func newTokenChangeCommand() *cobra.Command {
 	var want api.PutTokenRequest
 	cmd := &cobra.Command{
-		Use: "change NAME", Short: "Change a token's role, prefix, limit, end or secret", Args: cobra.ExactArgs(1),
-		Long: `Change a token's role, prefix, limit, end or secret. What is not given stays. With
---new-secret the old one is good for nothing from then on, and the new one is
-printed.`,
+		Use: "change NAME", Short: "Change a token's settings or replace its secret", Args: cobra.ExactArgs(1),
+		Long: `Change a token's role, SKU prefix, rate limit or expiration. Settings that you omit
+keep their current values.
+
+With --new-secret, the command prints a new token. The old token stops working
+immediately.`,
 	}
-	newSecret := cmd.Flags().Bool("new-secret", false, "replace the secret, and print the new token")
+	newSecret := cmd.Flags().Bool("new-secret", false, "replace the secret and print the new token")
+	destructiveFlags(cmd, "new-secret")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		now, err := findToken(cmd, args[0])
 		if err != nil {
@@ -162,11 +179,11 @@ func findToken(cmd *cobra.Command, name string) (*api.Token, error) {
 			return &all.Tokens[i], nil
 		}
 	}
-	return nil, fmt.Errorf("there is no token %q: stockade token list shows them, and make makes one", name)
+	return nil, fmt.Errorf(`token %q does not exist: run "stockade token list" to see all tokens`, name)
 }
 
 func newTokenListCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "list", Short: "List the tokens, without their secrets"}
+	cmd := &cobra.Command{Use: "list", Short: "List API tokens without their secrets"}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return ask(cmd, admin.Request{Method: http.MethodGet, Path: tokensPath}, showTokens)
 	}
@@ -174,9 +191,11 @@ func newTokenListCommand() *cobra.Command {
 }
 
 func newTokenRevokeCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "revoke NAME", Short: "Have a token be good for nothing any more", Args: cobra.ExactArgs(1)}
-	cmd.Long = `Have a token be good for nothing any more, at once and for good. On a terminal the
-command says when it was used last, and asks.`
+	cmd := &cobra.Command{Use: "revoke NAME", Short: "Revoke an API token", Args: cobra.ExactArgs(1)}
+	cmd.Long = `Revoke an API token immediately and permanently.
+
+On a terminal, the command shows when the token was last used and asks for
+confirmation.`
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		_, err := fetch(cmd, admin.Request{Method: http.MethodDelete, Path: tokensPath + "/" + url.PathEscape(args[0])})
 		return err
@@ -184,7 +203,7 @@ command says when it was used last, and asks.`
 	return afterQuestion(withAPI(cmd), func(cmd *cobra.Command, w io.Writer, args []string) (string, error) {
 		k, err := findToken(cmd, args[0])
 		if err == nil {
-			fmt.Fprintf(w, "Token %s has the role %s. Last use: %s.\nWhoever sends it is refused at once, and needs a new one.\n", k.Name, k.Role, lastUse(k))
+			fmt.Fprintf(w, "Token %s has the role %s. Last used: %s.\nRequests with this token will be rejected immediately. Clients that use it will need a new token.\n", k.Name, k.Role, lastUse(k))
 		}
 		return "revoke " + args[0], err
 	})
@@ -192,14 +211,14 @@ command says when it was used last, and asks.`
 
 func lastUse(k *api.Token) string {
 	if k.LastUsedAt == 0 {
-		return "none known"
+		return "no use on record"
 	}
 	return fmt.Sprintf("%s, from %s", howLongAgo(k.LastUsedAt), k.LastUsedFrom)
 }
 
 // showTokens prints tokens for people.
 func showTokens(w io.Writer, all *api.Tokens) {
-	fmt.Fprintln(w, "NAME\tROLE\tSKUS\tREQUESTS/S\tENDS\tLAST USE")
+	fmt.Fprintln(w, "NAME\tROLE\tSKUS\tREQUESTS/S\tEXPIRES\tLAST USED")
 	for _, k := range all.Tokens {
 		ends := "never"
 		if k.ExpiresAt != 0 {

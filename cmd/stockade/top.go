@@ -29,14 +29,15 @@ const (
 func newTopCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "top",
-		Short:   "Watch the sale in the terminal",
+		Short:   "Show live sales in the terminal",
 		GroupID: "use",
-		Long: `Watch the sale in the terminal: the first page of the console, once a second,
-until Ctrl-C. If the output is not a terminal, it is printed once.`,
+		Long: `Show live sales in the terminal, with the same data as the console's Sale page. The
+display refreshes every second until you press Ctrl-C. If the output is not a
+terminal, the command prints the display once and exits.`,
 		Example: `  stockade top
   stockade top --ops-url http://10.0.0.1:8401`,
 	}
-	sku := cmd.Flags().String("sku", "", "the SKU to watch (default: the one that sells most)")
+	sku := cmd.Flags().String("sku", "", "`SKU` to watch (default: the busiest SKU)")
 	return withSettings(cmd, settings.ForCommands, func(cmd *cobra.Command, s settings.Values) error {
 		client, err := admin.ClientOf(s)
 		if err != nil {
@@ -85,7 +86,7 @@ func (t *top) run(ctx context.Context, client *admin.Client, sku string) error {
 	if ctx.Err() != nil {
 		return nil // Ctrl-C
 	}
-	return errors.Join(errors.New("the node has ended the stream: it stops"), events.Err())
+	return errors.Join(errors.New("the node closed the stream, probably because it is shutting down"), events.Err())
 }
 
 // take adds the seconds of a moment to those that are known.
@@ -122,7 +123,7 @@ func (t *top) show(m *api.Moment) {
 		if m.SKU != nil && s.SKU == m.SKU.SKU {
 			continue // it has the lines above
 		}
-		line("%-30.30s %11s for sale %9.1f wanted a second", s.SKU, grouped(s.Available), s.Rate)
+		line("%-30.30s %11s available %9.1f units/s requested", s.SKU, grouped(s.Available), s.Rate)
 	}
 	fmt.Fprint(t.out, t.code("H")+b.String()+t.code("J"))
 }
@@ -131,11 +132,11 @@ func (t *top) show(m *api.Moment) {
 func nothing(m *api.Moment) string {
 	switch {
 	case m.Uncounted != "":
-		return "What sells can't be counted: " + m.Uncounted + "."
+		return "Sales figures are unavailable: " + m.Uncounted + "."
 	case m.Name != "":
-		return "There is no SKU " + m.Name + "."
+		return "SKU " + m.Name + " does not exist."
 	}
-	return "Nothing sells at the moment."
+	return "No sales at the moment."
 }
 
 // audit adds up what is wrong with the SKUs that sell.
@@ -148,7 +149,7 @@ func (t *top) audit(line func(string, ...any), busy []api.BusySKU) {
 		}
 		over, stranded = grouped(sum.Oversold), grouped(sum.Stranded)
 	}
-	line("Audit               oversold %s   stranded %s", t.bold(over), t.bold(stranded))
+	line("Reconciliation      oversold %s   stranded %s", t.bold(over), t.bold(stranded))
 }
 
 // stock shows the SKU that is watched: sold, held and left have the colors of the console.
@@ -170,7 +171,7 @@ func (t *top) stock(line func(string, ...any), m *api.Moment) {
 		at = end
 	}
 	line("%s", bar)
-	line("%s for sale of %s   %s held   %s sold", t.bold(grouped(s.Available)), grouped(s.OnHand), grouped(s.Reserved), grouped(s.Committed))
+	line("%s available of %s on hand   %s reserved   %s committed", t.bold(grouped(s.Available)), grouped(s.OnHand), grouped(s.Reserved), grouped(s.Committed))
 	line("")
 }
 
@@ -186,10 +187,10 @@ func (t *top) requests(line func(string, ...any)) {
 	}
 	last := len(asked) - 1
 	if slices.Max(asked) == 0 {
-		line("Requests, all SKUs  none at the nodes; routers of their own show theirs")
+		line("Requests, all SKUs  none on the nodes (standalone routers are not included)")
 		return
 	}
-	line("Requests, all SKUs  %s %s a second", chart(asked), t.bold(grouped(int64(asked[last]))))
+	line("Requests, all SKUs  %s %s/s", chart(asked), t.bold(grouped(int64(asked[last]))))
 	within := "–" // nothing was asked
 	if took[last] > 0 {
 		exact := 100 * time.Microsecond
@@ -198,7 +199,7 @@ func (t *top) requests(line func(string, ...any)) {
 		}
 		within = time.Duration(took[last] * float64(time.Millisecond)).Round(exact).String()
 	}
-	line("99 of 100 within    %s %s", chart(took), t.bold(within))
+	line("p99 latency         %s %s", chart(took), t.bold(within))
 }
 
 func (t *top) bold(s string) string { return t.code("1m") + s + t.code("0m") }

@@ -34,8 +34,8 @@ func TestTop(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"3 nodes and 4 shards work.", "shoes  Sold out in about 40 s", "1,000 for sale of 4,000   1,000 held   2,000 sold", "▁█ 80", "4.5ms",
-		strings.Repeat("█", 39) + strings.Repeat("▓", 19) + strings.Repeat("░", 20), "stranded 2", "1,234,567 for sale",
+		"3 nodes and 4 shards work.", "shoes  Sold out in about 40 s", "1,000 available of 4,000 on hand   1,000 reserved   2,000 committed", "▁█ 80", "4.5ms",
+		strings.Repeat("█", 39) + strings.Repeat("▓", 19) + strings.Repeat("░", 20), "stranded 2", "1,234,567 available",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing in\n%s", want, out.String())
@@ -44,7 +44,7 @@ func TestTop(t *testing.T) {
 	m.SKU, m.Busy, m.Seconds, m.Uncounted = nil, nil, nil, "shard 1 has no leader"
 	out.Reset()
 	(&top{out: &out, seconds: []api.Second{{At: 1}}}).show(&m)
-	for _, want := range []string{"can't be counted: shard 1 has no leader.", "oversold –   stranded –", "routers of their own"} {
+	for _, want := range []string{"figures are unavailable: shard 1 has no leader.", "oversold –   stranded –", "standalone routers"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing in\n%s", want, out.String())
 		}

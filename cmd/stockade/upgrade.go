@@ -16,19 +16,22 @@ import (
 func newUpgradeCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:   "upgrade",
-		Short: "Finish an upgrade: use what is new in a version that all nodes run",
-		Long: `Finish an upgrade: have the cluster use the newest format of its data, which needs
-the new version on all nodes. Some things that are new in a version work only then.
-It sells on meanwhile.
+		Short: "Finish an upgrade (irreversible)",
+		Long: `Finish an upgrade by switching the cluster to the newest format version. All nodes
+must already run the new release. Some features of a new release work only after
+this step. Sales continue during the switch.
 
-Until then each node can go back to the old version. After it that refuses to start,
-and only a backup from before leads back, in a new cluster. Without this command the
-cluster does it by itself a day after the last node got the new version.
+Until the upgrade is finished, you can roll any node back to the previous release.
+Afterward, the previous release no longer starts. The only way to roll back is then
+to restore an earlier backup into a new cluster.
 
-On a terminal the command shows what it will do, and asks.`,
+If you do not run this command, the cluster finishes the upgrade automatically 24
+hours after the last node started with the new release.
+
+On a terminal, the command shows what will change and asks for confirmation.`,
 		Args: cobra.NoArgs,
 	})
-	yes := cmd.Flags().Bool("yes", false, "don't ask")
+	yes := addYesFlag(destructive(cmd))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		look := admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}
 		body, err := fetch(cmd, look)
@@ -41,14 +44,14 @@ On a terminal the command shows what it will do, and asks.`,
 		}
 		newest := findings.NewestFormat(&c)
 		if waits := findings.AwaitsFormat(&c); waits != "" {
-			return errors.New("nothing was done: " + waits)
+			return errors.New("cannot finish the upgrade: " + waits)
 		}
 		if newest > c.Format && !*yes && isTerminal(cmd.InOrStdin()) {
 			asked := cmd.ErrOrStderr()
-			fmt.Fprintf(asked, "The cluster will use format %d instead of %d, for good. Versions that know no newer one than %[2]d can't be started any more;\n"+
-				"stockade version says what one knows. Only a backup from before leads back to them, in a new cluster.\n", newest, c.Format)
+			fmt.Fprintf(asked, "The cluster will switch permanently from format version %[2]d to %[1]d. Releases that support only format version %[2]d or older will no longer start.\n"+
+				"\"stockade version\" shows the format versions that a release supports. To roll back, you would have to restore an earlier backup into a new cluster.\n", newest, c.Format)
 			if !typed(cmd, asked, "upgrade") {
-				return fmt.Errorf("nothing was done: the cluster uses format %d", c.Format)
+				return fmt.Errorf("canceled: the cluster still uses format version %d", c.Format)
 			}
 		}
 		if _, err := fetch(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/cluster/upgrade"}); err != nil {
@@ -61,5 +64,5 @@ On a terminal the command shows what it will do, and asks.`,
 
 // showFormat says what the nodes write now.
 func showFormat(w io.Writer, c *api.Cluster) {
-	fmt.Fprintf(w, "The cluster uses format %d, the newest that its nodes know\n", c.Format)
+	fmt.Fprintf(w, "The cluster uses format version %d, the newest that its nodes support\n", c.Format)
 }

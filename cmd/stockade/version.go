@@ -53,7 +53,7 @@ func buildVersion() string { return ownVersions().Version }
 func newVersionCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "version",
-		Short:   "Print the version, its commit, and the formats that it can use",
+		Short:   "Print the version and the supported format versions",
 		GroupID: "help",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return output(cmd, ownVersions(), func(w io.Writer, v versions) {
@@ -61,6 +61,6 @@ func newVersionCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().Bool("json", false, "print a JSON document")
+	cmd.Flags().Bool("json", false, "print the version as JSON")
 	return cmd
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -22,7 +23,7 @@ type entry struct{ name, text string }
 func parse(path []string, summary, help string) (command, error) {
 	description, rest, found := strings.Cut(help, "\nUsage:\n")
 	if !found {
-		return command{}, errors.New("it has no usage")
+		return command{}, errors.New(`the "Usage:" section is missing`)
 	}
 	c := command{path: path, summary: summary, description: strings.TrimSpace(description)}
 	heading := "Usage:"
@@ -37,13 +38,18 @@ func parse(path []string, summary, help string) (command, error) {
 		case heading == "Usage:":
 			c.usage += text
 		default:
-			if err := c.add(heading, strings.TrimSpace(text)); err != nil {
+			if err := c.add(heading, strings.TrimRight(text, "\n")); err != nil {
 				return c, err
 			}
 		}
 	}
+	c.commands = slices.DeleteFunc(c.commands, func(e entry) bool { return e.name == "help" }) // it shows the same text as these pages
 	return c, nil
 }
+
+// continuation is the least indentation of a line that continues a wrapped description. It is deeper than that of a
+// flag without a shorthand.
+const continuation = "     "
 
 // add takes a line of a list. The lists of commands have headings of the program's own.
 func (c *command) add(heading, line string) error {
@@ -51,12 +57,14 @@ func (c *command) add(heading, line string) error {
 	if strings.HasSuffix(heading, "Flags:") {
 		list, gap = &c.flags, "  "
 	}
-	name, text, found := strings.Cut(line, gap)
+	if strings.HasPrefix(line, continuation) && len(*list) > 0 {
+		(*list)[len(*list)-1].text += " " + strings.TrimSpace(line)
+		return nil
+	}
+	name, text, found := strings.Cut(strings.TrimSpace(line), gap)
 	if !found {
-		return fmt.Errorf("%q under %q explains nothing", line, heading)
+		return fmt.Errorf("%q under %q has no description", line, heading)
 	}
-	if name != "help" { // it has the same as these pages
-		*list = append(*list, entry{name, strings.TrimSpace(text)})
-	}
+	*list = append(*list, entry{name, strings.TrimSpace(text)})
 	return nil
 }

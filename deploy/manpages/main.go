@@ -20,23 +20,29 @@ func main() {
 		os.Exit(2)
 	}
 	m := manual{program: os.Args[1], dir: os.Args[2], version: os.Args[3], date: os.Args[4]}
-	if err := m.write([]string{"stockade"}, "Reservations of stock that never oversell"); err != nil {
+	if err := m.write([]string{"stockade"}, "Inventory reservation service that never oversells"); err != nil {
 		fmt.Fprintln(os.Stderr, "manpages:", err)
 		os.Exit(1)
 	}
 }
 
+// helpColumns is the width that the help is wrapped to. Lists keep their line breaks in a manual page, and must fit
+// into 80 columns after man has indented them.
+const helpColumns = "70"
+
 type manual struct{ program, dir, version, date string }
 
 // write makes the page of a command, and those of all below it.
 func (m manual) write(path []string, summary string) error {
-	help, err := exec.CommandContext(context.Background(), m.program, slices.Concat(path[1:], []string{"--help"})...).Output()
+	cmd := exec.CommandContext(context.Background(), m.program, slices.Concat(path[1:], []string{"--help"})...)
+	cmd.Env = append(os.Environ(), "COLUMNS="+helpColumns)
+	help, err := cmd.Output()
 	if err != nil {
-		return fmt.Errorf("ask %s for its help: %w", strings.Join(path, " "), err)
+		return fmt.Errorf("cannot run %s --help: %w", strings.Join(path, " "), err)
 	}
 	c, err := parse(path, summary, string(help))
 	if err != nil {
-		return fmt.Errorf("read the help of %s: %w", strings.Join(path, " "), err)
+		return fmt.Errorf("cannot parse the help of %s: %w", strings.Join(path, " "), err)
 	}
 	if err := os.WriteFile(filepath.Join(m.dir, pageName(path)+".1"), []byte(c.page(m.version, m.date)), 0o644); err != nil {
 		return err

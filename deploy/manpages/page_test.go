@@ -18,12 +18,15 @@ Examples:
   stockade sku list
 
 Use:
-  availability Show whether a SKU can be bought
-  help         Help about any command
+  availability  Show whether a SKU
+                can be bought
+  help          Help about any
+                command
 
 Flags:
   -h, --help        help for sku
-      --certs DIR   directory with certificates
+      --certs DIR   directory with certificates, as for
+                    --ops-url
 
 Global Flags:
       --json   print JSON
@@ -53,7 +56,7 @@ Show whether a SKU can be bought
 help for sku
 .TP
 \fB\-\-certs DIR\fR
-directory with certificates
+directory with certificates, as for \-\-ops\-url
 .TP
 \fB\-\-json\fR
 print JSON

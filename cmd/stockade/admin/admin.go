@@ -84,7 +84,7 @@ func HTTPClientOf(s settings.Values) (*http.Client, error) {
 // keepMethod follows no redirect that turns a change into a GET, whose answer would count for it.
 func keepMethod(next *http.Request, via []*http.Request) error {
 	if next.Method != via[0].Method {
-		return fmt.Errorf("it redirects to %s: send changes there", next.URL.Host)
+		return fmt.Errorf("the server redirects to %s, which would turn this write into a GET: use that address in --ops-url", next.URL.Host)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (c *Client) Do(ctx context.Context, r Request) ([]byte, error) {
 	defer func() { _ = answer.Close() }()
 	body, err := io.ReadAll(io.LimitReader(answer, maxOpsAnswer))
 	if err != nil {
-		return nil, fmt.Errorf("read the answer of %s: %w", c, err)
+		return nil, fmt.Errorf("cannot read the response from %s: %w", c, err)
 	}
 	return body, nil
 }
@@ -152,11 +152,11 @@ func (c *Client) Stream(ctx context.Context, r Request) (io.ReadCloser, error) {
 func (c *Client) send(ctx context.Context, base string, r Request) (io.ReadCloser, error) {
 	req, err := newRequest(ctx, base, r)
 	if err != nil {
-		return nil, fmt.Errorf("make the request: %w", err)
+		return nil, fmt.Errorf("cannot create the request: %w", err)
 	}
 	answer, err := c.http.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("can't reach the administration API at %s (%s): %w", base, cmp.Or(WrongSetting(err), "is it running? --ops-url says where"), err)
+		return nil, fmt.Errorf("cannot reach the admin API at %s (%s): %w", base, cmp.Or(WrongSetting(err), "check that the node is running and that --ops-url is correct"), err)
 	}
 	if answer.StatusCode/100 == 2 {
 		return answer.Body, nil
@@ -172,10 +172,10 @@ func WrongSetting(err error) string {
 		return certs.ErrEnded.Error()
 	}
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
-		return "--certs or STOCKADE_CERTS must name the certificates of its cluster"
+		return "set --certs or STOCKADE_CERTS to the directory with this cluster's certificates"
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
-		return "--ops-url must begin with http://: that port has no TLS"
+		return "this port does not use TLS, so --ops-url must start with http://"
 	}
 	return ""
 }
@@ -220,7 +220,7 @@ type Problem struct {
 func ProblemError(status string, body []byte) error {
 	p := &Problem{Document: body}
 	if json.Unmarshal(body, &p.Problem) != nil || p.Code == "" {
-		return fmt.Errorf("the server answered %s: %.200q", status, bytes.TrimSpace(body))
+		return fmt.Errorf("the server responded with %s: %.200q", status, bytes.TrimSpace(body))
 	}
 	return p
 }

@@ -89,7 +89,7 @@ func (d *demo) wave(ctx context.Context, rate func(time.Duration) float64, sku s
 // stock brings a SKU in, if it is not there.
 func (d *demo) stock(ctx context.Context, sku string, units int64) {
 	if err := d.cluster.create(ctx, sku, units); err != nil && ctx.Err() == nil {
-		d.cluster.Log.Warn("the demo can't bring in a SKU", "sku", sku, "error", err)
+		d.cluster.Log.Warn("failed to create demo SKU", "sku", sku, "error", err)
 	}
 }
 
@@ -118,7 +118,7 @@ func (c *cluster) startDemo(ctx context.Context) error {
 	}
 	shop, err := client.New(client.Config{Nodes: nodes})
 	if err != nil {
-		return fmt.Errorf("make the client of the demo: %w", err)
+		return fmt.Errorf("cannot create the demo client: %w", err)
 	}
 	go func() {
 		(&demo{client: shop, cluster: c}).run(ctx)

@@ -74,7 +74,7 @@ func Run(ctx context.Context, s settings.Values, version string, out, log io.Wri
 	if removed := removeLeftovers(); len(removed) > 0 {
 		// By default dev logs only warnings and errors, and this is about
 		// deleted data.
-		c.Log.Warn("removed the temporary directories of earlier runs that were killed", "directories", removed)
+		c.Log.Warn("removed temporary directories left by killed runs", "directories", removed)
 	}
 	return c.Run(ctx, c.start, func(starting context.Context) error {
 		if err := c.seed(starting); err != nil {
@@ -93,7 +93,7 @@ func Run(ctx context.Context, s settings.Values, version string, out, log io.Wri
 func besideHTTP(s settings.Values) (settings.Values, error) {
 	host, port, err := net.SplitHostPort(s.Text("http"))
 	if err != nil {
-		return s, fmt.Errorf("read --http: %w", err)
+		return s, fmt.Errorf("invalid --http: %w", err)
 	}
 	if !net.ParseIP(host).IsLoopback() {
 		host = "127.0.0.1"
@@ -117,7 +117,7 @@ func (c *cluster) start(ctx context.Context) error {
 		}
 		c.nodes = append(c.nodes, node{settings: s})
 		if err = c.open(ctx, i); err != nil && i > 0 {
-			err = fmt.Errorf("node %s (each further node listens %d ports higher): %w", nodeID(i), portStep, err)
+			err = fmt.Errorf("node %s (each additional node listens %d ports higher): %w", nodeID(i), portStep, err)
 		}
 		if err != nil {
 			return err
@@ -205,7 +205,7 @@ func (c *cluster) nodeCount() (int, error) {
 		}
 	}
 	if found != 0 && found != wanted && c.settings.Given("nodes") {
-		return 0, fmt.Errorf("the data directory %s holds a cluster of %d nodes, and --nodes asks for %d: start with --nodes %d, or in another directory", c.dir.path, found, wanted, found)
+		return 0, fmt.Errorf("the data directory %s contains a cluster of %d nodes, but --nodes is %d: use --nodes %d or a different directory", c.dir.path, found, wanted, found)
 	}
 	return cmp.Or(found, wanted), nil
 }
@@ -215,11 +215,11 @@ func (c *cluster) seed(ctx context.Context) error {
 	for _, s := range c.settings.Seeds("seed") {
 		err := c.create(ctx, string(s.SKU), int64(s.Units))
 		if p, ok := errors.AsType[*admin.Problem](err); ok && p.Status == http.StatusUnauthorized {
-			c.Log.Warn("the seed was left out, because this cluster has tokens: use stockade sku put with one")
+			c.Log.Warn("skipped --seed because the cluster requires authentication; create the SKUs with stockade sku put and an API token")
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("create the SKU %s: %w", s.SKU, err)
+			return fmt.Errorf("cannot create SKU %s: %w", s.SKU, err)
 		}
 	}
 	return nil
@@ -260,7 +260,7 @@ func (c *cluster) banner(w io.Writer, version, advice string) error {
 	first.HTTP, first.Ops = local(first.HTTP), local(first.Ops)
 	where := c.dir.path
 	if c.dir.temporary {
-		where += " (removed at the end)"
+		where += " (deleted on exit)"
 	}
 	shell := "another terminal"
 	if runtime.GOOS == "windows" {
@@ -270,17 +270,24 @@ func (c *cluster) banner(w io.Writer, version, advice string) error {
 	if seeds := c.settings.Seeds("seed"); len(seeds) > 0 {
 		sku, create = string(seeds[0].SKU), ""
 	}
+	demo := "To watch a simulated flash sale, restart with --demo."
+	if c.settings.Yes("demo") {
+		demo = "A demo flash sale is running. Open the console to watch it."
+	}
 	_, err = fmt.Fprintf(w, `Stockade %s is ready: %s, %s, data in %s
 
-  console             http://%s  (open it in a browser)
-  selling API         http://%s
-  administration API  http://%s
+  Console     http://%s  (open in a browser)
+  Data port   http://%s
+  Admin port  http://%s
 
-To try it, paste these in %s: reserve a unit, buy it, and see how many are left.
+%s
+
+To reserve a unit, confirm the reservation and check the remaining stock, paste
+these commands into %s:
 
 %s%s%s
-Ctrl-C stops it.
-`, version, count(len(c.nodes), "node"), count(found.Cluster.Used(), "shard"), where, first.Ops, first.HTTP, first.Ops, shell, create, curlLines(first.HTTP, sku), advice)
+Press Ctrl-C to stop.
+`, version, count(len(c.nodes), "node"), count(found.Cluster.Used(), "active shard"), where, first.Ops, first.HTTP, first.Ops, demo, shell, create, curlLines(first.HTTP, sku), advice)
 	return err
 }
 

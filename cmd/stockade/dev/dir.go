@@ -42,7 +42,7 @@ func openDataDir(named string) (*dataDir, error) {
 	}
 	path, err := os.MkdirTemp("", dirPrefix)
 	if err != nil {
-		return nil, fmt.Errorf("make a temporary data directory: %w", err)
+		return nil, fmt.Errorf("cannot create a temporary data directory: %w", err)
 	}
 	mark, err := os.OpenFile(filepath.Join(path, markName), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err == nil {
@@ -52,7 +52,7 @@ func openDataDir(named string) (*dataDir, error) {
 		_, err = mark.WriteString(markText)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("mark a temporary data directory: %w", err), remove(path, mark))
+		return nil, errors.Join(fmt.Errorf("cannot mark the data directory as temporary: %w", err), remove(path, mark))
 	}
 	return &dataDir{path: path, temporary: true, mark: mark}, nil
 }
@@ -65,13 +65,13 @@ func makePermanent(path string) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("look whether %s (--data-dir) is temporary: %w", path, err)
+		return fmt.Errorf("cannot check whether %s (--data-dir) is temporary: %w", path, err)
 	}
 	if lockFile(mark) != nil {
-		return errors.Join(fmt.Errorf("the directory %s (--data-dir) is the temporary directory of another dev that is running: stop it first, or choose another", path), mark.Close())
+		return errors.Join(fmt.Errorf("%s (--data-dir) is the temporary directory of another running stockade dev: stop that process or choose a different directory", path), mark.Close())
 	}
 	if err := errors.Join(mark.Truncate(0), mark.Close(), os.Remove(mark.Name())); err != nil {
-		return fmt.Errorf("make %s (--data-dir) permanent: %w", path, err)
+		return fmt.Errorf("cannot make %s (--data-dir) permanent: %w", path, err)
 	}
 	return nil
 }
@@ -133,7 +133,7 @@ func removeLeftover(path string) bool {
 func lockFile(f *os.File) error {
 	free, err := platform.TryLock(f)
 	if err == nil && !free {
-		err = errors.New("another process has locked it")
+		err = errors.New("the file is locked by another process")
 	}
 	return err
 }

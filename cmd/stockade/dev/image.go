@@ -13,8 +13,8 @@ var inImage = os.Args[0] == "/stockade"
 
 // imageAdvice ends the banner if the ports of the image can't be published.
 const imageAdvice = `
-These addresses are inside the container. To reach them from this machine, start it
-with -p 127.0.0.1:8400-8401:8400-8401, and give dev --insecure.
+These addresses are inside the container. To reach them from the host, start the
+container with -p 127.0.0.1:8400-8401:8400-8401 and run dev with --insecure.
 `
 
 // forImage has dev listen on all addresses of its container, since published ports don't lead to loopback. That takes

@@ -25,7 +25,7 @@ func (c *cluster) playground(self int) http.Handler {
 				w.WriteHeader(http.StatusNoContent)
 				return
 			}
-			http.Error(w, "there is no such other node", http.StatusNotFound)
+			http.Error(w, "the node does not exist, or it is the node that serves this console", http.StatusNotFound)
 		}
 	}
 	mux := http.NewServeMux()

@@ -131,7 +131,7 @@ func (x *Contents) file(path string, skus bool) error {
 	}
 	h, totals, err := raftfsm.VerifyBackup(b, look)
 	if errors.Is(err, raftfsm.ErrBackupDamaged) {
-		x.Damage = append(x.Damage, fmt.Sprintf("%s: %v. Use another copy of it, or an older one", path, err))
+		x.Damage = append(x.Damage, fmt.Sprintf("%s: %v. Use another copy of this backup, or an older backup", path, err))
 		return nil
 	}
 	if err != nil {
@@ -158,7 +158,7 @@ func (x *Contents) dataDir(dir string) error {
 		return err
 	}
 	if !ok {
-		return fmt.Errorf("%s is not the data directory of a node: that has a file node.json", dir)
+		return fmt.Errorf("%s is not a node's data directory: it does not contain node.json", dir)
 	}
 	x.Node = &Node{ID: string(found.NodeID), Incarnation: found.Incarnation, Created: api.TimeOf(found.Created)}
 	if removed {
@@ -250,7 +250,7 @@ func (x *Contents) segment(path string, entries bool) error {
 		return err
 	}
 	if process != "" {
-		return fmt.Errorf("%s changes while it would be read: stop the node first, process %s", path, process)
+		return fmt.Errorf("cannot read %s while the node is running: stop the node (process %s) first", path, process)
 	}
 	s, err := journal.ReadSegment(path, func(shard int, l *raft.Log) {
 		if entries {
@@ -306,7 +306,7 @@ func (x *Contents) snapshot(path string, skus bool) error {
 		h, err = raftfsm.VerifySnapshot(f)
 	}
 	if errors.Is(err, raftfsm.ErrSnapshotDamaged) && filepath.Base(path) != snapshots.StateFile {
-		x.Damage = append(x.Damage, path+" is no backup, or its beginning is damaged. Use another copy of it, or an older one")
+		x.Damage = append(x.Damage, path+" is not a backup, or its header is corrupt. Use another copy of this backup, or an older backup")
 		return nil
 	}
 	if errors.Is(err, raftfsm.ErrSnapshotDamaged) {

@@ -1,0 +1,151 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"golang.org/x/term"
+)
+
+// Widths of help text, in columns.
+const (
+	defaultWidth = 80  // if the output is not a terminal
+	minWidth     = 40  // pflag does not wrap to fewer columns
+	maxWidth     = 120 // longer lines are hard to read
+)
+
+// textWidth returns the width to wrap text to: COLUMNS if it is set, or else the width of the terminal that w writes to.
+func textWidth(w io.Writer) int {
+	width, err := strconv.Atoi(os.Getenv("COLUMNS"))
+	if err != nil || width <= 0 {
+		width = defaultWidth
+		if file, ok := w.(*os.File); ok {
+			if columns, _, err := term.GetSize(int(file.Fd())); err == nil && columns > 0 {
+				width = columns
+			}
+		}
+	}
+	return min(max(width, minWidth), maxWidth)
+}
+
+// printHelp prints a command's help in cobra's layout, wrapped to the width of the output. Usage lines and examples
+// are not wrapped, so that they can be copied. deploy/manpages parses this layout.
+func printHelp(cmd *cobra.Command, _ []string) {
+	out := cmd.OutOrStdout()
+	width := textWidth(out)
+	var b strings.Builder
+	section := func(title, body string) {
+		if body = strings.TrimRight(body, "\n"); body != "" {
+			fmt.Fprintf(&b, "\n%s\n%s\n", title, body)
+		}
+	}
+	usage := "  " + cmd.UseLine()
+	if cmd.HasAvailableSubCommands() {
+		usage += "\n  " + cmd.CommandPath() + " [command]"
+	}
+	b.WriteString(reflow(cmp.Or(cmd.Long, cmd.Short), width))
+	section("Usage:", usage)
+	section("Examples:", cmd.Example)
+	for _, group := range cmd.Groups() {
+		section(group.Title, commandList(cmd, group.ID, width))
+	}
+	section("Available Commands:", commandList(cmd, "", width))
+	section("Flags:", flagList(cmd.LocalFlags(), width))
+	section("Global Flags:", flagList(cmd.InheritedFlags(), width))
+	if cmd.HasAvailableSubCommands() {
+		b.WriteString("\n" + wrap("", `Use "`+cmd.CommandPath()+` [command] --help" for more information about a command.`, width))
+	}
+	fmt.Fprint(out, b.String())
+}
+
+// commandList lists the subcommands in a group with their summaries.
+func commandList(parent *cobra.Command, groupID string, width int) string {
+	var b strings.Builder
+	for _, sub := range parent.Commands() {
+		if !sub.Hidden && sub.GroupID == groupID {
+			b.WriteString(wrap(fmt.Sprintf("  %-*s  ", sub.NamePadding(), sub.Name()), sub.Short, width))
+		}
+	}
+	return b.String()
+}
+
+// flagColumn matches a line of pflag's list up to the description.
+var flagColumn = regexp.MustCompile(`^.*  `)
+
+// flagList lists flags with their descriptions.
+func flagList(flags *pflag.FlagSet, width int) string {
+	var b strings.Builder
+	for line := range strings.Lines(flags.FlagUsagesWrapped(width)) {
+		line = strings.TrimRight(line, " \n")
+		if column := flagColumn.FindString(line); len(line) > width {
+			// pflag stops wrapping a description at the first word that is wider than its column, such as a URL.
+			b.WriteString(wrap(column, line[len(column):], width))
+		} else {
+			b.WriteString(line + "\n")
+		}
+	}
+	return b.String()
+}
+
+// listMarker matches the start of a list item in a command's description.
+var listMarker = regexp.MustCompile(`^  (-|\d\.) `)
+
+// reflow wraps the paragraphs and list items of a description to width. A list item starts with "  - " or "  1. ", and
+// its other lines are aligned with its text. All other indented lines are kept as they are.
+func reflow(text string, width int) string {
+	var b strings.Builder
+	lines := strings.Split(strings.TrimSpace(text), "\n")
+	for len(lines) > 0 {
+		marker := listMarker.FindString(lines[0])
+		if marker == "" && !startsAt(lines[0], 0) {
+			b.WriteString(lines[0] + "\n")
+			lines = lines[1:]
+			continue
+		}
+		end := 1
+		for end < len(lines) && startsAt(lines[end], len(marker)) {
+			end++
+		}
+		b.WriteString(wrap(marker, strings.Join(lines[:end], " ")[len(marker):], width))
+		lines = lines[end:]
+	}
+	return b.String()
+}
+
+// startsAt reports whether line has text that is indented by exactly indent characters.
+func startsAt(line string, indent int) bool {
+	text := strings.TrimLeft(line, " \t")
+	return text != "" && len(line)-len(text) == indent
+}
+
+// wrap breaks text into lines of at most width columns. The first line starts with prefix, and the others are indented
+// to match. A word that is too long for a line is not split.
+func wrap(prefix, text string, width int) string {
+	var b strings.Builder
+	indent := utf8.RuneCountInString(prefix)
+	column := indent
+	b.WriteString(prefix)
+	for i, word := range strings.Fields(text) {
+		length := utf8.RuneCountInString(word)
+		switch {
+		case i == 0:
+		case column+1+length > width:
+			b.WriteString("\n" + strings.Repeat(" ", indent))
+			column = indent
+		default:
+			b.WriteByte(' ')
+			column++
+		}
+		b.WriteString(word)
+		column += length
+	}
+	return b.String() + "\n"
+}

@@ -1,0 +1,24 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"stockade/router/api"
+)
+
+// TestAuditLabelsUnsoldUnits checks that the field "held" is not labeled like reserved units.
+func TestAuditLabelsUnsoldUnits(t *testing.T) {
+	var out strings.Builder
+	showAudit(&out, &api.Audit{Balanced: true, Shards: []api.AuditShard{
+		{Books: api.Books{In: 10, Held: 9, Sold: 1, Available: 4, Reserved: 2, SafetyStock: 3}},
+	}})
+	for _, want := range []string{"IN\tOUT\tUNSOLD\tCOMMITTED\t", "\n0\t10\t0\t9\t1\t4\t2\t3\t", "UNSOLD = available + reserved + safety stock"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is missing in\n%s", want, out.String())
+		}
+	}
+	if strings.Contains(strings.ToLower(out.String()), "held") {
+		t.Errorf("the output uses the word held:\n%s", out.String())
+	}
+}

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"stockade/cmd/stockade/suggest"
+)
+
+// destructiveAnnotation marks the commands and flags that are never suggested for a typo.
+const destructiveAnnotation = "stockade_destructive"
+
+// destructive marks a command that deletes data, stops sales or cannot be undone, and returns the command.
+func destructive(cmd *cobra.Command) *cobra.Command {
+	if cmd.Annotations == nil {
+		cmd.Annotations = make(map[string]string)
+	}
+	cmd.Annotations[destructiveAnnotation] = "true"
+	return cmd
+}
+
+// destructiveFlags marks flags that make a command destructive, skip a confirmation or turn off a protection.
+// It ignores names that the command has no flag for.
+func destructiveFlags(cmd *cobra.Command, names ...string) {
+	for _, name := range names {
+		_ = cmd.Flags().SetAnnotation(name, destructiveAnnotation, []string{"true"}) // fails only for a missing flag
+	}
+}
+
+// candidate is a command or flag that a misspelled word may refer to.
+type candidate struct {
+	display     string // the name as a message shows it
+	destructive bool
+}
+
+// didYouMean returns a suggestion to append to an error message. The keys of candidates are the words that typed is
+// compared with. It returns "" if no word is close, or if one of the closest is destructive: the next best match
+// would not be what the user meant.
+func didYouMean(typed string, candidates map[string]candidate) string {
+	var names []string
+	for _, word := range suggest.Closest(typed, slices.Sorted(maps.Keys(candidates))) {
+		c := candidates[word]
+		if c.destructive {
+			return ""
+		}
+		if !slices.Contains(names, c.display) {
+			names = append(names, c.display)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return ": did you mean " + strings.Join(names, " or ") + "?"
+}
+
+// unknownCommand returns the error message for a subcommand that does not exist.
+func unknownCommand(parent *cobra.Command, typed string) string {
+	candidates := make(map[string]candidate)
+	for _, sub := range parent.Commands() {
+		if sub.Hidden {
+			continue
+		}
+		c := candidate{fmt.Sprintf("%q", sub.Name()), sub.Annotations[destructiveAnnotation] != ""}
+		if _, isSynonym := candidates[sub.Name()]; !isSynonym {
+			candidates[sub.Name()] = c
+		}
+		for _, synonym := range sub.SuggestFor {
+			candidates[synonym] = c
+		}
+	}
+	return fmt.Sprintf("unknown command %q for %q%s", typed, parent.CommandPath(), didYouMean(typed, candidates))
+}
+
+// unknownFlag returns the error message for a flag that does not exist.
+func unknownFlag(cmd *cobra.Command, typed string) string {
+	candidates := make(map[string]candidate)
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			candidates[f.Name] = candidate{"--" + f.Name, f.Annotations[destructiveAnnotation] != nil}
+		}
+	})
+	return "unknown flag --" + typed + didYouMean(typed, candidates)
+}

@@ -1,0 +1,146 @@
+package main
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// expectNoRequests points commands at a server that fails the test if it gets a request.
+func expectNoRequests(t *testing.T) {
+	t.Helper()
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		t.Errorf("unexpected request %s %s", r.Method, r.URL)
+	}))
+	t.Cleanup(server.Close)
+	t.Setenv("STOCKADE_OPS_URL", server.URL)
+}
+
+// suggestionFor runs an invalid command line and returns what the error suggests, or "".
+func suggestionFor(t *testing.T, args string) string {
+	t.Helper()
+	r := runArgs(t, strings.Fields(args)...)
+	r.want(t, exitUsage, "unknown ")
+	_, suggestion, _ := strings.Cut(strings.ToLower(r.stderr), "did you mean ")
+	suggestion, _, _ = strings.Cut(suggestion, "?")
+	return suggestion
+}
+
+func TestOnlyCloseMatchesAreSuggested(t *testing.T) {
+	expectNoRequests(t)
+	for args, want := range map[string]string{
+		"buyer show ada":         "",
+		"serve":                  "",
+		"reservation":            "",
+		"dev --port 9000":        "",
+		"sku get demo --force":   "",
+		"sku bulk --metadat x":   "", // the flag is hidden
+		"cluster ad":             "",
+		"helth":                  `"health"`,
+		"status":                 `"cluster"`,
+		"cluster stauts":         `"status"`,
+		"sku avail demo":         `"availability"`,
+		"sku bet demo":           `"get" or "set"`,
+		"token mkae shop":        `"create"`,
+		"sku get demo --stronk":  "--strong",
+		"sku delete x --dry-rnu": "--dry-run",
+	} {
+		if got := suggestionFor(t, args); got != want {
+			t.Errorf("stockade %s suggests %q, want %q", args, got, want)
+		}
+	}
+}
+
+// typosOf returns misspellings of a name: a missing letter, an extra letter and two swapped letters.
+func typosOf(name string) []string {
+	return []string{name[:len(name)-1], name + "x", name[:1] + name[2:3] + name[1:2] + name[3:]}
+}
+
+func TestDestructiveCommandsAreNotSuggested(t *testing.T) {
+	expectNoRequests(t)
+	for _, path := range []string{
+		"restore", "buyer erase", "token revoke", "certs remove-authority", "cluster keys remove",
+		"sku delete", "sku bulk", "sku undo", "sku ship", "sku pause",
+		"cluster remove", "cluster replace", "cluster recover", "cluster split", "cluster upgrade", "cluster set", "cluster stop-sales",
+	} {
+		at := strings.LastIndex(path, " ") + 1
+		for _, typo := range typosOf(path[at:]) {
+			if got := suggestionFor(t, path[:at]+typo); got != "" {
+				t.Errorf("stockade %s%s suggests %s", path[:at], typo, got)
+			}
+		}
+	}
+}
+
+func TestDestructiveFlagsAreNotSuggested(t *testing.T) {
+	expectNoRequests(t)
+	for _, line := range []string{
+		"sku delete demo --yes", "cluster split --yes", "cluster upgrade --yes", "cluster recover dir --give-up",
+		"sku put demo --replace", "sku buyer demo ada --reset", "sku import file --existing",
+		"sku bulk --all", "sku bulk --yes", "sku bulk --pause", "sku bulk --sold-before",
+		"token change shop --new-secret", "backup --keep", "dev --insecure", "node --insecure", "router --accept-plain",
+	} {
+		command, flag, _ := strings.Cut(line, " --")
+		for _, typo := range typosOf(flag) {
+			if typo == flag {
+				continue
+			}
+			if got := suggestionFor(t, command+" --"+typo); got != "" {
+				t.Errorf("stockade %s --%s suggests %s", command, typo, got)
+			}
+		}
+	}
+}
+
+// TestDestructiveCommandsAreMarked catches a new command or flag that looks destructive and is not marked.
+func TestDestructiveCommandsAreMarked(t *testing.T) {
+	verbs := []string{"delete", "destroy", "drop", "erase", "purge", "recover", "remove", "replace", "reset", "restore", "revoke", "stop"}
+	overrides := []string{"yes", "force", "give-up", "insecure"}
+	looksDestructive := func(name string) bool { return slices.Contains(verbs, strings.Split(name, "-")[0]) }
+	eachCommand(newRootCommand(), func(c *cobra.Command) {
+		if (looksDestructive(c.Name()) || c.Flags().Lookup("yes") != nil) && c.Annotations[destructiveAnnotation] == "" {
+			t.Errorf("%s is not marked as destructive", c.CommandPath())
+		}
+		if !c.DisableSuggestions {
+			t.Errorf("%s has cobra's suggestions, which ignore the mark", c.CommandPath())
+		}
+		c.Flags().VisitAll(func(f *pflag.Flag) {
+			risky := slices.Contains(overrides, f.Name) || f.Value.Type() == "bool" && looksDestructive(f.Name)
+			if risky && f.Annotations[destructiveAnnotation] == nil {
+				t.Errorf("%s --%s is not marked as destructive", c.CommandPath(), f.Name)
+			}
+		})
+	})
+}
+
+func TestExplainSuggestsOnlyCloseCodes(t *testing.T) {
+	r := runArgs(t, "explain", "xyzzy")
+	if r.want(t, exitError, "stockade explain"); strings.Contains(r.stderr, "did you mean") {
+		t.Error(r.stderr)
+	}
+}
+
+func TestMakeIsCreate(t *testing.T) {
+	eachCommand(newRootCommand(), func(c *cobra.Command) {
+		if c.Name() != "make" {
+			return
+		}
+		create, _, err := c.Parent().Find([]string{"create"})
+		if err != nil || create.Name() != "create" || create.Flags().FlagUsages() != c.Flags().FlagUsages() || c.Hidden {
+			t.Errorf("%s is not a listed equivalent of create", c.CommandPath())
+		}
+	})
+	for _, name := range []string{"create", "make"} {
+		dir := filepath.Join(t.TempDir(), "certs")
+		r := runArgs(t, "certs", name, dir, "a=127.0.0.1")
+		if r.want(t, exitOK); r.stdout != filepath.Join(dir, "a")+"\n" {
+			t.Errorf("certs %s prints %q", name, r.stdout)
+		}
+	}
+}
