@@ -95,7 +95,7 @@ func TestEarlyUpgrade(t *testing.T) {
 	c := &formation.Cluster{Format: 4}
 	v := api.Cluster{Format: 4, Nodes: []api.Node{{ID: "a", Alive: true, Format: 5}, {ID: "b", Alive: true, Format: 4}, {ID: "c", Format: 5}}}
 	upgrade := formation.Change{Op: formation.Upgrade, Format: 5}
-	if err := spared(c, &v, upgrade); err == nil || !strings.Contains(err.Error(), "not yet: b; c, which does not answer") {
+	if err := spared(c, &v, upgrade); err == nil || !strings.Contains(err.Error(), "waiting for b; c, which is unreachable") {
 		t.Error(err)
 	}
 	v.Nodes[1].Format, v.Nodes[2].Alive = 5, true
