@@ -90,7 +90,10 @@ func fileSource(path, from string) (source, error) {
 	src := source{
 		describe: func(string) string { return "file " + path },
 		unknown: func(key string) error {
-			return fmt.Errorf("unknown setting %q in %s: did you mean %q?", key, path, nearestSetting(key))
+			if name := nearestSetting(key); name != "" {
+				return fmt.Errorf("unknown setting %q in %s: did you mean %q?", key, path, name)
+			}
+			return fmt.Errorf("unknown setting %q in %s: %s", key, path, unknownAdvice)
 		},
 	}
 	if path == "" {
@@ -133,7 +136,10 @@ func envSource() source {
 		values:   make(map[string]any),
 		describe: func(key string) string { return "environment " + EnvName(key) },
 		unknown: func(key string) error {
-			return fmt.Errorf("unknown setting %s in the environment: did you mean %s?", EnvName(key), EnvName(nearestSetting(key)))
+			if name := nearestSetting(key); name != "" {
+				return fmt.Errorf("unknown setting %s in the environment: did you mean %s?", EnvName(key), EnvName(name))
+			}
+			return fmt.Errorf("unknown setting %s in the environment: %s", EnvName(key), unknownAdvice)
 		},
 	}
 	for _, variable := range os.Environ() {

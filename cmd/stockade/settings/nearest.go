@@ -1,43 +1,21 @@
 package settings
 
-// nearestSetting finds the setting whose name is nearest to key.
+import "stockade/cmd/stockade/suggest"
+
+// unknownAdvice ends the error for an unknown setting that resembles no known one.
+const unknownAdvice = "remove it, or run stockade config print to list all settings"
+
+// nearestSetting returns the name of the setting that key is probably a typo of, or "" if there is none. It never
+// returns a setting that weakens security.
 func nearestSetting(key string) string {
-	names := make([]string, len(All))
+	var names []string
 	for i := range All {
-		names[i] = All[i].Name
-	}
-	return Nearest(key, names)
-}
-
-// Nearest returns the name with the fewest differences from what was typed, and
-// the first of several. names must not be empty.
-func Nearest(typed string, names []string) string {
-	best, distance := names[0], editDistance(typed, names[0])
-	for _, name := range names[1:] {
-		if d := editDistance(typed, name); d < distance {
-			best, distance = name, d
+		if name := All[i].Name; name != "insecure" && name != "accept-plain" {
+			names = append(names, name)
 		}
 	}
-	return best
-}
-
-// editDistance is the Levenshtein distance in bytes.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
+	if closest := suggest.Closest(key, names); len(closest) > 0 {
+		return closest[0]
 	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := diagonal
-			if a[i] != b[j] {
-				cost++
-			}
-			diagonal = row[j+1]
-			row[j+1] = min(cost, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
+	return ""
 }

@@ -15,19 +15,11 @@ import (
 
 func TestNearest(t *testing.T) {
 	for _, tc := range []struct{ typed, want string }{
-		{"htp", "http"}, {"data_dir", "data-dir"}, {"initialcluster", "initial-cluster"}, {"log-lvl", "log-level"},
-		{"seeds", "seed"}, {"x", "id"}, {"", "id"},
+		{"htp", "http"}, {"data_dir", "data-dir"}, {"initialcluster", "initial-cluster"}, {"log-levl", "log-level"},
+		{"seeds", "seed"}, {"x", ""}, {"", ""}, {"service-host", ""}, {"insecur", ""}, {"accept-plan", ""},
 	} {
 		if got := nearestSetting(tc.typed); got != tc.want {
 			t.Errorf("nearest to %q is %q, want %q", tc.typed, got, tc.want)
-		}
-	}
-	for _, tc := range []struct {
-		a, b string
-		want int
-	}{{"", "", 0}, {"", "abc", 3}, {"abc", "", 3}, {"kitten", "sitting", 3}, {"flaw", "lawn", 2}, {"same", "same", 0}} {
-		if got := editDistance(tc.a, tc.b); got != tc.want {
-			t.Errorf("distance of %q and %q is %d, want %d", tc.a, tc.b, got, tc.want)
 		}
 	}
 }
