@@ -1,27 +1,72 @@
-// Package docs has the pages that the program shows itself.
+// Package docs embeds the manual, so that the admin port can serve it.
 package docs
+
+//go:generate go run ./apiref ../router/httpapi/openapi.json reference
 
 import (
 	"bytes"
 	"embed"
+	"strconv"
+	"strings"
+	"unicode"
 
 	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/ast"
 	"github.com/yuin/goldmark/extension"
 	"github.com/yuin/goldmark/parser"
 )
 
-// Pages are the runbooks, which say what to do when an alert fires, and the pages that these lead to.
+// Pages holds the Markdown source of the manual, the API reference and the runbooks.
 //
-//go:embed runbooks/*.md operations.md events.md
+//go:embed *.md operations/*.md reference/*.md runbooks/*.md
 var Pages embed.FS
 
-// HTML gives one of them, such as runbooks/StockadeDown.md, as a part of a web page.
+// HTML renders a page, such as runbooks/StockadeDown.md, as an HTML fragment.
 func HTML(name string) ([]byte, error) {
 	text, err := Pages.ReadFile(name)
 	if err != nil {
 		return nil, err
 	}
+	return Render(text)
+}
+
+// Render converts Markdown to an HTML fragment. Headings get the same anchors as on GitHub,
+// so that a link to a section works both in the repository and in the console.
+func Render(markdown []byte) ([]byte, error) {
+	converter := goldmark.New(goldmark.WithExtensions(extension.Table), goldmark.WithParserOptions(parser.WithAutoHeadingID()))
+	context := parser.NewContext(parser.WithIDs(anchors{}))
 	var html bytes.Buffer
-	err = goldmark.New(goldmark.WithExtensions(extension.Table), goldmark.WithParserOptions(parser.WithAutoHeadingID())).Convert(text, &html)
+	err := converter.Convert(markdown, &html, parser.WithContext(context))
 	return html.Bytes(), err
 }
+
+// Anchor returns the URL fragment of a heading: its text in lower case, with hyphens for spaces
+// and without punctuation.
+func Anchor(heading string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case r == ' ':
+			return '-'
+		case r == '-', r == '_', unicode.IsLetter(r), unicode.IsDigit(r):
+			return unicode.ToLower(r)
+		}
+		return -1
+	}, heading)
+}
+
+// anchors counts how often each anchor occurs on a page. It implements parser.IDs.
+type anchors map[string]int
+
+// Generate returns the anchor of a heading, with a number appended if the heading occurred before.
+func (a anchors) Generate(heading []byte, _ ast.NodeKind) []byte {
+	anchor := Anchor(string(heading))
+	earlier := a[anchor]
+	a[anchor]++
+	if earlier > 0 {
+		anchor += "-" + strconv.Itoa(earlier)
+	}
+	return []byte(anchor)
+}
+
+// Put records an anchor that a heading sets explicitly.
+func (a anchors) Put(anchor []byte) { a[string(anchor)]++ }

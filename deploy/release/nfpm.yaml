@@ -20,6 +20,8 @@ contents:
   - {src: node.yaml, dst: /etc/stockade/node.yaml, type: config|noreplace}
   - {src: needrestart.conf, dst: /etc/needrestart/conf.d/stockade.conf, type: config|noreplace}
   - {src: "../../docs/*.md", dst: /usr/share/doc/stockade/}
+  - {src: ../../docs/operations/, dst: /usr/share/doc/stockade/operations/}
+  - {src: ../../docs/reference/, dst: /usr/share/doc/stockade/reference/}
   - {src: ../../docs/runbooks/, dst: /usr/share/doc/stockade/runbooks/}
   - {src: ../../CHANGELOG.md, dst: /usr/share/doc/stockade/CHANGELOG.md}
   - {src: "${FILES}/man/man1/", dst: /usr/share/man/man1/, expand: true}

@@ -34,7 +34,8 @@ func frontPage(c *call) error {
 	return nil
 }
 
-// consoleFile is GET /console/*. Runbooks are there as they are written, and as parts of a page.
+// consoleFile is GET /console/*. It serves the console's assets, each page of the manual as an HTML
+// fragment, and the runbooks as Markdown too.
 func consoleFile(c *call) {
 	if c.r.URL.Path == "/console/template.xlsx" {
 		c.w.Header().Set("Content-Type", "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet")

@@ -1,11 +1,11 @@
-// A runbook, or a page that one leads to, with the addresses of this cluster. It needs no node but the one that sent the console.
+// Shows a page of the manual. Runbooks get the addresses of this cluster. Only the node that served the console is needed.
 import {el, request, text} from './ui.js';
 import {live} from './live.js';
 
-const SHOWN = /^(runbooks\/\w+|operations|events)$/;
+const SHOWN = /^((operations|reference|runbooks)\/)?[\w-]+$/;
 
 export function docs(/** @type {string} */ name, /** @type {string} */ section = '') {
-  const page = el('article.docs', {}, el('h1', {}, 'Loading …'));
+  const page = el('article.docs', {}, el('h1', {}, 'Loading…'));
   let commands = [];
   // Runbooks call the first three nodes 10.0.0.1 to 3. Those that answer come first.
   const address = () => {
@@ -14,18 +14,23 @@ export function docs(/** @type {string} */ name, /** @type {string} */ section =
     for (const [code, written] of commands) text(code, written.replace(/(,?https:\/\/10\.0\.0\.\d:8401)+/g, real));
   };
   const load = async () => {
-    if (!SHOWN.test(name)) throw new Error('There is no such page.');
+    if (!SHOWN.test(name)) throw new Error('Page not found');
     page.innerHTML = await (await request('GET', `console/${name}.html`)).text(); // the program's own text
     for (const a of page.querySelectorAll('a:not([href^=http])')) {
-      const to = new URL(a.getAttribute('href'), `https://docs/${name}.md`);
-      const other = to.pathname.replace(/^\/|\.md$/g, '');
+      const to = new URL(a.getAttribute('href'), `https://repository/docs/${name}.md`);
+      const other = /^\/docs\/(.+)\.md$/.exec(to.pathname)?.[1] ?? ''; // other files of the repository are not served
       if (SHOWN.test(other)) a.href = `#/docs/${other}${to.hash.replace('#', '?')}`; else a.replaceWith(...a.childNodes);
     }
+    for (const image of page.querySelectorAll('img')) image.remove(); // not served, and the text has the same content
+    for (const diagram of page.querySelectorAll('.language-mermaid')) diagram.parentElement.remove();
     for (const wide of page.querySelectorAll('pre, table')) wide.tabIndex = 0;
     commands = name.startsWith('runbooks/') ? [...page.querySelectorAll('code')].map((code) => [code, code.textContent]) : [];
     address();
     page.querySelector(`[id="${CSS.escape(section)}"]`)?.scrollIntoView();
   };
   load().catch((e) => text(page.firstChild, e.message));
-  return {title: name.replace(/^runbooks\//, ''), sku: live.sku, element: el('div', {}, name.startsWith('runbooks/') ? null : el('p.note.aside', {}, 'The names and addresses on this page are examples.'), page, el('p.aside', {}, el('a', {href: '#/cluster'}, 'Back to the cluster'))), update: address};
+  const runbook = name.startsWith('runbooks/');
+  const note = runbook ? null : el('p.note.aside', {}, 'The names and addresses in this manual are examples.');
+  const back = runbook ? el('a', {href: '#/cluster'}, 'Back to the cluster') : el('a', {href: '#/docs/README'}, 'Manual contents');
+  return {title: runbook ? name.replace(/^runbooks\//, '') : 'Manual', sku: live.sku, element: el('div', {}, note, page, el('p.aside', {}, back)), update: address};
 }

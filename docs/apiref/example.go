@@ -1,0 +1,131 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+const jsonType = "application/json"
+
+// addExample appends the example request as a curl command, followed by its response.
+func addExample(p *page, op operation) {
+	p.add("### Example")
+	p.addCode("sh", curlCommand(op))
+	status, res := exampleResponse(op)
+	text := "HTTP/1.1 " + statusLine(status)
+	if media, example := firstExample(res.Content); example != nil {
+		text += "\nContent-Type: " + media + "\n\n" + formatBody(media, example)
+	} else if len(res.Content) > 0 {
+		text += "\nContent-Type: " + res.Content[0].name // a binary body
+	}
+	p.addCode("http", text)
+}
+
+// exampleResponse returns the success response that has an example, or else the first success response.
+func exampleResponse(op operation) (status string, res response) {
+	for _, candidate := range op.Responses {
+		_, example := firstExample(candidate.value.Content)
+		if isSuccess(candidate.name) && (status == "" || example != nil) {
+			status, res = candidate.name, candidate.value
+		}
+	}
+	return status, res
+}
+
+// firstExample returns the first media type that has an example. The example is nil if there is none.
+func firstExample(content ordered[mediaType]) (media string, example jsontext.Value) {
+	for _, entry := range content {
+		if entry.value.Example != nil {
+			return entry.name, entry.value.Example
+		}
+	}
+	return "", nil
+}
+
+func curlCommand(op operation) string {
+	address := op.Servers[0].URL + op.Example.Target
+	if strings.ContainsAny(address, "?&") {
+		address = shellQuote(address)
+	}
+	parts := []string{"curl -X " + op.method + " " + address}
+	if op.method == "GET" {
+		parts = []string{"curl " + address}
+	}
+	for _, header := range op.Example.Headers {
+		parts = append(parts, "-H "+shellQuote(header.name+": "+header.value))
+	}
+	return strings.Join(append(parts, curlBodyOptions(op)...), " \\\n  ")
+}
+
+func curlBodyOptions(op operation) []string {
+	if op.RequestBody == nil {
+		if op.Example.File != "" {
+			return []string{"-o " + op.Example.File}
+		}
+		return nil
+	}
+	media, example := firstExample(op.RequestBody.Content)
+	contentType := func(media string) string { return "-H " + shellQuote("Content-Type: "+media) }
+	switch {
+	case op.Example.File != "":
+		return []string{contentType(op.RequestBody.Content[0].name), "--data-binary @" + op.Example.File}
+	case example == nil:
+		return nil
+	case media == jsonType:
+		return []string{"--json " + shellQuote(compactJSON(example))}
+	}
+	return []string{contentType(media), "--data-binary " + shellQuote(formatBody(media, example))}
+}
+
+func shellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+
+// formatBody returns an example as it is sent. The example of a text media type is a JSON string.
+func formatBody(media string, example jsontext.Value) string {
+	if media == jsonType {
+		return formatJSON(example)
+	}
+	var text string
+	if json.Unmarshal(example, &text) == nil {
+		return text
+	}
+	return compactJSON(example)
+}
+
+func compactJSON(value jsontext.Value) string {
+	compact := value.Clone()
+	_ = compact.Compact() // the value was valid when the document was parsed
+	return string(compact)
+}
+
+// maxLineLength is the width up to which a nested JSON value stays on one line.
+const maxLineLength = 90
+
+// formatJSON indents a JSON value, but keeps short nested objects and arrays on one line.
+func formatJSON(value jsontext.Value) string { return indentJSON(value, "") }
+
+func indentJSON(value jsontext.Value, indent string) string {
+	compact := compactJSON(value)
+	if len(compact) <= len("{}") || indent != "" && len(indent)+len(compact) <= maxLineLength {
+		return compact
+	}
+	inner := indent + "  "
+	var lines []string
+	var object ordered[jsontext.Value]
+	var array []jsontext.Value
+	switch {
+	case value.Kind() == '{' && json.Unmarshal(value, &object) == nil:
+		for _, m := range object {
+			lines = append(lines, fmt.Sprintf("%s%q: %s", inner, m.name, indentJSON(m.value, inner)))
+		}
+		return "{\n" + strings.Join(lines, ",\n") + "\n" + indent + "}"
+	case value.Kind() == '[' && json.Unmarshal(value, &array) == nil:
+		for _, item := range array {
+			lines = append(lines, inner+indentJSON(item, inner))
+		}
+		return "[\n" + strings.Join(lines, ",\n") + "\n" + indent + "]"
+	}
+	return compact
+}

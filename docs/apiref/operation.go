@@ -1,0 +1,136 @@
+package main
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+func (op operation) heading() string { return op.method + " " + op.path }
+
+// ports names the ports that serve the operation, such as "data (8400)".
+func (op operation) ports() string {
+	var names []string
+	for _, s := range op.Servers {
+		name := strings.ToLower(strings.TrimSuffix(s.Description, " port"))
+		if address, err := url.Parse(s.URL); err == nil {
+			name += " (" + address.Port() + ")"
+		}
+		names = append(names, name)
+	}
+	return strings.Join(names, ", ")
+}
+
+// role names the lowest role that may call the operation.
+func (op operation) role() string {
+	if len(op.Security) == 0 || len(op.Security[0].Token) == 0 {
+		return "none (no token needed)"
+	}
+	return "`" + op.Security[0].Token[0] + "`"
+}
+
+func (r *renderer) addOperation(p *page, op operation) {
+	p.addf("## %s", op.heading())
+	p.addf("**%s**", op.Summary)
+	p.addf("Port: %s. Minimum [role](../authentication.md): %s.", op.ports(), op.role())
+	p.add(op.Description)
+	r.addParameters(p, op)
+	r.addRequestBody(p, op.RequestBody)
+	r.addSuccessResponses(p, op)
+	addExample(p, op)
+	r.addErrors(p, op)
+}
+
+func (r *renderer) addParameters(p *page, op operation) {
+	if len(op.Parameters) == 0 {
+		return
+	}
+	var rows [][]string
+	for _, param := range op.Parameters {
+		rows = append(rows, []string{
+			"`" + param.Name + "`",
+			param.In,
+			r.describeType(param.Schema, param.Required),
+			r.describe(param.Description, param.Schema),
+		})
+	}
+	p.add("### Parameters")
+	p.addTable([]string{"Name", "In", "Type", "Description"}, rows)
+}
+
+func (r *renderer) addRequestBody(p *page, body *requestBody) {
+	if body == nil {
+		return
+	}
+	fields := r.fieldRows(body.Content[0].value.Schema, "")
+	if !body.Required && len(fields) == 0 {
+		return // only an empty object is accepted
+	}
+	p.add("### Request body")
+	var types []string
+	for _, media := range body.Content {
+		types = append(types, "`"+media.name+"`")
+	}
+	need := "optional"
+	if body.Required {
+		need = "required"
+	}
+	p.addf("The body is %s. Content type: %s.", need, strings.Join(types, " or "))
+	p.add(body.Description)
+	p.add(r.resolveSchema(body.Content[0].value.Schema).Description)
+	p.addTable(fieldHeadings, fields)
+}
+
+func isSuccess(status string) bool { return strings.HasPrefix(status, "2") }
+
+func (r *renderer) addSuccessResponses(p *page, op operation) {
+	var items []string
+	for _, res := range op.Responses {
+		if !isSuccess(res.name) {
+			continue
+		}
+		items = append(items, listItem(statusLine(res.name), res.value.Description))
+		for _, media := range res.value.Content {
+			items = append(items, fmt.Sprintf("  - Body (`%s`): %s", media.name, r.typeName(media.value.Schema)))
+		}
+		if headers := specificHeaders(res.value); len(headers) > 0 {
+			items = append(items, "  - Headers: "+strings.Join(headers, ", "))
+		}
+	}
+	p.add("### Response")
+	p.add(strings.Join(items, "\n"))
+}
+
+// specificHeaders lists a response's headers, without those that every response has.
+func specificHeaders(res response) []string {
+	var names []string
+	for _, header := range res.Headers {
+		if !slices.Contains([]string{"Request-Id", "Cache-Control"}, header.name) {
+			names = append(names, "`"+header.name+"`")
+		}
+	}
+	return names
+}
+
+// addErrors describes the errors that have their own text for this operation, and links to the others.
+func (r *renderer) addErrors(p *page, op operation) {
+	var items, common []string
+	for _, res := range op.Responses {
+		switch {
+		case isSuccess(res.name):
+		case res.value.Description != "":
+			items = append(items, listItem(statusLine(res.name), res.value.Description))
+		default:
+			r.commonErrors[res.name] = res.value
+			common = append(common, res.name)
+		}
+	}
+	if len(common) > 0 {
+		items = append(items, listItem(strings.Join(common, ", "), "See [Common errors]("+indexPage+"#common-errors)."))
+	}
+	if len(items) > 0 {
+		p.add("### Errors")
+		p.add(strings.Join(items, "\n"))
+	}
+}
