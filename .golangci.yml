@@ -83,7 +83,7 @@ linters:
       forbid:
         - {pattern: '^(fmt\.Print(f|ln)?|print|println)$', msg: "log it, or write to the given writer"}
     funlen:
-      lines: 70  # a screen
+      lines: 150  # catches only runaway functions, so that packing lines never pays
       statements: -1
     godox:
       keywords: [TODO, FIXME, XXX, HACK]
@@ -132,7 +132,7 @@ linters:
         - name: errorf
         - name: exported
         - name: file-length-limit
-          arguments: [{max: 500}]
+          arguments: [{max: 1000}]  # split a file by its jobs, long before this limit
         - name: increment-decrement
         - name: indent-error-flow
         - name: package-comments
