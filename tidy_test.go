@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"stockade/docs"
 )
 
 // These tests check the repository for what .golangci.yml has no linter for.
@@ -56,21 +58,62 @@ func TestRepositoryStandsAlone(t *testing.T) {
 	}
 }
 
-var link = regexp.MustCompile(`\]\(([^)#\s]+)[^)\s]*\)`)
+var (
+	linkTarget = regexp.MustCompile(`<(?:a href|img src)="([^"]*)"`)
+	headingID  = regexp.MustCompile(`<h\d id="([^"]*)"`)
+)
 
-// TestDocumentLinks finds links of Markdown files to files that do not exist.
-func TestDocumentLinks(t *testing.T) {
+// renderedPages returns the HTML of every Markdown file, by path from the root.
+func renderedPages(t *testing.T) map[string]string {
+	t.Helper()
+	pages := make(map[string]string)
 	for name, text := range textFiles(t) {
 		if !strings.HasSuffix(name, ".md") {
 			continue
 		}
-		for _, match := range link.FindAllStringSubmatch(text, -1) {
+		html, err := docs.Render([]byte(text))
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		pages[name] = string(html)
+	}
+	return pages
+}
+
+// TestDocumentLinks finds links in Markdown files to files and sections that do not exist.
+func TestDocumentLinks(t *testing.T) {
+	pages := renderedPages(t)
+	for name, html := range pages {
+		for _, match := range linkTarget.FindAllStringSubmatch(html, -1) {
 			if strings.Contains(match[1], ":") {
-				continue // of the web
+				continue // an external link
 			}
-			if _, err := os.Stat(path.Join(path.Dir(name), match[1])); err != nil {
+			file, anchor, _ := strings.Cut(match[1], "#")
+			target := name
+			if file != "" {
+				target = path.Join(path.Dir(name), file)
+			}
+			if _, err := os.Stat(target); err != nil {
 				t.Errorf("%s: %v", name, err)
+			} else if anchor != "" && !hasSection(pages[target], anchor) {
+				t.Errorf("%s: %s has no section #%s", name, target, anchor)
 			}
+		}
+	}
+}
+
+func hasSection(html, anchor string) bool {
+	return slices.ContainsFunc(headingID.FindAllStringSubmatch(html, -1), func(m []string) bool { return m[1] == anchor })
+}
+
+// TestManualContents finds pages that the manual's table of contents does not list.
+func TestManualContents(t *testing.T) {
+	files := textFiles(t)
+	for name := range files {
+		page := strings.TrimPrefix(name, "docs/")
+		inManual := path.Dir(name) == "docs" || path.Dir(name) == "docs/operations"
+		if inManual && path.Ext(name) == ".md" && page != "README.md" && !strings.Contains(files["docs/README.md"], "]("+page+")") {
+			t.Errorf("docs/README.md does not list %s", page)
 		}
 	}
 }
