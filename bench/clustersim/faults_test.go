@@ -221,7 +221,7 @@ func damageSmall(r *run, h *host, path string, d *rand.Rand) (func() error, erro
 		switch err := h.open(); {
 		case err == nil:
 			r.counts["damage without a consequence"]++
-		case strings.Contains(err.Error(), path+" is damaged"):
+		case strings.Contains(err.Error(), path+" is corrupt"):
 			r.counts["damage found at the start"]++
 			if err := errors.Join(os.WriteFile(path, whole, 0o600), h.open()); err != nil {
 				return fmt.Errorf("%s: open with its own %s: %w", h.name, path, err)
@@ -298,7 +298,7 @@ func (r *run) repair(h *host, path string) error {
 
 // excused reports whether a node may stop itself with this error.
 func excused(err error) bool {
-	const stuck, slow, removed = "never committed", "the disk did not answer", "its data directory is of no use" // shard/conflict.go, shard/journal, shard/formation
+	const stuck, slow, removed = "uncommitted entries", "the disk has not responded", "its data directory can no longer be used" // shard/conflict.go, shard/journal, shard/formation
 	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENOSPC) ||
 		strings.Contains(err.Error(), stuck) || strings.Contains(err.Error(), slow) || strings.Contains(err.Error(), removed)
 }

@@ -48,7 +48,7 @@ func TestRollingUpgrade(t *testing.T) {
 			r.progress()
 		}
 		h.newest = before
-		if err := h.open(); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("uses format %d, and this version of Stockade knows formats up to %d", after, before)) {
+		if err := h.open(); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("uses format %d, but this version of Stockade supports formats up to %d", after, before)) {
 			t.Errorf("the old version was started: %v", err)
 		}
 		h.newest = after

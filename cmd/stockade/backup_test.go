@@ -213,7 +213,7 @@ func TestBackupOnTheCommandLine(t *testing.T) {
 	says("open reservations  1\n", "backup", "verify", many)
 	runArgs(t, "backup", "verify", t.TempDir()).want(t, exitError, "no backup found in ")
 	runArgs(t, "backup", "--to", file, "--keep", "1").want(t, exitUsage, "an existing directory")
-	runArgs(t, "restore", file).want(t, exitError, "which is still empty. (stockade explain cluster-in-use")
+	runArgs(t, "restore", file).want(t, exitError, "into a new, empty cluster. (stockade explain cluster-in-use")
 
 	t.Setenv("STOCKADE_OPS_URL", "http://"+dev("--nodes", "1", "--shards", "1").Ops)
 	runArgs(t, "restore", file).want(t, exitError, "--shards 2 --retention 15m0s")
@@ -224,8 +224,8 @@ func TestBackupOnTheCommandLine(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runArgs(t, "restore", file+".cut").want(t, exitError, "damaged")
-	runArgs(t, "backup", "verify", file+".cut").want(t, exitError, "damaged")
+	runArgs(t, "restore", file+".cut").want(t, exitError, "corrupt")
+	runArgs(t, "backup", "verify", file+".cut").want(t, exitError, "corrupt")
 	if x := inspected(t, exitError, file+".cut"); len(x.Damage) != 1 || !strings.Contains(x.Damage[0], "Use another copy") {
 		t.Errorf("of a damaged backup: %+v", x)
 	}
@@ -253,10 +253,10 @@ func TestRecoverOnTheCommandLine(t *testing.T) {
 	r := startArgs(t, onFreePorts("dev", "--data-dir", dir)...)
 	hold(t, r.addrs, "demo", "order-1")
 	left, file := filepath.Join(dir, "n2"), filepath.Join(dir, "a.backup")
-	runArgs(t, "cluster", "recover", left, "--to", file).want(t, exitError, "n2 still runs")
+	runArgs(t, "cluster", "recover", left, "--to", file).want(t, exitError, "n2 is still running")
 	r.stop(t, exitOK)
 	runArgs(t, "cluster", "recover", left, "--to", file).want(t, exitError, "no backup was written")
-	runArgs(t, "cluster", "recover", left, left, "--to", file).want(t, exitError, "both of node n2")
+	runArgs(t, "cluster", "recover", left, left, "--to", file).want(t, exitError, "both belong to node n2")
 	if out := runArgs(t, "cluster", "recover", left, filepath.Join(dir, "n3"), "--to", file); !strings.Contains(out.stdout, "NOT NEEDED") {
 		t.Errorf("two of three nodes could go on, and it does not say so: %s", out.stdout)
 	}

@@ -87,7 +87,7 @@ func TestOrigins(t *testing.T) {
 		{"shards", `5`, "file " + path},
 		{"seed", `"a=1,b=2"`, "file " + path},
 		{"insecure", `true`, "file " + path},
-		{"gossip", `""`, "default: one above the peer port, for router a free one"},
+		{"gossip", `""`, "default: peer port + 1; a free port for a router"},
 	} {
 		if text, origin := printed(t, r.stdout, tc.name); text != tc.text || origin != tc.origin {
 			t.Errorf("%s: %s from %q, want %s from %q", tc.name, text, origin, tc.text, tc.origin)
@@ -150,29 +150,29 @@ func TestUnknownSettings(t *testing.T) {
 // TestBadValues gives every kind of setting invalid values.
 func TestBadValues(t *testing.T) {
 	for _, tc := range []struct{ flag, text, says string }{
-		{"shards", "many", "must be a whole number from 1 to 1024"},
-		{"shards", "0", "must be a whole number from 1 to 1024"},
-		{"nodes", "99", "must be a whole number from 1 to 9"},
+		{"shards", "many", "must be an integer from 1 to 1024"},
+		{"shards", "0", "must be an integer from 1 to 1024"},
+		{"nodes", "99", "must be an integer from 1 to 9"},
 		{"http", "8400", "must be HOST:PORT"},
 		{"http", "localhost:web", "must be HOST:PORT"},
 		{"peer", "127.0.0.1:70000", "must be HOST:PORT"},
-		{"http-advertise", "0.0.0.0:8400", "must be HOST:PORT that others can connect to"},
-		{"http-advertise", ":8400", "must be HOST:PORT that others can connect to"},
-		{"ops-advertise", "10.0.0.1:0", "must be HOST:PORT that others can connect to"},
-		{"gossip-advertise", "[::]:8403", "must be HOST:PORT that others can connect to"},
+		{"http-advertise", "0.0.0.0:8400", "must be a HOST:PORT that other machines can connect to"},
+		{"http-advertise", ":8400", "must be a HOST:PORT that other machines can connect to"},
+		{"ops-advertise", "10.0.0.1:0", "must be a HOST:PORT that other machines can connect to"},
+		{"gossip-advertise", "[::]:8403", "must be a HOST:PORT that other machines can connect to"},
 		{"log-format", "xml", "must be text or json"},
 		{"log-level", "loud", "must be debug or info or warn or error"},
 		{"insecure", "maybe", "must be true or false"},
 		{"stop-timeout", "forever", "must be a duration from 1s to 1m"},
 		{"stop-timeout", "2h", "must be a duration from 1s to 1m"},
 		{"retention", "1s", "must be a duration from 1m to 30d"},
-		{"snapshot-entries", "5", "must be a whole number from 100 to 1000000"},
+		{"snapshot-entries", "5", "must be an integer from 100 to 1000000"},
 		{"id", "a b", "letters, digits, dashes or underscores"},
-		{"initial-cluster", "a=127.0.0.1:1,a=127.0.0.1:2", "each id and each address once"},
+		{"initial-cluster", "a=127.0.0.1:1,a=127.0.0.1:2", "with unique IDs and addresses"},
 		{"initial-cluster", "127.0.0.1:1", "must be a list of ID=HOST:PORT"},
-		{"seed", "demo", "must be SKU=UNITS"},
-		{"seed", "demo=-1", "must be SKU=UNITS"},
-		{"seed", "demo =1", "must be SKU=UNITS"},
+		{"seed", "demo", "a list of SKU=UNITS"},
+		{"seed", "demo=-1", "a list of SKU=UNITS"},
+		{"seed", "demo =1", "a list of SKU=UNITS"},
 		{"ops-url", "127.0.0.1:8401", "must be an http or https URL"},
 	} {
 		t.Run(tc.flag+"="+tc.text, func(t *testing.T) {
@@ -186,11 +186,11 @@ func TestBadValues(t *testing.T) {
 func TestBadValuesInFiles(t *testing.T) {
 	for _, tc := range []struct{ name, text, says string }{
 		{"null", "shards:\n", "setting shards is \"\" (file"},
-		{"list", "shards: [1, 2]\n", "must be one plain value"},
-		{"list of lists", "seed: [[a=1]]\n", "must be a plain value or a list of them"},
+		{"list", "shards: [1, 2]\n", "must be a single string, number or boolean"},
+		{"list of lists", "seed: [[a=1]]\n", "must be a string, number or boolean, or a list of these"},
 		{"another command's", "nodes: lots\n", "setting nodes"},
 		{"hidden by a flag", "log-level: loud\n", "setting log-level is \"loud\" (file"},
-		{"no YAML", "shards: [\n", "can't be read as YAML"},
+		{"no YAML", "shards: [\n", ") as YAML"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			path := writeFile(t, "stockade.yaml", tc.text)
@@ -220,7 +220,7 @@ func TestReachIsRefused(t *testing.T) {
 func TestStartFailsInJSON(t *testing.T) {
 	bad := writeFile(t, "node.yaml", "log-format: json\nshards: many\n")
 	for want, args := range map[string][]string{
-		"needs a data directory": {"node", "--log-format", "json"},
+		"requires its own persistent data directory": {"node", "--log-format", "json"},
 		"shards":                 {"node", "--config", bad},
 		"does not exist":         {"node", "--config", bad + ".none", "--log-format", "json"},
 		"--id":                   {"node", "--log-format", "json", "--ids"},

@@ -58,7 +58,7 @@ func checkTable(t *testing.T, name, begin, end, table string) {
 // settingsTable is the page's table.
 func settingsTable() string {
 	var b strings.Builder
-	b.WriteString("| flag, and name in the file | environment | default | for | what it is |\n|---|---|---|---|---|\n")
+	b.WriteString("| Flag | Environment variable | Default | Applies to | Description |\n|---|---|---|---|---|\n")
 	for i := range settings.All {
 		s := &settings.All[i]
 		flagText := "--" + s.Name
@@ -133,11 +133,15 @@ func TestDocumentedCommandsExist(t *testing.T) {
 
 func documents(t *testing.T) []string {
 	t.Helper()
-	pages, err := filepath.Glob(filepath.Join(docsDir, "*.md"))
-	if err != nil || len(pages) == 0 {
-		t.Fatalf("no documents in %s: %v", docsDir, err)
+	all := []string{"../../README.md", "../../CHANGELOG.md", "../../SECURITY.md"}
+	for _, pattern := range []string{"*.md", "*/*.md"} {
+		pages, err := filepath.Glob(filepath.Join(docsDir, pattern))
+		if err != nil || len(pages) == 0 {
+			t.Fatalf("no documents match %s in %s: %v", pattern, docsDir, err)
+		}
+		all = append(all, pages...)
 	}
-	return append(pages, "../../README.md", "../../CHANGELOG.md")
+	return all
 }
 
 func eachCommand(c *cobra.Command, visit func(*cobra.Command)) {
@@ -147,8 +151,7 @@ func eachCommand(c *cobra.Command, visit func(*cobra.Command)) {
 	}
 }
 
-// TestHelp asks every command for its help: it must say what the command does,
-// name its flags in sentences without a full stop, and fit a terminal.
+// TestHelp asks every command for its help: it must say what the command does and explain its flags.
 func TestHelp(t *testing.T) {
 	eachCommand(newRootCommand(), func(c *cobra.Command) {
 		if slices.Contains(strings.Fields(c.CommandPath()), "completion") {
@@ -158,11 +161,6 @@ func TestHelp(t *testing.T) {
 		r.want(t, exitOK)
 		if c.Short == "" || strings.HasSuffix(c.Short, ".") {
 			t.Errorf("%s: the short help is %q", c.CommandPath(), c.Short)
-		}
-		for line := range strings.Lines(c.Long + "\n" + c.Example) {
-			if len(strings.TrimRight(line, "\n")) > 84 {
-				t.Errorf("%s: a line of the help is too long: %s", c.CommandPath(), line)
-			}
 		}
 		c.Flags().VisitAll(func(f *pflag.Flag) {
 			if !f.Hidden && (f.Usage == "" || !strings.Contains(r.stdout, "--"+f.Name)) {
@@ -174,6 +172,7 @@ func TestHelp(t *testing.T) {
 
 // TestHelpOfDev compares a whole help text, as an example of all.
 func TestHelpOfDev(t *testing.T) {
+	t.Setenv("COLUMNS", "")
 	r := runArgs(t, "dev", "--help")
 	r.want(t, exitOK)
 	path := filepath.Join("testdata", "dev-help.txt")

@@ -27,6 +27,42 @@ func TestGuideExamples(t *testing.T) {
 		{page: "inventory.md"},
 		{page: "backorders.md", check: checkBackorderGuide},
 		{page: "bulk-changes.md"},
+		{page: "api.md", check: printsInOrder(
+			`HTTP/1.1 201 Created`,
+			`"status":"reserved","lines":\[\{"sku":"demo","quantity":2\}\],"buyer_id":"b-17"`,
+			`"sku":"212/W0-54","status":"on_sale","available":10`,
+		)},
+		{page: "idempotency.md", check: printsInOrder(
+			`Idempotent-Replayed: true`,
+			`"status_now":"reserved"`,
+			`"status":"canceled"`,
+			`"status_now":"canceled"`,
+		)},
+		{page: "reservations.md", check: printsInOrder(
+			`"reference":"web order 3001"`,
+			`\{"sku":"desk:east","quantity":1\},\{"sku":"desk:west","quantity":2\}`,
+			`\{"sku":"chair","quantity":6\},\{"sku":"table","quantity":0\}`,
+			`"status":"confirmed"[^\n]*"buyer_id":"b-32"`,
+			`"status":"canceled"[^\n]*"buyer_id":"b-31"`,
+			`"shipped":\[\{"sku":"chair","quantity":3\}\],"returned":\[\{"sku":"chair","quantity":3\}\]`,
+		)},
+		{page: "availability.md", check: printsInOrder(
+			`"sku":"cap-m","status":"on_sale","available":8`,
+			`"sold_out":true,"may_return":true[^\n]*"shards"`,
+			`"unknown":\["cap-xl"\],"total":\{"available":8`,
+			`"next_cursor":null,"total":\{"available":8`,
+		)},
+		{page: "waitlist.md", check: printsInOrder(
+			`"status":"waiting"[^\n]*"place":1`,
+			`"status":"reserved"[^\n]*"buyer_id":"b-61"`,
+			`"status":"canceled"[^\n]*"buyer_id":"b-62"`,
+		)},
+		{page: "flash-sales.md", check: printsInOrder(
+			`"status":"reserved"[^\n]*"buyer_id":"b-71"`,
+			`"admit":99,"more_later":true`,
+			`"status":"reserved"[^\n]*"buyer_id":"b-72"`,
+			`"results":\[\{"status":201[^\n]*\{"status":201`,
+		)},
 	} {
 		t.Run(guide.page, func(t *testing.T) {
 			addrs := startArgs(t, onFreePorts("dev")...).addrs
@@ -43,6 +79,14 @@ func TestGuideExamples(t *testing.T) {
 				guide.check(t, addrs, out)
 			}
 		})
+	}
+}
+
+// printsInOrder returns a check that the output matches each pattern, in order.
+func printsInOrder(patterns ...string) func(*testing.T, addresses, string) {
+	return func(t *testing.T, _ addresses, out string) {
+		t.Helper()
+		inOrder(t, out, patterns...)
 	}
 }
 
@@ -75,7 +119,9 @@ func isJSONExcerpt(excerpt, full any) bool {
 	case map[string]any:
 		object, ok := full.(map[string]any)
 		for name, want := range excerpt {
-			if got, present := object[name]; !present || !isJSONExcerpt(want, got) {
+			got, present := object[name]
+			varies := name == "applied" // the number of commands that a shard has applied
+			if !present || !varies && !isJSONExcerpt(want, got) {
 				return false
 			}
 		}

@@ -130,7 +130,7 @@ func TestOnceRunAsRoot(t *testing.T) {
 }
 
 func TestEndedCertificateIsCalledThat(t *testing.T) {
-	if says := admin.WrongSetting(&tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Reason: x509.Expired}}); !strings.Contains(says, "stockade certs make") {
+	if says := admin.WrongSetting(&tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Reason: x509.Expired}}); !strings.Contains(says, "stockade certs create") {
 		t.Error(says)
 	}
 }

@@ -63,7 +63,7 @@ func TestInspect(t *testing.T) {
 				continue
 			}
 			x := inspected(t, exitError, look)
-			if len(x.Damage) != 1 || !strings.HasPrefix(x.Damage[0], path) || !strings.Contains(x.Damage[0], "To repair it") {
+			if len(x.Damage) != 1 || !strings.HasPrefix(x.Damage[0], path) || !strings.Contains(x.Damage[0], "To repair the") {
 				t.Errorf("%s is damaged, and %s is told to be: %q", path, look, x.Damage)
 			}
 		}

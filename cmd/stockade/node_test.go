@@ -43,7 +43,7 @@ func TestNodeUsage(t *testing.T) {
 	runArgs(t, "node", "--data-dir", t.TempDir(), "--peer", "0.0.0.0:0").want(t, exitError, "--peer 0.0.0.0:0", "--insecure")
 	alone := []string{"node", "--id", "a", "--data-dir", filepath.Join(t.TempDir(), "data"), "--initial-cluster"}
 	runArgs(t, append(alone, "a=192.0.2.7:8402")...).want(t, exitError, "--peer 192.0.2.7:8402", "--insecure")
-	runArgs(t, append(alone, "a=127.0.0.1:1,b=127.0.0.1:2", "--join", "127.0.0.1:9")...).want(t, exitError, "127.0.0.1:2", "peer port of node b", "--gossip ADDR")
+	runArgs(t, append(alone, "a=127.0.0.1:1,b=127.0.0.1:2", "--join", "127.0.0.1:9")...).want(t, exitError, "127.0.0.1:2", "peer address of node b", "--gossip ADDR")
 	foreign := t.TempDir()
 	if err := os.WriteFile(filepath.Join(foreign, "thesis.txt"), []byte("x"), 0o600); err != nil {
 		t.Fatal(err)

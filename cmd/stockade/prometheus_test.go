@@ -190,7 +190,7 @@ func (w *watched) damagesNode(t *testing.T) {
 	w.fires(t, "StockadeNodeDamaged", `node="n3"`)
 	w.fires(t, "StockadeDown", fmt.Sprintf("instance=%q", p.Ops))
 	w.fires(t, "StockadeNoneMayFail", "")
-	if says := w.command(t, "cluster", "status"); !strings.Contains(says, "node n3 ended itself: ") || strings.Contains(says, "systemctl start") {
+	if says := w.command(t, "cluster", "status"); !strings.Contains(says, "Node n3 exited to avoid returning incorrect results: ") || strings.Contains(says, "systemctl start") {
 		t.Errorf("cluster status does not say why, or that a start would help: %s", says)
 	}
 	if err := os.Rename(journal, journal+"-damaged"); err != nil {

@@ -87,7 +87,7 @@ func TestSecurityChangesWhileItSells(t *testing.T) {
 		}
 	})
 	r := runArgs(t, "doctor", "--ops-url", "https://"+nodes[1].Ops, "--certs", dir)
-	if !strings.Contains(r.stdout, "node n1 accepts connections without TLS too") || !strings.Contains(router.logTail(), "--accept-plain") {
+	if !strings.Contains(r.stdout, "node n1 also accepts connections without TLS") || !strings.Contains(router.logTail(), "--accept-plain") {
 		t.Errorf("it is not said that plain connections are accepted: %s", r.stdout)
 	}
 

@@ -382,7 +382,7 @@ func (l *lab) comesBackOld(p *process, dir string) {
 	p.kill(l.t)
 	l.putBack(p, dir)
 	startAll(l.t, []*process{p})
-	l.says(p, "this replica lacks entries that it had acknowledged")
+	l.says(p, "replica is missing entries that it had acknowledged")
 }
 
 // twin runs a copy of a node on another machine, until it ends by itself.
@@ -396,10 +396,10 @@ func (l *lab) twin() {
 	l.put(copied, "4")
 	l.putBack(copied, dir)
 	copied.startFor(l.t)
-	if code := copied.wait(l.t); code == exitOK || !strings.Contains(copied.logTail(), "another process runs as the same node") {
+	if code := copied.wait(l.t); code == exitOK || !strings.Contains(copied.logTail(), "another process is running with the same node identity") {
 		l.found("the copy of %s ended with %d:\n%s", a.id, code, copied.logTail())
 	}
-	l.says(b, "two processes run as the same node")
+	l.says(b, "two processes are running as the same node")
 	l.says(b, fmt.Sprintf(`"connected":"%s:`, host(a)))
 	l.sh("ip netns delete m4")
 }

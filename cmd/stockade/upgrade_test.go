@@ -80,7 +80,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	u.restart(u.nodes[0], old)
 	u.restart(u.nodes[0], "")
 	agreeMeanwhile(t, u.nodes)
-	if r := runArgs(t, "cluster", "upgrade", "--ops-url", "http://"+u.nodes[0].Ops); r.code != exitError || !strings.Contains(r.stderr, "(not yet: "+u.nodes[2].id+")") {
+	if r := runArgs(t, "cluster", "upgrade", "--ops-url", "http://"+u.nodes[0].Ops); r.code != exitError || !strings.Contains(r.stderr, "(waiting for "+u.nodes[2].id+")") {
 		t.Errorf("an early upgrade: %d %s", r.code, r.stderr)
 	}
 	u.restart(u.nodes[2], "")
@@ -100,7 +100,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	late.stop(t)
 	late.program = old
 	late.start(t)
-	if code := late.wait(t); code != exitError || !strings.Contains(late.logTail(), fmt.Sprintf("uses format %d, and this version of Stockade knows formats up to %d", format.Newest, format.First)) {
+	if code := late.wait(t); code != exitError || !strings.Contains(late.logTail(), fmt.Sprintf("uses format %d, but this version of Stockade supports formats up to %d", format.Newest, format.First)) {
 		t.Errorf("the released version ended with %d: %s", code, late.logTail())
 	}
 }
