@@ -296,7 +296,8 @@ func TestPictures(t *testing.T) {
 	b.view("light", 1200, 900)
 	b.visit("/#/", pages[0].ready)
 	b.wait(`Number(document.querySelector('.hero .number').textContent.replace(',', '')) < 8000`)
-	b.wait(`document.querySelector('.hero h1').textContent !== '` + demoSKU + `'`) // the browser's start has disturbed the first sale
+	b.wait(`document.querySelector('.how').textContent.startsWith('Sold out')`)
+	b.wait(`document.querySelector('.hero h1').textContent === 'midnight-vinyl'`) // the browser's start has disturbed the first sale
 	for _, step := range []struct{ left, do string }{{"18000", "kill"}, {"14000", "start"}, {"5000", ""}} {
 		b.wait(`Number(document.querySelector('.hero .number').textContent.replace(',', '')) < ` + step.left)
 		if step.do != "" {
