@@ -144,7 +144,7 @@ func (w *watched) sellsWell(t *testing.T) {
 		t.Errorf("%d of %d units were sold", sold, stock)
 	}
 	// After two more scrapes the values are final.
-	for panel, want := range map[string]string{"Held": fmt.Sprint(stock), "Sold": "0", "Left": "0", "Oversold": "0", "Stranded": "0"} {
+	for panel, want := range map[string]string{"Reserved": fmt.Sprint(stock), "Committed": "0", "Available": "0", "Invariant violations": "0", "In transit": "0"} {
 		w.says(t, panelOf(t, "stockade-sale", panel).Queries[0].Expr, want)
 	}
 	w.says(t, `sum(stockade_watched_units{sku="sale", state="reserved"})`, fmt.Sprint(stock))

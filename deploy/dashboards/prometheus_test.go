@@ -86,8 +86,14 @@ func TestAlertsHaveWhatTheyNeed(t *testing.T) {
 	}
 }
 
-// italic is a title of a dashboard or words of a log, as runbooks name them.
-var italic = regexp.MustCompile(`[^*]\*([^*]+)\*[^*]`)
+// italic matches the title of a dashboard or panel, which runbooks set in italics.
+var italic = regexp.MustCompile(`[^*]\*([^*\n]+)\*[^*]`)
+
+// quotedMessages are the parts of log messages that runbooks tell operators to search for.
+var quotedMessages = []string{
+	"cannot deliver stock transfers", "cannot reload the ", "cannot write", "differs from the other nodes", "internal error",
+	"invariant violated", "is corrupt", "replica state differs from the leader's", "request denied", "request handler panicked",
+}
 
 // TestRunbooksNameWhatThereIs: what they send people to look for is somewhere in the code.
 func TestRunbooksNameWhatThereIs(t *testing.T) {
@@ -104,15 +110,23 @@ func TestRunbooksNameWhatThereIs(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("%d pages (%v)", len(pages), err)
 	}
+	var runbooks strings.Builder
 	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
 		}
+		runbooks.Write(text)
 		for _, name := range italic.FindAllStringSubmatch(string(text), -1) {
 			if !strings.Contains(code.String(), strings.ToLower(name[1])) {
 				t.Errorf("%s: nothing says %q", page, name[1])
 			}
+		}
+	}
+	for _, message := range quotedMessages {
+		inString := regexp.MustCompile(`"[^"\n]*` + regexp.QuoteMeta(message))
+		if !strings.Contains(runbooks.String(), message) || !inString.MatchString(code.String()) {
+			t.Errorf("%q must appear both in a runbook and in a message", message)
 		}
 	}
 }

@@ -1,5 +1,8 @@
-# Symptoms that somebody has to look at. Each has a page in docs/runbooks. Every series of a node or a router has
-# the label cluster: the cluster's ID, or the label of that name that you give the target in Prometheus.
+# Alerting rules for Stockade. They depend on the recording rules in rules.yml. Each alert has a runbook in
+# docs/runbooks.
+#
+# Every series from a node or router has a "cluster" label that contains the cluster ID. To see a name instead, set a
+# "cluster" label on the Prometheus targets.
 groups:
   - name: stockade
     rules:
@@ -7,15 +10,15 @@ groups:
         expr: max by (cluster, node) (max_over_time(stockade_node_fault{kind="invariant"}[1m])) > 0 or sum by (cluster) (increase(stockade_shard_false_refusals_total[1h])) > 0
         labels: {severity: "{{ if $labels.node }}critical{{ else }}warning{{ end }}"}
         annotations:
-          summary: A promise is broken, or nearly was
-          description: "{{ with $labels.node }}Node {{ . }} stopped before it could sell a unit twice.{{ else }}A read of all shards has missed units within the last hour. Nobody was refused for that.{{ end }}"
+          summary: An internal consistency check failed
+          description: "{{ with $labels.node }}Node {{ . }} detected an invariant violation and exited to avoid returning incorrect results.{{ else }}In the last hour, a read of stock across all shards missed some units. Stockade discarded the result, so no request was rejected because of it.{{ end }}"
           runbook: docs/runbooks/StockadeInvariantViolated.md
       - alert: StockadeNodeDamaged
         expr: max by (cluster, node) (stockade_node_fault{kind="data"}) > 0
         labels: {severity: critical}
         annotations:
-          summary: A node can't use its data
-          description: "Node {{ $labels.node }} has ended over what is on its disk, and does not start until somebody sees to it. Nothing was sold twice."
+          summary: A node has corrupt or diverged data
+          description: "Node {{ $labels.node }} exited because its data is corrupt or differs from the other nodes' data. The node cannot start until you repair it."
           runbook: docs/runbooks/StockadeNodeDamaged.md
       - alert: StockadeStockStranded
         expr: |-
@@ -24,12 +27,15 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Units do not arrive
-          description: "{{ $value }} units have been on their way from shard {{ $labels.shard }} to others for two minutes, and can't be sold."
+          summary: Stock is stuck in transit between shards
+          description: "{{ $value }} units have been in transit from shard {{ $labels.shard }} to other shards for more than 2 minutes. They cannot be sold until they arrive."
           runbook: docs/runbooks/StockadeStockStranded.md
       - alert: StockadeShardWithoutLeader
-        # No node leads a shard that is in use, or no router reaches the one that does. Or none of the nodes that there were answers,
-        # unless a new cluster has taken their place: on some of their machines, or in Prometheus's list of targets.
+        # Fires in three cases:
+        # - An active shard has no leader.
+        # - No standalone router can reach the leader of an active shard.
+        # - The cluster was seen in the last day, but none of its nodes can be scraped now. This case is suppressed if a
+        #   new cluster has replaced the old one, either on some of the same machines or in the list of targets.
         expr: |-
           (
             max by (cluster, shard) (stockade_shard_ready) == 0
@@ -44,11 +50,11 @@ groups:
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: A shard serves nobody
-          description: "{{ with $labels.shard }}Nobody has served shard {{ . }} for ten seconds. Its part of all stock can't be sold, and keys whose home it is get 503.{{ else }}No node of the cluster answers Prometheus: nothing can be sold, or its token is refused.{{ end }}"
+          summary: A shard is unavailable
+          description: "{{ with $labels.shard }}Shard {{ . }} has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503.{{ else }}Prometheus cannot scrape any node of the cluster. Either the whole cluster is down, or Prometheus has lost access to it.{{ end }}"
           runbook: docs/runbooks/StockadeShardWithoutLeader.md
       - alert: StockadeBalancerFails
-        # What HAProxy answers itself no node or router counts.
+        # Errors that HAProxy generates do not appear in the metrics of any node or router.
         expr: |-
           (
             sum by (cluster, instance) (rate(haproxy_frontend_http_responses_total{proxy="selling",code="5xx"}[1m]))
@@ -59,123 +65,123 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: Buyers don't get through the load balancer
-          description: "HAProxy at {{ $labels.instance }} {{ if $value }}answers {{ $value | humanizePercentage }} of the requests itself, with an error.{{ else }}has no router to send to, or does not run.{{ end }}"
+          summary: Requests are failing at the load balancer
+          description: "HAProxy at {{ $labels.instance }} {{ if $value }}is failing {{ $value | humanizePercentage }} of requests with its own 5xx errors.{{ else }}has no healthy router, is down, or cannot be scraped.{{ end }}"
           runbook: docs/runbooks/StockadeBalancerFails.md
       - alert: StockadeShopRefused
         expr: sum by (cluster) (stockade:shop_requests:rate1m{code=~"unauthorized|forbidden"}) / clamp_min(sum by (cluster) (stockade:shop_requests:rate1m), 1) > 0.5
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: The shop's token is refused
-          description: "{{ $value | humanizePercentage }} of the requests of the last minute got 401 or 403."
+          summary: Most storefront requests fail with 401 or 403
+          description: "{{ $value | humanizePercentage }} of storefront requests failed with 401 or 403 in the last minute. Check your application's API token."
           runbook: docs/runbooks/StockadeShopRefused.md
       - alert: StockadeErrorsNow
         expr: stockade:request_error_ratio:rate1m > 0.05
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: One request in twenty fails
-          description: "{{ $value | humanizePercentage }} of the requests of the last minute failed because of the service."
+          summary: More than 5% of storefront requests are failing
+          description: "{{ $value | humanizePercentage }} of storefront requests failed with a server error in the last minute."
           runbook: docs/runbooks/StockadeErrorsNow.md
       - alert: StockadeErrorBudgetBurnsFast
         expr: stockade:request_error_ratio:rate1h > 0.0144 and stockade:request_error_ratio:rate5m > 0.0144
         labels: {severity: critical}
         annotations:
-          summary: The month's error budget is gone within two days
-          description: "{{ $value | humanizePercentage }} of the requests of the last hour failed; the objective is 0.1 %."
+          summary: The monthly error budget is burning fast
+          description: "{{ $value | humanizePercentage }} of storefront requests failed in the last hour, against an objective of 0.1%. At this rate, a month's error budget lasts about 2 days or less."
           runbook: docs/runbooks/StockadeErrorBudgetBurnsFast.md
       - alert: StockadeErrorBudgetBurnsSlowly
         expr: stockade:request_error_ratio:rate6h > 0.006 and stockade:request_error_ratio:rate30m > 0.006
         labels: {severity: warning}
         annotations:
-          summary: The month's error budget is gone within five days
-          description: "{{ $value | humanizePercentage }} of the requests of the last six hours failed; the objective is 0.1 %."
+          summary: The monthly error budget is burning slowly
+          description: "{{ $value | humanizePercentage }} of storefront requests failed in the last 6 hours, against an objective of 0.1%. At this rate, a month's error budget lasts 5 days or less."
           runbook: docs/runbooks/StockadeErrorBudgetBurnsSlowly.md
       - alert: StockadeShedding
         expr: stockade:request_shed_ratio:rate1m > 0.01
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: Requests are refused because there are too many
-          description: "{{ $value | humanizePercentage }} of the requests of the last minute were refused at once with 503 overloaded."
+          summary: Requests are being rejected because of overload
+          description: "{{ $value | humanizePercentage }} of storefront requests were rejected with 503 overloaded in the last minute."
           runbook: docs/runbooks/StockadeShedding.md
       - alert: StockadeExpiryLag
         expr: max by (cluster, shard) (stockade_shard_expiry_lag_seconds * on (cluster, instance, shard) group_left () stockade_shard_ready) > 5
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: Expired units do not come back
-          description: "Reservations of shard {{ $labels.shard }} have been due for {{ $value | humanizeDuration }} and still hold their units."
+          summary: Expired reservations are being released late
+          description: "Shard {{ $labels.shard }} is {{ $value | humanizeDuration }} behind in expiring reservations. Their units cannot be sold until the shard catches up."
           runbook: docs/runbooks/StockadeExpiryLag.md
       - alert: StockadeSlowSync
         expr: histogram_quantile(0.99, sum by (le, cluster, instance) (rate(stockade_log_write_seconds_bucket[5m]))) > 0.1
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: A disk is slow
-          description: "One write in a hundred to the log on {{ $labels.instance }} takes more than {{ $value | humanizeDuration }}. Every sale waits for such writes."
+          summary: Writes to a node's disk are slow
+          description: "The p99 latency of writes to the write-ahead log on {{ $labels.instance }} is {{ $value | humanizeDuration }}. Slow writes delay reservations and confirmations."
           runbook: docs/runbooks/StockadeSlowSync.md
       - alert: StockadeDiskFilling
         expr: stockade_data_free_bytes / stockade_data_size_bytes < 0.1
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: A disk is nearly full
-          description: "{{ $value | humanizePercentage }} of the disk of {{ $labels.instance }} is left. A node whose disk is full ends itself."
+          summary: A node's disk is almost full
+          description: "The data disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free space. The node exits if the disk fills up."
           runbook: docs/runbooks/StockadeDiskFilling.md
       - alert: StockadeMemoryFilling
         expr: stockade_memory_used_ratio > 0.7
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: A node's memory fills with reservations
-          description: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory for what lives. At 100% new reservations are refused."
+          summary: A node is approaching its memory limit
+          description: "{{ $labels.instance }} is using {{ $value | humanizePercentage }} of the memory that is available for its data. At 100%, new reservations are rejected."
           runbook: docs/runbooks/StockadeMemoryFilling.md
       - alert: StockadeFollowerBehind
         expr: max by (cluster, shard, peer) (stockade_shard_follower_lag_entries) > 512
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: A replica does not keep up
-          description: "The replica of shard {{ $labels.shard }} on {{ $labels.peer }} is {{ $value }} entries behind. Until it has caught up it does not protect against a failure."
+          summary: A replica is lagging behind its leader
+          description: "The replica of shard {{ $labels.shard }} on {{ $labels.peer }} is {{ $value }} log entries behind the leader. If another replica fails, writes stall until this one catches up."
           runbook: docs/runbooks/StockadeFollowerBehind.md
       - alert: StockadeSnapshotOld
         expr: time() - stockade_snapshot_timestamp_seconds > 3600 and stockade_snapshot_timestamp_seconds > 0 and on (cluster, instance, shard) increase(stockade_shard_commit_index[1h]) > 100000
         labels: {severity: warning}
         annotations:
-          summary: No snapshot for an hour
-          description: "{{ $labels.instance }} has not written a snapshot of shard {{ $labels.shard }} for {{ $value | humanizeDuration }}, and its log grows: a restart takes long."
+          summary: A busy replica has not written a snapshot for an hour
+          description: "{{ $labels.instance }} has not written a snapshot of shard {{ $labels.shard }} for {{ $value | humanizeDuration }}. The shard's log keeps growing, which slows down the next restart."
           runbook: docs/runbooks/StockadeSnapshotOld.md
       - alert: StockadeBackupOld
-        # Of a cluster that is older than a day. A node that is away still counts.
+        # Ignores clusters that are less than a day old. A backup still counts while the node that served it is down.
         expr: time() - max by (cluster) (max_over_time(stockade_backup_timestamp_seconds[1d])) > 86400 and on (cluster) group by (cluster) (max_over_time(stockade_backup_timestamp_seconds[1d] offset 1d))
         labels: {severity: warning}
         annotations:
-          summary: No backup for a day
-          description: "{{ if gt $value 1e9 }}None has been taken yet.{{ else }}The last one was taken {{ $value | humanizeDuration }} ago.{{ end }} If all disks are lost, so is what was sold since."
+          summary: No backup has been created for a day
+          description: "{{ if gt $value 1e9 }}This cluster has never been backed up.{{ else }}The last backup was created {{ $value | humanizeDuration }} ago.{{ end }} Changes that are not in a backup cannot be recovered if all disks are lost."
           runbook: docs/runbooks/StockadeBackupOld.md
       - alert: StockadeEventsBehind
         expr: stockade_sink_behind_seconds > 60
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: Events do not arrive
-          description: "{{ $labels.instance }} has had events left to bring to its sink for {{ $value | humanizeDuration }}."
+          summary: Event delivery is delayed
+          description: "The event exporter at {{ $labels.instance }} has been behind for {{ $value | humanizeDuration }}. Downstream systems are out of date."
           runbook: docs/runbooks/StockadeEventsBehind.md
       - alert: StockadeCertificateEnds
         expr: stockade_certificate_end_timestamp_seconds - time() < 14 * 86400 and stockade_certificate_end_timestamp_seconds > 0
-        labels: {severity: "{{ if lt $value 172800.0 }}critical{{ else }}warning{{ end }}"} # two days
+        labels: {severity: "{{ if lt $value 172800.0 }}critical{{ else }}warning{{ end }}"} # critical for the last two days
         annotations:
-          summary: A certificate ends soon
-          description: "A certificate of {{ $labels.instance }} {{ if gt $value 0.0 }}ends in {{ $value | humanizeDuration }}. From then on{{ else }}has ended:{{ end }} nobody connects to it."
+          summary: A TLS certificate is expiring or has expired
+          description: "A certificate used by {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}. After that, new TLS connections will fail.{{ else }}has expired. New TLS connections fail.{{ end }}"
           runbook: docs/runbooks/StockadeCertificateEnds.md
       - alert: StockadeClockSkew
         expr: abs(stockade_peer_clock_offset_seconds) > 0.5
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: Clocks differ
+          summary: Node clocks are out of sync
           description: "The clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by {{ $value | humanizeDuration }}."
           runbook: docs/runbooks/StockadeClockSkew.md
       - alert: StockadeDown
@@ -183,19 +189,20 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: A process does not answer
-          description: "{{ $labels.instance }} has not answered a scrape for a minute."
+          summary: A Stockade process is not responding
+          description: "Prometheus has been unable to scrape {{ $labels.instance }} for at least 1 minute."
           runbook: docs/runbooks/StockadeDown.md
       - alert: StockadeCutOff
         expr: count by (cluster, instance) (stockade_shard_reachable == 0 and on (cluster, shard) max by (cluster, shard) (stockade_shard_ready) == 1 unless on (cluster, instance, shard) stockade_shard_idle == 1)
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: A process does not reach the others
-          description: "{{ $labels.instance }} runs, but can't sell from {{ $value }} of the shards that others sell from."
+          summary: A node or router cannot reach a shard leader
+          description: "{{ $labels.instance }} is running but cannot reach the leader of {{ $value }} of the active shards."
           runbook: docs/runbooks/StockadeCutOff.md
       - alert: StockadeNoneMayFail
-        # All say so, or one that is not cut off itself: a cut between two nodes is seen only by these.
+        # Fires if all processes report a failure tolerance of 0, or if one that can reach every active shard does.
+        # The second condition detects a partition between two nodes, which only those two nodes can see.
         expr: |
           max by (cluster) (stockade_failure_tolerance) == 0
           or min by (cluster) (stockade_failure_tolerance and on (cluster, instance)
@@ -203,20 +210,20 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: One more failure stops sales
-          description: "For five minutes no node of the cluster could fail without stopping a shard."
+          summary: The cluster cannot tolerate another node failure
+          description: "The cluster has had no failure tolerance for 5 minutes. One more node failure could make a shard unavailable."
           runbook: docs/runbooks/StockadeNoneMayFail.md
       - alert: StockadeRestarts
         expr: changes(process_start_time_seconds{job="stockade"}[30m]) > 3
         labels: {severity: warning}
         annotations:
-          summary: A process restarts again and again
-          description: "{{ $labels.instance }} has started {{ $value }} times within half an hour."
+          summary: A Stockade process is restarting repeatedly
+          description: "{{ $labels.instance }} has restarted {{ $value }} times in the last 30 minutes."
           runbook: docs/runbooks/StockadeRestarts.md
       - alert: StockadePanic
         expr: increase(stockade_http_panics_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: A request made a handler panic
-          description: "{{ $labels.instance }} answered a request with 500 because of a fault of the program. The log has its stack."
+          summary: A request handler panicked
+          description: "A request handler on {{ $labels.instance }} panicked in the last hour, and the request failed with 500. The log contains the stack trace."
           runbook: docs/runbooks/StockadePanic.md

@@ -14,7 +14,7 @@ tests:
         eval_time: 8m
         exp_alerts:
           - exp_labels: {node: n1, severity: critical}
-            exp_annotations: {"summary": "A promise is broken, or nearly was", "description": "Node n1 stopped before it could sell a unit twice.", "runbook": "docs/runbooks/StockadeInvariantViolated.md"}
+            exp_annotations: {"summary": "An internal consistency check failed", "description": "Node n1 detected an invariant violation and exited to avoid returning incorrect results.", "runbook": "docs/runbooks/StockadeInvariantViolated.md"}
   - name: One false refusal
     interval: 15s
     input_series:
@@ -24,7 +24,7 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {"summary": "A promise is broken, or nearly was", "description": "A read of all shards has missed units within the last hour. Nobody was refused for that.", "runbook": "docs/runbooks/StockadeInvariantViolated.md"}
+            exp_annotations: {"summary": "An internal consistency check failed", "description": "In the last hour, a read of stock across all shards missed some units. Stockade discarded the result, so no request was rejected because of it.", "runbook": "docs/runbooks/StockadeInvariantViolated.md"}
       - {alertname: StockadeInvariantViolated, eval_time: 2h, exp_alerts: []}
   - name: A disk is damaged, and mended
     interval: 15s
@@ -36,7 +36,7 @@ tests:
         eval_time: 3m
         exp_alerts:
           - exp_labels: {node: n2, severity: critical}
-            exp_annotations: {"summary": "A node can't use its data", "description": "Node n2 has ended over what is on its disk, and does not start until somebody sees to it. Nothing was sold twice.", "runbook": "docs/runbooks/StockadeNodeDamaged.md"}
+            exp_annotations: {"summary": "A node has corrupt or diverged data", "description": "Node n2 exited because its data is corrupt or differs from the other nodes' data. The node cannot start until you repair it.", "runbook": "docs/runbooks/StockadeNodeDamaged.md"}
       - {alertname: StockadeInvariantViolated, eval_time: 3m, exp_alerts: []}
       - {alertname: StockadeNodeDamaged, eval_time: 7m, exp_alerts: []}
   - name: Units wait in shard 1, move in 2, and 3 has only other messages
@@ -54,7 +54,7 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {shard: "1", severity: critical}
-            exp_annotations: {"summary": "Units do not arrive", "description": "2 units have been on their way from shard 1 to others for two minutes, and can't be sold.", "runbook": "docs/runbooks/StockadeStockStranded.md"}
+            exp_annotations: {"summary": "Stock is stuck in transit between shards", "description": "2 units have been in transit from shard 1 to other shards for more than 2 minutes. They cannot be sold until they arrive.", "runbook": "docs/runbooks/StockadeStockStranded.md"}
   - name: A shard that is not in use
     interval: 15s
     input_series:
@@ -85,12 +85,12 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {instance: lb, severity: critical}
-            exp_annotations: {"summary": "Buyers don't get through the load balancer", "description": "HAProxy at lb answers 50% of the requests itself, with an error.", "runbook": "docs/runbooks/StockadeBalancerFails.md"}
+            exp_annotations: {"summary": "Requests are failing at the load balancer", "description": "HAProxy at lb is failing 50% of requests with its own 5xx errors.", "runbook": "docs/runbooks/StockadeBalancerFails.md"}
       - alertname: StockadeBalancerFails
         eval_time: 10m
         exp_alerts:
           - exp_labels: {instance: lb, severity: critical}
-            exp_annotations: {"summary": "Buyers don't get through the load balancer", "description": "HAProxy at lb has no router to send to, or does not run.", "runbook": "docs/runbooks/StockadeBalancerFails.md"}
+            exp_annotations: {"summary": "Requests are failing at the load balancer", "description": "HAProxy at lb has no healthy router, is down, or cannot be scraped.", "runbook": "docs/runbooks/StockadeBalancerFails.md"}
       - {alertname: StockadeBalancerFails, eval_time: 15m, exp_alerts: []}
   - name: A token is revoked
     interval: 15s
@@ -103,7 +103,7 @@ tests:
         eval_time: 9m
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {"summary": "The shop's token is refused", "description": "100% of the requests of the last minute got 401 or 403.", "runbook": "docs/runbooks/StockadeShopRefused.md"}
+            exp_annotations: {"summary": "Most storefront requests fail with 401 or 403", "description": "100% of storefront requests failed with 401 or 403 in the last minute. Check your application's API token.", "runbook": "docs/runbooks/StockadeShopRefused.md"}
   - name: A certificate has ended
     interval: 15s
     input_series:
@@ -113,7 +113,7 @@ tests:
         eval_time: 5m
         exp_alerts:
           - exp_labels: {instance: n1, severity: critical}
-            exp_annotations: {"summary": "A certificate ends soon", "description": "A certificate of n1 has ended: nobody connects to it.", "runbook": "docs/runbooks/StockadeCertificateEnds.md"}
+            exp_annotations: {"summary": "A TLS certificate is expiring or has expired", "description": "A certificate used by n1 has expired. New TLS connections fail.", "runbook": "docs/runbooks/StockadeCertificateEnds.md"}
   - name: StockadeShardWithoutLeader fires
     interval: 15s
     input_series:
@@ -124,7 +124,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"shard": "2", "severity": "critical"}
-            exp_annotations: {"summary": "A shard serves nobody", "description": "Nobody has served shard 2 for ten seconds. Its part of all stock can't be sold, and keys whose home it is get 503.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
   - name: StockadeShardWithoutLeader is quiet
     interval: 15s
     input_series:
@@ -144,7 +144,7 @@ tests:
         eval_time: 5m
         exp_alerts:
           - exp_labels: {"severity": "critical"}
-            exp_annotations: {"summary": "One request in twenty fails", "description": "10% of the requests of the last minute failed because of the service.", "runbook": "docs/runbooks/StockadeErrorsNow.md"}
+            exp_annotations: {"summary": "More than 5% of storefront requests are failing", "description": "10% of storefront requests failed with a server error in the last minute.", "runbook": "docs/runbooks/StockadeErrorsNow.md"}
   - name: StockadeErrorsNow fires for items of batches
     interval: 15s
     input_series:
@@ -155,7 +155,7 @@ tests:
         eval_time: 5m
         exp_alerts:
           - exp_labels: {"severity": "critical"}
-            exp_annotations: {"summary": "One request in twenty fails", "description": "95% of the requests of the last minute failed because of the service.", "runbook": "docs/runbooks/StockadeErrorsNow.md"}
+            exp_annotations: {"summary": "More than 5% of storefront requests are failing", "description": "95% of storefront requests failed with a server error in the last minute.", "runbook": "docs/runbooks/StockadeErrorsNow.md"}
   - name: StockadeErrorsNow is quiet
     interval: 15s
     input_series:
@@ -176,7 +176,7 @@ tests:
         eval_time: 70m
         exp_alerts:
           - exp_labels: {"severity": "critical"}
-            exp_annotations: {"summary": "The month's error budget is gone within two days", "description": "10% of the requests of the last hour failed; the objective is 0.1 %.", "runbook": "docs/runbooks/StockadeErrorBudgetBurnsFast.md"}
+            exp_annotations: {"summary": "The monthly error budget is burning fast", "description": "10% of storefront requests failed in the last hour, against an objective of 0.1%. At this rate, a month's error budget lasts about 2 days or less.", "runbook": "docs/runbooks/StockadeErrorBudgetBurnsFast.md"}
   - name: StockadeErrorBudgetBurnsFast is quiet
     interval: 15s
     input_series:
@@ -196,7 +196,7 @@ tests:
         eval_time: 370m
         exp_alerts:
           - exp_labels: {"severity": "warning"}
-            exp_annotations: {"summary": "The month's error budget is gone within five days", "description": "1% of the requests of the last six hours failed; the objective is 0.1 %.", "runbook": "docs/runbooks/StockadeErrorBudgetBurnsSlowly.md"}
+            exp_annotations: {"summary": "The monthly error budget is burning slowly", "description": "1% of storefront requests failed in the last 6 hours, against an objective of 0.1%. At this rate, a month's error budget lasts 5 days or less.", "runbook": "docs/runbooks/StockadeErrorBudgetBurnsSlowly.md"}
   - name: StockadeErrorBudgetBurnsSlowly is quiet
     interval: 15s
     input_series:
@@ -216,7 +216,7 @@ tests:
         eval_time: 5m
         exp_alerts:
           - exp_labels: {"severity": "warning"}
-            exp_annotations: {"summary": "Requests are refused because there are too many", "description": "50% of the requests of the last minute were refused at once with 503 overloaded.", "runbook": "docs/runbooks/StockadeShedding.md"}
+            exp_annotations: {"summary": "Requests are being rejected because of overload", "description": "50% of storefront requests were rejected with 503 overloaded in the last minute.", "runbook": "docs/runbooks/StockadeShedding.md"}
   - name: StockadeShedding is quiet
     interval: 15s
     input_series:
@@ -236,7 +236,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"shard": "0", "severity": "warning"}
-            exp_annotations: {"summary": "Expired units do not come back", "description": "Reservations of shard 0 have been due for 30s and still hold their units.", "runbook": "docs/runbooks/StockadeExpiryLag.md"}
+            exp_annotations: {"summary": "Expired reservations are being released late", "description": "Shard 0 is 30s behind in expiring reservations. Their units cannot be sold until the shard catches up.", "runbook": "docs/runbooks/StockadeExpiryLag.md"}
   - name: StockadeExpiryLag is quiet
     interval: 15s
     input_series:
@@ -258,7 +258,7 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {"instance": "n1:8401", "severity": "warning"}
-            exp_annotations: {"summary": "A disk is slow", "description": "One write in a hundred to the log on n1:8401 takes more than 991ms. Every sale waits for such writes.", "runbook": "docs/runbooks/StockadeSlowSync.md"}
+            exp_annotations: {"summary": "Writes to a node's disk are slow", "description": "The p99 latency of writes to the write-ahead log on n1:8401 is 991ms. Slow writes delay reservations and confirmations.", "runbook": "docs/runbooks/StockadeSlowSync.md"}
   - name: StockadeSlowSync is quiet
     interval: 15s
     input_series:
@@ -280,7 +280,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"instance": "n1:8401", "severity": "warning"}
-            exp_annotations: {"summary": "A disk is nearly full", "description": "5% of the disk of n1:8401 is left. A node whose disk is full ends itself.", "runbook": "docs/runbooks/StockadeDiskFilling.md"}
+            exp_annotations: {"summary": "A node's disk is almost full", "description": "The data disk of n1:8401 has 5% free space. The node exits if the disk fills up.", "runbook": "docs/runbooks/StockadeDiskFilling.md"}
   - name: StockadeDiskFilling is quiet
     interval: 15s
     input_series:
@@ -299,7 +299,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"instance": "n1:8401", "severity": "warning"}
-            exp_annotations: {"summary": "A node's memory fills with reservations", "description": "n1:8401 uses 80% of its memory for what lives. At 100% new reservations are refused.", "runbook": "docs/runbooks/StockadeMemoryFilling.md"}
+            exp_annotations: {"summary": "A node is approaching its memory limit", "description": "n1:8401 is using 80% of the memory that is available for its data. At 100%, new reservations are rejected.", "runbook": "docs/runbooks/StockadeMemoryFilling.md"}
   - name: StockadeMemoryFilling is quiet
     interval: 15s
     input_series:
@@ -317,7 +317,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"shard": "4", "peer": "n3", "severity": "warning"}
-            exp_annotations: {"summary": "A replica does not keep up", "description": "The replica of shard 4 on n3 is 20000 entries behind. Until it has caught up it does not protect against a failure.", "runbook": "docs/runbooks/StockadeFollowerBehind.md"}
+            exp_annotations: {"summary": "A replica is lagging behind its leader", "description": "The replica of shard 4 on n3 is 20000 log entries behind the leader. If another replica fails, writes stall until this one catches up.", "runbook": "docs/runbooks/StockadeFollowerBehind.md"}
   - name: StockadeFollowerBehind is quiet
     interval: 15s
     input_series:
@@ -336,7 +336,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {"instance": "n1:8401", "shard": "0", "severity": "warning"}
-            exp_annotations: {"summary": "No snapshot for an hour", "description": "n1:8401 has not written a snapshot of shard 0 for 1h 29m 0s, and its log grows: a restart takes long.", "runbook": "docs/runbooks/StockadeSnapshotOld.md"}
+            exp_annotations: {"summary": "A busy replica has not written a snapshot for an hour", "description": "n1:8401 has not written a snapshot of shard 0 for 1h 29m 0s. The shard's log keeps growing, which slows down the next restart.", "runbook": "docs/runbooks/StockadeSnapshotOld.md"}
   - name: StockadeSnapshotOld is quiet
     interval: 15s
     input_series:
@@ -361,9 +361,9 @@ tests:
         eval_time: 25h
         exp_alerts:
           - exp_labels: {"cluster": "old", "severity": "warning"}
-            exp_annotations: {"summary": "No backup for a day", "description": "The last one was taken 1d 0h 59m 0s ago. If all disks are lost, so is what was sold since.", "runbook": "docs/runbooks/StockadeBackupOld.md"}
+            exp_annotations: {"summary": "No backup has been created for a day", "description": "The last backup was created 1d 0h 59m 0s ago. Changes that are not in a backup cannot be recovered if all disks are lost.", "runbook": "docs/runbooks/StockadeBackupOld.md"}
           - exp_labels: {"cluster": "never", "severity": "warning"}
-            exp_annotations: {"summary": "No backup for a day", "description": "The last one was taken 1d 1h 0m 0s ago. If all disks are lost, so is what was sold since.", "runbook": "docs/runbooks/StockadeBackupOld.md"}
+            exp_annotations: {"summary": "No backup has been created for a day", "description": "The last backup was created 1d 1h 0m 0s ago. Changes that are not in a backup cannot be recovered if all disks are lost.", "runbook": "docs/runbooks/StockadeBackupOld.md"}
   - name: StockadeEventsBehind fires
     interval: 15s
     input_series:
@@ -373,7 +373,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"instance": "db:9100", "severity": "warning"}
-            exp_annotations: {"summary": "Events do not arrive", "description": "db:9100 has had events left to bring to its sink for 3m 15s.", "runbook": "docs/runbooks/StockadeEventsBehind.md"}
+            exp_annotations: {"summary": "Event delivery is delayed", "description": "The event exporter at db:9100 has been behind for 3m 15s. Downstream systems are out of date.", "runbook": "docs/runbooks/StockadeEventsBehind.md"}
   - name: StockadeEventsBehind is quiet
     interval: 15s
     input_series:
@@ -393,7 +393,7 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {"instance": "n1:8401", "severity": "warning"}
-            exp_annotations: {"summary": "A certificate ends soon", "description": "A certificate of n1:8401 ends in 13d 23h 50m 0s. From then on nobody connects to it.", "runbook": "docs/runbooks/StockadeCertificateEnds.md"}
+            exp_annotations: {"summary": "A TLS certificate is expiring or has expired", "description": "A certificate used by n1:8401 expires in 13d 23h 50m 0s. After that, new TLS connections will fail.", "runbook": "docs/runbooks/StockadeCertificateEnds.md"}
   - name: StockadeClockSkew fires
     interval: 15s
     input_series:
@@ -403,7 +403,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"instance": "n1:8401", "peer": "n2", "severity": "warning"}
-            exp_annotations: {"summary": "Clocks differ", "description": "The clocks of n1:8401 and n2 differ by 2s.", "runbook": "docs/runbooks/StockadeClockSkew.md"}
+            exp_annotations: {"summary": "Node clocks are out of sync", "description": "The clocks of n1:8401 and n2 differ by 2s.", "runbook": "docs/runbooks/StockadeClockSkew.md"}
   - name: StockadeClockSkew is quiet
     interval: 15s
     input_series:
@@ -421,7 +421,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"instance": "n1:8401", "job": "stockade", "severity": "warning"}
-            exp_annotations: {"summary": "A process does not answer", "description": "n1:8401 has not answered a scrape for a minute.", "runbook": "docs/runbooks/StockadeDown.md"}
+            exp_annotations: {"summary": "A Stockade process is not responding", "description": "Prometheus has been unable to scrape n1:8401 for at least 1 minute.", "runbook": "docs/runbooks/StockadeDown.md"}
   - name: StockadeDown is quiet
     interval: 15s
     input_series:
@@ -439,7 +439,7 @@ tests:
         eval_time: 8m
         exp_alerts:
           - exp_labels: {"instance": "n1:8401", "severity": "warning"}
-            exp_annotations: {"summary": "A request made a handler panic", "description": "n1:8401 answered a request with 500 because of a fault of the program. The log has its stack.", "runbook": "docs/runbooks/StockadePanic.md"}
+            exp_annotations: {"summary": "A request handler panicked", "description": "A request handler on n1:8401 panicked in the last hour, and the request failed with 500. The log contains the stack trace.", "runbook": "docs/runbooks/StockadePanic.md"}
   - name: StockadePanic is quiet
     interval: 15s
     input_series:
@@ -460,12 +460,12 @@ tests:
         eval_time: 5m
         exp_alerts:
           - exp_labels: {"cluster": "prod", "shard": "2", "severity": "critical"}
-            exp_annotations: {"summary": "A shard serves nobody", "description": "Nobody has served shard 2 for ten seconds. Its part of all stock can't be sold, and keys whose home it is get 503.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
       - alertname: StockadeErrorsNow
         eval_time: 5m
         exp_alerts:
           - exp_labels: {"cluster": "prod", "severity": "critical"}
-            exp_annotations: {"summary": "One request in twenty fails", "description": "100% of the requests of the last minute failed because of the service.", "runbook": "docs/runbooks/StockadeErrorsNow.md"}
+            exp_annotations: {"summary": "More than 5% of storefront requests are failing", "description": "100% of storefront requests failed with a server error in the last minute.", "runbook": "docs/runbooks/StockadeErrorsNow.md"}
   - name: All nodes are down
     interval: 15s
     input_series:
@@ -478,7 +478,7 @@ tests:
         eval_time: 2h
         exp_alerts:
           - exp_labels: {"cluster": "prod", "severity": "critical"}
-            exp_annotations: {"summary": "A shard serves nobody", "description": "No node of the cluster answers Prometheus: nothing can be sold, or its token is refused.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+            exp_annotations: {"summary": "A shard is unavailable", "description": "Prometheus cannot scrape any node of the cluster. Either the whole cluster is down, or Prometheus has lost access to it.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
   - name: No router reaches the nodes
     interval: 15s
     input_series:
@@ -490,12 +490,12 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"shard": "2", "severity": "critical"}
-            exp_annotations: {"summary": "A shard serves nobody", "description": "Nobody has served shard 2 for ten seconds. Its part of all stock can't be sold, and keys whose home it is get 503.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
       - alertname: StockadeCutOff
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"instance": "r1", "severity": "warning"}
-            exp_annotations: {"summary": "A process does not reach the others", "description": "r1 runs, but can't sell from 1 of the shards that others sell from.", "runbook": "docs/runbooks/StockadeCutOff.md"}
+            exp_annotations: {"summary": "A node or router cannot reach a shard leader", "description": "r1 is running but cannot reach the leader of 1 of the active shards.", "runbook": "docs/runbooks/StockadeCutOff.md"}
   - name: Probes and scrapes, while a node starts slowly in a quiet night
     interval: 15s
     input_series:
@@ -522,7 +522,7 @@ tests:
         eval_time: 8m
         exp_alerts:
           - exp_labels: {"cluster": "prod", "severity": "warning"}
-            exp_annotations: {"summary": "One more failure stops sales", "description": "For five minutes no node of the cluster could fail without stopping a shard.", "runbook": "docs/runbooks/StockadeNoneMayFail.md"}
+            exp_annotations: {"summary": "The cluster cannot tolerate another node failure", "description": "The cluster has had no failure tolerance for 5 minutes. One more node failure could make a shard unavailable.", "runbook": "docs/runbooks/StockadeNoneMayFail.md"}
   - name: StockadeNoneMayFail fires for a cut between two nodes
     interval: 15s
     input_series:
@@ -536,7 +536,7 @@ tests:
         eval_time: 8m
         exp_alerts:
           - exp_labels: {"severity": "warning"}
-            exp_annotations: {"summary": "One more failure stops sales", "description": "For five minutes no node of the cluster could fail without stopping a shard.", "runbook": "docs/runbooks/StockadeNoneMayFail.md"}
+            exp_annotations: {"summary": "The cluster cannot tolerate another node failure", "description": "The cluster has had no failure tolerance for 5 minutes. One more node failure could make a shard unavailable.", "runbook": "docs/runbooks/StockadeNoneMayFail.md"}
   - name: StockadeNoneMayFail is quiet
     interval: 15s
     input_series:
@@ -555,7 +555,7 @@ tests:
         eval_time: 5m
         exp_alerts:
           - exp_labels: {"instance": "n1", "job": "stockade", "severity": "warning"}
-            exp_annotations: {"summary": "A process restarts again and again", "description": "n1 has started 4 times within half an hour.", "runbook": "docs/runbooks/StockadeRestarts.md"}
+            exp_annotations: {"summary": "A Stockade process is restarting repeatedly", "description": "n1 has restarted 4 times in the last 30 minutes.", "runbook": "docs/runbooks/StockadeRestarts.md"}
   - name: StockadeRestarts is quiet
     interval: 15s
     input_series:
