@@ -105,9 +105,9 @@ func TestStopsHaveTime(t *testing.T) {
 // has. OpenSSL and Node.js take a star only before two more labels.
 func TestKubernetesNames(t *testing.T) {
 	manifest, dir := readText(t, filepath.Join(deployDir, "kubernetes/stockade.yaml")), filepath.Join(t.TempDir(), "certs")
-	_, command, _ := strings.Cut(manifest, "stockade certs make certs ")
+	_, command, _ := strings.Cut(manifest, "stockade certs create certs ")
 	command, _, _ = strings.Cut(command, "\n")
-	runArgs(t, append([]string{"certs", "make", dir}, strings.Fields(strings.ReplaceAll(command, "'", ""))...)...).want(t, exitOK)
+	runArgs(t, append([]string{"certs", "create", dir}, strings.Fields(strings.ReplaceAll(command, "'", ""))...)...).want(t, exitOK)
 	var all []*x509.Certificate
 	for _, of := range []string{"nodes", "router"} {
 		pair, err := tls.LoadX509KeyPair(filepath.Join(dir, of, "tls.crt"), filepath.Join(dir, of, "tls.key"))

@@ -1,16 +1,22 @@
-# Three nodes, two routers, Prometheus and Grafana on one machine:
+# Runs three nodes, two routers, Prometheus and Grafana on one machine:
 #
 #   docker compose -f deploy/container/compose.yml up --build
 #
-# Sell at https://127.0.0.1:8400 (router r1) or :8410 (r2), administer at :8401,
-# look at http://127.0.0.1:3000 (Grafana). For one more node change the scale of n4 or n5 from 0 to 1, and
-# run the command again; before it goes, run stockade cluster remove.
-# The first service makes certificates for all. Clients on this machine trust ca.crt and send a token;
-# the routers' containers have what administers:
+# Router r1:  https://127.0.0.1:8400 (data port), https://127.0.0.1:8401 (admin port)
+# Router r2:  https://127.0.0.1:8410 (data port), https://127.0.0.1:8411 (admin port)
+# Prometheus: http://127.0.0.1:9090
+# Grafana:    http://127.0.0.1:3000
+#
+# To add a node, change the scale of n4 or n5 from 0 to 1, and run the command above again. Before you scale a node
+# back to 0, remove it from the cluster with "stockade cluster remove".
+#
+# The certs service creates the TLS certificates for all other services. Clients on the host must trust ca.crt and send
+# an API token. Run administrative commands in a router's container, which has a certificate with full access. These
+# commands copy ca.crt to the host, create a SKU, and create a token:
 #
 #   docker compose -f deploy/container/compose.yml cp r1:/certs/ca.crt .
 #   docker compose -f deploy/container/compose.yml exec r1 /stockade sku put tee-black --on-hand 1000
-#   docker compose -f deploy/container/compose.yml exec r1 /stockade token make shop --role sell
+#   docker compose -f deploy/container/compose.yml exec r1 /stockade token create shop --role sell
 x-stockade: &stockade
   image: stockade
   build: {context: ../.., dockerfile: deploy/container/Containerfile}
@@ -49,7 +55,7 @@ x-router: &router
 services:
   certs:
     <<: *stockade
-    command: [certs, make, /data, "*=n1,n2,n3,n4,n5", --router, "router=r1,r2", --router, prometheus]
+    command: [certs, create, /data, "*=n1,n2,n3,n4,n5", --router, "router=r1,r2", --router, prometheus]
     healthcheck: {disable: true}
     volumes: ["certs:/data"]
 
@@ -63,7 +69,7 @@ services:
 
   prometheus:
     image: docker.io/prom/prometheus
-    user: "65532:65532" # whose the certificates are
+    user: "65532:65532" # the owner of the certificate files
     command: [--config.file=/etc/prometheus/prometheus.yml, --storage.tsdb.path=/prometheus]
     tmpfs: [/prometheus]
     depends_on: {certs: {condition: service_completed_successfully}}
@@ -87,7 +93,7 @@ services:
 
 configs:
   prometheus:
-    content: | # a node that is missing here is not watched; one that is not there raises an alert
+    content: | # Update the targets when you add or remove a node. A target that is not running triggers an alert.
       global: {scrape_interval: 5s, evaluation_interval: 5s}
       rule_files: [rules.yml, alerts.yml]
       scrape_configs:

@@ -1,13 +1,18 @@
-# How Prometheus, running in the same Kubernetes, finds all nodes and routers: put this job into its configuration,
-# with rules.yml and alerts.yml of deploy/prometheus, which ask for a job of this name. Prometheus may list pods in
-# the namespace, and has two files in /etc/prometheus/stockade: ca.crt of the certificates, and a token:
+# Scrape job that discovers all Stockade nodes and routers, for a Prometheus server in the same Kubernetes cluster.
 #
-#   kubectl -n stockade exec stockade-0 -- /stockade token make prometheus --role read --certs /certs > token
+# 1. Add this job to your Prometheus configuration. Keep the job name, because the alerts and dashboards depend on it.
+# 2. Load rules.yml and alerts.yml from deploy/prometheus.
+# 3. Allow Prometheus to list and watch pods in the stockade namespace.
+# 4. Mount two files in /etc/prometheus/stockade: the cluster's ca.crt, and an API token in a file named "token".
+#    To create the token, run:
+#
+#   kubectl -n stockade exec stockade-0 -- /stockade token create prometheus --role read --certs /certs > token
 scrape_configs:
   - job_name: stockade
     scrape_interval: 5s
     scheme: https
-    # Pods are asked at their IP addresses, and every certificate of the cluster is valid for localhost.
+    # Prometheus connects to pod IP addresses, which are not in the certificates. Every cluster certificate is valid for
+    # "localhost", so verify against that name.
     tls_config: {ca_file: /etc/prometheus/stockade/ca.crt, server_name: localhost}
     authorization: {credentials_file: /etc/prometheus/stockade/token}
     kubernetes_sd_configs:
@@ -15,7 +20,7 @@ scrape_configs:
         namespaces: {names: [stockade]}
     relabel_configs:
       - {source_labels: [__meta_kubernetes_pod_label_app, __meta_kubernetes_pod_container_port_name], regex: stockade;ops, action: keep}
-      # Kubernetes keeps pods that are over, with their addresses.
+      # Skip terminated pods, which Kubernetes still lists with their old IP addresses.
       - {source_labels: [__meta_kubernetes_pod_phase], regex: Failed|Succeeded, action: drop}
       - {source_labels: [__meta_kubernetes_pod_name], target_label: instance}
       - {source_labels: [__meta_kubernetes_namespace], target_label: cluster}

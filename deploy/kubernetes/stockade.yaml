@@ -1,25 +1,31 @@
-# Three nodes and two routers; docs/operations.md says how to run them. The same as a Helm chart is in the folder
-# chart, which this file is made from. Before it is applied, put the image into a registry of yours and its name and
-# version below, and:
+# Deploys Stockade nodes, standalone routers and an hourly backup job. See docs/operations/kubernetes.md.
+# This manifest is generated from the Helm chart in deploy/kubernetes/chart.
+#
+# Before you apply it, push the image to your own registry and update the image fields below. Then create the
+# namespace, the certificates and the secrets:
 #
 #   kubectl create namespace stockade
-#   stockade certs make certs '*=*.stockade.stockade' --router router=stockade-http.stockade,stockade-ops.stockade
+#   stockade certs create certs '*=*.stockade.stockade' --router router=stockade-http.stockade,stockade-ops.stockade
 #   kubectl -n stockade create secret generic stockade-node --from-file=certs/nodes
 #   kubectl -n stockade create secret generic stockade-router --from-file=certs/router
 #
-# Clients trust certs/ca.crt, sell at https://stockade-http.stockade, change stock at
-# https://stockade-ops.stockade, and send a token:
+# Store the certs directory in a safe place outside the Kubernetes cluster. It contains the CA's private key, ca.key.
+# To renew the certificates, replace the secrets. The pods load the new certificates without a restart.
 #
-#   kubectl -n stockade exec stockade-0 -- /stockade token make shop --role sell --certs /certs
+# Data port (reservations):          https://stockade-http.stockade
+# Admin port (inventory management): https://stockade-ops.stockade
 #
-# prometheus.yml beside this file finds all pods. Keep certs/ca.key elsewhere. To renew the certificates, replace
-# the secrets; all pods take them over without a restart.
+# Clients must trust certs/ca.crt and send an API token. When the pods are ready, create a token:
+#
+#   kubectl -n stockade exec stockade-0 -- /stockade token create shop --role sell --certs /certs
+#
+# To monitor the pods, use the scrape job in deploy/kubernetes/prometheus.yml.
 apiVersion: v1
 kind: Service
 metadata: {name: stockade, namespace: stockade, labels: {app: stockade}}
 spec:
   clusterIP: None
-  # The first start needs the names of nodes that are not ready yet.
+  # To form the cluster, the nodes must resolve each other's DNS names before they are ready.
   publishNotReadyAddresses: true
   selector: {app: stockade, role: node}
   ports:
@@ -35,7 +41,7 @@ spec:
   ports:
     - {name: http, port: 443, targetPort: http}
 ---
-# Administration, by any router. Never make it a LoadBalancer.
+# The routers' admin port. Keep it internal: never change this Service to type LoadBalancer.
 apiVersion: v1
 kind: Service
 metadata: {name: stockade-ops, namespace: stockade, labels: {app: stockade}}
@@ -64,15 +70,15 @@ metadata: {name: stockade, namespace: stockade, labels: {app: stockade}}
 spec:
   serviceName: stockade
   replicas: 3
-  podManagementPolicy: Parallel # they form the cluster together
+  podManagementPolicy: Parallel # the nodes must start together to form the cluster
   selector: {matchLabels: {app: stockade, role: node}}
   template:
     metadata:
       labels: {app: stockade, role: node}
     spec:
-      automountServiceAccountToken: false # it asks nothing of Kubernetes
-      enableServiceLinks: false # else Kubernetes makes variables that look like settings
-      terminationGracePeriodSeconds: 75 # longer than any --stop-timeout, and what Services need to notice
+      automountServiceAccountToken: false # Stockade does not use the Kubernetes API
+      enableServiceLinks: false # service links would add variables that Stockade mistakes for settings
+      terminationGracePeriodSeconds: 75 # covers the maximum --stop-timeout, plus time for Services to drop the pod
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -105,8 +111,8 @@ spec:
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
-            # Replicas of a shard go to different zones. Pods have this label since Kubernetes 1.35; before, the
-            # zone stays empty unless something else sets the label.
+            # Stockade spreads each shard's replicas across zones. Kubernetes 1.35 and later add this label to pods.
+            # On earlier versions, the zone is empty unless you set the label yourself.
             - {name: STOCKADE_ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
           ports:
             - {name: http, containerPort: 8400}
@@ -115,10 +121,11 @@ spec:
             - {name: gossip, containerPort: 8403}
             - {name: gossip-udp, containerPort: 8403, protocol: UDP}
           livenessProbe: {httpGet: {path: /livez, port: ops, scheme: HTTPS}, periodSeconds: 5, failureThreshold: 6}
-          # strict: an update goes on to the next node when this one has caught up. Clients go to the routers.
+          # The strict check makes a rolling update wait until this node has caught up. It does not affect client
+          # traffic, which goes to the routers.
           readinessProbe: {httpGet: {path: "/readyz?strict=1", port: ops, scheme: HTTPS}, periodSeconds: 2}
-          terminationMessagePolicy: FallbackToLogsOnError # so that the pod's status says why it ended
-          resources: # a node uses the memory that it may; ephemeral storage is for the log
+          terminationMessagePolicy: FallbackToLogsOnError # shows the reason for an exit in the pod's status
+          resources: # A node can use its full memory limit, so the request matches it. Ephemeral storage is for container logs.
             requests: {cpu: "1", memory: 4Gi, ephemeral-storage: 100Mi}
             limits: {memory: 4Gi, ephemeral-storage: 1Gi}
           securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
@@ -145,7 +152,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 75 # longer than any --stop-timeout, and what Services need to notice
+      terminationGracePeriodSeconds: 75 # covers the maximum --stop-timeout, plus time for Services to drop the pod
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -185,14 +192,15 @@ spec:
       volumes:
         - {name: certs, secret: {secretName: stockade-router, defaultMode: 0400}}
 ---
-# A backup every hour, of which the last 100 are kept. Keep the volume in another place than those of the nodes.
+# The CronJob below writes a backup to this volume every hour, and keeps the last 100.
+# Use storage that does not share a failure domain with the nodes' volumes.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: stockade-backups
   namespace: stockade
   labels: {app: stockade}
-  annotations: {helm.sh/resource-policy: keep} # helm uninstall leaves the backups
+  annotations: {helm.sh/resource-policy: keep} # keeps the backups after helm uninstall
 spec:
   accessModes: [ReadWriteOnce]
   resources: {requests: {storage: 20Gi}}
@@ -236,7 +244,7 @@ spec:
             - {name: backups, persistentVolumeClaim: {claimName: stockade-backups}}
             - {name: certs, secret: {secretName: stockade-router, defaultMode: 0400}}
 ---
-# Only the cluster itself may use the peer and gossip ports.
+# Only Stockade pods can connect to the peer and gossip ports. The data and admin ports accept any source.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: stockade, namespace: stockade}

@@ -1,15 +1,21 @@
-# Prometheus for Stockade. Put the ops addresses of all nodes and routers into targets/stockade.yml beside this
-# file; it is read again when it changes. Targets without TLS, such as those of "stockade events --metrics", are a
-# group of their own there:
+# Prometheus configuration for Stockade. See docs/operations/monitoring.md.
+#
+# List the admin port of every node and router in targets/stockade.yml. Prometheus reloads that file when it changes.
+# Put targets that do not use TLS, such as "stockade events --metrics", in a separate group:
 #
 #   - targets: [10.0.0.1:8401, 10.0.0.2:8401, 10.0.0.3:8401]
 #     labels: {cluster: shop}
 #   - targets: [10.0.0.9:9100]
 #     labels: {cluster: shop, __scheme__: http}
 #
-# /metrics needs a token that may read, and can change nothing. "stockade token make prometheus --role read" shows it
-# once: write it into the file "token" beside this one. ca.crt is that of the cluster's certificates. A
-# cluster without certificates needs neither, but "scheme: http".
+# Add two files to this directory:
+#
+#   ca.crt  The cluster's CA certificate.
+#   token   An API token with the read role, which cannot change anything. To create it, run:
+#           stockade token create prometheus --role read > token
+#
+# For a cluster without TLS, set "scheme: http" and remove tls_config. If authentication is off, also remove
+# authorization.
 global:
   scrape_interval: 5s
   evaluation_interval: 5s
@@ -25,7 +31,8 @@ scrape_configs:
     authorization: {credentials_file: token}
     file_sd_configs:
       - files: [targets/*.yml]
-  # If there is one, with deploy/haproxy: "- targets: [10.0.0.9:8405]" in haproxy.yml.
+  # If you use the HAProxy configuration in deploy/haproxy, list its metrics address in haproxy.yml in this directory:
+  #   - targets: [10.0.0.9:8405]
   - job_name: haproxy
     file_sd_configs:
       - files: [haproxy.yml]

@@ -1,7 +1,12 @@
-# What alerts and dashboards share, for each cluster. Only what shops ask for counts, and neither probes nor
-# administration; in a batch, which is answered with 200, each item does. What is bad has a code whose status is 500 or
-# more. Overload has a ratio of its own. Ratios are of at least one request a second, so that a single failure in a
-# quiet night wakes nobody.
+# Recording rules that the alerts and dashboards use. Each rule is evaluated per cluster.
+#
+# - shop_requests is the rate of storefront requests, by error code. It excludes health checks and administrative
+#   requests. A batch returns 200 even if some of its items fail, so each item is also counted as a request.
+# - request_error_ratio is the fraction of those requests that failed with a server error (5xx), excluding overload.
+# - request_shed_ratio is the fraction that was rejected because of overload.
+#
+# The ratios divide by at least one request per second, so that a single failure during low traffic does not trigger
+# an alert.
 groups:
   - name: stockade
     rules:

@@ -1,13 +1,14 @@
-# The packages for Debian and Red Hat, made by release.sh beside this file.
+# Defines the .deb and .rpm packages. release.sh in this directory builds them.
 name: stockade
 version: ${VERSION}
 arch: ${ARCH}
 maintainer: The Stockade authors <stockade@localhost>
 description: |
-  Reservations of stock that never oversell
-  Stockade holds stock counts in memory, replicates them with Raft, and hands
-  out reservations at flash-sale rates. This package has the program, which is
-  node, router and command line, and its systemd units.
+  Inventory reservation service that never oversells
+  Stockade keeps inventory in memory, replicates it with Raft, and serves
+  reservations at flash-sale rates. This package contains the systemd units
+  and the stockade binary, which provides the node, the router and the
+  command-line tools.
 license: Apache-2.0
 section: database
 contents:
@@ -35,7 +36,7 @@ scripts:
   preremove: preremove.sh
   postremove: postremove.sh
 rpm:
-  buildhost: localhost # else it has the name of the machine that made it
+  buildhost: localhost # keeps the build machine's host name out of the package
 overrides:
   deb: {depends: [passwd]}
   rpm: {depends: [/bin/sh, /usr/bin/getent, /usr/sbin/useradd]}

@@ -1,4 +1,5 @@
 #!/bin/sh
-# The user, its data in /var/lib/stockade and the certificates stay, also after a purge: they may be the last copy.
+# Even a purge keeps the stockade user, the data in /var/lib/stockade and the certificates, because this machine may have
+# the only copy.
 set -e
 [ ! -d /run/systemd/system ] || systemctl daemon-reload

@@ -1,4 +1,5 @@
 #!/bin/sh
-# dpkg says "remove" and rpm 0 when no other version follows. An upgrade stops nothing: nodes are restarted one after the other.
+# Stops the services only when the package is uninstalled, in which case dpkg passes "remove" and rpm passes 0.
+# An upgrade leaves the services running, so that the operator can do a rolling restart.
 set -e
 case "${1-}" in remove | 0) [ ! -d /run/systemd/system ] || systemctl stop 'stockade@*' stockade-backup.timer ;; esac

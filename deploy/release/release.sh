@@ -3,7 +3,7 @@
 # clients. VERSION names it, and PLATFORMS are those to build for; one of them must be this machine's.
 set -eu
 umask 022 # archives and packages keep the modes of their files
-: "${VERSION:?give one, or release from a clone}"
+: "${VERSION:?set VERSION, or build from a Git clone}"
 rm -rf "$1"
 mkdir -p "$1"
 out=$(cd "$1" && pwd)
@@ -47,7 +47,7 @@ gzip -9n "$work"/man/man1/*
 gzip -9n >"$work/changelog.gz" <<END
 stockade ($VERSION) unstable; urgency=medium
 
-  * Commit $(git rev-parse --short=12 HEAD). CHANGELOG.md beside this file has the changes.
+  * Commit $(git rev-parse --short=12 HEAD). See CHANGELOG.md in this directory.
 
  -- $(sed -n 's/^maintainer: //p' nfpm.yaml)  $(git log -1 --format=%cD)
 END

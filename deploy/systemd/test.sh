@@ -56,7 +56,7 @@ with_apt install /stockade.deb
 
 # Certificates that root has made are root's.
 configure ''
-on stockade certs make /etc/stockade/certs a=127.0.0.1,shop.test >/dev/null
+on stockade certs create /etc/stockade/certs a=127.0.0.1,shop.test >/dev/null
 on systemctl start --no-block stockade@node
 soon logged 'belongs to root.*chown -R stockade'
 on chown -R stockade /etc/stockade/certs

@@ -1,5 +1,5 @@
 apiVersion: v2
 name: stockade
-description: Reservations of stock that never oversell
+description: Inventory reservation service that never oversells
 version: 0.1.0
 appVersion: "0.1.0"
