@@ -2,14 +2,10 @@ package peers
 
 import (
 	"bufio"
-	"context"
-	"encoding/json"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -34,9 +30,7 @@ func (b *bench) redis(which server, f func(addr string)) {
 type cluster struct {
 	*bench
 	*Servers
-	addr  string   // of the selling port of the first node
-	addrs []string // of those of all
-	ops   []string // URLs
+	addr string // of the data port of the first node
 }
 
 // stockade starts three nodes with default settings except for args while f measures them.
@@ -52,78 +46,29 @@ func (b *bench) stockade(f func(*cluster), args ...string) {
 func (b *bench) cluster(of build, nodes int, args ...string) *cluster {
 	b.Helper()
 	c := &cluster{bench: b, Servers: servers(b, 0)}
-	ports, err := freePorts(3 * nodes)
-	b.must(err)
-	var members, ready []string
-	for i := range ports {
-		ports[i] = "127.0.0.1:" + ports[i]
-	}
-	for i := range nodes {
-		members = append(members, nodeName(i)+"="+ports[i])
-	}
-	c.addr, c.addrs = ports[nodes], ports[nodes:2*nodes]
-	for i, ops := range ports[2*nodes:] {
-		name := nodeName(i)
-		b.must(c.start(name, exec.Command(of.program, append([]string{"node", "--id", name, "--data-dir", filepath.Join(c.dir, "data-"+name),
-			"--initial-cluster", strings.Join(members, ","), "--http", c.addrs[i], "--ops", ops, "--stop-timeout", "1s"}, args...)...)))
-		c.ops = append(c.ops, "http://"+ops)
-		ready = append(ready, c.ops[i]+"/readyz")
-	}
-	b.must(c.await(b.Context(), healthy(ready...)))
+	b.must(c.startNodes(b.Context(), of.program, nodes, args...))
+	c.addr = c.StockadeAddrs[0]
 	c.create("demo", 1_000_000_000)
 	c.create("gone", 1)
 	return c
 }
 
-func nodeName(i int) string { return string(rune('a' + i)) }
-
 // settle waits until the shards are led where they stay: after the first elections most are handed over once. Of three nodes the
 // last leads the first shard then.
 func (c *cluster) settle() {
 	c.Helper()
-	c.must(c.await(c.Context(), func(ctx context.Context) error {
-		var open struct{ Operations []struct{ Kind, Node string } }
-		err := c.get(ctx, "/v1/cluster/operations", &open)
-		if err == nil && len(open.Operations) > 0 {
-			err = fmt.Errorf("the cluster is not done with %v", open.Operations)
-		}
-		return err
-	}))
-}
-
-// get reads a document from the ops port of the first node.
-func (c *cluster) get(ctx context.Context, path string, into any) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.ops[0]+path, http.NoBody)
-	if err != nil {
-		return err
-	}
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	defer res.Body.Close()
-	if res.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", path, res.Status)
-	}
-	return json.NewDecoder(res.Body).Decode(into)
+	c.must(c.await(c.Context(), c.leadersSettled))
 }
 
 func (c *cluster) create(sku string, units int) {
 	c.Helper()
-	req, err := http.NewRequestWithContext(c.Context(), http.MethodPut, c.ops[0]+"/v1/skus/"+sku, strings.NewReader(fmt.Sprintf(`{"on_hand":%d}`, units)))
-	c.must(err)
-	req.Header.Set("Content-Type", "application/json")
-	res, err := http.DefaultClient.Do(req)
-	c.must(err)
-	if res.Body.Close(); res.StatusCode != http.StatusCreated {
-		c.Fatal(res.Status)
-	}
+	c.must(c.createSKU(c.Context(), sku, units))
 }
 
 // metric sums a metric over all shards and nodes.
 func (c *cluster) metric(name string) (sum float64) {
 	c.Helper()
-	for _, url := range c.ops {
+	for _, url := range c.StockadeAdminURLs {
 		res, err := http.Get(url + "/metrics")
 		c.must(err)
 		for lines := bufio.NewScanner(res.Body); lines.Scan(); {

@@ -71,7 +71,7 @@ func (c *cluster) createCatalogue() {
 		for i := range 1000 {
 			fmt.Fprintf(&rows, `{"sku":"c-%05d","on_hand":%d}`+"\n", first+i, catalogueUnits)
 		}
-		res, err := http.Post(c.ops[0]+"/v1/skus/import", "application/x-ndjson", strings.NewReader(rows.String()))
+		res, err := http.Post(c.StockadeAdminURLs[0]+"/v1/skus/import", "application/x-ndjson", strings.NewReader(rows.String()))
 		c.must(err)
 		answer, err := io.ReadAll(res.Body)
 		c.must(err)

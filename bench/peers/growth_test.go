@@ -216,7 +216,7 @@ func partOfQuota(used, within time.Duration) float64 {
 
 // sell puts a load on all nodes, and notes it for the books.
 func (m *machines) sell(d demand, long time.Duration) tally {
-	sale, err := d.load(d.buyers, long, m.addrs...)
+	sale, err := d.load(d.buyers, long, m.StockadeAddrs...)
 	m.must(err)
 	p := m.promised[d.prefix]
 	m.promised[d.prefix] = promises{p.sure + sale.made*d.units, p.unknown + sale.unknown*d.units}
@@ -234,7 +234,7 @@ func (m *machines) rest() float64 {
 func (m *machines) writeHistory() {
 	m.must(m.await(m.Context(), func(ctx context.Context) error {
 		began := time.Now()
-		err := m.get(ctx, "/v1/skus/gone/history", new(struct{}))
+		err := m.getAdmin(ctx, "/v1/skus/gone/history", new(struct{}))
 		if err == nil && time.Since(began) > time.Second/2 { // nodes answer after a second, done or not
 			err = errors.New("the history is still being written")
 		}
@@ -255,14 +255,14 @@ func (m *machines) checkBooks(prefix string) {
 				}
 				Next string `json:"next_cursor"`
 			}
-			if err := m.get(ctx, path, &page); err != nil || len(page.Data) == 0 {
+			if err := m.getAdmin(ctx, path, &page); err != nil || len(page.Data) == 0 {
 				return errors.Join(err, errAnswer)
 			}
 			for _, sku := range page.Data {
 				held += sku.OnHand - sku.Available
 			}
 			var audit struct{ Balanced bool }
-			if err := m.get(ctx, "/v1/skus/"+page.Data[0].SKU+"/audit", &audit); err != nil || !audit.Balanced {
+			if err := m.getAdmin(ctx, "/v1/skus/"+page.Data[0].SKU+"/audit", &audit); err != nil || !audit.Balanced {
 				return errors.Join(err, fmt.Errorf("the audit of %s does not balance", page.Data[0].SKU))
 			}
 			if page.Next == "" {

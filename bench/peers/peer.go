@@ -58,6 +58,7 @@ func Kinds() []Kind {
 		{"queue", "a Redis stream before one consumer that writes to PostgreSQL", openQueue, postgres | redisServer},
 		{"etcd-txn", "etcd: a transaction that compares the count and writes it with the order", openEtcd, etcd},
 		{"etcd-txn-three", "the same, with three members", openEtcd, etcd | replicated},
+		{"stockade", "Stockade: three nodes with default settings, one HTTP request with an idempotency key", openStockade, stockadeCluster},
 	}
 }
 

@@ -77,7 +77,8 @@ func TestCrash(t *testing.T) {
 
 // right has the peers that handle such clients correctly.
 var right = map[string]bool{
-	"pg-order": true, "pg-for-update": true, "pg-skip-locked": true, "pg-skip-locked-standby": true, "pg-cleanup": true, "redis-lua": true, "redis-lua-wait": true, "queue": true, "etcd-txn": true, "etcd-txn-three": true,
+	"pg-order": true, "pg-for-update": true, "pg-skip-locked": true, "pg-skip-locked-standby": true, "pg-cleanup": true,
+	"redis-lua": true, "redis-lua-wait": true, "queue": true, "etcd-txn": true, "etcd-txn-three": true, "stockade": true,
 }
 
 func (c *crash) sell(t *testing.T, p Peer) {

@@ -29,6 +29,7 @@ const (
 	redisServer
 	valkey // in the place of Redis
 	etcd
+	stockadeCluster
 	replicated // enough of each server to lose no acknowledged order if one fails
 )
 
@@ -41,6 +42,9 @@ type Servers struct {
 	PostgresURL string
 	RedisAddr   string
 	EtcdURLs    []string
+
+	StockadeAddrs     []string // the data port of each node
+	StockadeAdminURLs []string
 }
 
 // process is a running server.
@@ -66,7 +70,7 @@ func StartServers(ctx context.Context, which server) (*Servers, error) {
 	for _, kind := range []struct {
 		is    server
 		start func(context.Context, bool) error
-	}{{postgres, s.startPostgres}, {redisServer, s.startRedis}, {valkey, s.startValkey}, {etcd, s.startEtcd}} {
+	}{{postgres, s.startPostgres}, {redisServer, s.startRedis}, {valkey, s.startValkey}, {etcd, s.startEtcd}, {stockadeCluster, s.startStockade}} {
 		if which&kind.is != 0 && err == nil {
 			err = kind.start(ctx, which&replicated != 0)
 		}

@@ -223,7 +223,7 @@ func (b *bench) overload() {
 	b.stockade(func(c *cluster) {
 		accepted := func(args ...string) float64 {
 			out, err := exec.CommandContext(b.Context(), b.builds[0].program, append([]string{"bench", "hot", "--json", "--quiet",
-				"--ops-url", c.ops[0], "--warmup", "1s", "--repeat", "0"}, args...)...).Output()
+				"--ops-url", c.StockadeAdminURLs[0], "--warmup", "1s", "--repeat", "0"}, args...)...).Output()
 			b.must(err)
 			var sale struct{ Rates struct{ Accepted float64 } }
 			b.must(json.Unmarshal(out, &sale))
@@ -272,6 +272,9 @@ func sell(t *testing.T, p Peer, callers int) load {
 	}
 	return func(d time.Duration) float64 {
 		all(func(int) error { // opens the connections
+			if s, ok := p.(*stockadePeer); ok {
+				return s.connect(t.Context())
+			}
 			_, err := p.Count(t.Context())
 			return err
 		})

@@ -1,0 +1,202 @@
+package peers
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+)
+
+// startStockade builds Stockade from this repository and starts three nodes with default settings.
+// The cluster is always replicated.
+func (s *Servers) startStockade(ctx context.Context, _ bool) error {
+	program := filepath.Join(s.dir, "stockade")
+	if out, err := exec.CommandContext(ctx, "go", "build", "-C", "../..", "-o", program, "./cmd/stockade").CombinedOutput(); err != nil {
+		return fmt.Errorf("build stockade: %w: %s", err, out)
+	}
+	if err := s.startNodes(ctx, program, 3); err != nil {
+		return err
+	}
+	return s.await(ctx, s.leadersSettled)
+}
+
+// startNodes starts a Stockade cluster, with args added to the command line of each node, and waits until it is ready.
+func (s *Servers) startNodes(ctx context.Context, program string, nodes int, args ...string) error {
+	addrs, err := freePorts(3 * nodes)
+	if err != nil {
+		return err
+	}
+	for i := range addrs {
+		addrs[i] = "127.0.0.1:" + addrs[i]
+	}
+	peer, data, admin := addrs[:nodes], addrs[nodes:2*nodes], addrs[2*nodes:]
+	var members, ready []string
+	for i := range nodes {
+		members = append(members, nodeName(i)+"="+peer[i])
+		ready = append(ready, "http://"+admin[i]+"/readyz")
+		s.StockadeAdminURLs = append(s.StockadeAdminURLs, "http://"+admin[i])
+	}
+	s.StockadeAddrs = data
+	for i := range nodes {
+		name := nodeName(i)
+		flags := []string{"node", "--id", name, "--data-dir", filepath.Join(s.dir, "data-"+name),
+			"--initial-cluster", strings.Join(members, ","), "--http", data[i], "--ops", admin[i], "--stop-timeout", "1s"}
+		if err := s.start(name, exec.Command(program, append(flags, args...)...)); err != nil {
+			return err
+		}
+	}
+	return s.await(ctx, healthy(ready...))
+}
+
+func nodeName(i int) string { return string(rune('a' + i)) }
+
+// leadersSettled is a check for await. It succeeds once the leadership transfers that follow the first elections are done.
+func (s *Servers) leadersSettled(ctx context.Context) error {
+	var pending struct{ Operations []struct{ Kind, Node string } }
+	err := s.getAdmin(ctx, "/v1/cluster/operations", &pending)
+	if err == nil && len(pending.Operations) > 0 {
+		err = fmt.Errorf("the cluster has pending operations: %v", pending.Operations)
+	}
+	return err
+}
+
+// getAdmin decodes a JSON document from the admin port of the first Stockade node.
+func (s *Servers) getAdmin(ctx context.Context, path string, into any) error {
+	status, body, err := send(ctx, http.DefaultClient, http.MethodGet, s.StockadeAdminURLs[0]+path, "", "")
+	if err != nil {
+		return err
+	}
+	if status != http.StatusOK {
+		return fmt.Errorf("GET %s: %d %s", path, status, body)
+	}
+	return json.Unmarshal(body, into)
+}
+
+// createSKU creates a SKU in the Stockade cluster.
+func (s *Servers) createSKU(ctx context.Context, sku string, units int) error {
+	status, body, err := send(ctx, http.DefaultClient, http.MethodPut, s.StockadeAdminURLs[0]+"/v1/skus/"+sku, "", fmt.Sprintf(`{"on_hand":%d}`, units))
+	if err == nil && status != http.StatusCreated {
+		err = fmt.Errorf("create SKU %s: %d %s", sku, status, body)
+	}
+	return err
+}
+
+// send makes one HTTP request and returns the response's status and body. The idempotency key and the body may be empty.
+func send(ctx context.Context, client *http.Client, method, target, key, body string) (status int, response []byte, err error) {
+	req, err := http.NewRequestWithContext(ctx, method, target, strings.NewReader(body))
+	if err != nil {
+		return 0, nil, err
+	}
+	if body != "" {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	if key != "" {
+		req.Header.Set("Idempotency-Key", key)
+	}
+	res, err := client.Do(req)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer res.Body.Close()
+	response, err = io.ReadAll(res.Body)
+	return res.StatusCode, response, err
+}
+
+// stockadePeer reserves units with one HTTP request each, sent to the nodes in turn as a load balancer would.
+//
+// It uses net/http instead of Stockade's Go client. That client batches and retries requests, which the clients
+// of the other peers do not. When a request's context ends, net/http closes the connection, as a killed client does.
+type stockadePeer struct {
+	servers  *Servers
+	client   *http.Client
+	requests atomic.Uint64 // selects the next node
+	sale     atomic.Int64  // number of calls to Stock, each of which creates a new SKU
+}
+
+// stockadeConns is the number of idle connections kept to each node. Like pgConns, it is the largest number of callers.
+const stockadeConns = 256
+
+func openStockade(ctx context.Context, s *Servers) (Peer, error) {
+	p := &stockadePeer{servers: s, client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: stockadeConns}}}
+	context.AfterFunc(ctx, p.client.CloseIdleConnections)
+	return p, nil
+}
+
+func (p *stockadePeer) sku() string { return fmt.Sprint("sale-", p.sale.Load()) }
+
+// nextNode returns the URL of the data port that gets the next request.
+func (p *stockadePeer) nextNode() string {
+	addrs := p.servers.StockadeAddrs
+	return "http://" + addrs[p.requests.Add(1)%uint64(len(addrs))]
+}
+
+// Stock implements Peer. It creates a new SKU, so the reservations of earlier sales stay in the cluster until they expire.
+func (p *stockadePeer) Stock(ctx context.Context, units int) error {
+	p.sale.Add(1)
+	return p.servers.createSKU(ctx, p.sku(), units)
+}
+
+// Reserve implements Peer. It derives the idempotency key from the order, and stores the order as the reservation's
+// reference. The default TTL is ten minutes, the same as for the other peers whose reservations expire.
+func (p *stockadePeer) Reserve(ctx context.Context, order string) (Outcome, error) {
+	sku := p.sku()
+	request := fmt.Sprintf(`{"sku":%q,"quantity":1,"reference":%q}`, sku, order)
+	status, body, err := send(ctx, p.client, http.MethodPost, p.nextNode()+"/v1/reservations", sku+":"+order, request)
+	if err != nil {
+		return 0, err
+	}
+	if status == http.StatusCreated {
+		return Sold, nil
+	}
+	if status == http.StatusServiceUnavailable { // the request was not executed
+		return Busy, nil
+	}
+	var problem struct{ Code string }
+	if json.Unmarshal(body, &problem) == nil && problem.Code == "insufficient-stock" {
+		return SoldOut, nil
+	}
+	return 0, fmt.Errorf("%w: %d %s", errAnswer, status, body)
+}
+
+// connect opens a connection to a data port. Count cannot do that, because it uses the admin port.
+func (p *stockadePeer) connect(ctx context.Context) error {
+	_, _, err := send(ctx, p.client, http.MethodGet, p.nextNode()+"/v1/skus/"+p.sku()+"/availability", "", "")
+	return err
+}
+
+// Count implements Peer. It lists the open reservations, so a duplicate counts as a second unit of its order.
+func (p *stockadePeer) Count(ctx context.Context) (Count, error) {
+	path := "/v1/skus/" + p.sku()
+	var stock struct{ Available int }
+	if err := p.servers.getAdmin(ctx, path+"?consistency=strong", &stock); err != nil {
+		return Count{}, err
+	}
+	count := Count{Left: stock.Available, Orders: make(map[string]int)}
+	for query := (url.Values{"limit": {"1000"}}); ; {
+		var page struct {
+			Data []struct {
+				Reference string
+				Lines     []struct{ Quantity int }
+			}
+			Next string `json:"next_cursor"`
+		}
+		if err := p.servers.getAdmin(ctx, path+"/reservations?"+query.Encode(), &page); err != nil {
+			return Count{}, err
+		}
+		for _, reservation := range page.Data {
+			for _, line := range reservation.Lines {
+				count.Orders[reservation.Reference] += line.Quantity
+			}
+		}
+		if page.Next == "" {
+			return count, nil
+		}
+		query.Set("cursor", page.Next)
+	}
+}
