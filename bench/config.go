@@ -82,27 +82,27 @@ func (c *Config) Validate() error {
 	case err != nil:
 		return err
 	case c.Arrivals != Poisson && c.Arrivals != Constant && c.Arrivals != Closed:
-		return fmt.Errorf("arrivals are %s, %s or %s, not %q", Poisson, Constant, Closed, c.Arrivals)
+		return fmt.Errorf("invalid --arrivals %q: use %s, %s or %s", c.Arrivals, Poisson, Constant, Closed)
 	case c.Arrivals != Closed && (c.Rate <= 0 || c.Rate > MaxRate):
-		return fmt.Errorf("an open loop needs a rate above 0, at most %d requests a second", MaxRate)
+		return fmt.Errorf("an open loop requires a --rate greater than 0 and at most %d", MaxRate)
 	case c.Arrivals == Closed && c.Rate != 0:
-		return errors.New("a closed loop has no rate: its connections send as fast as they are answered")
+		return errors.New("--rate cannot be used with --arrivals closed, because a closed loop has no fixed rate")
 	case c.Arrivals == Closed && w.profile != nil:
-		return fmt.Errorf("the workload %s changes the rate: it needs an open loop", w.Name)
+		return fmt.Errorf("the %s workload varies the request rate: set its peak with --rate", w.Name)
 	case c.Connections < 1 || c.Connections > MaxConnections:
-		return fmt.Errorf("a run has 1 to %d connections, not %d", MaxConnections, c.Connections)
+		return fmt.Errorf("--connections must be from 1 to %d, got %d", MaxConnections, c.Connections)
 	case c.Duration <= 0 || c.Warmup < 0 || c.Duration+c.Warmup > MaxDuration:
-		return fmt.Errorf("a run lasts up to %v with its warm-up", MaxDuration)
+		return fmt.Errorf("--duration must be positive, --warmup must not be negative, and their sum must be at most %v", MaxDuration)
 	case c.Timeout < time.Millisecond || c.Timeout > 30*time.Second:
-		return errors.New("a request's timeout is 1 ms to 30 s")
+		return errors.New("--timeout must be from 1ms to 30s")
 	case c.Patience < 0 || c.Patience > c.Timeout:
-		return errors.New("a request waits for a connection for at most its timeout")
+		return errors.New("--patience must be from 0 to the value of --timeout")
 	case c.Repeat < 0 || c.Repeat > 1:
-		return errors.New("the share of repeated requests is 0 to 1")
+		return errors.New("--repeat must be from 0 to 1")
 	}
 	for _, addr := range c.Nodes {
 		if _, _, err := net.SplitHostPort(addr); err != nil || strings.Contains(addr, "/") {
-			return fmt.Errorf("%q is not the address of a data port: it must be HOST:PORT", addr)
+			return fmt.Errorf("invalid --target %q: expected the address of a data port, as HOST:PORT", addr)
 		}
 	}
 	return c.validateSizes(w)
@@ -117,19 +117,19 @@ func (c *Config) scheme() string {
 func (c *Config) validateSizes(w *Workload) error {
 	switch {
 	case c.Repeat > 0 && !c.Keyed:
-		return errors.New("requests without a key can't be repeated: set the repeated share to 0")
+		return errors.New("--repeat requires idempotency keys: use --repeat 0 with --keyed=false")
 	case c.Batch < 0 || c.Batch > MaxBatch:
-		return fmt.Errorf("a batch has 1 to %d reservations, not %d", MaxBatch, c.Batch)
+		return fmt.Errorf("--batch must be from 1 to %d, got %d", MaxBatch, c.Batch)
 	case c.Batch > 1 && w.followed:
-		return fmt.Errorf("the workload %s confirms and cancels single reservations: it has no batches", w.Name)
+		return fmt.Errorf("--batch cannot be used with the %s workload, which confirms and cancels individual reservations", w.Name)
 	case c.Batch > 1 && c.Client:
-		return errors.New("the client makes batches by itself: no batch size can be given with it")
+		return errors.New("--batch cannot be used with --client, because the Go client batches requests automatically")
 	case c.Cart < 0 || c.Cart > maxCart || c.Cart > 0 && w.cart == 0:
-		return fmt.Errorf("a cart has 1 to %d SKUs, and only the workloads carts and catalogue have carts", maxCart)
+		return fmt.Errorf("--cart must be from 1 to %d, and applies only to the carts and catalogue workloads", maxCart)
 	case c.Stock < 0 || c.Stock > maxUnits:
-		return fmt.Errorf("a SKU has 1 to %d units", maxUnits)
+		return fmt.Errorf("--stock must be from 1 to %d", maxUnits)
 	case c.SKUs < 0 || c.SKUs > maxSKUs:
-		return fmt.Errorf("a run has 1 to %d SKUs", maxSKUs)
+		return fmt.Errorf("--skus must be from 1 to %d", maxSKUs)
 	}
 	return nil
 }

@@ -1,15 +1,14 @@
 #!/usr/bin/env bash
-# Single reservations over HTTP, one per request without a key, against
-# `stockade dev` (three nodes, fsync, everything on this machine), and beside it
-# a handler that does nothing on net/http. Rounds alternate, so that a
-# noisy machine disturbs both alike; the ratio is of the medians.
+# Measures single reservations over HTTP, one per request and without an idempotency key, against
+# `stockade dev` (three nodes with fsync, all on this machine). The baseline is a no-op net/http
+# handler. The two alternate, so that noise affects both equally. The ratio compares their medians.
 #
-# MODE says what is measured:
-#   reserve       reservations of a SKU that has plenty (the default)
-#   refuse        requests for a SKU that is sold out, without keys: refused by the router
-#   refuse-keyed  the same with a key each: refused by the home shard's leader
-#   flood         reservations, and beside them FLOOD connections that ask for SKUs
-#                 that do not exist; compared with reservations alone
+# MODE selects the workload:
+#   reserve       reservations of a SKU that never sells out (the default)
+#   refuse        requests without keys for a sold-out SKU, which the router rejects
+#   refuse-keyed  requests with keys for a sold-out SKU, which the home shard's leader rejects
+#   flood         reservations while FLOOD other connections request SKUs that do not exist;
+#                 the baseline is reservations without those connections
 #
 #   MODE=reserve ROUNDS=5 SECONDS_EACH=5 CONNECTIONS="64 256" SHARDS="" bench/http.sh
 set -euo pipefail
@@ -87,7 +86,7 @@ else
     run "$sell" "$1" >>"$work/sell"
   }
 fi
-case $mode in flood) other="without the flood" what="with the flood" ;; refuse*) other="do nothing" what=$mode ;; *) other="do nothing" what=reservations ;; esac
+case $mode in flood) other="without the flood" what="with the flood" ;; refuse*) other="no-op handler" what=$mode ;; *) other="no-op handler" what=reservations ;; esac
 
 # What the answers are is asked of the router afterwards: wrk only knows "not 2xx".
 outcomes() {
@@ -103,7 +102,7 @@ for c in $connections; do
   done
   read -r nm nl nh n50 n99 _ < <(stats "$work/nothing")
   read -r sm sl sh s50 s99 bad < <(stats "$work/sell")
-  echo "$c connections: $what $sm/s ($sl..$sh), p50 $s50, p99 $s99, not 2xx: $bad"
+  echo "$c connections: $what $sm/s ($sl..$sh), p50 $s50, p99 $s99, non-2xx responses: $bad"
   echo "$c connections: $other $nm/s ($nl..$nh), p50 $n50, p99 $n99"
   awk -v a="$sm" -v b="$nm" -v c="$c" 'BEGIN {printf "%d connections: ratio %.2f\n", c, a / b}'
 done

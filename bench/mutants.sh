@@ -25,7 +25,7 @@ plant() {
 	text=$(<"$2")
 	local without=${text/"$3"/}
 	if [[ $text == "$without" || $without == *"$3"* ]]; then
-		verdict="NOT PLANTED: $2 does not have this once: $3"
+		verdict="NOT APPLIED: $2 does not contain this text exactly once: $3"
 	else
 		printf '%s\n' "${text/"$3"/"$4"}" >"$2"
 		if ! "$GO" vet "$5" >"$copy.log" 2>&1; then
@@ -38,11 +38,11 @@ plant() {
 			if runs "$5" "$6"; then
 				passes["$5 $6"]=yes
 			else
-				verdict="FAILS WITHOUT IT"
+				verdict="TEST ALSO FAILS WITHOUT THE BUG"
 			fi
 		fi
 	fi
-	printf '%-70s %s %s: %s\n' "$1" "$5" "$6" "$verdict"
+	printf '%-80s %s %s: %s\n' "$1" "$5" "$6" "$verdict"
 	if [[ $verdict != caught ]]; then
 		bad=1
 	fi
@@ -54,67 +54,67 @@ model=(./allocator/ledger '(TestModel|TestScripts|TestPrecedence|TestReservePrec
 # The stock of one shard.
 plant "the last unit is sold twice" allocator/ledger/reserve.go \
 	'case p.Quantity <= b.accounts[accountAvailable]:' 'case p.Quantity <= b.accounts[accountAvailable]+1:' "${protocol[@]}"
-plant "a repeated key takes stock again" allocator/ledger/reserve.go \
+plant "a retry reserves stock again" allocator/ledger/reserve.go \
 	'if seen {' 'if seen && v.KeyTime != 0 {' "${protocol[@]}"
-plant "a key used with another body gets the first answer" allocator/ledger/reserve.go \
+plant "a key reused with a different body replays the first response" allocator/ledger/reserve.go \
 	'r.Body != v.Body || ' '' "${model[@]}"
 plant "a buyer gets one unit more than the limit" allocator/ledger/reserve.go \
 	'> b.policy.MaxPerBuyer' '> b.policy.MaxPerBuyer+1' "${model[@]}"
-plant "units of a canceled reservation do not come back" allocator/ledger/finish.go \
+plant "a canceled reservation does not release its units" allocator/ledger/finish.go \
 	's.putBackAll(h)' '' "${model[@]}"
-plant "a hold ends a millisecond early" allocator/ledger/expiry.go \
+plant "a reservation expires a millisecond early" allocator/ledger/expiry.go \
 	'NextExpiry()
 		if !ok || at > s.clock.now {' 'NextExpiry()
 		if !ok || at > s.clock.now+1 {' ./allocator/ledger Test
 
 # Units that move between shards.
-plant "units that were received are received again" allocator/ledger/transfer.go \
+plant "a transfer is applied twice" allocator/ledger/transfer.go \
 	'if v.First+uint64(i) <= last {' 'if false {' "${protocol[@]}"
-plant "a replica from a snapshot forgets which units it received" allocator/ledger/snapshot_read.go \
+plant "a snapshot loses the record of received transfers" allocator/ledger/snapshot_read.go \
 	's.received[i] = r.UpTo(allocator.MaxSeq, "message number")' 's.received[i] = 0 * r.UpTo(allocator.MaxSeq, "message number")' "${protocol[@]}"
-plant "an old policy takes the place of a newer one" allocator/ledger/transfer.go \
+plant "an old policy overwrites a newer one" allocator/ledger/transfer.go \
 	'&& policy.Version > b.policy.Version' '&& policy.Version != b.policy.Version' "${model[@]}"
 plant "units in transit are not counted" allocator/cut.go \
 	'return c.Available() + c.InTransit()' 'return c.Available()' "${protocol[@]}"
-plant "units whose delivery timed out are forgotten" shard/stock/delivery/delivery.go \
+plant "a transfer that timed out is not retried" shard/stock/delivery/delivery.go \
 	'r.taken = true, r.acked' 'r.taken = true, r.sent' "${protocol[@]}"
-plant "the younger request keeps its units" shard/stock/line/claims.go \
+plant "the newer of two competing requests keeps its units" shard/stock/line/claims.go \
 	'cmp.Compare(d.home, asker)) < 0' 'cmp.Compare(d.home, asker)) > 0' ./shard/stock/line Test
-plant "stock levels of any age justify a refusal" allocator/cut.go \
+plant "stale stock levels justify a rejection" allocator/cut.go \
 	'const MaxCutAge = 50' 'const MaxCutAge = 50_000' ./shard/levels TestLevels
-plant "a split lets some keys through at the old home" allocator/ledger/reserve.go \
+plant "after shard activation, the old home shard still accepts some moved keys" allocator/ledger/reserve.go \
 	'if s.moved(&v.Key, &v.Buyer) {' 'if s.moved(&v.Key, &v.Buyer) && v.Key[9]%4 != 1 {' "${protocol[@]}"
-plant "a new home does not ask the old one" shard/stock/line/moved.go \
+plant "the new home shard does not consult the old one" shard/stock/line/moved.go \
 	'!former(func(st *ledger.State) { stays, _ = st.Decides(command) }) || stays' 'stays = former == nil; stays' "${protocol[@]}"
-plant "nobody hears that a SKU has more shards since a split" allocator/ledger/read.go \
+plant "after shard activation, a SKU's additional shards are not reported" allocator/ledger/read.go \
 	'shards: s.homes, known: true' 'shards: s.cfg.InUse, known: true' "${protocol[@]}"
-plant "a buyer who has moved buys at the old home again" allocator/ledger/reserve.go \
+plant "a moved buyer can reserve at the old home shard again" allocator/ledger/reserve.go \
 	' || s.moved(&allocator.Key{}, buyer)' '' "${protocol[@]}"
 
 # Raft and time.
-plant "a strong read does not wait until what is committed is applied" shard/group/barrier.go \
+plant "a strong read does not wait for committed entries to be applied" shard/group/barrier.go \
 	'b.raft.Barrier(acceptTimeout).Error()' 'b.raft.VerifyLeader().Error()' ./shard 'TestBarrierMeansApplied$'
-plant "a new leader serves before it has applied what came before" shard/leadership.go \
+plant "a new leader serves requests before it has applied earlier entries" shard/leadership.go \
 	'if err := r.group.Barrier(ctx); err != nil {' 'if err := ctx.Err(); err != nil {' ./shard 'TestBarrierMeansApplied$'
-plant "a follower takes entries of its own for committed" shard/group/gate.go \
+plant "a follower treats its own uncommitted entries as committed" shard/group/gate.go \
 	'req.LeaderCommitIndex = min(' '_ = min(' ./shard/group 'TestOnlySharedEntriesAreCommitted$'
-plant "log time follows the wall clock wherever that is set to" raftfsm/clock.go \
+plant "log time follows any jump of the wall clock" raftfsm/clock.go \
 	'max(0, min(ahead, ppm(at-c.at, maxSlew)))' 'max(0, ahead)' ./raftfsm TestClock
-plant "names of new directories are not synced" shard/internal/durable/durable.go \
+plant "new directory entries are not fsynced" shard/internal/durable/durable.go \
 	'return platform.SyncDir(above)' 'return nil' ./shard 'TestPowerLoss$'
 
 # Pre-orders and products.
-plant "a pre-order leaves with everything before its units have come" allocator/ledger/ship.go \
+plant "a SKU-wide shipment includes pre-orders whose units have not arrived" allocator/ledger/ship.go \
 	'max(sold, m.Ready) < s.at' 'sold < s.at' ./allocator/ledger 'TestDays$'
-plant "lines of one cart do not add up for a shared limit" allocator/ledger/group.go \
+plant "lines of one cart are not summed for a shared limit" allocator/ledger/group.go \
 	'l.beside += all[i].Quantity' 'l.beside += 0' ./allocator/ledger 'TestDays$'
-plant "what an exchange sells has left with an earlier van" allocator/ledger/exchange.go \
+plant "an earlier SKU-wide shipment includes units added by an exchange" allocator/ledger/exchange.go \
 	'm.All, m.Ready = false, max(s.clock.now, 1)' 'm.All, m.Ready = false, 0' ./allocator/ledger 'TestDays$'
 
 # Overload.
-plant "SKUs do not take turns in the queue" raftfsm/queue.go \
+plant "the write queue is not fair across SKUs" raftfsm/queue.go \
 	'% flowCount)' '% 1)' ./raftfsm '(TestCrowdDelaysNobodyElse|TestFlows)$'
-plant "reads may take all places of a router" router/admission.go \
+plant "reads can use up a router's entire request capacity" router/admission.go \
 	'aRead        rank = 2' 'aRead        rank = math.MaxInt64' ./router 'TestReadsAreRefusedFirst$'
 
 exit $bad

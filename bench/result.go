@@ -112,9 +112,9 @@ const (
 func (d *Driver) judge() {
 	switch {
 	case d.CPU > cpuLimit*float64(d.CPUs):
-		d.Limit = "the driver used nearly all processors: give it a machine of its own, or fewer connections"
+		d.Limit = "it used nearly all CPU cores; run it on a separate machine or use fewer connections"
 	case d.WakeP99 > wakeLimit:
-		d.Limit = "the driver woke up late for its requests: the machine is busy with something else"
+		d.Limit = "it could not send requests on schedule, because other processes kept the machine busy"
 	}
 }
 

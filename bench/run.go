@@ -82,7 +82,7 @@ func Run(ctx context.Context, cfg Config, version string, live func(Live)) (*Res
 func (r *run) prepare(ctx context.Context) error {
 	cluster, err := r.ops.cluster(ctx)
 	if err != nil {
-		return fmt.Errorf("can't learn the cluster's nodes from the administration API at %s (--ops-url says where it is): %w", r.cfg.Ops, err)
+		return fmt.Errorf("cannot list the cluster's nodes through the admin port at %s (set the address with --ops-url): %w", r.cfg.Ops, err)
 	}
 	r.result.Cluster = Cluster{ID: cluster.ClusterID, Nodes: len(cluster.Nodes), Shards: len(cluster.Shards)}
 	var alive []string
@@ -96,7 +96,7 @@ func (r *run) prepare(ctx context.Context) error {
 		r.cfg.Nodes = alive
 	}
 	if len(r.cfg.Nodes) == 0 {
-		return errors.New("no node of the cluster answers: name some with --target")
+		return errors.New("the cluster reports no live nodes: specify data ports with --target")
 	}
 	if err := r.trusted(ctx); err != nil {
 		return err
@@ -105,7 +105,7 @@ func (r *run) prepare(ctx context.Context) error {
 	r.skus = r.names("")
 	r.books = newBooks(len(r.skus))
 	if err := r.create(ctx, r.skus, r.stock); err != nil {
-		return fmt.Errorf("make the SKUs of the run: %w", err)
+		return fmt.Errorf("create the benchmark SKUs: %w", err)
 	}
 	if r.cfg.Client {
 		var nodes []string
@@ -125,7 +125,8 @@ func (r *run) trusted(ctx context.Context) error {
 	for _, addr := range r.cfg.Nodes {
 		_, err := (&opsPort{base: r.cfg.scheme() + addr, token: r.cfg.Token, http: r.ops.http}).send(ctx, call{method: http.MethodGet, path: "/v1/nodes"})
 		if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
-			return fmt.Errorf("can't sell through the node at %s: give its certificate this address, or name nodes by an address that theirs have with --target: %w", addr, err)
+			return fmt.Errorf("cannot verify the certificate of the node at %s "+
+				"(add this address to the certificate, or use --target with an address that the certificate includes): %w", addr, err)
 		}
 	}
 	return nil
@@ -188,7 +189,7 @@ func (r *run) warmUp(ctx context.Context) error {
 		skus = skus[:min(len(skus), maxImport)]
 		books = newBooks(len(skus))
 		if err := r.create(ctx, skus, plenty); err != nil {
-			return fmt.Errorf("make the SKUs of the warm-up: %w", err)
+			return fmt.Errorf("create the warm-up SKUs: %w", err)
 		}
 	}
 	d := r.newDriver("warm", skus, books, r.cfg.Warmup, nil)

@@ -63,39 +63,39 @@ type menu struct {
 // workloads lists all workloads in the order of the help text.
 var workloads = []Workload{
 	{
-		Name: "hot", About: "one SKU with plenty of units",
+		Name: "hot", About: "one SKU that never sells out",
 		skus: 1, stock: endless, lines: oneSKU, fate: keep,
 	},
 	{
-		Name: "zipf", About: "1,000 SKUs with plenty of units, with very different demand (Zipf, exponent 1.1)",
+		Name: "zipf", About: "1,000 SKUs that never sell out, with skewed demand (Zipf, exponent 1.1)",
 		skus: 1000, stock: endless, lines: byZipf, fate: keep,
 	},
 	{
-		Name: "carts", About: "carts of three of 200 SKUs each, all or nothing",
+		Name: "carts", About: "carts of three SKUs, chosen at random from 200",
 		skus: 200, stock: endless, cart: 3, lines: cart, fate: keep,
 	},
 	{
-		Name: "catalogue", About: "20,000 SKUs with 30 units each, any of them: what a shop sells beside its hot SKU",
+		Name: "catalogue", About: "20,000 SKUs with 30 units each and uniform demand",
 		skus: 20_000, stock: func(float64) int64 { return 30 }, cart: 1, lines: cart, fate: keep,
 	},
 	{
-		Name: "sellout", About: "one SKU with a hundred times more requests than units",
+		Name: "sellout", About: "one SKU with 100 times as many requests as units",
 		skus: 1, stock: func(asked float64) int64 { return max(1, int64(asked/100)) }, lines: oneSKU, fate: keep,
 	},
 	{
-		Name: "opening", About: "one SKU whose sale opens: within a second the rate rises 122-fold, as on Alibaba's Double 11",
+		Name: "opening", About: "the start of a flash sale: the request rate rises 122-fold within a second (requires --rate)",
 		skus: 1, stock: endless, lines: oneSKU, fate: keep, profile: opening,
 	},
 	{
-		Name: "mix", About: "ten SKUs whose reservations are confirmed (half), canceled (three in ten) or left to expire",
+		Name: "mix", About: "10 SKUs whose reservations are confirmed (50%), canceled (30%) or left to expire (20%)",
 		skus: 10, stock: endless, lines: anySKU, fate: mixed, followed: true,
 	},
 	{
-		Name: "restock", About: "one SKU that sells out in the first half, and is restocked then",
+		Name: "restock", About: "one SKU that sells out and is restocked halfway through the run",
 		skus: 1, stock: func(asked float64) int64 { return max(1, int64(asked/4)) }, lines: oneSKU, fate: keep, restock: 0.5,
 	},
 	{
-		Name: "batch", About: "one SKU with plenty of units, 100 reservations a request",
+		Name: "batch", About: "one SKU that never sells out, with 100 reservations per request",
 		skus: 1, stock: endless, batch: 100, lines: oneSKU, fate: keep,
 	},
 }
@@ -111,7 +111,7 @@ func find(name string) (*Workload, error) {
 		}
 		names = append(names, workloads[i].Name)
 	}
-	return nil, fmt.Errorf("there is no workload %q: there are %s", name, strings.Join(names, ", "))
+	return nil, fmt.Errorf("unknown workload %q: choose one of %s", name, strings.Join(names, ", "))
 }
 
 func endless(float64) int64 { return plenty }

@@ -27,14 +27,14 @@ func (b *bench) catalogue() {
 			b.must(err)
 			alone[name] = sale.p50()
 		}
-		b.note(atMost(2.2), alone["catalogue"].Seconds()/alone["hot"].Seconds(), "latency of one client, six shards: catalogue ÷ hot SKU")
+		b.note(atMost(2.2), alone["catalogue"].Seconds()/alone["hot"].Seconds(), "six active shards: single-client latency, catalog ÷ hot SKU")
 		for _, n := range connections {
 			rates := b.inTurns(b.load(reserve, c.addr, n), b.load(any1, c.addr, n), b.load(any3, c.addr, n))
-			b.note(atLeast(0.6), rates[1]/rates[0], "six shards: catalogue ÷ hot SKU, %d connections", n)
-			b.note(atLeast(0.35), rates[2]/rates[0], "six shards: carts of three ÷ hot SKU, %d connections", n)
+			b.note(atLeast(0.6), rates[1]/rates[0], "six active shards: catalog ÷ hot SKU, %d connections", n)
+			b.note(atLeast(0.35), rates[2]/rates[0], "six active shards: three-SKU carts ÷ hot SKU, %d connections", n)
 		}
 		rates := b.inTurns(b.load(window, c.addr, 64), b.load(shown, c.addr, 64))
-		b.note(atLeast(0.6), rates[0]/rates[1], "six shards: availability of any of 20,000 SKUs ÷ of one, 64 connections")
+		b.note(atLeast(0.6), rates[0]/rates[1], "six active shards: availability reads, catalog ÷ hot SKU, 64 connections")
 	}, sixShards...)
 	b.stockade(func(c *cluster) {
 		c.createCatalogue()
@@ -43,9 +43,9 @@ func (b *bench) catalogue() {
 			b.postgres(postgres, func(alone Peer) {
 				for i, n := range connections {
 					rates := b.inTurns(b.load(any1, c.addr, n), sell(b.T, promises, n), sell(b.T, alone, n))
-					b.note(none, rates[0], "catalogue: reservations/s, %d connections", n)
-					b.note(atLeast(4), rates[0]/rates[1], "catalogue ÷ PostgreSQL with the same promise, %d connections", n)
-					b.note([]target{atLeast(4), atLeast(5)}[i], rates[0]/rates[2], "catalogue ÷ PostgreSQL unreplicated, %d connections", n)
+					b.note(none, rates[0], "catalog: reservations/s, %d connections", n)
+					b.note(atLeast(4), rates[0]/rates[1], "catalog ÷ PostgreSQL, replicated, %d connections", n)
+					b.note([]target{atLeast(4), atLeast(5)}[i], rates[0]/rates[2], "catalog ÷ PostgreSQL, unreplicated, %d connections", n)
 				}
 			})
 		})

@@ -32,10 +32,10 @@ func newCgroup(name string) (cgroup, error) {
 	if _, err := os.Stat(root + "/cpu/cpu.cfs_quota_us"); err == nil {
 		g = cgroup{dir: filepath.Join(root, "cpu", name), v1: true}
 	} else if on, _ := os.ReadFile(root + "/cgroup.subtree_control"); !slices.Contains(strings.Fields(string(on)), "cpu") {
-		return g, errors.New("control groups can't limit processor time here: neither is " + root + "/cpu there, nor cpu in cgroup.subtree_control")
+		return g, errors.New("the cgroup CPU controller is unavailable: " + root + "/cpu does not exist, and cgroup.subtree_control does not list cpu")
 	}
 	if err := os.Mkdir(g.dir, 0o755); err != nil {
-		return g, fmt.Errorf("make a control group, which takes root: %w", err)
+		return g, fmt.Errorf("create a cgroup (requires root): %w", err)
 	}
 	return g, nil
 }

@@ -59,7 +59,7 @@ func (p protocol) load(each int, d time.Duration, addrs ...string) (tally, error
 			continue
 		}
 		if err != nil || n == 0 {
-			return tally{}, fmt.Errorf("%d connections without an answer: %w", busy, err)
+			return tally{}, fmt.Errorf("no response on %d connections: %w", busy, err)
 		}
 		for _, e := range events[:n] {
 			conn := &c.conns[e.Fd]

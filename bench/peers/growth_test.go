@@ -26,7 +26,7 @@ type demand struct {
 	buyers int    // connections to each machine: enough to keep it busy, and so few that they are served before their deadline
 }
 
-var demands = []demand{{"hot SKU", reserve, "demo", 1, 128}, {"catalogue", any1, "c-", 1, 96}, {"carts of three", any3, "c-", 3, 48}}
+var demands = []demand{{"hot SKU", reserve, "demo", 1, 128}, {"catalog", any1, "c-", 1, 96}, {"three-SKU carts", any3, "c-", 3, 48}}
 
 // layout is a cluster that is measured.
 type layout struct {
@@ -37,9 +37,9 @@ type layout struct {
 
 func (l layout) shards() string {
 	if l.sharded {
-		return "a shard for each"
+		return "one active shard per machine"
 	}
-	return "one shard"
+	return "one active shard"
 }
 
 // trial is a load on a cluster.
@@ -89,10 +89,10 @@ func TestGrowth(t *testing.T) {
 		slices.Reverse(layouts) // so that none is always the first
 	}
 	for _, of := range b.builds {
-		fmt.Printf("\n%s%d rounds, %v a figure\n\n%s\n", of.label, rounds, each, all.table(of))
+		fmt.Printf("\n%s%d rounds, %v per measurement\n\n%s\n", of.label, rounds, each, all.table(of))
 	}
 	b.must(os.WriteFile(picture, []byte(all.picture(b.builds[0])), 0o644))
-	fmt.Println("the picture is in", picture)
+	fmt.Println("wrote the chart to", picture)
 }
 
 // measure starts a cluster, and puts each load on it once. The limits hold only during the loads.
@@ -119,7 +119,7 @@ func (g growth) measure(b *bench, l layout) {
 		m.writeHistory()
 		history := partOfQuota(m.processor()-before, sale.lasted) / float64(l.nodes)
 		m.checkBooks(d.prefix)
-		fmt.Printf("  %-15s %6.0f a second, median %v, %.0f %% of the quota; the books are right\n",
+		fmt.Printf("  %-15s %6.0f reservations/s, median latency %v, %.0f%% of the CPU quota, stock balanced\n",
 			d.name, sale.rate(), sale.p50().Round(time.Millisecond), 100*used)
 		y := g[trial{l, d.name}]
 		if y == nil {
@@ -135,8 +135,8 @@ func (g growth) measure(b *bench, l layout) {
 // table shows the yields of a build in Markdown. A ratio is of two figures of the same round.
 func (g growth) table(of build) string {
 	var text strings.Builder
-	fmt.Fprintf(&text, "| load | sold by | machines | reservations a second | ÷ %d machines | without the idle part |", sizes[0])
-	text.WriteString(" not sold | quota used: all; the busiest | idle; after a rush | history |\n")
+	fmt.Fprintf(&text, "| workload | shards | machines | reservations/s | speedup over %d machines | adjusted speedup |", sizes[0])
+	text.WriteString(" failed | CPU: mean; busiest | idle CPU: before; after load | history CPU |\n")
 	text.WriteString("|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, d := range demands {
 		for _, sharded := range []bool{false, true} {
@@ -153,7 +153,7 @@ func (g growth) table(of build) string {
 				if y == few {
 					ratios = "|"
 				}
-				fmt.Fprintf(&text, "| %s | %s | %d | %s | %s | %.0f %% | %.0f %%; %.0f %% | %.0f %%; %.0f %% | %.0f %% |\n",
+				fmt.Fprintf(&text, "| %s | %s | %d | %s | %s | %.0f%% | %.0f%%; %.0f%% | %.0f%%; %.0f%% | %.0f%% |\n",
 					d.name, l.shards(), nodes, y.sales, ratios, 100*y.refused.median(), 100*y.used.median(), 100*y.busiest.median(),
 					100*y.idle.median(), 100*y.polling.median(), 100*y.history.median())
 			}

@@ -25,16 +25,16 @@ func (b *bench) hot() {
 			rates := b.inTurns(loads...)
 			peer, ours := max(rates[0], rates[1]), rates[2:]
 			for i, of := range b.builds {
-				b.note(atLeast(2.5), ours[i]/peer, "%shot SKU ÷ the faster peer with the same promise, %d connections", of.label, n)
-				b.note(atMost(16), costs[i].each(costs[i].taker), "%sprocessor time at the node that takes the request, %d connections, µs", of.label, n)
-				b.note(none, costs[i].each(costs[i].all), "%sprocessor time at all nodes, %d connections, µs", of.label, n)
+				b.note(atLeast(2.5), ours[i]/peer, "%shot SKU ÷ the faster of Redis and Valkey, replicated, %d connections", of.label, n)
+				b.note(atMost(16), costs[i].each(costs[i].taker), "%sCPU time per reservation on the receiving node, %d connections, µs", of.label, n)
+				b.note(none, costs[i].each(costs[i].all), "%sCPU time per reservation on all nodes, %d connections, µs", of.label, n)
 				b.note(none, ours[i], "%shot SKU: reservations/s, %d connections", of.label, n)
 			}
 			if len(ours) > 1 {
-				b.note(none, ours[0]/ours[1], "hot SKU ÷ before, %d connections", n)
+				b.note(none, ours[0]/ours[1], "hot SKU: this build ÷ the BEFORE build, %d connections", n)
 			}
-			b.note(none, rates[0], "Redis with the same promise: reservations/s, %d connections", n)
-			b.note(none, rates[1], "Valkey with the same promise: reservations/s, %d connections", n)
+			b.note(none, rates[0], "Redis, replicated: reservations/s, %d connections", n)
+			b.note(none, rates[1], "Valkey, replicated: reservations/s, %d connections", n)
 		}
 	})
 }
@@ -52,10 +52,10 @@ func (b *bench) alone(clusters []*cluster) {
 	waits := b.inTurns(append(loads, func(time.Duration) float64 { return (b.sync() + b.roundTrip()).Seconds() })...)
 	least := waits[len(clusters)]
 	for i, of := range b.builds {
-		b.note(atMost(2), waits[i]/least, "%sone client alone ÷ (a sync and a round trip)", of.label)
-		b.note(none, waits[i]*1000, "%sone client alone, ms", of.label)
+		b.note(atMost(2), waits[i]/least, "%ssingle-client latency ÷ (one fsync + one round trip)", of.label)
+		b.note(none, waits[i]*1000, "%ssingle-client latency, ms", of.label)
 	}
-	b.note(none, least*1000, "a sync and a round trip, ms")
+	b.note(none, least*1000, "one fsync + one round trip, ms")
 }
 
 // cost is the processor time that some reservations took.

@@ -12,9 +12,9 @@ for server in redis=8.8 valkey=9.1; do
   wants "$name" || continue
   "$bin/$name/bin/$name-server" --version 2>/dev/null | grep -qF "v=$version." && continue
   command -v micromamba >/dev/null || {
-    echo "$name $version comes from conda-forge, which takes micromamba: one program that needs no root." >&2
-    echo "Install it as \"Micromamba Installation\" in the documentation of Mamba says (with Homebrew: brew install micromamba)," >&2
-    echo "and run this again. Or put your own $name-server $version into $bin/$name/bin." >&2
+    echo "$name $version is installed from conda-forge, which requires micromamba (a single binary that does not need root)." >&2
+    echo "See \"Micromamba Installation\" in the Mamba documentation, or run \"brew install micromamba\". Then run this command again." >&2
+    echo "Alternatively, put your own $name-server $version in $bin/$name/bin." >&2
     exit 1
   }
   echo "installing $name $version into $bin/$name"
@@ -26,7 +26,7 @@ need=
 ! wants postgresql || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || need="$need postgresql"
 [ -z "$need" ] && exit 0
 echo "installing$need"
-[ "$(id -u)" = 0 ] || { echo "install these first (Debian: apt-get install$need)" >&2; exit 1; }
+[ "$(id -u)" = 0 ] || { echo "required packages are missing; on Debian, run as root: apt-get install$need" >&2; exit 1; }
 policy=/usr/sbin/policy-rc.d
 if [ ! -e $policy ]; then
   printf '#!/bin/sh\nexit 101\n' >$policy

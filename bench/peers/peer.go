@@ -44,23 +44,23 @@ type Kind struct {
 // Kinds lists all peers in the order of the table.
 func Kinds() []Kind {
 	return []Kind{
-		{"pg-update", "PostgreSQL: conditional UPDATE of one row, no record of who bought", openUpdate, postgres},
+		{"pg-update", "PostgreSQL: conditional UPDATE of one row, with no order row", openUpdate, postgres},
 		{"pg-order", "PostgreSQL: conditional UPDATE and an order row with a unique key, in one statement", openOrder, postgres},
 		{"pg-for-update", "PostgreSQL: SELECT … FOR UPDATE, UPDATE, INSERT in one transaction", openForUpdate, postgres},
 		{"pg-skip-locked", "PostgreSQL: a row for each unit, taken with FOR UPDATE SKIP LOCKED", openSkipLocked, postgres},
-		{"pg-skip-locked-standby", "the same, with a standby that syncs each commit too", openSkipLocked, postgres | replicated},
-		{"pg-cleanup", "PostgreSQL: as pg-order with holds that end, which a job returns to the stock", openCleanUp, postgres},
-		{"redis-decr", "Redis: DECR, and INCR when it went below zero", openDecr, redisServer},
-		{"redis-lua", "Redis: a script with hold, idempotency key and expiry", openLua, redisServer},
-		{"redis-lua-wait", "the same, with two replicas that sync too, and WAIT for one of them", openLuaWait, redisServer | replicated},
+		{"pg-skip-locked-standby", "like pg-skip-locked, with a synchronous standby", openSkipLocked, postgres | replicated},
+		{"pg-cleanup", "PostgreSQL: like pg-order, with a job that releases expired reservations", openCleanUp, postgres},
+		{"redis-decr", "Redis: DECR, and INCR if the result is negative", openDecr, redisServer},
+		{"redis-lua", "Redis: a Lua script with an idempotency key and an expiring reservation", openLua, redisServer},
+		{"redis-lua-wait", "like redis-lua, with two replicas that fsync, and WAIT for one of them", openLuaWait, redisServer | replicated},
 		{"redis-setnx", "Redis: SET NX of a flag for the order, then DECR", openSetNX, redisServer},
 		{"redis-lock", "Redis: a lock (SET NX PX) around GET and SET", openLock, redisServer},
-		{"queue", "a Redis stream before one consumer that writes to PostgreSQL", openQueue, postgres | redisServer},
+		{"queue", "a Redis stream with one consumer that writes to PostgreSQL", openQueue, postgres | redisServer},
 		{"etcd-txn", "etcd: a transaction that compares the count and writes it with the order", openEtcd, etcd},
-		{"etcd-txn-three", "the same, with three members", openEtcd, etcd | replicated},
+		{"etcd-txn-three", "like etcd-txn, with three members", openEtcd, etcd | replicated},
 		{"stockade", "Stockade: three nodes with default settings, one HTTP request with an idempotency key", openStockade, stockadeCluster},
 	}
 }
 
 // errAnswer is an unexpected answer.
-var errAnswer = errors.New("the server's answer makes no sense")
+var errAnswer = errors.New("unexpected response from the server")

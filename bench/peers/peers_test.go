@@ -56,7 +56,7 @@ const (
 // It shows the result for each peer, and only asserts that the peers in right are correct.
 func TestCrash(t *testing.T) {
 	var table strings.Builder
-	fmt.Fprintf(&table, "%-24s %6s %6s %6s %6s %6s %6s\n", "peer", "killed", "sold", "over", "twice", "lost", "leaked")
+	fmt.Fprintf(&table, "%-24s %11s %9s %9s %10s %6s %9s\n", "peer", "interrupted", "accepted", "oversold", "duplicated", "lost", "stranded")
 	for _, k := range Kinds() {
 		t.Run(k.Name, func(t *testing.T) {
 			p := open(t, k)
@@ -66,7 +66,7 @@ func TestCrash(t *testing.T) {
 			c := &crash{has: make(map[string]bool)}
 			c.sell(t, p)
 			f := c.findings(t, p)
-			fmt.Fprintf(&table, "%-24s %6d %6d %6s %6s %6s %6s\n", k.Name, c.killed.Load(), f.sold, f.over, f.twice, f.lost, f.leaked)
+			fmt.Fprintf(&table, "%-24s %11d %9d %9s %10s %6s %9s\n", k.Name, c.killed.Load(), f.sold, f.over, f.twice, f.lost, f.leaked)
 			if right[k.Name] && (f.over != "0" || f.twice != "0" || f.lost != "0" || f.leaked != "0") {
 				t.Errorf("%+v: the peer is not in its best form", f)
 			}

@@ -31,15 +31,15 @@ func (g growth) picture(of build) string {
 	draw(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %.0f" font-family="sans-serif" font-size="13" fill="#222">`,
 		plotLeft+float64(len(demands))*(panelWidth+panelGap)-panelGap/2, plotBottom+48)
 	draw(`<rect width="100%%" height="100%%" fill="#fff"/>`)
-	draw(`<text x="12" y="22" font-size="15" font-weight="bold">Reservations a second, when each machine has %.0f %% of a processor</text>`,
+	draw(`<text x="12" y="22" font-size="15" font-weight="bold">Reservations per second, with each machine limited to %.0f%% of a CPU core</text>`,
 		100*quota.Seconds()/period.Seconds())
 	const dashed = `stroke-width="1" stroke-dasharray="4 4"`
 	colors := map[bool]string{false: "#0072b2", true: "#d55e00"}
 	for i, key := range [][3]string{
 		{layout{}.shards(), colors[false], `stroke-width="2"`}, {layout{sharded: true}.shards(), colors[true], `stroke-width="2"`},
-		{"in proportion to the machines; bars show the least and the most", "#666", dashed},
+		{"linear scaling (error bars show min and max)", "#666", dashed},
 	} {
-		x := []int{12, 132, 292}[i]
+		x := []int{12, 172, 422}[i]
 		draw(`<path d="M%d 42h24" stroke="%s" %s/><text x="%d" y="46">%s</text>`, x, key[1], key[2], x+30, key[0])
 	}
 	for v := 0.0; v <= top; v += step {

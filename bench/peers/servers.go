@@ -114,7 +114,7 @@ func freePorts(n int) (ports []string, err error) {
 	}
 	for tries := 0; len(ports) < n; tries++ {
 		if tries == portPairs {
-			return nil, fmt.Errorf("too few ports from %d on are free: %w", firstPort, err)
+			return nil, fmt.Errorf("not enough free ports at or above %d: %w", firstPort, err)
 		}
 		port := firstPort + 2*int(pairsTried.Add(1)%portPairs)
 		if err = errors.Join(free(port), free(port+1)); err == nil {
@@ -138,7 +138,7 @@ func (s *Servers) start(name string, cmd *exec.Cmd) error {
 	}
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGINT
 	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start %s (bench/peers/install.sh installs it): %w", name, err)
+		return fmt.Errorf("start %s (install it with bench/peers/install.sh): %w", name, err)
 	}
 	s.processes = append(s.processes, p)
 	go func() {
@@ -167,13 +167,13 @@ func (s *Servers) await(ctx context.Context, ready func(context.Context) error) 
 			select {
 			case <-p.done:
 				text, _ := os.ReadFile(p.log)
-				return fmt.Errorf("%v ended: %s", p.cmd, text)
+				return fmt.Errorf("%v exited: %s", p.cmd, text)
 			default:
 			}
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("waited for %s in vain: %w", filepath.Base(s.processes[len(s.processes)-1].cmd.Path), why)
+			return fmt.Errorf("timed out waiting for %s: %w", filepath.Base(s.processes[len(s.processes)-1].cmd.Path), why)
 		case <-tick.C:
 		}
 	}
@@ -275,7 +275,7 @@ func (s *Servers) startEtcd(ctx context.Context, members bool) error {
 func (s *Servers) startPostgres(ctx context.Context, standby bool) error {
 	bins, err := filepath.Glob("/usr/lib/postgresql/*/bin")
 	if err != nil || len(bins) == 0 {
-		return errors.New("PostgreSQL is not installed: bench/peers/install.sh does it")
+		return errors.New("PostgreSQL is not installed: run bench/peers/install.sh")
 	}
 	ports, err1 := freePorts(2)
 	dir, as, err2 := s.postgresHome()

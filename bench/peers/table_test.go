@@ -49,14 +49,14 @@ func (t *table) note(target target, v float64, format string, args ...any) {
 	t.rows[i].values = append(t.rows[i].values, v)
 }
 
-// String shows medians with their spread in Markdown, those with a target first.
+// String shows medians with their spread in Markdown, in one table for those with a target and one for the others.
 func (t *table) String() string {
 	var with, without strings.Builder
 	for _, r := range t.rows {
 		median := r.values.median()
 		figures := fmt.Sprintf("| %s | %s |", r.name, r.values)
 		if r.target == none {
-			fmt.Fprintln(&without, figures, "|")
+			fmt.Fprintln(&without, figures)
 			continue
 		}
 		missed := ""
@@ -65,7 +65,14 @@ func (t *table) String() string {
 		}
 		fmt.Fprintf(&with, "%s %s %v%s |\n", figures, r.target.bound, r.target.value, missed)
 	}
-	return "| | now | target |\n|---|---|---|\n" + with.String() + without.String()
+	var tables []string
+	if with.Len() > 0 {
+		tables = append(tables, "| measurement | median (min..max) | target |\n|---|---|---|\n"+with.String())
+	}
+	if without.Len() > 0 {
+		tables = append(tables, "| measurement | median (min..max) |\n|---|---|\n"+without.String())
+	}
+	return strings.Join(tables, "\n")
 }
 
 // figure formats a value with three significant digits, or all before the point.

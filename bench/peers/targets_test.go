@@ -58,14 +58,14 @@ func TestTargets(t *testing.T) {
 	t.Run("databases", func(t *testing.T) {
 		(&bench{T: t, table: b.table}).rates(connections[:1], "pg-skip-locked", "pg-skip-locked-standby", "etcd-txn-three")
 	})
-	fmt.Printf("\n%d rounds, %v a figure\n\n%s\n", rounds, each, b.table)
+	fmt.Printf("\n%d rounds, %v per measurement\n\n%s\n", rounds, each, b.table)
 }
 
 // TestRates measures all peers with clients in Go.
 func TestRates(t *testing.T) {
 	b := &bench{T: t, table: &table{}}
 	b.rates(connections)
-	fmt.Printf("\n%d rounds, %v a figure\n\n%s\n", rounds, each, b.table)
+	fmt.Printf("\n%d rounds, %v per measurement\n\n%s\n", rounds, each, b.table)
 }
 
 // bench measures parts of the table.
@@ -92,7 +92,7 @@ func newBench(t *testing.T) *bench {
 	b.builds = []build{{program: filepath.Join(b.programs, "stockade")}}
 	if before := os.Getenv("TARGETS_BEFORE"); before != "" {
 		if _, err := exec.LookPath(before); err != nil {
-			t.Fatalf("BEFORE must be a build of stockade: %v", err)
+			t.Fatalf("BEFORE must be the path of a stockade binary: %v", err)
 		}
 		b.builds = append(b.builds, build{before, "before: "})
 	}
@@ -142,14 +142,14 @@ func (b *bench) shards() {
 		b.load(reserve, many.addr, 64)(each)
 		used := (many.processor() - before).Seconds() * 1000
 		entries, commands = many.metric("stockade_raft_batch_commands_count")-entries, many.metric("stockade_raft_batch_commands_sum")-commands
-		b.note(atMost(0.45), used/entries, "processor time for an entry (16 shards, 64 connections), ms")
-		b.note(none, commands/entries, "commands in such an entry")
-		b.note(atMost(40), rest, "idle, 16 shards, three nodes, ms/s")
+		b.note(atMost(0.45), used/entries, "CPU time per log entry (16 active shards, 64 connections), ms")
+		b.note(none, commands/entries, "commands per log entry (16 active shards, 64 connections)")
+		b.note(atMost(40), rest, "CPU time of three idle nodes (16 active shards), ms/s")
 		b.stockade(func(one *cluster) {
 			one.warmUp(reserve)
 			for i, n := range connections {
 				rates := b.inTurns(b.load(reserve, many.addr, n), b.load(reserve, one.addr, n))
-				b.note([]target{atLeast(0.5), atLeast(0.7)}[i], rates[0]/rates[1], "16 shards ÷ 1 shard, %d connections", n)
+				b.note([]target{atLeast(0.5), atLeast(0.7)}[i], rates[0]/rates[1], "throughput with 16 active shards ÷ with one, %d connections", n)
 			}
 		})
 	}, "--shards", "16", "--in-use", "16")
@@ -168,12 +168,12 @@ func (b *bench) besidePeers(replicas server, f func(redis, valkey string)) {
 // unreplicated compares single reservations with Redis and Valkey without replicas.
 func (b *bench) unreplicated() {
 	b.stockade(func(c *cluster) {
-		b.note(none, c.atRest(), "idle, ms/s")
+		b.note(none, c.atRest(), "CPU time of three idle nodes, ms/s")
 		c.warmUp(reserve)
 		b.besidePeers(0, func(redis, valkey string) {
 			for i, n := range []int{64, 256, 1024} {
 				rates := b.inTurns(b.load(reserve, c.addr, n), b.load(scripts(1, false), redis, n), b.load(scripts(1, false), valkey, n))
-				b.note([]target{atLeast(1), atLeast(1.3), none}[i], rates[0]/max(rates[1], rates[2]), "hot SKU ÷ the faster peer unreplicated, %d connections", n)
+				b.note([]target{atLeast(1), atLeast(1.3), none}[i], rates[0]/max(rates[1], rates[2]), "hot SKU ÷ the faster of Redis and Valkey, unreplicated, %d connections", n)
 			}
 		})
 	})
@@ -192,8 +192,8 @@ func (b *bench) refusals() {
 		c.warmUp(refuse)
 		for _, n := range connections {
 			rates := b.inTurns(b.load(refuse, c.addr, n), b.load(nothing, addr, n))
-			b.note(atLeast(1.5), rates[0]/rates[1], "refusals ÷ a net/http handler that does nothing, %d connections", n)
-			b.note(none, rates[0], "refusals/s, %d connections", n)
+			b.note(atLeast(1.5), rates[0]/rates[1], "sold-out rejections ÷ a no-op net/http handler, %d connections", n)
+			b.note(none, rates[0], "sold-out rejections/s, %d connections", n)
 		}
 	})
 }
@@ -213,8 +213,8 @@ func (b *bench) batches() {
 		rate, alone := ratio(0)
 		_, promises := ratio(replicated)
 		b.note(none, rate, "reservations/s in batches of 500, 4 connections")
-		b.note(atLeast(5), alone, "batches ÷ the faster peer unreplicated, pipelined by 32")
-		b.note(none, promises, "batches ÷ the faster peer with the same promise, pipelined by 32")
+		b.note(atLeast(5), alone, "batches ÷ the faster of Redis and Valkey, unreplicated, pipeline depth 32")
+		b.note(none, promises, "batches ÷ the faster of Redis and Valkey, replicated, pipeline depth 32")
 	})
 }
 
@@ -231,7 +231,7 @@ func (b *bench) overload() {
 		}
 		best := accepted("--connections", "256", "--duration", each.String())
 		flood := accepted("--connections", "4096", "--duration", (3 * each).String(), "--patience", "500ms", "--rate", fmt.Sprint(10*best))
-		b.note(atLeast(0.95), flood/best, "ten times the load: goodput ÷ the best")
+		b.note(atLeast(0.95), flood/best, "throughput at 10 times capacity ÷ peak throughput")
 	})
 }
 

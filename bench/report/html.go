@@ -13,7 +13,7 @@ import (
 var pageText string
 
 var page = template.Must(template.New("report").Funcs(template.FuncMap{
-	"number": number, "thousands": thousands, "words": words,
+	"number": number, "thousands": thousands, "words": words, "counted": counted,
 	"percent": func(v float64) float64 { return 100 * v },
 }).Parse(pageText))
 
@@ -78,7 +78,7 @@ func (d *pageData) charts(windows []bench.Window) {
 			}
 		}
 	}
-	d.Rates = stacked("Reservations a second", at, rates)
+	d.Rates = stacked("Reservations per second", at, rates)
 	d.Latency = lines("Latency of accepted reservations", at, p)
 }
 

@@ -51,14 +51,17 @@ func TestText(t *testing.T) {
 		return b.String()
 	}
 	got := text()
-	for _, want := range []string{"5,000 requests a second (poisson)", "1,235 accepted, 4,990 answered", "sold out    300", "proof: 100 units sold of 100, 0 over, 0 lost, 0 duplicates, 0 stranded"} {
+	for _, want := range []string{
+		"5,000 reservations/s (poisson)", "3 nodes, 2 shards", "1,235 accepted, 4,990 completed", "sold out    300",
+		"proof: 100 of 100 units reserved or confirmed; 0 oversold, 0 lost, 0 duplicated, 0 stranded",
+	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
 		}
 	}
 	r.Driver.Limit, r.Interrupted, r.Proof.Stranded, r.Proof.Unbalanced, r.Proof.Unknown = "it slept", true, 2, []string{"s"}, 7
 	got = text()
-	for _, want := range []string{"it slept", "interrupted", "PROOF FAILED", "2 stranded", "7 with an unknown outcome", "do not balance: s"} {
+	for _, want := range []string{"it slept", "interrupted", "PROOF FAILED", "2 stranded", "7 with an unknown outcome", "reconciliation failed for s"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
 		}
@@ -155,7 +158,7 @@ objectives:
 	if WriteVerdicts(&b, verdicts) || !strings.HasPrefix(b.String(), "PASS  fast: 12 (at most 12)\nFAIL  reserve.accepted.p99_ms: 12 (at most 11.9)\n") {
 		t.Errorf("%s", b.String())
 	}
-	if !strings.Contains(b.String(), "confirm.accepted.p50_ms: there were no such requests") {
+	if !strings.Contains(b.String(), "confirm.accepted.p50_ms: no matching requests") {
 		t.Errorf("%s", b.String())
 	}
 	if !WriteVerdicts(io.Discard, verdicts[:1]) {
@@ -168,10 +171,10 @@ func TestBadObjectives(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                    "empty",
 		"objectives: []":                      "0 objectives",
-		"objectives: [{at_most: 1}]":          "names no measure",
-		"objectives: [{measure: proof.over}]": "neither",
-		"objectives: [{measure: proof.overr, at_most: 0}]":             "no measure \"proof.overr\"",
-		"objectives: [{measure: reserve.accepted.p42_ms, at_most: 0}]": "no measure",
+		"objectives: [{at_most: 1}]":          "measure is required",
+		"objectives: [{measure: proof.over}]": "requires at_most, at_least or both",
+		"objectives: [{measure: proof.overr, at_most: 0}]":             "unknown measure \"proof.overr\"",
+		"objectives: [{measure: reserve.accepted.p42_ms, at_most: 0}]": "unknown measure",
 		"objectives: [{measure: proof.over, atmost: 0}]":               "atmost",
 		"objectives: [{measure: proof.over, at_most: lots}]":           "lots",
 		"objectives: {": "invalid YAML",

@@ -37,15 +37,15 @@ func ReadObjectives(text []byte) (o Objectives, err error) {
 	d.KnownFields(true)
 	if err := d.Decode(&o); err != nil {
 		if errors.Is(err, io.EOF) {
-			return o, errors.New("it is empty: list what must hold under objectives")
+			return o, errors.New("the file is empty: add a list of objectives under the key \"objectives\"")
 		}
 		return o, fmt.Errorf("invalid YAML: %w", err)
 	}
 	if err := d.Decode(new(any)); !errors.Is(err, io.EOF) {
-		return o, errors.New("there is more than one document in it")
+		return o, errors.New("the file contains more than one YAML document")
 	}
 	if len(o.Objectives) == 0 || len(o.Objectives) > maxObjectives {
-		return o, fmt.Errorf("it lists %d objectives: it must have 1 to %d", len(o.Objectives), maxObjectives)
+		return o, fmt.Errorf("the file has %d objectives, but must have from 1 to %d", len(o.Objectives), maxObjectives)
 	}
 	for i := range o.Objectives {
 		if err := o.Objectives[i].validate(); err != nil {
@@ -57,10 +57,10 @@ func ReadObjectives(text []byte) (o Objectives, err error) {
 
 func (o *Objective) validate() error {
 	if o.Measure == "" {
-		return errors.New("it names no measure")
+		return errors.New("measure is required")
 	}
 	if o.AtMost == nil && o.AtLeast == nil {
-		return fmt.Errorf("%s has neither at_most nor at_least", o.Measure)
+		return fmt.Errorf("%s requires at_most, at_least or both", o.Measure)
 	}
 	if _, _, err := measure(&bench.Result{}, o.Measure); err != nil {
 		return err
@@ -160,10 +160,10 @@ var (
 // Measures lists all measures for a help text.
 func Measures() string {
 	return "  " + strings.Join(slices.Sorted(maps.Keys(plain)), "\n  ") + `
-  OPERATION.OUTCOME.FIGURE
+  OPERATION.OUTCOME.STATISTIC
     OPERATION: ` + strings.Join(operationNames, ", ") + `
     OUTCOME: ` + strings.Join(outcomeNames, ", ") + `
-    FIGURE: count, share, ` + strings.Join(slices.Sorted(maps.Keys(latencies)), ", ")
+    STATISTIC: count, share, ` + strings.Join(slices.Sorted(maps.Keys(latencies)), ", ")
 }
 
 // measure returns a measure of a result; ok is false if there were no such
@@ -172,7 +172,7 @@ func measure(r *bench.Result, name string) (value float64, ok bool, err error) {
 	if f := plain[name]; f != nil {
 		return f(r), true, nil
 	}
-	unknown := fmt.Errorf("there is no measure %q: \"stockade bench check --help\" lists them", name)
+	unknown := fmt.Errorf("unknown measure %q: run \"stockade bench check --help\" to list the measures", name)
 	parts := strings.Split(name, ".")
 	if len(parts) != 3 || !slices.Contains(operationNames, parts[0]) || !slices.Contains(outcomeNames, parts[1]) {
 		return 0, false, unknown
@@ -222,7 +222,7 @@ func WriteVerdicts(w io.Writer, verdicts []Verdict) (pass bool) {
 
 func valueOf(v Verdict) string {
 	if v.Value == nil {
-		return "there were no such requests"
+		return "no matching requests"
 	}
 	return number(*v.Value)
 }

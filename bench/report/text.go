@@ -46,9 +46,10 @@ func thousands(n int64) string {
 // Text writes a result for a terminal.
 func Text(w io.Writer, r *bench.Result) error {
 	s := &r.Settings
-	fmt.Fprintf(w, "%s on %d nodes and %d shards (%s), %s\n", s.Workload, r.Cluster.Nodes, r.Cluster.Shards, r.Cluster.Version, how(s))
-	fmt.Fprintf(w, "%.1f s, %s\n\n", r.Seconds, machine(&r.Machine))
-	fmt.Fprintf(w, "reservations a second: %s accepted, %s answered, %s offered\n\n",
+	fmt.Fprintf(w, "workload: %s for %.1f s, %s\n", s.Workload, r.Seconds, how(s))
+	fmt.Fprintf(w, "cluster: %s\n", cluster(&r.Cluster))
+	fmt.Fprintf(w, "load generator: %s\n\n", machine(&r.Machine))
+	fmt.Fprintf(w, "reservations per second: %s accepted, %s completed, %s offered\n\n",
 		number(r.Rates.Accepted), number(r.Rates.Answered), number(r.Rates.Offered))
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintf(t, "operation\toutcome\tcount\tp50 ms\tp90 ms\tp99 ms\tp99.9 ms\tmax ms\t\n")
@@ -62,10 +63,10 @@ func Text(w io.Writer, r *bench.Result) error {
 		return err
 	}
 	if r.Driver.Limit != "" {
-		fmt.Fprintf(w, "\nThe driver was the bottleneck: %s.\n", r.Driver.Limit)
+		fmt.Fprintf(w, "\nThe load generator was the bottleneck: %s.\n", r.Driver.Limit)
 	}
 	if r.Interrupted {
-		fmt.Fprintf(w, "\nThe run was interrupted: these are the results so far.\n")
+		fmt.Fprintf(w, "\nThe run was interrupted, so these results are partial.\n")
 	}
 	_, err := fmt.Fprintf(w, "\n%s\n", ProofLine(&r.Proof))
 	return err
@@ -74,27 +75,27 @@ func Text(w io.Writer, r *bench.Result) error {
 // ProofLine says in one line whether the units add up.
 func ProofLine(p *bench.Proof) string {
 	if p.Failed != "" {
-		return "PROOF MISSING: " + p.Failed
+		return "PROOF MISSING: cannot verify the stock: " + p.Failed
 	}
 	word := "proof: "
 	if !p.Holds() {
 		word = "PROOF FAILED: "
 	}
-	line := fmt.Sprintf("%s%s units sold of %s, %d over, %d lost, %d duplicates, %d stranded", word,
+	line := fmt.Sprintf("%s%s of %s units reserved or confirmed; %d oversold, %d lost, %d duplicated, %d stranded", word,
 		thousands(p.Sold), thousands(p.OnHand), p.Over, p.Lost, p.Duplicates, p.Stranded)
 	if p.Unknown > 0 {
 		line += fmt.Sprintf(" (%d with an unknown outcome)", p.Unknown)
 	}
 	if len(p.Unbalanced) > 0 {
-		line += "; these do not balance: " + strings.Join(p.Unbalanced, ", ")
+		line += "; stock reconciliation failed for " + strings.Join(p.Unbalanced, ", ")
 	}
 	return line
 }
 
 func how(s *bench.Settings) string {
-	load := fmt.Sprintf("%d connections, each as fast as it is answered", s.Connections)
+	load := fmt.Sprintf("closed loop with %d connections", s.Connections)
 	if s.Arrivals != bench.Closed {
-		load = fmt.Sprintf("%s requests a second (%s) over up to %d connections", number(s.Rate), s.Arrivals, s.Connections)
+		load = fmt.Sprintf("open loop at %s reservations/s (%s) with up to %d connections", number(s.Rate), s.Arrivals, s.Connections)
 	}
 	if s.Batch > 1 {
 		load += fmt.Sprintf(", batches of %d", s.Batch)
@@ -106,7 +107,19 @@ func how(s *bench.Settings) string {
 }
 
 func machine(m *bench.Machine) string {
-	return fmt.Sprintf("driver on %d × %s, %s, %s", m.CPUs, m.CPU, m.Kernel, m.Go)
+	return fmt.Sprintf("%s (%s), kernel %s, %s", counted(m.CPUs, "core"), m.CPU, m.Kernel, m.Go)
+}
+
+func cluster(c *bench.Cluster) string {
+	return fmt.Sprintf("%s, %s, version %s", counted(c.Nodes, "node"), counted(c.Shards, "shard"), c.Version)
+}
+
+// counted formats a number with a noun, which it puts in the plural if necessary.
+func counted(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
 }
 
 func words(name string) string { return strings.ReplaceAll(name, "_", " ") }
