@@ -108,11 +108,11 @@ func TestBenchMistakes(t *testing.T) {
 		t.Errorf("the report of no run: %v", err)
 	}
 	runArgs(t, "bench", "--html", filepath.Join(dir, "no", "r.html")).want(t, exitError, "--html", "no such file")
-	runArgs(t, "bench", "nothing").want(t, exitUsage, `no workload "nothing"`, "sellout")
+	runArgs(t, "bench", "nothing").want(t, exitUsage, `unknown workload "nothing"`, "sellout")
 	runArgs(t, "bench", "--connections", "0").want(t, exitUsage, "connections")
 	runArgs(t, "bench", "check").want(t, exitUsage, "--slo is required")
 	runArgs(t, "bench", "check", "--slo", filepath.Join(dir, "none")).want(t, exitUsage, "--slo", "no such file")
-	runArgs(t, "bench", "check", "--slo", writeFile(t, "a.yaml", "objectives: [{measure: x, at_most: 1}]")).want(t, exitUsage, `no measure "x"`)
+	runArgs(t, "bench", "check", "--slo", writeFile(t, "a.yaml", "objectives: [{measure: x, at_most: 1}]")).want(t, exitUsage, `unknown measure "x"`)
 	good := writeFile(t, "b.yaml", "objectives: [{measure: proof.over, at_most: 0}]")
 	runArgs(t, "bench", "check", "--slo", good, good).want(t, exitError, "not a result")
 	runArgs(t, "bench", "check", "--slo", good, writeFile(t, "c.json", `{"format":99}`)).want(t, exitError, "format 99")

@@ -42,7 +42,7 @@ func (c command) page(version, date string) string {
 	if above := c.path[:len(c.path)-1]; len(above) > 0 {
 		fmt.Fprintf(&b, "\\fB%s\\fR(1),\n", escape(pageName(above)))
 	}
-	b.WriteString("\\fI/usr/share/doc/stockade/operations.md\\fR\n")
+	b.WriteString("\\fI/usr/share/doc/stockade/README.md\\fR\n")
 	return b.String()
 }
 

@@ -69,7 +69,7 @@ stockade sku list
 .fi
 .SH SEE ALSO
 \fBstockade\fR(1),
-\fI/usr/share/doc/stockade/operations.md\fR
+\fI/usr/share/doc/stockade/README.md\fR
 `
 
 func TestPage(t *testing.T) {
