@@ -1,4 +1,4 @@
-// The rules of a SKU in the words of the page.
+// The rules of a SKU in the words of the page. A stock file can have the same words as its headings.
 import {count, when} from './ui.js';
 
 export const RULES = {
