@@ -129,7 +129,9 @@ func (b *browser) after() {
 		b.t.Fatalf("the API says %+v", sale)
 	}
 	b.visit("/#/after/demo", fmt.Sprintf(`document.querySelector('.facts dd')?.textContent === '%d' && document.querySelector('.funnel b').textContent === '2'`, sale.Data[0].Sold))
-	b.wait(`['Paused', 'Resumed'].every((what) => [...document.querySelectorAll('.diary td')].some((e) => e.textContent === what))`)
+	// The default period ends with the minute of the last request, which can be before the pause.
+	since := time.Now().Add(-10 * time.Minute).UTC().Format(time.RFC3339)
+	b.visit("/#/after/demo?since="+since, `['Paused', 'Resumed'].every((what) => [...document.querySelectorAll('.diary td')].some((e) => e.textContent === what))`)
 	b.wait(`[...document.querySelectorAll('.after p')].some((e) => e.textContent.startsWith('Every unit is accounted for'))`)
 }
 
