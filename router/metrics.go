@@ -22,19 +22,19 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}),
 		rounds: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_cut_rounds_total",
-			Help: "Rounds of reading a SKU from all shards. The router repeats the read until the results are consistent.",
+			Help: "Number of times that the router queried all shards for stock levels. The router repeats a query if a transfer between shards made the results inconsistent.",
 		}),
 		waiting: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "stockade_router_requests_waiting",
-			Help: "Current requests that are allowed to wait for stock (wait_ms). They do not count as in flight.",
+			Help: "Requests in progress that set wait_ms, whether or not they are waiting for stock. They are not included in stockade_router_requests_in_flight.",
 		}),
 		edge: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_edge_refusals_total",
-			Help: "Requests without an idempotency key or buyer ID that the router rejected as out of stock from cached stock levels, without contacting a shard.",
+			Help: "Out-of-stock responses that the router served from its stock level cache. Only requests that have neither an idempotency key nor a buyer ID qualify.",
 		}),
 		abandoned: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_abandoned_reservations_total",
-			Help: "Reservations without an idempotency key that were canceled because the client disconnected before they were created.",
+			Help: "Reservations that the router canceled because the client disconnected before the response. Reservations with an idempotency key are not canceled, because the client can retry.",
 		}),
 		replays: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_replays_total",

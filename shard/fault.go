@@ -151,7 +151,7 @@ type faultCollector struct {
 
 func newFaultCollector(cfg *Config) *faultCollector {
 	return &faultCollector{cfg.DataDir, cfg.Shards, prometheus.NewDesc("stockade_invariant_violations_total",
-		"1 if the node has exited because of an invariant violation or because its state differed from the leader's. Remains 1 until you delete "+formation.FaultFile+" from the data directory.",
+		"1 if this node failed an internal consistency check in an earlier run, and exited. The node records the failure in "+formation.FaultFile+" in its data directory. The value returns to 0 when you delete that file.",
 		[]string{"shard"}, nil)}
 }
 

@@ -43,7 +43,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		}, []string{"peer"}),
 		levels: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_levels_sent_total",
-			Help: "Stock level updates sent to subscribers. Each update covers one SKU in one shard.",
+			Help: "Updates that this node sent to the stock level caches of nodes and routers. Each update covers one SKU in one shard.",
 		}),
 	}
 	if r != nil {

@@ -41,11 +41,11 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}, byShard),
 		sent: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_snapshots_sent_total",
-			Help: "Snapshots sent to a follower that was too far behind to catch up from the log. Includes snapshots that the follower already had.",
+			Help: "Snapshots sent to a follower that was too far behind to catch up from the log. A snapshot counts even if the follower turns out not to need it.",
 		}, []string{"shard", "peer"}),
 		alarms: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_shard_follower_alarms_total",
-			Help: "Follower problems detected by the leader, counted at most once per minute: the follower responds but accepts no log entries (stuck), or repeatedly needs snapshots (snapshots).",
+			Help: "Problems that the leader detected with a follower, counted at most once per minute. With why=stuck, the follower responds but accepts no log entries. With why=snapshots, it keeps falling so far behind that it needs a snapshot.",
 		}, []string{"shard", "peer", "why"}),
 	}
 	if r != nil {

@@ -42,7 +42,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}),
 		readRounds: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_dispatch_read_rounds_total",
-			Help: "Rounds of reading a SKU or reservation from the shards, including retries.",
+			Help: "Attempts to read a SKU or a reservation from one or more shards. Each retry counts.",
 		}),
 	}
 	if r != nil {

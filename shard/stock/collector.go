@@ -30,13 +30,13 @@ func NewCollector(stocks func() []*Stock) *Collector {
 	}
 	return &Collector{
 		stocks:    stocks,
-		units:     desc("units", "Units of stock across all SKUs in the shard, by state.", "state"),
+		units:     desc("units", "Units of stock across all SKUs in the shard, by state: available, reserved, committed, safety_stock or in_transit.", "state"),
 		live:      desc("live_reservations", "Open reservations in the shard."),
 		records:   desc("records", "Reservations and operations with an idempotency key that are in memory. Finished ones count until their retention period ends."),
 		bytes:     desc("state_bytes", "Estimated memory used by the shard's records, indexes and buckets."),
 		outbox:    desc("outbox_messages", "Unacknowledged messages to other shards."),
 		lag:       desc("expiry_lag_seconds", "How long the most overdue reservation has been waiting to be expired, measured in log time."),
-		ended:     desc("reservations_ended_total", "Reservations that have ended, by outcome.", "how"),
+		ended:     desc("reservations_ended_total", "Reservations that have ended. The how label is confirmed, canceled or expired.", "how"),
 		retaken:   desc("late_confirms_total", "Reservations that were confirmed after they had expired."),
 		transfers: plain("transfers_total", "Transfers of stock from this shard to other shards."),
 		sent:      plain("transfer_units_total", "Units transferred from this shard to other shards."),

@@ -33,7 +33,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}),
 		pulls: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "stockade_shard_pull_duration_seconds", Buckets: pulled,
-			Help:                        "Duration of a request to another shard for units or for a bucket.",
+			Help:                        "Time that another shard took to respond to a request for units of a SKU. Includes requests to set up a SKU that this shard has not sold before.",
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
@@ -42,7 +42,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}),
 		falseRefusals: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_false_refusals_total",
-			Help: "Cross-shard stock reads that were missing units and would have caused an incorrect out-of-stock rejection. These reads were discarded. Must be 0.",
+			Help: "Reads across shards that undercounted a SKU's stock. Stockade discards such a read, so no request is rejected because of it. Any value above 0 indicates a bug.",
 		}),
 		homed: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_home_moves_total",
@@ -53,7 +53,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		reg.MustRegister(m.parked, m.waited, m.pulls, m.refused, m.falseRefusals, m.homed)
 		reg.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{ // released: dashboards may name it
 			Name: "stockade_shard_level_moves_total",
-			Help: "Always 0. Units are transferred only on demand, when a shard runs out.",
+			Help: "No longer used. Always 0.",
 		}))
 	}
 	return m
