@@ -1,86 +1,141 @@
 package api
 
-// Audit is the proof that no unit of a SKU was made or lost. In every shard
-// In − Out = Held + Sold; and what the shards sent to each other was received or
-// is still in an outbox.
+// Audit is the result of a stock reconciliation, which verifies that no unit of a SKU was lost or duplicated.
+// It checks that In - Out = Held + Sold in every shard. It also checks that every unit that a shard has sent
+// was received or is still in the sender's outbox.
 type Audit struct {
-	SKU      string   `json:"sku"`
-	Balanced bool     `json:"balanced"`
-	Problems []string `json:"problems,omitempty"` // what does not add up, when not balanced
-	// SoldOut: no unit is for sale nor on its way, and nobody waits in line.
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// Balanced reports whether all checks passed.
+	Balanced bool `json:"balanced"`
+	// Problems lists the discrepancies that were found. It is set only if Balanced is false.
+	Problems []string `json:"problems,omitempty"`
+	// SoldOut reports whether no unit is available or in transit, and the wait queue is empty.
 	SoldOut bool `json:"sold_out"`
 	Sums
+	// Shards lists the figures of each shard.
 	Shards []AuditShard `json:"shards"`
-	AsOf   Time         `json:"as_of"`
+	// AsOf is the time when the data was read.
+	AsOf Time `json:"as_of"`
 }
 
-// Sums are a SKU's units over all shards. OnHand = Available + Reserved +
-// Committed + InTransit + SafetyStock, less the policy's BackorderLimit or, if that is more, Backordered + Short.
+// Sums contains the stock levels of a SKU, totaled over all shards. The levels satisfy this equation:
+//
+//	OnHand = Available + Reserved + Committed + InTransit + SafetyStock
+//	         - max(Policy.BackorderLimit, Backordered + Short)
 type Sums struct {
-	Booked      int64 `json:"booked"` // what came in less what has left, without corrections by counts
-	Short       int64 `json:"short"`  // units that should be there and are not: a count did not find them, or they left before their delivery was told
-	OnHand      int64 `json:"on_hand"`
-	Available   int64 `json:"available"`
-	Reserved    int64 `json:"reserved"`
-	Committed   int64 `json:"committed"`
-	InTransit   int64 `json:"in_transit"`
+	// Booked is the book inventory: all units received minus all units shipped, without corrections from
+	// inventory counts. You can send this value with an inventory count instead of a time.
+	Booked int64 `json:"booked"`
+	// Short is the shortfall: units that should be in stock but are missing. A shortfall arises when an
+	// inventory count finds too few units, or when units ship before their restock is recorded. Incoming and
+	// released units cover the shortfall first.
+	Short int64 `json:"short"`
+	// OnHand is the number of units in the warehouse, including reserved units, committed units and safety
+	// stock.
+	OnHand int64 `json:"on_hand"`
+	// Available is the number of units that are for sale, including units that can be backordered. A pause or
+	// the sale window does not affect this number.
+	Available int64 `json:"available"`
+	// Reserved is the number of units in open reservations.
+	Reserved int64 `json:"reserved"`
+	// Committed is the number of units that are confirmed and not yet shipped.
+	Committed int64 `json:"committed"`
+	// InTransit is the number of units that are being transferred between shards.
+	InTransit int64 `json:"in_transit"`
+	// SafetyStock is the number of units that are withheld from sale.
 	SafetyStock int64 `json:"safety_stock"`
-	Backordered int64 `json:"backordered"` // held or sold ahead, and still to come
+	// Backordered is the number of reserved or sold units that are not in stock yet. Incoming stock goes to
+	// confirmed orders first, in the order of their sale.
+	Backordered int64 `json:"backordered"`
 }
 
-// AuditShard is one shard's part of an audit.
+// AuditShard contains one shard's figures in a stock reconciliation.
 type AuditShard struct {
-	Shard  int  `json:"shard"`
-	Anchor bool `json:"anchor"` // the SKU's policy and deposits are here
+	// Shard is the number of the shard.
+	Shard int `json:"shard"`
+	// Anchor reports whether this is the SKU's anchor shard, which owns the policy and receives new stock.
+	Anchor bool `json:"anchor"`
 
 	Books
 
-	Flows  []Flow    `json:"flows"`  // units exchanged with each other shard, ever
-	Outbox []Message `json:"outbox"` // sent and not yet acknowledged
-	Vector Vector    `json:"vector"`
+	// Flows lists the cumulative transfers between this shard and each other shard.
+	Flows []Flow `json:"flows"`
+	// Outbox lists the transfers that this shard has sent and that have not been acknowledged yet.
+	Outbox []Message `json:"outbox"`
+	// Vector contains the sequence numbers of the latest messages exchanged with each other shard.
+	Vector Vector `json:"vector"`
 
-	Waiting int `json:"waiting"` // requests in line for the SKU
+	// Waiting is the number of requests in the shard's wait queue.
+	Waiting int `json:"waiting"`
 
-	Applied uint64 `json:"applied"` // commands applied
-	Hash    string `json:"hash"`    // rolling hash after them, in hexadecimal
-	AsOf    Time   `json:"as_of"`
+	// Applied is the number of commands that the shard had applied at the time of the read.
+	Applied uint64 `json:"applied"`
+	// Hash is the rolling hash of the shard's state after Applied commands.
+	Hash string `json:"hash"`
+	// AsOf is the shard's clock at the time of the read, as recorded in its replicated log.
+	AsOf Time `json:"as_of"`
 }
 
-// Books are a shard's units of a SKU: In - Out = Held + Sold.
+// Books contains one shard's totals for a SKU. The totals are balanced if In - Out = Held + Sold.
 type Books struct {
-	In   int64 `json:"in"`   // deposits, adjustments and units received
-	Out  int64 `json:"out"`  // units sent and shipped
-	Held int64 `json:"held"` // available, reserved and withheld
-	Sold int64 `json:"sold"` // committed
+	// In is the total number of units that have entered the shard. This includes initial stock, restocks,
+	// adjustments and transfers from other shards.
+	In int64 `json:"in"`
+	// Out is the total number of units that have left the shard through shipments and transfers to other shards.
+	Out int64 `json:"out"`
+	// Held is the number of unsold units in the shard: Available + Reserved + SafetyStock. It is not the number
+	// of reserved units.
+	Held int64 `json:"held"`
+	// Sold is the number of units that are confirmed and not yet shipped. It equals Committed.
+	Sold int64 `json:"sold"`
 
-	Deposited   int64 `json:"deposited"`
-	Adjusted    int64 `json:"adjusted"`
-	Shipped     int64 `json:"shipped"` // and written off, less what came back
-	Available   int64 `json:"available"`
-	Reserved    int64 `json:"reserved"`
-	Committed   int64 `json:"committed"`
+	// Deposited is the total number of units that were added as initial stock and by restocks.
+	Deposited int64 `json:"deposited"`
+	// Adjusted is the net total of all stock corrections, such as adjustments and inventory counts.
+	Adjusted int64 `json:"adjusted"`
+	// Shipped is the total number of units that were shipped or written off, minus the shipped units that were
+	// returned.
+	Shipped int64 `json:"shipped"`
+	// Available is the number of available units in the shard.
+	Available int64 `json:"available"`
+	// Reserved is the number of units in the shard's open reservations.
+	Reserved int64 `json:"reserved"`
+	// Committed is the number of units in the shard that are confirmed and not yet shipped.
+	Committed int64 `json:"committed"`
+	// SafetyStock is the number of units in the shard that are withheld from sale.
 	SafetyStock int64 `json:"safety_stock"`
 }
 
-// Flow is what a shard exchanged with another, in units of the SKU.
+// Flow contains the total units of a SKU that a shard has exchanged with one other shard.
 type Flow struct {
-	Peer     int   `json:"peer"`
-	Sent     int64 `json:"sent"`
-	Acked    int64 `json:"acked"` // the part of Sent that the peer has acknowledged
+	// Peer is the number of the other shard.
+	Peer int `json:"peer"`
+	// Sent is the number of units that were sent to Peer.
+	Sent int64 `json:"sent"`
+	// Acked is the part of Sent that Peer has acknowledged.
+	Acked int64 `json:"acked"`
+	// Received is the number of units that were received from Peer.
 	Received int64 `json:"received"`
 }
 
-// Message is an entry of an outbox that holds units of the SKU.
+// Message describes a transfer of units that is waiting for acknowledgment in a shard's outbox.
 type Message struct {
-	To       int    `json:"to"`
-	Seq      uint64 `json:"seq"`
-	Quantity int64  `json:"quantity"`
+	// To is the number of the receiving shard.
+	To int `json:"to"`
+	// Seq is the sequence number of the message.
+	Seq uint64 `json:"seq"`
+	// Quantity is the number of units in the transfer.
+	Quantity int64 `json:"quantity"`
 }
 
-// Vector has the last message numbers a shard exchanged with every other, by
-// shard; 0 is none.
+// Vector contains the sequence numbers of the latest messages that a shard has exchanged with the other
+// shards. Each slice is indexed by shard number, and 0 means no message.
 type Vector struct {
-	Sent     []uint64 `json:"sent"`
-	Acked    []uint64 `json:"acked"`
+	// Sent lists the latest message that was sent to each shard.
+	Sent []uint64 `json:"sent"`
+	// Acked lists the latest message that each shard has acknowledged.
+	Acked []uint64 `json:"acked"`
+	// Received lists the latest message that was received from each shard.
 	Received []uint64 `json:"received"`
 }

@@ -1,11 +1,19 @@
 package api
 
-// Restored is the answer to a restore: what the backup has brought, and what it could not have.
+// Restored is the response to a restore from a backup. Changes that were made between TakenAt and RestoredAt
+// are not in the restored cluster.
 type Restored struct {
-	ClusterID    string `json:"cluster_id"`  // of the cluster that was backed up
-	TakenAt      Time   `json:"taken_at"`    // what happened between this
-	RestoredAt   Time   `json:"restored_at"` // and this is missing
-	SKUs         int    `json:"skus"`
-	OnHand       int64  `json:"on_hand"`      // units of all SKUs
-	Reservations int    `json:"reservations"` // that were open; those whose time is over expire at once
+	// ClusterID is the ID of the cluster that was backed up.
+	ClusterID string `json:"cluster_id"`
+	// TakenAt is the time when the backup was taken.
+	TakenAt Time `json:"taken_at"`
+	// RestoredAt is the time when the backup was restored.
+	RestoredAt Time `json:"restored_at"`
+	// SKUs is the number of restored SKUs.
+	SKUs int `json:"skus"`
+	// OnHand is the total number of on-hand units of all SKUs.
+	OnHand int64 `json:"on_hand"`
+	// Reservations is the number of reservations that were open in the backup. Reservations whose TTL has passed
+	// expire immediately.
+	Reservations int `json:"reservations"`
 }

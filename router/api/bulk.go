@@ -5,32 +5,54 @@ import (
 	"strings"
 )
 
-// BulkRequest does one thing with many SKUs: those that are named, or those that a list with the same prefix, search and filter has.
-// Its Idempotency-Key, which Delta needs, is the ID of the change.
+// BulkRequest applies one change to many SKUs. It selects the SKUs in exactly one of three ways: with SKUs,
+// with any combination of Prefix, Search and Filter, or with All. Set exactly one of the actions Paused,
+// Rules, Delta and SoldBefore.
+//
+// The Idempotency-Key of the request becomes the ID of the change. The key is required with Delta.
 type BulkRequest struct {
-	SKUs    []string `json:"skus,omitempty"`
-	Prefix  string   `json:"prefix,omitempty"`
-	Search  string   `json:"search,omitempty"`
-	Filter  string   `json:"filter,omitempty"`
-	All     bool     `json:"all,omitzero"` // needed if nothing else selects
+	// SKUs selects up to 100,000 SKUs by name.
+	SKUs []string `json:"skus,omitempty"`
+	// Prefix selects the SKUs whose names start with this prefix.
+	Prefix string `json:"prefix,omitempty"`
+	// Search selects the SKUs that match all of these space-separated words, ignoring case. Each word must occur
+	// in the SKU name or in the product name (see [NameIn]).
+	Search string `json:"search,omitempty"`
+	// Filter selects the SKUs that meet all of these comma-separated conditions: "paused", "sold_out", "opens"
+	// (the sale opens in the future), "ends" (the sale has an end time) and "limited" (the SKU has a per-buyer
+	// or per-reservation limit). The prefix "not_" negates a condition.
+	Filter string `json:"filter,omitempty"`
+	// All selects all SKUs.
+	All bool `json:"all,omitzero"`
+	// Without lists SKUs to exclude from the selection.
 	Without []string `json:"without,omitempty"`
-	Expect  *int64   `json:"expect,omitzero"` // nothing is done unless so many are selected
+	// Expect is the number of SKUs that you expect to be selected. If the actual number differs, the request
+	// fails with status 412 and changes nothing.
+	Expect *int64 `json:"expect,omitzero"`
 
-	Paused     *bool           `json:"paused,omitzero"`
-	Rules      json.RawMessage `json:"rules,omitempty"`      // a merge patch of the policy, without components and metadata
-	Delta      int64           `json:"delta,omitzero"`       // units that came in for each, or with a minus that are gone
-	SoldBefore Time            `json:"sold_before,omitzero"` // all that was has left the house; this can't be undone
+	// Paused pauses the SKUs if it points to true, and resumes them if it points to false.
+	Paused *bool `json:"paused,omitzero"`
+	// Rules is a policy update for each SKU, as a JSON merge patch. It accepts the fields of PATCH
+	// /v1/skus/{sku} except "components" and "metadata". A SaleStartsAt more than a minute in the past is
+	// rejected.
+	Rules json.RawMessage `json:"rules,omitempty"`
+	// Delta is the number of units to add to each SKU, or a negative number to remove units. It requires an
+	// Idempotency-Key.
+	Delta int64 `json:"delta,omitzero"`
+	// SoldBefore marks all units that were sold before this time as shipped. This action cannot be undone.
+	SoldBefore Time `json:"sold_before,omitzero"`
 
-	Reference string `json:"reference,omitempty"` // why, or of the delivery
+	// Reference is the reason for the change or the delivery number, up to 255 bytes.
+	Reference string `json:"reference,omitempty"`
 }
 
-// Validate wants one selection and one act.
+// Validate checks that the request has exactly one selection and one action.
 func (r *BulkRequest) Validate() (errs []FieldError) {
 	if count(r.SKUs != nil, r.Prefix+strings.TrimSpace(r.Search)+r.Filter != "", r.All) != 1 {
-		errs = append(errs, FieldAt("", "must select SKUs in one way: with skus, with prefix, search and filter, or with all"))
+		errs = append(errs, FieldAt("", "must select SKUs in exactly one way: by name (skus), by a query (prefix, search, filter), or with all"))
 	}
 	if count(r.Paused != nil, len(r.Rules) > len("{}"), r.Delta != 0, r.SoldBefore != 0) != 1 {
-		errs = append(errs, FieldAt("", "must say one thing to do: paused, rules, delta or sold_before"))
+		errs = append(errs, FieldAt("", "must have exactly one action: paused, rules, delta or sold_before"))
 	}
 	return errs
 }
@@ -44,39 +66,59 @@ func count(conditions ...bool) (n int) {
 	return n
 }
 
-// UndoRequest takes a change of many SKUs back.
+// UndoRequest reverts a bulk change.
 type UndoRequest struct {
+	// ID is the ID of the bulk change, from its response or from the audit log.
 	ID string `json:"id"`
 }
 
-// BulkResult is how far a change of many SKUs is, or its undoing.
+// BulkResult reports the progress of a bulk change or of its undo.
 type BulkResult struct {
-	ID            string       `json:"id,omitempty"` // to undo it with; absent if it can't be
-	Done          bool         `json:"done"`
-	Total         int          `json:"total"` // selected
-	Changed       int          `json:"changed"`
-	Same          int          `json:"same"` // they were like that already
-	Refused       int          `json:"refused"`
-	SKUs          []string     `json:"skus"` // the first ten that are selected
-	Reasons       []BulkReason `json:"reasons"`
-	PendingShards []int        `json:"pending_shards,omitempty"` // see Effect
+	// ID is the ID with which you can undo the change. It is empty if the change cannot be undone.
+	ID string `json:"id,omitempty"`
+	// Done reports whether the change is complete. It is false only in progress lines.
+	Done bool `json:"done"`
+	// Total is the number of selected SKUs.
+	Total int `json:"total"`
+	// Changed is the number of SKUs that were changed.
+	Changed int `json:"changed"`
+	// Same is the number of SKUs that needed no change.
+	Same int `json:"same"`
+	// Refused is the number of SKUs for which the change was rejected.
+	Refused int `json:"refused"`
+	// SKUs lists the names of the first 10 selected SKUs.
+	SKUs []string `json:"skus"`
+	// Reasons lists the rejections, grouped by error code.
+	Reasons []BulkReason `json:"reasons"`
+	// PendingShards lists the shards that did not acknowledge a policy change, pause or resume in time. The
+	// change is durable and reaches them when they are reachable again. It is set only in the response to such a
+	// change.
+	PendingShards []int `json:"pending_shards,omitempty"`
 }
 
-// BulkReason is why some SKUs were refused.
+// BulkReason explains why a bulk change was rejected for a group of SKUs.
 type BulkReason struct {
-	Code   string `json:"code"`
-	SKU    string `json:"sku"` // the first of them
+	// Code is the error code.
+	Code string `json:"code"`
+	// SKU is the first SKU in the group.
+	SKU string `json:"sku"`
+	// Detail is the error message for the first SKU.
 	Detail string `json:"detail"`
-	Count  int    `json:"count"`
+	// Count is the number of SKUs in the group.
+	Count int `json:"count"`
 }
 
-// Sales says whether all sales of a cluster are stopped.
+// Sales reports whether all sales in the cluster are stopped.
 type Sales struct {
-	Stopped bool   `json:"stopped"`
-	Since   Time   `json:"since,omitzero"`
-	By      string `json:"by,omitempty"`
+	// Stopped reports whether all sales are stopped.
+	Stopped bool `json:"stopped"`
+	// Since is the time when sales were last stopped or resumed.
+	Since Time `json:"since,omitzero"`
+	// By identifies the caller that last stopped or resumed sales, in the format of [Note.Who].
+	By string `json:"by,omitempty"`
 	Effect
 
-	// BySKU is what was done instead by a cluster whose upgrade is not finished: it has paused each SKU, which an undo takes back.
+	// BySKU is the bulk change that paused each SKU individually. It is set only if the cluster's format version
+	// does not support a cluster-wide stop. Undo this bulk change to resume sales.
 	BySKU *BulkResult `json:"by_sku,omitempty"`
 }

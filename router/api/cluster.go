@@ -6,134 +6,213 @@ import (
 	"strings"
 )
 
-// Cluster says which nodes and shards there are and how they are.
+// Cluster describes the nodes, shards and settings of a cluster.
 type Cluster struct {
-	ClusterID        string  `json:"cluster_id"`
-	Nodes            []Node  `json:"nodes"`
-	Shards           []Shard `json:"shards"`
-	FailureTolerance int     `json:"failure_tolerance"` // nodes that may fail now without stopping a shard
-	RetentionSeconds int64   `json:"retention_seconds"` // how long a finished request answers for its key
-	Format           int     `json:"format"`            // that the nodes write; all know it
+	// ClusterID is the unique ID of the cluster.
+	ClusterID string `json:"cluster_id"`
+	// Nodes lists the nodes of the cluster.
+	Nodes []Node `json:"nodes"`
+	// Shards lists the shards of the cluster, including inactive shards.
+	Shards []Shard `json:"shards"`
+	// FailureTolerance is the number of nodes that can fail now without any shard losing its quorum.
+	FailureTolerance int `json:"failure_tolerance"`
+	// RetentionSeconds is the retention period, in seconds. Canceled and expired reservations and their
+	// idempotency keys are kept for this long.
+	RetentionSeconds int64 `json:"retention_seconds"`
+	// Format is the format version that the cluster uses. All nodes support it.
+	Format int `json:"format"`
 
-	ReturnsForSeconds int64 `json:"returns_for_seconds,omitzero"` // how long sold units can be returned; 0: not known yet
+	// ReturnsForSeconds is the return window, in seconds. It is zero if it is not known yet.
+	ReturnsForSeconds int64 `json:"returns_for_seconds,omitzero"`
 
-	// WayBackUntil is when the cluster changes by itself to a newer format, which all nodes know. Until then each can
-	// go back to the version from before.
+	// WayBackUntil is the time when the cluster will automatically switch to a newer format version. Until then,
+	// you can roll nodes back to the previous release. It is zero unless all nodes support a newer format
+	// version.
 	WayBackUntil Time `json:"way_back_until,omitzero"`
 
-	SalesStopped *Sales `json:"sales_stopped,omitempty"` // nil: the cluster sells
+	// SalesStopped describes the cluster-wide stop of all sales. It is nil unless sales are stopped.
+	SalesStopped *Sales `json:"sales_stopped,omitempty"`
 
-	Operations []Operation `json:"operations,omitzero"` // as in Operations, where that is asked for
+	// Operations lists the pending cluster operations. The list is empty when all changes are complete.
+	Operations []Operation `json:"operations,omitzero"`
 }
 
-// Node is one process of the cluster.
+// Node describes the status of one node.
 type Node struct {
-	ID      string `json:"id"`
-	HTTP    string `json:"http"`
-	Ops     string `json:"ops"`
-	Peer    string `json:"peer"`
-	Alive   bool   `json:"alive"`
+	// ID is the ID of the node.
+	ID string `json:"id"`
+	// HTTP is the address of the node's data port.
+	HTTP string `json:"http"`
+	// Ops is the address of the node's admin port.
+	Ops string `json:"ops"`
+	// Peer is the address of the node's peer port, which carries traffic within the cluster.
+	Peer string `json:"peer"`
+	// Alive reports whether the node is responding.
+	Alive bool `json:"alive"`
+	// Version is the node's release and commit, as printed by "stockade version".
 	Version string `json:"version"`
-	Format  int    `json:"format"` // the newest that it knows
-	Zone    string `json:"zone,omitempty"`
-	State   string `json:"state"`          // serving, drained, leaving or lost
-	Seen    Time   `json:"seen,omitzero"`  // when it last answered, if it is not alive
-	Fault   *Fault `json:"fault,omitzero"` // why it ended: with Data until it runs again, else until fault.json is deleted from its data directory
+	// Format is the newest format version that the node supports.
+	Format int `json:"format"`
+	// Zone is the failure domain that the node reported at its last start.
+	Zone string `json:"zone,omitempty"`
+	// State is the administrative state of the node. "serving" is the normal state. A "drained" node leads no
+	// shards. A "leaving" node is being removed. A "lost" node can be replaced by an empty node with the same
+	// ID.
+	State string `json:"state"`
+	// Seen is the time when the node last responded. It is set only if Alive is false.
+	Seen Time `json:"seen,omitzero"`
+	// Fault is the data fault that stopped the node, if any.
+	Fault *Fault `json:"fault,omitzero"`
 
-	// MemoryUsed is the part used of what may live in its memory; from 1 on it has no room for new reservations.
+	// MemoryUsed is the fraction of the node's memory budget that is in use. At 1 or above, the node's shards
+	// reject new reservations.
 	MemoryUsed float64 `json:"memory_used,omitzero"`
 }
 
-// Fault is damage of a node's data, or a difference from that of the others, which ended the node.
+// Fault describes data corruption, or a divergence from other replicas, that caused a node to exit. The fault
+// is reported until you delete fault.json from the node's data directory, unless Data is true.
 type Fault struct {
-	At     Time   `json:"at"`
-	Shard  *int   `json:"shard,omitzero"` // missing: all that the node has
+	// At is the time when the fault was detected.
+	At Time `json:"at"`
+	// Shard is the affected shard. It is nil if the fault affects all of the node's data.
+	Shard *int `json:"shard,omitzero"`
+	// Reason is a description of the fault.
 	Reason string `json:"reason"`
-	Data   bool   `json:"data,omitzero"` // its disk is damaged, or others were started from old copies: no sum or hash was wrong
+	// Data reports whether the cause is a corrupt disk, or other nodes that were started from stale disks. In
+	// that case, no stock total or state hash was wrong, and the fault is reported only until the node runs
+	// again.
+	Data bool `json:"data,omitzero"`
 }
 
-// ReturnsForRequest sets how long sold units can be returned.
+// ReturnsForRequest sets the return window, which is how long sold units can be returned.
 type ReturnsForRequest struct {
+	// Seconds is the new return window, in seconds.
 	Seconds int64 `json:"seconds"`
 }
 
-// ReturnsFor is what that does.
+// ReturnsFor is the response to a [ReturnsForRequest].
 type ReturnsFor struct {
-	Seconds    int64 `json:"seconds"`
+	// Seconds is the new return window, in seconds.
+	Seconds int64 `json:"seconds"`
+	// WasSeconds is the previous return window, in seconds. It is zero if it was not known yet.
 	WasSeconds int64 `json:"was_seconds,omitzero"`
-	Forgets    int   `json:"forgets"` // sales that can never be returned then, at most
+	// Forgets is an upper bound on the number of sales that fall outside the new window and can no longer be
+	// returned.
+	Forgets int `json:"forgets"`
 }
 
-// Operations lists what the cluster is not done with.
+// Operations lists the pending cluster operations.
 type Operations struct {
-	Operations       []Operation `json:"operations"`
-	FailureTolerance *int        `json:"failure_tolerance,omitzero"` // only of a removal that was asked about: nodes that may fail after it
+	// Operations lists the pending operations. The list is empty when all changes are complete.
+	Operations []Operation `json:"operations"`
+	// FailureTolerance is the number of nodes that could fail after the removal without any shard losing its
+	// quorum. It is set only in the preview of a removal.
+	FailureTolerance *int `json:"failure_tolerance,omitzero"`
 }
 
-// Operation is something that a node or its replica of a shard waits for.
+// Operation describes a pending change to a node or to one of its replicas.
 type Operation struct {
-	Kind    string `json:"kind"` // awaited, fills, drops, leads, leaves or missing
-	Node    string `json:"node"`
-	Shard   *int   `json:"shard,omitzero"`
-	Percent *int   `json:"percent,omitzero"` // of the log that a replica which is filled has
+	// Kind is the type of the operation:
+	//
+	//   - "awaited": the shard has no quorum and is waiting for this unreachable node.
+	//   - "fills": a replica of the shard is being copied to the node.
+	//   - "drops": an old replica is being removed from the node.
+	//   - "leads": the shard's leadership is being transferred to the node.
+	//   - "leaves": the node is being removed.
+	//   - "missing": the node has lost its data, and its replacement has not joined yet.
+	Kind string `json:"kind"`
+	// Node is the ID of the affected node.
+	Node string `json:"node"`
+	// Shard is the number of the affected shard. It is nil if the operation concerns the whole node.
+	Shard *int `json:"shard,omitzero"`
+	// Percent is the percentage of the shard's log that the new replica has received. It is set only if Kind is
+	// "fills".
+	Percent *int `json:"percent,omitzero"`
 }
 
-// NodeList says which nodes a client of the data port can choose from.
+// NodeList lists the nodes that a client of the data port can use.
 type NodeList struct {
-	ClusterID string        `json:"cluster_id"`
-	Nodes     []NodeAddress `json:"nodes"`
+	// ClusterID is the unique ID of the cluster.
+	ClusterID string `json:"cluster_id"`
+	// Nodes lists the nodes of the cluster.
+	Nodes []NodeAddress `json:"nodes"`
 }
 
-// NodeAddress is where one node takes requests.
+// NodeAddress contains the address of a node's data port.
 type NodeAddress struct {
-	ID    string `json:"id"`
-	HTTP  string `json:"http"`
-	Alive bool   `json:"alive"` // it answered within the last two seconds
+	// ID is the ID of the node.
+	ID string `json:"id"`
+	// HTTP is the address of the node's data port.
+	HTTP string `json:"http"`
+	// Alive reports whether the node is responding.
+	Alive bool `json:"alive"`
 }
 
-// Shard is one shard group.
+// Shard describes the replication status of one shard.
 type Shard struct {
-	Shard        int       `json:"shard"`
-	Idle         bool      `json:"idle,omitempty"`        // it has no stock, and serves nobody
-	Leader       *string   `json:"leader"`                // a node id; nil when none is known
-	LeaderSince  Time      `json:"leader_since,omitzero"` // since when Leader has been what it is
-	Term         uint64    `json:"term"`
-	Voters       []string  `json:"voters"` // node ids
-	CommitIndex  uint64    `json:"commit_index"`
-	AppliedIndex uint64    `json:"applied_index"`
-	Lag          uint64    `json:"lag"`      // entries committed and not yet applied by the slowest replica that answers
-	Replicas     []Replica `json:"replicas"` // those whose nodes answer
-}
-
-// Replica is a shard's replica on one node. Two that have applied as many commands have
-// the same hash, or one of them is wrong.
-type Replica struct {
-	Node         string `json:"node"` // its id
+	// Shard is the number of the shard.
+	Shard int `json:"shard"`
+	// Idle reports whether the shard is inactive. An inactive shard has no stock and serves no reservations.
+	Idle bool `json:"idle,omitempty"`
+	// Leader is the ID of the leader's node, or nil if no leader is known.
+	Leader *string `json:"leader"`
+	// LeaderSince is the time when Leader last changed.
+	LeaderSince Time `json:"leader_since,omitzero"`
+	// Term is the current Raft term.
+	Term uint64 `json:"term"`
+	// Voters lists the IDs of the nodes that have a voting replica of the shard.
+	Voters []string `json:"voters"`
+	// CommitIndex is the index of the latest committed Raft log entry.
+	CommitIndex uint64 `json:"commit_index"`
+	// AppliedIndex is the index of the latest applied Raft log entry.
 	AppliedIndex uint64 `json:"applied_index"`
-	Rebuilding   bool   `json:"rebuilding,omitzero"` // it has lost its log, and does not vote until the others have filled it
-	Applied      uint64 `json:"applied"`             // commands, ever
-	Hash         string `json:"hash"`                // rolling hash after them: 16 hexadecimal digits
+	// Lag is the number of committed log entries that the slowest reachable replica has not applied yet.
+	Lag uint64 `json:"lag"`
+	// Replicas lists the replicas on reachable nodes.
+	Replicas []Replica `json:"replicas"`
 }
 
-// Readiness is the answer of /readyz?verbose=1.
+// Replica describes the replica of a shard on one node. Replicas with the same Applied must have the same
+// Hash. Different hashes mean that a replica has diverged.
+type Replica struct {
+	// Node is the ID of the node that hosts the replica.
+	Node string `json:"node"`
+	// AppliedIndex is the index of the latest Raft log entry that the replica has applied.
+	AppliedIndex uint64 `json:"applied_index"`
+	// Rebuilding reports whether the replica has lost its log and is being rebuilt. It does not vote until it
+	// has caught up.
+	Rebuilding bool `json:"rebuilding,omitzero"`
+	// Applied is the total number of commands that the replica has applied.
+	Applied uint64 `json:"applied"`
+	// Hash is the rolling hash of the replica's state after Applied commands.
+	Hash string `json:"hash"`
+}
+
+// Readiness is the response to GET /readyz?verbose=1.
 type Readiness struct {
+	// Ready reports whether the process should receive requests.
 	Ready bool `json:"ready"`
-	// AcceptsPlain: connections without TLS are accepted too, while a cluster changes to it.
+	// AcceptsPlain reports whether the process also accepts connections without TLS, as it does during a
+	// migration to TLS.
 	AcceptsPlain bool `json:"accepts_plain,omitempty"`
 
+	// Shards lists the readiness of each shard.
 	Shards []ShardReadiness `json:"shards,omitempty"`
 }
 
-// ShardReadiness says whether a shard can be used from here and, if not, what
-// is missing and since when.
+// ShardReadiness reports whether the responding node or router can use a shard.
 type ShardReadiness struct {
-	Shard   int    `json:"shard"`
-	Ready   bool   `json:"ready"`
+	// Shard is the number of the shard.
+	Shard int `json:"shard"`
+	// Ready reports whether the shard is ready.
+	Ready bool `json:"ready"`
+	// Missing describes why the shard is not ready.
 	Missing string `json:"missing,omitempty"`
-	Since   Time   `json:"since,omitzero"`
+	// Since is the time when the shard stopped being ready.
+	Since Time `json:"since,omitzero"`
 }
 
-// ShardList names shards for people: "shard 3", or "shards 0-5, 7".
+// ShardList formats shard numbers for display, such as "shard 3" or "shards 0-5, 7".
 func ShardList(shards []int) string {
 	shards = slices.Sorted(slices.Values(shards))
 	var words []string

@@ -1,74 +1,118 @@
 package api
 
-// Moment is what there is to see at one moment, as GET /console/stream sends it once a second.
+// Moment is a snapshot of the data that the console displays. GET /console/stream sends one per second.
 type Moment struct {
-	At     Time    `json:"at"`
-	Node   string  `json:"node,omitempty"`   // that sends it; empty: a router without a node
-	Demo   bool    `json:"demo,omitzero"`    // a cluster to play with: its nodes may be killed
-	Viewer *Viewer `json:"viewer,omitempty"` // nil: nobody needs a token
-	// Seconds are those that are new, and the last ones again: they may have become more complete.
-	// The first Moment has five minutes.
-	Seconds    []Second  `json:"seconds"`
-	Name       string    `json:"name"`             // of the SKU looked at; empty: none sells
-	SKU        *SKU      `json:"sku"`              // nil: there is none, or see Uncounted
-	State      string    `json:"state"`            // how its sale stands, in words
-	GoneAt     Time      `json:"gone_at,omitzero"` // when its last unit will go, at the present pace; 0: nobody can say
-	Uncounted  string    `json:"uncounted"`        // why what sells can't be counted just now, such as "shard 0 has no leader"; empty: it can
-	Flows      []Moved   `json:"flows"`            // of SKU
-	Waiting    int       `json:"waiting"`          // requests in line for SKU
-	Busy       []BusySKU `json:"busy"`             // SKUs that sell, the busiest first
-	Cluster    Cluster   `json:"cluster"`
-	Operations           // what the cluster is not done with
-	Problems   []Trouble `json:"problems"` // the worst first
-	Health     Trouble   `json:"health"`   // the worst one, or that all is well
-}
-
-// Viewer is the token with which somebody looks.
-type Viewer struct {
+	// At is the time of the snapshot.
+	At Time `json:"at"`
+	// Node is the ID of the sending node. It is empty for a standalone router.
+	Node string `json:"node,omitempty"`
+	// Demo reports whether this is a demo cluster, whose nodes can be killed from the console.
+	Demo bool `json:"demo,omitzero"`
+	// Viewer identifies the API token of the request. It is nil if authentication is off.
+	Viewer *Viewer `json:"viewer,omitempty"`
+	// Seconds contains the new per-second statistics. It also repeats the most recent seconds, because their
+	// data may have become more complete. The first Moment of a stream contains five minutes.
+	Seconds []Second `json:"seconds"`
+	// Name is the name of the selected SKU. It is empty if no SKU is selling.
 	Name string `json:"name"`
-	Role Role   `json:"role"`
+	// SKU contains the stock of the selected SKU. It is nil if there is no such SKU, or if Uncounted is set.
+	SKU *SKU `json:"sku"`
+	// State describes the state of the selected SKU's sale, for display.
+	State string `json:"state"`
+	// GoneAt is the estimated sell-out time at the current rate. It is zero if there is no estimate.
+	GoneAt Time `json:"gone_at,omitzero"`
+	// Uncounted explains why stock levels are currently unavailable, for example because a shard has no leader.
+	// It is empty if they are available.
+	Uncounted string `json:"uncounted"`
+	// Flows lists the transfers of the selected SKU between shards.
+	Flows []Moved `json:"flows"`
+	// Waiting is the number of requests in the wait queue of the selected SKU.
+	Waiting int `json:"waiting"`
+	// Busy lists the SKUs that are selling, busiest first.
+	Busy []BusySKU `json:"busy"`
+	// Cluster is the status of the cluster.
+	Cluster    Cluster `json:"cluster"`
+	Operations         // the pending cluster operations
+	// Problems lists the current problems, most severe first.
+	Problems []Trouble `json:"problems"`
+	// Health is the most severe problem, or a statement that the cluster is healthy.
+	Health Trouble `json:"health"`
 }
 
-// Second is what all nodes together saw in one second.
+// Viewer identifies the API token of a console user.
+type Viewer struct {
+	// Name is the name of the token.
+	Name string `json:"name"`
+	// Role is the role of the token.
+	Role Role `json:"role"`
+}
+
+// Second contains the reservation statistics of one second, totaled over all nodes.
 type Second struct {
-	At       int64   `json:"at"`       // its end, in Unix time
-	Reserved uint64  `json:"reserved"` // reservations made
-	SoldOut  uint64  `json:"sold_out"` // refused for lack of stock
-	Refused  uint64  `json:"refused"`  // refused by a rule
-	Failed   uint64  `json:"failed"`   // not decided in time
-	P50      float64 `json:"p50_ms"`   // half of the reservations were answered within this time
-	P99      float64 `json:"p99_ms"`
-	Stock    *Sums   `json:"stock,omitempty"` // of the SKU looked at, if it sold
+	// At is the end of the second, in Unix time.
+	At int64 `json:"at"`
+	// Reserved is the number of reservations that were created.
+	Reserved uint64 `json:"reserved"`
+	// SoldOut is the number of requests that were rejected for insufficient stock.
+	SoldOut uint64 `json:"sold_out"`
+	// Refused is the number of requests that were rejected by another rule.
+	Refused uint64 `json:"refused"`
+	// Failed is the number of requests that did not complete in time.
+	Failed uint64 `json:"failed"`
+	// P50 is the median latency, in milliseconds.
+	P50 float64 `json:"p50_ms"`
+	// P99 is the 99th percentile latency, in milliseconds.
+	P99 float64 `json:"p99_ms"`
+	// Stock contains the stock levels of the selected SKU, if it was selling.
+	Stock *Sums `json:"stock,omitempty"`
 }
 
-// Moved is how many units a shard has got from another, ever.
+// Moved contains the total units that one shard has transferred to another.
 type Moved struct {
-	From  int   `json:"from"`
-	To    int   `json:"to"`
+	// From is the number of the sending shard.
+	From int `json:"from"`
+	// To is the number of the receiving shard.
+	To int `json:"to"`
+	// Units is the number of units that were received.
 	Units int64 `json:"units"`
 }
 
-// BusySKU is a SKU that sells.
+// BusySKU describes a SKU that is currently selling.
 type BusySKU struct {
-	SKU  string  `json:"sku"`
-	Rate float64 `json:"rate"` // units asked for a second, over the last ten
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// Rate is the number of units requested per second, averaged over the last ten seconds.
+	Rate float64 `json:"rate"`
 	Sums
-	Asked    int64 `json:"asked,omitempty"`  // units asked for since its shards have their leaders
-	Oversold int64 `json:"oversold"`         // units accounted for that never came in
-	GoneAt   Time  `json:"gone_at,omitzero"` // see Moment
-	Stranded int64 `json:"stranded"`         // units on their way between shards for seconds
+	// Asked is the number of units requested since the current shard leaders were elected.
+	Asked int64 `json:"asked,omitempty"`
+	// Oversold is the number of units by which the stock levels exceed the stock received. It should always be
+	// 0.
+	Oversold int64 `json:"oversold"`
+	// GoneAt is the estimated sell-out time at the current rate. It is zero if there is no estimate.
+	GoneAt Time `json:"gone_at,omitzero"`
+	// Stranded is the number of units that have been in transit between shards for several seconds.
+	Stranded int64 `json:"stranded"`
 }
 
-// Trouble is something that somebody should know, in sentences.
+// Trouble describes a problem or notice for an operator.
 type Trouble struct {
-	Check  string `json:"check,omitempty"` // which of doctor's checks finds it too
-	Severe bool   `json:"severe"`          // something can't be sold, or is wrong
-	Note   bool   `json:"note,omitzero"`   // nothing is wrong: it is good to know
-	What   string `json:"what"`
-	Do     string `json:"do"`
-	Since  Time   `json:"since,omitzero"` // when it began, if that is known
-	// Command helps, on each of Nodes or, without these, on any machine; empty: none does.
-	Command string   `json:"command,omitempty"`
-	Nodes   []string `json:"nodes,omitempty"`
-	Runbook string   `json:"runbook,omitempty"` // a page of docs/runbooks
+	// Check names the check of "stockade doctor" that reports the same problem, if there is one.
+	Check string `json:"check,omitempty"`
+	// Severe reports whether sales are blocked or data is incorrect.
+	Severe bool `json:"severe"`
+	// Note reports whether the entry is only informational.
+	Note bool `json:"note,omitzero"`
+	// What describes the problem.
+	What string `json:"what"`
+	// Do describes how to resolve the problem.
+	Do string `json:"do"`
+	// Since is the time when the problem began. It is zero if that is unknown.
+	Since Time `json:"since,omitzero"`
+	// Command is a shell command that helps with the problem. It is empty if there is no such command.
+	Command string `json:"command,omitempty"`
+	// Nodes lists the nodes on which to run Command. If it is empty, run Command on any machine.
+	Nodes []string `json:"nodes,omitempty"`
+	// Runbook names a page in docs/runbooks.
+	Runbook string `json:"runbook,omitempty"`
 }

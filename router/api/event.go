@@ -1,72 +1,124 @@
 package api
 
-// EventType says what happened.
+// EventType identifies the kind of an [Event].
 type EventType string
 
-// The types of events. After EventReservation and EventSKU nothing has happened: they tell of what there
-// is, to readers who begin with the present.
+// These constants are the event types. A stream that starts with a snapshot of the current state reports that
+// state with EventReservation and EventSKU.
 const (
-	EventReserved     EventType = "reservation.reserved"
-	EventConfirmed    EventType = "reservation.confirmed"
-	EventCanceled     EventType = "reservation.canceled"
-	EventExpired      EventType = "reservation.expired"
-	EventExtended     EventType = "reservation.extended"
-	EventChanged      EventType = "reservation.changed" // its lines, buyer, reference or time
-	EventReturned     EventType = "reservation.returned"
-	EventReturnedLate EventType = "reservation.returned_late" // see EventData
-	EventShipped      EventType = "reservation.shipped"
-	EventShippedLate  EventType = "reservation.shipped_late" // see EventData
-	EventReady        EventType = "reservation.ready"        // it was sold ahead, and its last unit has come; it has a Receipt
-	EventExchanged    EventType = "reservation.exchanged"    // it is sold, and has other units; it has a Receipt
-	EventWaiting      EventType = "reservation.waiting"      // on a waiting list
-	EventOffered      EventType = "reservation.offered"      // units have come for one that was waiting, which holds them now
-	EventUnlisted     EventType = "reservation.unlisted"     // it was waiting, and has ended before any units came
-	EventReservation  EventType = "reservation.present"
-	EventBuyerErased  EventType = "buyer.erased" // see EventData
-	EventSKUCreated   EventType = "sku.created"
-	EventSKUChanged   EventType = "sku.changed" // its policy, or it was paused or resumed
-	EventRestocked    EventType = "sku.restocked"
-	EventAdjusted     EventType = "sku.adjusted"
-	EventSKUShipped   EventType = "sku.shipped" // units have left the house, or have come back
-	EventCounted      EventType = "sku.counted"
-	EventSKUDeleted   EventType = "sku.deleted"
-	EventSKULow       EventType = "sku.low"
-	EventSKUSoldOut   EventType = "sku.sold_out"
-	EventSKUBack      EventType = "sku.back"  // after it was sold out
-	EventMoved        EventType = "sku.moved" // to another SKU, or from one
-	EventSKU          EventType = "sku.present"
+	// EventReserved reports that units were reserved.
+	EventReserved EventType = "reservation.reserved"
+	// EventConfirmed reports that a reservation was confirmed.
+	EventConfirmed EventType = "reservation.confirmed"
+	// EventCanceled reports that a reservation was canceled.
+	EventCanceled EventType = "reservation.canceled"
+	// EventExpired reports that a reservation expired.
+	EventExpired EventType = "reservation.expired"
+	// EventExtended reports that a reservation was extended.
+	EventExtended EventType = "reservation.extended"
+	// EventChanged reports that a reservation's lines, buyer, reference or TTL were changed.
+	EventChanged EventType = "reservation.changed"
+	// EventReturned reports that units of a confirmed reservation were returned.
+	EventReturned EventType = "reservation.returned"
+	// EventReturnedLate reports a return after the retention period. See [EventData].
+	EventReturnedLate EventType = "reservation.returned_late"
+	// EventShipped reports that units of a confirmed reservation were shipped.
+	EventShipped EventType = "reservation.shipped"
+	// EventShippedLate reports a shipment after the retention period. The event has a [Receipt].
+	EventShippedLate EventType = "reservation.shipped_late"
+	// EventReady reports that the last backordered unit of a confirmed reservation has arrived. The event has a
+	// [Receipt].
+	EventReady EventType = "reservation.ready"
+	// EventExchanged reports that units of a confirmed reservation were exchanged. The event has a [Receipt].
+	EventExchanged EventType = "reservation.exchanged"
+	// EventWaiting reports that a buyer joined a waitlist.
+	EventWaiting EventType = "reservation.waiting"
+	// EventOffered reports that units were reserved for a waitlist entry.
+	EventOffered EventType = "reservation.offered"
+	// EventUnlisted reports that a waitlist entry was canceled or expired before it received an offer.
+	EventUnlisted EventType = "reservation.unlisted"
+	// EventReservation reports the current state of a reservation in a snapshot. It is not a change.
+	EventReservation EventType = "reservation.present"
+	// EventBuyerErased reports that a buyer's personal data was erased.
+	EventBuyerErased EventType = "buyer.erased"
+	// EventSKUCreated reports that a SKU was created.
+	EventSKUCreated EventType = "sku.created"
+	// EventSKUChanged reports that a SKU's policy was changed, or that the SKU was paused or resumed.
+	EventSKUChanged EventType = "sku.changed"
+	// EventRestocked reports a restock.
+	EventRestocked EventType = "sku.restocked"
+	// EventAdjusted reports a stock adjustment.
+	EventAdjusted EventType = "sku.adjusted"
+	// EventSKUShipped reports that sold units left the warehouse, or that shipped units came back.
+	EventSKUShipped EventType = "sku.shipped"
+	// EventCounted reports an inventory count.
+	EventCounted EventType = "sku.counted"
+	// EventSKUDeleted reports that a SKU was deleted.
+	EventSKUDeleted EventType = "sku.deleted"
+	// EventSKULow reports that a SKU has reached its low-stock threshold, [Policy.LowAt].
+	EventSKULow EventType = "sku.low"
+	// EventSKUSoldOut reports that a SKU has no unsold units left.
+	EventSKUSoldOut EventType = "sku.sold_out"
+	// EventSKUBack reports that a sold-out SKU has units again.
+	EventSKUBack EventType = "sku.back"
+	// EventMoved reports that units were moved to or from another SKU.
+	EventMoved EventType = "sku.moved"
+	// EventSKU reports the current state of a SKU in a snapshot. It is not a change.
+	EventSKU EventType = "sku.present"
 )
 
-// Event is a change of a reservation, or of a SKU's stock or policy.
+// Event describes a change to a reservation, or to the stock or policy of a SKU. An Event with only a Cursor
+// is a checkpoint, which reports the position of the stream.
 type Event struct {
-	// Cursor stands for the place behind this event in the whole stream. A line that has nothing else
-	// only tells how far the stream is.
-	Cursor    string    `json:"cursor,omitempty"`
-	ID        string    `json:"id,omitempty"` // the same whenever and wherever the event is read
-	Type      EventType `json:"type,omitempty"`
-	Timestamp Time      `json:"timestamp,omitzero"`
-	Data      EventData `json:"data,omitzero"`
+	// Cursor is the position in the stream after this event. Use it to resume the stream. It is empty in
+	// webhooks.
+	Cursor string `json:"cursor,omitempty"`
+	// ID is the unique ID of the event. It is the same for every reader and on every node, and is never reused,
+	// even after a restore from a backup.
+	ID string `json:"id,omitempty"`
+	// Type is the type of the event. It is empty in a checkpoint.
+	Type EventType `json:"type,omitempty"`
+	// Timestamp is the time when the change took place.
+	Timestamp Time `json:"timestamp,omitzero"`
+	// Data is the reservation, SKU or buyer that the event is about.
+	Data EventData `json:"data,omitzero"`
 }
 
-// EventData is what changed, as it is after the change: a reservation or a SKU. After the retention
-// nothing is known of a reservation but a Receipt. A return then has a Reservation too, whose Lines are the units
-// that were returned now, and which has nothing else but the id.
+// EventData contains the subject of an event, in its state after the change. The type of the event determines
+// which fields are set.
 type EventData struct {
+	// Reservation is the reservation after the change. For [EventReturnedLate], only ID, Status and Lines are
+	// meaningful, and Lines lists the units of this return.
 	Reservation *Reservation `json:"reservation,omitempty"`
-	Receipt     *Receipt     `json:"receipt,omitempty"`
-	SKU         *SKUSummary  `json:"sku,omitempty"`
-	BuyerID     string       `json:"buyer_id,omitempty"`  // who was erased: forget him too. There may be several such events
-	Change      int64        `json:"change,omitzero"`     // units that came in, or went if negative
-	Left        int64        `json:"left,omitzero"`       // units that are not sold, when a SKU runs low or is back
-	Reference   string       `json:"reference,omitempty"` // of a restock, the reason of an adjustment or a count, or the other SKU of a move
+	// Receipt is set for [EventReady], [EventExchanged], [EventShippedLate] and [EventReturnedLate].
+	Receipt *Receipt `json:"receipt,omitempty"`
+	// SKU is the SKU after the change. It is set for event types that start with "sku.".
+	SKU *SKUSummary `json:"sku,omitempty"`
+	// BuyerID is the buyer of an [EventBuyerErased]. Erase this buyer from your own systems too. One erasure can
+	// emit several events.
+	BuyerID string `json:"buyer_id,omitempty"`
+	// Change is the number of units that were added, or a negative number for units that were removed.
+	Change int64 `json:"change,omitzero"`
+	// Left is the number of unsold units for [EventSKULow] and [EventSKUBack]. Reserved units count as unsold.
+	Left int64 `json:"left,omitzero"`
+	// Reference is the reference of a restock, the reason for an adjustment or inventory count, or the other SKU
+	// of a move.
+	Reference string `json:"reference,omitempty"`
 }
 
-// Receipt is what is known of a sale also after the retention.
+// Receipt is the compact record of a confirmed reservation, which remains after the retention period.
 type Receipt struct {
-	ID          string `json:"id"`
-	Lines       []Line `json:"lines"` // the units that were shipped or returned now; with EventReady and EventExchanged all that are sold
-	Shipped     []Line `json:"shipped,omitempty"`
-	Returned    []Line `json:"returned,omitempty"`
+	// ID is the ID of the reservation.
+	ID string `json:"id"`
+	// Lines lists the units of this shipment or return. For [EventReady] and [EventExchanged], it lists all sold
+	// units.
+	Lines []Line `json:"lines"`
+	// Shipped lists the total units that have been shipped.
+	Shipped []Line `json:"shipped,omitempty"`
+	// Returned lists the total units that have been returned.
+	Returned []Line `json:"returned,omitempty"`
+	// Backordered lists the units that have not arrived yet.
 	Backordered []Line `json:"backordered,omitempty"`
-	ReadyAt     Time   `json:"ready_at,omitzero"`
+	// ReadyAt is the time when the last backordered unit arrived.
+	ReadyAt Time `json:"ready_at,omitzero"`
 }

@@ -2,69 +2,124 @@ package api
 
 import "encoding/json"
 
-// History is what has become of a SKU over time.
+// History is a time series of a SKU's sales and stock levels.
 type History struct {
-	SKU         string       `json:"sku"`
-	Since       Time         `json:"since"`
-	Until       Time         `json:"until"`
-	StepSeconds int64        `json:"step_seconds"`
-	SoldOutAt   Time         `json:"sold_out_at,omitzero"` // when there was nothing for sale for the first time
-	Data        []HistoryRow `json:"data"`                 // of the steps in which something happened
-	Notes       []Note       `json:"notes"`                // what was changed meanwhile: of this SKU, and of the cluster
-	Silent      []string     `json:"silent"`               // nodes that did not answer: what only they know is missing
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// Since is the start of the period.
+	Since Time `json:"since"`
+	// Until is the end of the period.
+	Until Time `json:"until"`
+	// StepSeconds is the length of each interval, in seconds.
+	StepSeconds int64 `json:"step_seconds"`
+	// SoldOutAt is the time when the SKU first had no available units in the period. It is zero if it did not
+	// sell out.
+	SoldOutAt Time `json:"sold_out_at,omitzero"`
+	// Data contains one row for each interval that had activity.
+	Data []HistoryRow `json:"data"`
+	// Notes lists the audit log entries of the period for this SKU and for the cluster. Only the newest 1,000
+	// entries are included.
+	Notes []Note `json:"notes"`
+	// Silent lists the IDs of nodes that did not respond. Data that only these nodes have is missing from the
+	// result.
+	Silent []string `json:"silent"`
 }
 
-// HistoryRow is one step of a History.
+// HistoryRow contains a SKU's activity during one interval of a [History], and its stock levels at the end of
+// the interval.
 type HistoryRow struct {
-	At        Time             `json:"at"`        // its begin
-	Held      int64            `json:"held"`      // units that buyers got
-	Sold      int64            `json:"sold"`      // units that were paid for
-	Freed     int64            `json:"freed"`     // units of reservations that were canceled or have expired
-	Answers   map[string]int64 `json:"answers"`   // to reservations, by code; "ok" for those that were made
-	OnHand    int64            `json:"on_hand"`   // in the end, as what follows
-	Available int64            `json:"available"` // with what is on its way between shards
-	Reserved  int64            `json:"reserved"`
-	Committed int64            `json:"committed"`
+	// At is the start of the interval.
+	At Time `json:"at"`
+	// Held is the number of units that were reserved during the interval.
+	Held int64 `json:"held"`
+	// Sold is the number of units that were confirmed during the interval.
+	Sold int64 `json:"sold"`
+	// Freed is the number of units that were released by canceled or expired reservations during the interval.
+	Freed int64 `json:"freed"`
+	// Answers is the number of reservation requests by result. Each key is an error code, or "ok" for successful
+	// requests.
+	Answers map[string]int64 `json:"answers"`
+	// OnHand is the number of on-hand units at the end of the interval.
+	OnHand int64 `json:"on_hand"`
+	// Available is the number of available units at the end of the interval, including units in transit between
+	// shards.
+	Available int64 `json:"available"`
+	// Reserved is the number of reserved units at the end of the interval.
+	Reserved int64 `json:"reserved"`
+	// Committed is the number of confirmed and unshipped units at the end of the interval.
+	Committed int64 `json:"committed"`
 }
 
-// SalesPage is what became of the SKUs that were asked for within a time, in the order of their names.
+// SalesPage is one page of a sales report. It lists the SKUs that were requested during a period, sorted by
+// name.
 type SalesPage struct {
-	Since      Time      `json:"since"`
-	Until      Time      `json:"until"`
-	Data       []SKUSale `json:"data"`
-	NextCursor *string   `json:"next_cursor"` // nil on the last page
-	Silent     []string  `json:"silent"`      // see History
+	// Since is the start of the period.
+	Since Time `json:"since"`
+	// Until is the end of the period.
+	Until Time `json:"until"`
+	// Data lists the totals of each SKU, sorted by name.
+	Data []SKUSale `json:"data"`
+	// NextCursor is the value to pass as "cursor" to get the next page, or nil on the last page.
+	NextCursor *string `json:"next_cursor"`
+	// Silent lists the IDs of nodes that did not respond. Data that only these nodes have is missing from the
+	// result.
+	Silent []string `json:"silent"`
 }
 
-// SKUSale is the History of a SKU, added up.
+// SKUSale contains the totals of one SKU in a sales report.
 type SKUSale struct {
-	SKU          string `json:"sku"`
-	Name         string `json:"name,omitempty"`
-	Held         int64  `json:"held"`
-	Sold         int64  `json:"sold"`
-	Freed        int64  `json:"freed"`
-	RefusedGone  int64  `json:"refused_gone"`  // requests for which there were too few units
-	RefusedOther int64  `json:"refused_other"` // all other requests that got none
-	SoldOutAt    Time   `json:"sold_out_at,omitzero"`
-	Available    *int64 `json:"available,omitzero"` // now; nil: the SKU was deleted
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// Name is the product name from the SKU's metadata. See [NameIn].
+	Name string `json:"name,omitempty"`
+	// Held is the number of units that were reserved.
+	Held int64 `json:"held"`
+	// Sold is the number of units that were confirmed.
+	Sold int64 `json:"sold"`
+	// Freed is the number of units that were released by canceled or expired reservations.
+	Freed int64 `json:"freed"`
+	// RefusedGone is the number of reservation requests that were rejected for insufficient stock.
+	RefusedGone int64 `json:"refused_gone"`
+	// RefusedOther is the number of reservation requests that failed for any other reason.
+	RefusedOther int64 `json:"refused_other"`
+	// SoldOutAt is the time when the SKU first had no available units in the period. It is zero if it did not
+	// sell out.
+	SoldOutAt Time `json:"sold_out_at,omitzero"`
+	// Available is the number of units that are available now. It is nil if the SKU was deleted.
+	Available *int64 `json:"available,omitzero"`
 }
 
-// Note is something that somebody has done, or that has happened to a node.
+// Note is an entry in the audit log. It records an administrative change or an event on a node.
 type Note struct {
-	At        Time              `json:"at"`
-	Operation string            `json:"operation"`
-	Target    map[string]string `json:"target"` // such as sku, or node
-	Who       string            `json:"who"`
-	RequestID string            `json:"request_id"`
-	Before    json.RawMessage   `json:"before,omitempty"` // the fields that changed
-	After     json.RawMessage   `json:"after,omitempty"`
-	Detail    json.RawMessage   `json:"detail,omitempty"` // what the two don't tell
-	Unknown   bool              `json:"unknown,omitzero"` // nobody knows whether it was done
+	// At is the time when the change was requested.
+	At Time `json:"at"`
+	// Operation is the name of the operation, such as "pause" or "restock".
+	Operation string `json:"operation"`
+	// Target is the object that was changed, identified by path parameters such as "sku" or "node".
+	Target map[string]string `json:"target"`
+	// Who identifies the caller that made the change. The value is "token" followed by the API token's name,
+	// "certificate" followed by the certificate's name, or "unknown".
+	Who string `json:"who"`
+	// RequestID is the Request-Id of the request.
+	RequestID string `json:"request_id"`
+	// Before contains the previous values of the fields that changed.
+	Before json.RawMessage `json:"before,omitempty"`
+	// After contains the new values of the fields that changed.
+	After json.RawMessage `json:"after,omitempty"`
+	// Detail contains additional information about the change, such as the reason for an adjustment.
+	Detail json.RawMessage `json:"detail,omitempty"`
+	// Unknown reports whether the request timed out, so that the change may not have been applied. Retries with
+	// the same idempotency key that also timed out are not listed separately.
+	Unknown bool `json:"unknown,omitzero"`
 }
 
-// Notes is a page of what was done, the newest first.
+// Notes is one page of the audit log, newest entry first.
 type Notes struct {
-	Data       []Note   `json:"data"`
-	NextCursor *string  `json:"next_cursor"` // nil on the last page
-	Silent     []string `json:"silent"`
+	// Data lists the entries, newest first.
+	Data []Note `json:"data"`
+	// NextCursor is the value to pass as "cursor" to get the next page, or nil on the last page.
+	NextCursor *string `json:"next_cursor"`
+	// Silent lists the IDs of nodes that did not respond. Data that only these nodes have is missing from the
+	// result.
+	Silent []string `json:"silent"`
 }

@@ -2,130 +2,199 @@ package api
 
 import "cmp"
 
-// ImportSKU is a line of an import: a SKU to create.
+// ImportSKU describes a SKU to create, as one line of an import.
 type ImportSKU struct {
-	SKU    string `json:"sku"`
-	OnHand int64  `json:"on_hand"`
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// OnHand is the initial stock of a new SKU. With the parameter existing=count, it is the counted quantity of
+	// an existing SKU.
+	OnHand int64 `json:"on_hand"`
 	PatchSKURequest
 }
 
-// ImportOutcome is what became of a row of an import.
+// ImportOutcome is the outcome of importing one row.
 type ImportOutcome string
 
-// The outcomes.
+// These constants are the possible outcomes of a row.
 const (
-	ImportCreated ImportOutcome = "created" // a new SKU
-	ImportChanged ImportOutcome = "changed" // a SKU that was there
-	ImportSame    ImportOutcome = "same"    // it already was as the file says
-	ImportSkipped ImportOutcome = "skipped" // the row is no SKU, such as a total
+	// ImportCreated means that the row created a SKU.
+	ImportCreated ImportOutcome = "created"
+	// ImportChanged means that the row updated an existing SKU.
+	ImportChanged ImportOutcome = "changed"
+	// ImportSame means that the SKU already matched the row.
+	ImportSame ImportOutcome = "same"
+	// ImportSkipped means that the row does not describe a SKU, for example because it is a total.
+	ImportSkipped ImportOutcome = "skipped"
+	// ImportRefused means that the row was rejected.
 	ImportRefused ImportOutcome = "refused"
 )
 
-// ImportResult is what became of a row of an import.
+// ImportResult is the result of importing one row.
 type ImportResult struct {
-	Line    int           `json:"line"` // of the body, from 1; the first, when the places of a SKU were added up
-	SKU     string        `json:"sku,omitempty"`
-	Status  int           `json:"status"` // 201: it was created; 200: it was changed, or was like this
+	// Line is the row's line number in the file, starting at 1. If several rows were summed, this is the line
+	// number of the first one.
+	Line int `json:"line"`
+	// SKU is the SKU in the row.
+	SKU string `json:"sku,omitempty"`
+	// Status is an HTTP status for the row. It is 201 if the SKU was created, and 200 if an existing SKU now
+	// matches the row. Otherwise, it is the status of Problem.
+	Status int `json:"status"`
+	// Outcome describes what happened to the row.
 	Outcome ImportOutcome `json:"outcome"`
-	Problem *Problem      `json:"problem,omitempty"` // why the row was refused or skipped
+	// Problem describes why the row was rejected or skipped.
+	Problem *Problem `json:"problem,omitempty"`
 
-	// Of a SKU that is created or changed:
-	Before  int64      `json:"before,omitzero"` // units in the house
-	After   int64      `json:"after,omitzero"`
-	Rules   MergePatch `json:"rules,omitzero"`    // the fields of its policy that are set anew, as a merge patch
-	Paused  bool       `json:"paused,omitzero"`   // of a new one
-	OpensAt Time       `json:"opens_at,omitzero"` // of a new one, if that is still to come
+	// Before is the on-hand quantity of an existing SKU before the import.
+	Before int64 `json:"before,omitzero"`
+	// After is the on-hand quantity after the import.
+	After int64 `json:"after,omitzero"`
+	// Rules is the set of policy fields that the import sets, as a JSON merge patch.
+	Rules MergePatch `json:"rules,omitzero"`
+	// Paused reports whether the new SKU is paused.
+	Paused bool `json:"paused,omitzero"`
+	// OpensAt is the time when the sale of the new SKU opens. It is set only if that time is in the future.
+	OpensAt Time `json:"opens_at,omitzero"`
 }
 
-// ImportSummary is what became of an import, or would.
+// ImportSummary summarizes the result of an import, or the expected result of a dry run.
 type ImportSummary struct {
-	DryRun  bool   `json:"dry_run"` // nothing was changed
-	Plan    string `json:"plan"`    // stands for all that follows: an import with it does this or nothing
-	Created int    `json:"created"`
-	Changed int    `json:"changed"`
-	Same    int    `json:"same"`
-	Skipped int    `json:"skipped"`
-	Refused int    `json:"refused"`
+	// DryRun reports whether this was a dry run. If so, nothing was changed and the summary shows what would
+	// happen.
+	DryRun bool `json:"dry_run"`
+	// Plan is a fingerprint of the changes that the import makes. Pass it as the "plan" parameter to apply
+	// exactly these changes or none.
+	Plan string `json:"plan"`
+	// Created is the number of SKUs that were created.
+	Created int `json:"created"`
+	// Changed is the number of existing SKUs that were updated.
+	Changed int `json:"changed"`
+	// Same is the number of existing SKUs that already matched the file.
+	Same int `json:"same"`
+	// Skipped is the number of rows that are not SKUs, such as totals.
+	Skipped int `json:"skipped"`
+	// Refused is the number of rows that were rejected.
+	Refused int `json:"refused"`
 
-	// Of the SKUs that are created:
-	Units        int64       `json:"units"`
-	OnSale       int         `json:"on_sale"` // at once: they are not paused, and have no opening ahead
-	Paused       int         `json:"paused"`
-	FirstOpening Time        `json:"first_opening,omitzero"` // of the others
-	LastOpening  Time        `json:"last_opening,omitzero"`
-	New          []ImportNew `json:"new"` // the first, the largest and the strangest
+	// Units is the total initial stock of all new SKUs.
+	Units int64 `json:"units"`
+	// OnSale is the number of new SKUs that are on sale immediately.
+	OnSale int `json:"on_sale"`
+	// Paused is the number of new SKUs that are paused.
+	Paused int `json:"paused"`
+	// FirstOpening is the earliest sale start among the new SKUs that open later.
+	FirstOpening Time `json:"first_opening,omitzero"`
+	// LastOpening is the latest sale start among the new SKUs that open later.
+	LastOpening Time `json:"last_opening,omitzero"`
+	// New contains a sample of the new SKUs for review. It includes the first SKUs, those with the most units,
+	// and those with the most unusual names.
+	New []ImportNew `json:"new"`
 
-	Reading ImportReading  `json:"reading"`
-	Changes []ImportChange `json:"changes"` // of SKUs that were there: the largest
-	Reasons []ImportReason `json:"reasons"` // why rows were refused or skipped, the most frequent first
-	Ignored []string       `json:"ignored_columns"`
-	Sheets  []string       `json:"ignored_sheets"` // of a workbook only one is read
-	Similar []string       `json:"similar_skus"`   // pairs that differ only by case
+	// Reading describes how Stockade interpreted the file.
+	Reading ImportReading `json:"reading"`
+	// Changes lists up to 10 updated SKUs, those with the largest changes in stock.
+	Changes []ImportChange `json:"changes"`
+	// Reasons describes why rows were rejected or skipped, most frequent reason first.
+	Reasons []ImportReason `json:"reasons"`
+	// Ignored lists the headings of the columns that were not used.
+	Ignored []string `json:"ignored_columns"`
+	// Sheets lists the worksheets that were not read. An import reads only one worksheet.
+	Sheets []string `json:"ignored_sheets"`
+	// Similar lists pairs of SKU names that differ only in case.
+	Similar []string `json:"similar_skus"`
 }
 
-// ImportChange is how many units of a SKU are in the house before an import, and after it. They are the same if it only
-// has a new policy.
+// ImportChange describes an existing SKU that an import updates. Before equals After if only the policy
+// changes.
 type ImportChange struct {
-	SKU    string `json:"sku"`
-	Before int64  `json:"before"`
-	After  int64  `json:"after"`
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// Before is the number of on-hand units before the import.
+	Before int64 `json:"before"`
+	// After is the number of on-hand units after the import. It equals Before if only the policy changes.
+	After int64 `json:"after"`
 
-	Rules MergePatch `json:"rules,omitzero"` // see ImportResult
+	// Rules is the set of policy fields that the import sets, as a JSON merge patch.
+	Rules MergePatch `json:"rules,omitzero"`
 }
 
-// ImportNew is a SKU that an import creates.
+// ImportNew describes a SKU that an import creates.
 type ImportNew struct {
-	SKU   string     `json:"sku"`
-	Name  string     `json:"name,omitempty"`
-	Units int64      `json:"units"`
-	Rules MergePatch `json:"rules,omitzero"` // see ImportResult
-	Why   string     `json:"why"`            // it is shown: first, largest or strangest
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// Name is the product name from the file.
+	Name string `json:"name,omitempty"`
+	// Units is the initial stock.
+	Units int64 `json:"units"`
+	// Rules is the set of policy fields that the import sets, as a JSON merge patch.
+	Rules MergePatch `json:"rules,omitzero"`
+	// Why describes why the SKU is in the sample. It is among the "first" in the file, has one of the "largest"
+	// quantities, or has one of the most unusual names ("strangest").
+	Why string `json:"why"`
 }
 
-// ImportReason is why some rows were refused or skipped.
+// ImportReason explains why a group of rows was rejected or skipped.
 type ImportReason struct {
+	// Outcome is [ImportRefused] or [ImportSkipped].
 	Outcome ImportOutcome `json:"outcome"`
-	Code    string        `json:"code"`
-	Detail  string        `json:"detail"` // as the first of them has it
-	Count   int           `json:"count"`
-	Lines   string        `json:"lines"` // of the file, such as "3, 7-12"; the first ones, if there are many
+	// Code is the error code.
+	Code string `json:"code"`
+	// Detail is the error message of the first row in the group.
+	Detail string `json:"detail"`
+	// Count is the number of rows in the group.
+	Count int `json:"count"`
+	// Lines contains the line numbers of the rows, such as "3, 7-12". A long list is truncated.
+	Lines string `json:"lines"`
 }
 
-// ImportReading is how a file is read.
+// ImportReading describes how Stockade interpreted a stock file.
 type ImportReading struct {
-	Parts   []ImportPart   `json:"parts,omitempty"`   // those that matter for this file
-	Columns []ImportColumn `json:"columns,omitempty"` // all that it has, in their order
+	// Parts lists the parsing settings that are relevant to this file.
+	Parts []ImportPart `json:"parts,omitempty"`
+	// Columns lists all columns of the file, in order.
+	Columns []ImportColumn `json:"columns,omitempty"`
 }
 
-// ImportPart is a part of a reading. The import has a parameter for each.
+// ImportPart describes one decision about how to interpret a stock file. Each decision has an import
+// parameter that overrides it.
 type ImportPart struct {
-	Parameter string         `json:"parameter"`
-	Value     string         `json:"value"`
-	Reason    string         `json:"reason"`
-	Asked     bool           `json:"asked,omitzero"` // it must be chosen: until then the rows that depend on it are refused
-	Options   []ImportOption `json:"options,omitempty"`
+	// Parameter is the query parameter that overrides this setting.
+	Parameter string `json:"parameter"`
+	// Value is the value that was detected or set.
+	Value string `json:"value"`
+	// Reason describes why this value was used, or why the setting is ambiguous.
+	Reason string `json:"reason"`
+	// Asked reports whether the setting is ambiguous. If so, the affected rows are rejected until you set the
+	// parameter.
+	Asked bool `json:"asked,omitzero"`
+	// Options lists the values that you can choose from.
+	Options []ImportOption `json:"options,omitempty"`
 }
 
-// ImportOption is a value that a part of a reading can have.
+// ImportOption describes a possible value of an [ImportPart].
 type ImportOption struct {
-	Value  string `json:"value"`
-	Result string `json:"result,omitempty"` // what it makes of the file, by an example
+	// Value is the value to pass in the query parameter.
+	Value string `json:"value"`
+	// Result is an example of how the file is read with this value.
+	Result string `json:"result,omitempty"`
 }
 
-// ImportColumn is a column of a file.
+// ImportColumn describes a column of a stock file.
 type ImportColumn struct {
+	// Heading is the column's heading.
 	Heading string `json:"heading"`
-	Field   string `json:"field,omitempty"`   // what it is taken for; "": nothing
-	Example string `json:"example,omitempty"` // its first cell
+	// Field is the field that the column is mapped to. It is empty if the column is ignored.
+	Field string `json:"field,omitempty"`
+	// Example is the first value in the column.
+	Example string `json:"example,omitempty"`
 }
 
-// MergePatch is a JSON merge patch (RFC 7396). As a text it can be compared.
+// MergePatch is a JSON merge patch (RFC 7396). It is a string so that values can be compared with ==.
 type MergePatch string
 
-// MarshalJSON writes the object.
+// MarshalJSON returns the patch as a JSON object. An empty patch is encoded as {}.
 func (p MergePatch) MarshalJSON() ([]byte, error) { return []byte(cmp.Or(p, "{}")), nil }
 
-// UnmarshalJSON keeps the object as it is written.
+// UnmarshalJSON stores the JSON text unchanged.
 func (p *MergePatch) UnmarshalJSON(text []byte) error {
 	*p = MergePatch(text)
 	return nil

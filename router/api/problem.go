@@ -1,76 +1,117 @@
 package api
 
-// ProblemType is the media type of a Problem (RFC 9457).
+// ProblemType is the media type of a [Problem].
 const ProblemType = "application/problem+json"
 
-// Problem is the body of every answer that is not a success.
+// Problem is the body of an error response, in the problem details format of RFC 9457. The fields after
+// Retryable are set only if they apply to the error.
 type Problem struct {
-	Type      string `json:"type"`      // a URL whose page explains Code
-	Title     string `json:"title"`     // the same for every problem with this Code
-	Status    int    `json:"status"`    // the HTTP status
-	Detail    string `json:"detail"`    // what happened here and what to do
-	Code      string `json:"code"`      // for programs
-	Retryable bool   `json:"retryable"` // the same request may be sent again, with the same key
+	// Type is a relative URL of the page that explains the error code.
+	Type string `json:"type"`
+	// Title is a short, human-readable summary of the error code.
+	Title string `json:"title"`
+	// Status is the HTTP status code.
+	Status int `json:"status"`
+	// Detail is a human-readable explanation of this error and what to do about it. The text can change between
+	// releases.
+	Detail string `json:"detail"`
+	// Code is the machine-readable error code. Use this field to handle errors in your code.
+	Code string `json:"code"`
+	// Retryable reports whether the error is temporary. If so, retry the same request with the same idempotency
+	// key.
+	Retryable bool `json:"retryable"`
 
-	SKU         string       `json:"sku,omitempty"`
-	Requested   *int64       `json:"requested,omitzero"`
-	Available   *int64       `json:"available,omitzero"`
-	Limit       *int64       `json:"limit,omitzero"`
-	Shard       *int         `json:"shard,omitzero"`
-	Since       Time         `json:"since,omitzero"` // since when the shard can't be used
+	// SKU is the SKU that caused the error.
+	SKU string `json:"sku,omitempty"`
+	// Requested is the requested number of units. For "ttl-limit-exceeded", it is the requested number of
+	// seconds.
+	Requested *int64 `json:"requested,omitzero"`
+	// Available is the number of units that the request could have used.
+	Available *int64 `json:"available,omitzero"`
+	// Limit is the limit that was exceeded, in units. For "ttl-limit-exceeded", the limit is in seconds.
+	Limit *int64 `json:"limit,omitzero"`
+	// Shard is the number of the shard that was unavailable or did not respond in time.
+	Shard *int `json:"shard,omitzero"`
+	// Since is the time when the shard became unavailable.
+	Since Time `json:"since,omitzero"`
+	// Reservation is the reservation that the error refers to. For "idempotency-key-reused", this is the
+	// reservation that the key originally created.
 	Reservation *Reservation `json:"reservation,omitempty"`
-	Errors      []FieldError `json:"errors,omitempty"`
-	Shortages   []Shortage   `json:"shortages,omitempty"` // of a refused cart: every SKU that it lacks
-	// Shards is part of the answer of /readyz?verbose=1.
+	// Errors lists the invalid fields, headers and parameters. For "idempotency-key-reused", it lists the fields
+	// that differ from the original reserve request.
+	Errors []FieldError `json:"errors,omitempty"`
+	// Shortages lists every SKU in the cart that has too few units, for the code "insufficient-stock". For a
+	// line with AnyOf, it lists all alternatives.
+	Shortages []Shortage `json:"shortages,omitempty"`
+	// Shards lists the readiness of each shard. It is set only for GET /readyz?verbose=1.
 	Shards []ShardReadiness `json:"shards,omitempty"`
-	// Reading is how a stock file that was refused is read, as far as that is known.
+	// Reading describes how Stockade interpreted a stock file that it rejected.
 	Reading *ImportReading `json:"reading,omitempty"`
 }
 
-// FieldError says what is wrong with one part of a request. Exactly one of
-// Pointer, Header and Parameter is set.
+// FieldError describes one invalid part of a request. Exactly one of Pointer, Header and Parameter is set.
 type FieldError struct {
-	Pointer   *string `json:"pointer,omitzero"`    // JSON Pointer into the body; "" is all of it
-	Column    string  `json:"column,omitempty"`    // heading of the column in a table, beside the pointer
-	Header    string  `json:"header,omitempty"`    // name of a request header
-	Parameter string  `json:"parameter,omitempty"` // name of a path or query parameter
-	Detail    string  `json:"detail"`
+	// Pointer is a JSON Pointer to the invalid field in the body. An empty string refers to the whole body.
+	Pointer *string `json:"pointer,omitzero"`
+	// Column is the heading of the stock file column that corresponds to Pointer.
+	Column string `json:"column,omitempty"`
+	// Header is the name of the invalid request header.
+	Header string `json:"header,omitempty"`
+	// Parameter is the name of the invalid path or query parameter.
+	Parameter string `json:"parameter,omitempty"`
+	// Detail is the reason why the value is invalid.
+	Detail string `json:"detail"`
 }
 
-// Shortage is a SKU of which a cart wants more units than there are.
+// Shortage describes a SKU that has too few units for a request.
 type Shortage struct {
-	SKU       string `json:"sku"`
-	Requested int64  `json:"requested"`
-	Available int64  `json:"available"` // units for sale, all shards together
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// Requested is the number of units requested.
+	Requested int64 `json:"requested"`
+	// Available is the number of available units in all shards.
+	Available int64 `json:"available"`
 }
 
-// FieldAt is what is wrong with the part of a body that pointer names.
+// FieldAt returns a [FieldError] for the field of the request body that the JSON Pointer identifies.
 func FieldAt(pointer, detail string) FieldError { return FieldError{Pointer: &pointer, Detail: detail} }
 
-// Explanation is one kind of problem in words, as /problems/{code} gives it.
+// Explanation explains an error code. It is the response to GET /problems/{code}.
 type Explanation struct {
-	Code      string `json:"code"`
-	Status    int    `json:"status"`
-	Title     string `json:"title"`
-	Retryable bool   `json:"retryable"`
-	What      string `json:"what"`  // what happened
-	Done      string `json:"done"`  // whether anything was changed
-	Retry     string `json:"retry"` // whether to send it again
-	Do        string `json:"do"`    // what to do
+	// Code is the error code.
+	Code string `json:"code"`
+	// Status is the HTTP status that is returned with this code.
+	Status int `json:"status"`
+	// Title is a short summary of the error.
+	Title string `json:"title"`
+	// Retryable reports whether the error is temporary, so that the same request can be retried.
+	Retryable bool `json:"retryable"`
+	// What describes what happened.
+	What string `json:"what"`
+	// Done describes whether the request changed anything.
+	Done string `json:"done"`
+	// Retry describes whether and how to retry the request.
+	Retry string `json:"retry"`
+	// Do describes how to resolve the error.
+	Do string `json:"do"`
 }
 
-// Explanations is the index of problems, as /problems gives it.
+// Explanations is the response to GET /problems, which lists all error codes.
 type Explanations struct {
+	// Problems contains one explanation for each error code.
 	Problems []Explanation `json:"problems"`
 }
 
-// Page is something to look at.
+// Page describes a path on the admin port.
 type Page struct {
-	Path  string `json:"path"`
+	// Path is the URL path.
+	Path string `json:"path"`
+	// About describes what the path provides.
 	About string `json:"about"`
 }
 
-// Pages is the index of the ops port, as / gives it.
+// Pages is the response to GET / on the admin port, which lists useful paths.
 type Pages struct {
+	// Pages lists the paths and their descriptions.
 	Pages []Page `json:"pages"`
 }

@@ -1,22 +1,33 @@
 package api
 
-// PurchaseTokenRequest asks for a purchase token: for one reservation of a SKU by a buyer, or without
-// BuyerID by nobody in particular.
+// PurchaseTokenRequest requests a purchase token, which permits one reservation of a SKU.
 type PurchaseTokenRequest struct {
-	SKU     string `json:"sku"`
-	BuyerID string `json:"buyer_id,omitempty"` // at most 128 bytes
+	// SKU is the SKU that the token can reserve.
+	SKU string `json:"sku"`
+	// BuyerID is the buyer who can use the token, up to 128 bytes. If omitted, the token is valid only for a
+	// reservation without BuyerID.
+	BuyerID string `json:"buyer_id,omitempty"`
 }
 
-// PurchaseToken is the idempotency key of one reservation. A SKU with RequireToken takes no other.
+// PurchaseToken contains a signed token to use as the idempotency key of one reservation. A SKU with
+// [Policy.RequireToken] accepts no other key.
 type PurchaseToken struct {
-	Token     string `json:"token"`
-	ExpiresAt Time   `json:"expires_at"`
+	// Token is the purchase token. Send it as the Idempotency-Key of the reservation request.
+	Token string `json:"token"`
+	// ExpiresAt is the time when the token expires. Its lifetime is two thirds of the retention period.
+	ExpiresAt Time `json:"expires_at"`
 }
 
-// Admission is for a waiting room in front of a sale.
+// Admission reports how many visitors a waiting room can admit to a sale.
 type Admission struct {
-	SKU       string `json:"sku"`
-	Admit     int64  `json:"admit"`      // visitors who may be let in now: units that nobody holds, and 0 unless on sale
-	MoreLater bool   `json:"more_later"` // waiting makes sense: the sale will open, or units may come back
-	AsOf      Time   `json:"as_of"`
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// Admit is the number of available units, or 0 if the SKU is not on sale. Subtract the visitors whom you
+	// have admitted and who have not reserved yet.
+	Admit int64 `json:"admit"`
+	// MoreLater reports whether other visitors should keep waiting. It is true if the sale has not ended and
+	// units are either available or could be released.
+	MoreLater bool `json:"more_later"`
+	// AsOf is the time when the data was read.
+	AsOf Time `json:"as_of"`
 }

@@ -2,280 +2,391 @@ package api
 
 import "slices"
 
-// Status is where a reservation stands.
+// Status is the state of a reservation.
 type Status string
 
-// The states of a reservation. It starts as reserved, or as waiting.
+// These constants are the states of a reservation. A reservation starts as reserved or waiting.
 const (
-	StatusReserved  Status = "reserved"
+	// StatusReserved means that the units are set aside until the reservation expires.
+	StatusReserved Status = "reserved"
+	// StatusConfirmed means that the units are sold.
 	StatusConfirmed Status = "confirmed"
-	StatusCanceled  Status = "canceled"
-	StatusExpired   Status = "expired"
-	StatusWaiting   Status = "waiting" // on a waiting list: it holds nothing yet
+	// StatusCanceled means that the reservation was canceled and its units were released.
+	StatusCanceled Status = "canceled"
+	// StatusExpired means that the reservation expired and its units were released.
+	StatusExpired Status = "expired"
+	// StatusWaiting means that the reservation is a waitlist entry that has no units yet.
+	StatusWaiting Status = "waiting"
 )
 
-// Line is one SKU with a quantity, at most 1,000,000,000. In a request, a line with 0 is left out. In an answer, everything of
-// such a line was given back.
+// Line is a quantity of one SKU.
 type Line struct {
-	SKU      string `json:"sku,omitempty"`
-	Quantity int64  `json:"quantity"`
-	// AnyOf, instead of SKU in a request to reserve or change, names several: the first that has all units in stock is taken, else the first
-	// that can sell them ahead. The answer has it as SKU. It is a pointer so that lines can be compared.
+	// SKU is the name of the SKU. Set either SKU or AnyOf.
+	SKU string `json:"sku,omitempty"`
+	// Quantity is the number of units, at most 1,000,000,000. In a request, a line with quantity 0 is ignored.
+	// In a response, 0 means that the line was removed, released or fully returned.
+	Quantity int64 `json:"quantity"`
+	// AnyOf lists alternative SKUs in order of preference, in a request to reserve, change or exchange. Stockade
+	// takes the first SKU that has all units in stock, or else the first SKU that can backorder them. The
+	// response has the chosen SKU in the SKU field. AnyOf is a pointer so that lines can be compared with ==.
 	AnyOf *[]string `json:"any_of,omitempty"`
-	// Split, with AnyOf, takes units of several of them if none has all in stock. The answer has a line for each.
+	// Split allows Stockade to combine units from several AnyOf SKUs if none has all units in stock. The
+	// response then has a line for each SKU used.
 	Split bool `json:"split,omitzero"`
-	// AtLeast, in the same requests, takes as many as there are from this number up to Quantity. 0: all or none.
+	// AtLeast is the minimum number of units to accept if fewer than Quantity are available. Stockade then
+	// reserves as many units as it can. If AtLeast is 0, the full Quantity is required. It is allowed in the
+	// same requests as AnyOf.
 	AtLeast int64 `json:"at_least,omitzero"`
 }
 
-// InParts reports whether the line can do with less than all its units of one SKU.
+// InParts reports whether the line accepts a partial quantity, or units from several SKUs.
 func (l *Line) InParts() bool { return l.Split || l.AtLeast != 0 }
 
-// Validate wants either a SKU or several.
+// Validate checks that the line has either SKU or AnyOf, and that Split and AtLeast are consistent with the
+// other fields.
 func (l *Line) Validate() []FieldError {
 	switch {
 	case l.SKU == "" && l.AnyOf == nil:
 		return []FieldError{FieldAt("/sku", "is missing")}
 	case l.SKU != "" && l.AnyOf != nil:
-		return []FieldError{FieldAt("/any_of", "can't be combined with sku")}
+		return []FieldError{FieldAt("/any_of", "cannot be combined with sku")}
 	case l.Split && l.AnyOf == nil:
-		return []FieldError{FieldAt("/split", "goes only with any_of")}
+		return []FieldError{FieldAt("/split", "requires any_of")}
 	case l.Quantity != 0 && l.AtLeast > l.Quantity:
-		return []FieldError{FieldAt("/at_least", "must not be more than quantity")}
+		return []FieldError{FieldAt("/at_least", "must not exceed quantity")}
 	}
 	return nil
 }
 
-// ReserveRequest asks for a reservation: either SKU and Quantity, or 1 to 32
-// Lines, which are reserved all or none.
+// ReserveRequest creates a reservation. Set either SKU and Quantity, or Lines.
 type ReserveRequest struct {
-	SKU        string `json:"sku,omitempty"`
-	Quantity   int64  `json:"quantity,omitzero"`
-	AtLeast    int64  `json:"at_least,omitzero"` // as in a Line
-	Lines      []Line `json:"lines,omitempty"`
-	TTLSeconds int64  `json:"ttl_seconds,omitzero"` // 0: the SKU's default
-	BuyerID    string `json:"buyer_id,omitempty"`   // at most 128 bytes
-	Reference  string `json:"reference,omitempty"`  // at most 255 bytes; shown again, never read
-	WaitMS     int64  `json:"wait_ms,omitzero"`     // how long to wait in line when there are no units; at most 30,000
+	// SKU is the SKU to reserve, for a reservation with one line. It requires Quantity, and cannot be combined
+	// with Lines.
+	SKU string `json:"sku,omitempty"`
+	// Quantity is the number of units of SKU to reserve.
+	Quantity int64 `json:"quantity,omitzero"`
+	// AtLeast is the minimum number of units to accept if fewer than Quantity are available. Stockade then
+	// reserves as many units as it can. It cannot be combined with WaitMS.
+	AtLeast int64 `json:"at_least,omitzero"`
+	// Lines is the cart to reserve atomically, with 1 to 32 lines. Lines with the same SKU are summed. Lines
+	// cannot be combined with SKU and Quantity.
+	Lines []Line `json:"lines,omitempty"`
+	// TTLSeconds is the number of seconds until the reservation expires. The default is the smallest
+	// DefaultTTLSeconds of its SKUs.
+	TTLSeconds int64 `json:"ttl_seconds,omitzero"`
+	// BuyerID is your identifier for the buyer, up to 128 bytes. Per-buyer limits and idempotency keys are
+	// scoped to it.
+	BuyerID string `json:"buyer_id,omitempty"`
+	// Reference is your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged.
+	Reference string `json:"reference,omitempty"`
+	// WaitMS is how long to wait for units if too few are available, in milliseconds. The maximum is 30,000. If
+	// WaitMS is 0, the request fails immediately.
+	WaitMS int64 `json:"wait_ms,omitzero"`
 }
 
-// Validate checks that the units are named exactly once.
+// Validate checks that the request has either SKU and Quantity or Lines, and that its options can be
+// combined.
 func (r *ReserveRequest) Validate() []FieldError {
 	lines, single := len(r.Lines) > 0, r.SKU != "" || r.Quantity != 0 || r.AtLeast != 0
 	switch {
 	case lines && single:
-		return []FieldError{FieldAt("/lines", "can't be combined with sku and quantity")}
+		return []FieldError{FieldAt("/lines", "cannot be combined with sku and quantity")}
 	case !lines && !single:
-		return []FieldError{FieldAt("", "must have sku and quantity, or lines")}
+		return []FieldError{FieldAt("", "must have either sku and quantity, or lines")}
 	case single && r.SKU == "":
 		return []FieldError{FieldAt("/sku", "is missing")}
 	case single && r.Quantity == 0:
 		return []FieldError{FieldAt("/quantity", "is missing")}
 	case r.AtLeast > r.Quantity:
-		return []FieldError{FieldAt("/at_least", "must not be more than quantity")}
+		return []FieldError{FieldAt("/at_least", "must not exceed quantity")}
 	case r.WaitMS != 0 && (r.AtLeast != 0 || slices.ContainsFunc(r.Lines, func(l Line) bool { return l.InParts() })):
-		return []FieldError{FieldAt("/wait_ms", "can't be combined with at_least or split: a request waits for certain units")}
+		return []FieldError{FieldAt("/wait_ms", "cannot be combined with at_least or split, because a request can wait only for an exact quantity")}
 	}
 	return nil
 }
 
-// Reservation is a hold on units, and what became of it.
+// Reservation describes units that are set aside for a buyer, or sold to the buyer after confirmation.
 type Reservation struct {
-	ID        string `json:"id"`
-	Status    Status `json:"status"`
-	Lines     []Line `json:"lines"`
-	BuyerID   string `json:"buyer_id,omitempty"`
+	// ID is the ID of the reservation.
+	ID string `json:"id"`
+	// Status is the state of the reservation. In the response to a retried reserve request, it is the state in
+	// the original response, so check StatusNow too.
+	Status Status `json:"status"`
+	// Lines lists the SKUs and quantities of the reservation. For a confirmed reservation, the quantities
+	// exclude returned units.
+	Lines []Line `json:"lines"`
+	// BuyerID is the buyer's identifier. It is empty if the reservation has no buyer, the buyer was erased, or
+	// the retention period has passed since the confirmation.
+	BuyerID string `json:"buyer_id,omitempty"`
+	// Reference is your reference for the reservation. It is empty if none was set, or if the retention period
+	// has passed since the confirmation.
 	Reference string `json:"reference,omitempty"`
-	CreatedAt Time   `json:"created_at"`
-	ExpiresAt Time   `json:"expires_at"`
-	EndedAt   Time   `json:"ended_at,omitzero"`
-	Place     int64  `json:"place,omitzero"`    // on the waiting list, from 1 on; only when one reservation is asked for
-	Revision  int64  `json:"revision,omitzero"` // 2 after the first change, one more with each; absent: it was not changed
-	// Shipped and Returned are the units of a sold reservation that were shipped, and returned, so far.
-	Shipped  []Line `json:"shipped,omitempty"`
+	// CreatedAt is the time when the reservation was created.
+	CreatedAt Time `json:"created_at"`
+	// ExpiresAt is the time when the reservation or waitlist entry expires. A confirmed reservation does not
+	// expire. After the retention period, its ExpiresAt is the time of the sale.
+	ExpiresAt Time `json:"expires_at"`
+	// EndedAt is the time when the reservation was confirmed, was canceled or expired. It is zero while the
+	// reservation is open.
+	EndedAt Time `json:"ended_at,omitzero"`
+	// Place is the position on the waitlist, where 1 is next. It is set only when you create or get a single
+	// waitlist entry.
+	Place int64 `json:"place,omitzero"`
+	// Revision increases with every change, and is 2 after the first change. It is zero for a reservation that
+	// was never changed, whose revision is 1.
+	Revision int64 `json:"revision,omitzero"`
+	// Shipped lists the units that have been shipped so far.
+	Shipped []Line `json:"shipped,omitempty"`
+	// Returned lists the units that have been returned so far, including units that an exchange replaced.
 	Returned []Line `json:"returned,omitempty"`
-	// Backordered are the units that have not come yet.
+	// Backordered lists the units that are not in stock yet. It is empty if no units are backordered.
 	Backordered []Line `json:"backordered,omitempty"`
-	// ReadyAt is when the last of them came, if the reservation was sold before. Since then it can go out.
+	// ReadyAt is the time when the last backordered unit arrived and the order became ready to ship. It is set
+	// only for orders that were confirmed with backordered units.
 	ReadyAt Time `json:"ready_at,omitzero"`
-	// StatusNow is only in the answer to a repeated ReserveRequest, which is the
-	// first answer again: what the reservation is by now.
+	// StatusNow is the current state of the reservation. It is set only in a replay, which is the response to a
+	// reserve or waitlist request whose idempotency key was used before.
 	StatusNow Status `json:"status_now,omitempty"`
 }
 
-// LateReturn is what is answered about a sale after the retention, instead of a Reservation: no more is known of it by
-// then.
+// LateReturn is the response to a shipment or return after the retention period, when only a compact record
+// of the sale remains. Its fields are a subset of those of [Reservation].
 type LateReturn struct {
-	ID       string `json:"id"`
-	Status   Status `json:"status"` // confirmed
-	Lines    []Line `json:"lines"`  // with what is still sold; empty if it was sold before the cluster used format 4
-	Shipped  []Line `json:"shipped,omitempty"`
+	// ID is the ID of the reservation.
+	ID string `json:"id"`
+	// Status is always [StatusConfirmed].
+	Status Status `json:"status"`
+	// Lines lists the units that remain sold.
+	Lines []Line `json:"lines"`
+	// Shipped lists the units that have been shipped so far.
+	Shipped []Line `json:"shipped,omitempty"`
+	// Returned lists the units that have been returned so far, including units that an exchange replaced.
 	Returned []Line `json:"returned,omitempty"`
 }
 
-// WaitlistRequest puts a buyer on the waiting list of a SKU. When units come for the reservation that it makes, this holds
-// them for TTLSeconds.
+// WaitlistRequest adds a buyer to the waitlist of a SKU. It creates a reservation with [StatusWaiting]. When
+// units become available, Stockade reserves them for the buyer.
 type WaitlistRequest struct {
-	SKU        string `json:"sku"`
-	Quantity   int64  `json:"quantity"`
-	BuyerID    string `json:"buyer_id"`
-	Reference  string `json:"reference,omitempty"`
-	TTLSeconds int64  `json:"ttl_seconds,omitzero"` // 0: a day
+	// SKU is the SKU to wait for.
+	SKU string `json:"sku"`
+	// Quantity is the number of units to wait for. They count toward the SKU's MaxPerBuyer while the buyer
+	// waits.
+	Quantity int64 `json:"quantity"`
+	// BuyerID is your identifier for the buyer, up to 128 bytes.
+	BuyerID string `json:"buyer_id"`
+	// Reference is your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged.
+	Reference string `json:"reference,omitempty"`
+	// TTLSeconds is how long the buyer has to confirm an offer. The default is one day. The SKU's MaxTTLSeconds
+	// does not apply.
+	TTLSeconds int64 `json:"ttl_seconds,omitzero"`
 }
 
-// ReserveBatchRequest asks for 1 to 1,000 reservations that have nothing to do
-// with each other: each is made or refused on its own.
+// ReserveBatchRequest creates 1 to 1,000 independent reservations. Each one succeeds or fails separately.
 type ReserveBatchRequest struct {
+	// Reservations lists the reservations to create, from 1 to 1,000.
 	Reservations []ReserveBatchItem `json:"reservations"`
 }
 
-// ReserveBatchItem is one reservation of a batch with its own idempotency key.
+// ReserveBatchItem is one reservation in a batch, with its own idempotency key.
 type ReserveBatchItem struct {
+	// IdempotencyKey is the idempotency key of this reservation. It follows the same rules as the
+	// Idempotency-Key header of a single reservation.
 	IdempotencyKey string `json:"idempotency_key,omitempty"`
 	ReserveRequest
 }
 
-// BatchAnswer has one result for each item of a batch, in the same order.
+// BatchAnswer is the response to a batch of reservations or actions.
 type BatchAnswer struct {
+	// Results contains one result for each item, in request order.
 	Results []BatchResult `json:"results"`
 }
 
-// BatchResult says what became of one item: Reservation or Problem, with the
-// status that a request of its own would have got.
+// BatchResult is the result of one item in a batch. Either Reservation or Problem is set.
 type BatchResult struct {
-	Status      int          `json:"status"`
-	Replayed    bool         `json:"replayed,omitzero"` // the key was seen before; this is its first answer
+	// Status is the HTTP status that the item would have received as a single request.
+	Status int `json:"status"`
+	// Replayed reports whether the item had already been applied, so that this result is a replay.
+	Replayed bool `json:"replayed,omitzero"`
+	// Reservation is the reservation after the operation. It is set on success.
 	Reservation *Reservation `json:"reservation,omitempty"`
-	Problem     *Problem     `json:"problem,omitempty"`
+	// Problem is the error. It is set on failure.
+	Problem *Problem `json:"problem,omitempty"`
 }
 
-// ConfirmRequest sells what a reservation holds, or only Lines of it; the rest
-// goes back on sale.
+// ConfirmRequest sells the units of a reservation.
 type ConfirmRequest struct {
+	// Lines lists the units to sell, if the buyer takes only part of the reservation. All other units are
+	// released. By default, all units are sold.
 	Lines []Line `json:"lines,omitempty"`
 }
 
-// ExtendRequest lets a reservation live for TTLSeconds from now.
+// ExtendRequest extends the lifetime of a reservation.
 type ExtendRequest struct {
+	// TTLSeconds is the new lifetime of the reservation, in seconds from now. It must not exceed the
+	// MaxTTLSeconds of any SKU in the reservation.
 	TTLSeconds int64 `json:"ttl_seconds"`
 }
 
-// ChangeRequest changes an open reservation, and keeps what it does not name.
+// ChangeRequest changes an open reservation. Set at least one field. Fields that are not set keep their
+// values.
 type ChangeRequest struct {
-	Lines      []Line  `json:"lines,omitempty"`    // the whole cart as it shall be
-	BuyerID    string  `json:"buyer_id,omitempty"` // of a guest who has logged in
-	Reference  *string `json:"reference,omitzero"`
-	TTLSeconds int64   `json:"ttl_seconds,omitzero"` // from now; never shortens
+	// Lines is the complete new cart. Lines that are omitted or have quantity 0 are released.
+	Lines []Line `json:"lines,omitempty"`
+	// BuyerID is the new buyer, for example after a guest logs in. The limit is 128 bytes.
+	BuyerID string `json:"buyer_id,omitempty"`
+	// Reference is the new reference, up to 255 bytes.
+	Reference *string `json:"reference,omitzero"`
+	// TTLSeconds is the new lifetime of the reservation, in seconds from now. It never shortens the reservation.
+	TTLSeconds int64 `json:"ttl_seconds,omitzero"`
 }
 
-// Validate wants something to change.
+// Validate checks that at least one field is set.
 func (r *ChangeRequest) Validate() []FieldError {
 	if len(r.Lines) == 0 && r.BuyerID == "" && r.Reference == nil && r.TTLSeconds == 0 {
-		return []FieldError{FieldAt("", "must have lines, buyer_id, reference or ttl_seconds")}
+		return []FieldError{FieldAt("", "must have at least one of lines, buyer_id, reference and ttl_seconds")}
 	}
 	return nil
 }
 
-// ExchangeRequest gives a confirmed reservation Lines instead of units that have not left the house, in one step. Either may be
-// empty: one more, or one less.
+// ExchangeRequest atomically replaces unshipped units of a confirmed reservation with other units. Leave
+// InsteadOf empty to only add units, or Lines empty to only remove units.
 type ExchangeRequest struct {
-	Lines     []Line `json:"lines,omitempty"`
+	// Lines lists the units to add to the order.
+	Lines []Line `json:"lines,omitempty"`
+	// InsteadOf lists the unshipped units to remove from the order. They count as returned. For a bundle, list
+	// its components.
 	InsteadOf []Line `json:"instead_of,omitempty"`
 }
 
-// Validate wants something to exchange.
+// Validate checks that Lines or InsteadOf is set.
 func (r *ExchangeRequest) Validate() []FieldError {
 	if len(r.Lines)+len(r.InsteadOf) == 0 {
-		return []FieldError{FieldAt("", "must have lines or instead_of")}
+		return []FieldError{FieldAt("", "must have lines, instead_of, or both")}
 	}
 	return nil
 }
 
-// ReturnRequest puts units of a confirmed reservation back on sale: Lines, or
-// everything that is left. A part needs an idempotency key. BuyerID is only for sales from before format 4.
+// ReturnRequest returns units of a confirmed reservation.
 type ReturnRequest struct {
-	Lines       []Line      `json:"lines,omitempty"`
-	BuyerID     string      `json:"buyer_id,omitempty"`
-	From        ReturnFrom  `json:"from,omitempty"`
-	Disposition Disposition `json:"disposition,omitempty"` // empty: resell
-	HappenedAt  Time        `json:"happened_at,omitzero"`  // when they came back; 0: now
+	// Lines lists the units to return. If it is empty, all remaining units are returned. Send an idempotency key
+	// with a partial return.
+	Lines []Line `json:"lines,omitempty"`
+	// BuyerID is the buyer of the reservation. You can normally omit it, because Stockade records which buyer's
+	// limit the units count toward.
+	BuyerID string `json:"buyer_id,omitempty"`
+	// From specifies whether the returned units had shipped. It is required only if a partial shipment makes
+	// both values possible.
+	From ReturnFrom `json:"from,omitempty"`
+	// Disposition specifies what happens to the returned units. The default is [DispositionResell].
+	Disposition Disposition `json:"disposition,omitempty"`
+	// HappenedAt is the time when the units came back. The default is now.
+	HappenedAt Time `json:"happened_at,omitzero"`
 }
 
-// ReturnFrom says which units come back of a reservation that was shipped in part. It is needed only when both
-// are possible.
+// ReturnFrom specifies whether returned units had shipped.
 type ReturnFrom string
 
 const (
-	// FromUnshipped are units that were not shipped yet: a part of an order is canceled.
+	// FromUnshipped selects units that have not shipped. Use it to cancel part of an order.
 	FromUnshipped ReturnFrom = "unshipped"
-	// FromShipped are units that were with the buyer.
+	// FromShipped selects units that the buyer has sent back.
 	FromShipped ReturnFrom = "shipped"
 )
 
-// Disposition says what becomes of returned units.
+// Disposition specifies what happens to returned units.
 type Disposition string
 
 const (
-	// DispositionResell puts them on sale again.
+	// DispositionResell makes the units available again.
 	DispositionResell Disposition = "resell"
-	// DispositionWriteOff does not: they are damaged or lost.
+	// DispositionWriteOff removes the units from stock, for example because they are damaged or lost.
 	DispositionWriteOff Disposition = "write_off"
 )
 
-// ShipRequest tells that units of a confirmed reservation have left the house: Lines, for which an idempotency
-// key is needed, or everything that is left.
+// ShipRequest records that units of a confirmed reservation have left the warehouse.
 type ShipRequest struct {
-	Lines      []Line `json:"lines,omitempty"`
-	HappenedAt Time   `json:"happened_at,omitzero"` // when they left; 0: now
+	// Lines lists the units that were shipped, and requires an idempotency key. If it is empty, all remaining
+	// units are shipped.
+	Lines []Line `json:"lines,omitempty"`
+	// HappenedAt is the time when the units left the warehouse. The default is now.
+	HappenedAt Time `json:"happened_at,omitzero"`
 }
 
-// CancelKeyRequest cancels the reservation that was made with an idempotency key, for who never learned its id. A key belongs
-// to its buyer.
+// CancelKeyRequest cancels a reservation by the idempotency key that created it. Use it if you never received
+// the reservation's ID.
 type CancelKeyRequest struct {
+	// IdempotencyKey is the idempotency key of the request that created the reservation.
 	IdempotencyKey string `json:"idempotency_key"`
-	BuyerID        string `json:"buyer_id,omitempty"`
+	// BuyerID is the buyer ID of the request that created the reservation. Leave it empty if that request had
+	// none.
+	BuyerID string `json:"buyer_id,omitempty"`
 }
 
-// ActionOp names what an action does.
+// ActionOp is the operation of an [Action].
 type ActionOp string
 
-// The actions of a batch.
+// These constants are the operations that a batch of actions supports.
 const (
-	ActionConfirm  ActionOp = "confirm"
-	ActionCancel   ActionOp = "cancel"
-	ActionExtend   ActionOp = "extend"
-	ActionChange   ActionOp = "change"
+	// ActionConfirm confirms a reservation, like a [ConfirmRequest].
+	ActionConfirm ActionOp = "confirm"
+	// ActionCancel cancels a reservation.
+	ActionCancel ActionOp = "cancel"
+	// ActionExtend extends a reservation, like an [ExtendRequest].
+	ActionExtend ActionOp = "extend"
+	// ActionChange changes a reservation, like a [ChangeRequest].
+	ActionChange ActionOp = "change"
+	// ActionExchange exchanges units, like an [ExchangeRequest].
 	ActionExchange ActionOp = "exchange"
-	ActionReturn   ActionOp = "return"
-	ActionShip     ActionOp = "ship"
+	// ActionReturn returns units, like a [ReturnRequest].
+	ActionReturn ActionOp = "return"
+	// ActionShip records a shipment, like a [ShipRequest].
+	ActionShip ActionOp = "ship"
 )
 
-// ActionsRequest carries 1 to 1,000 actions, each done or refused on its own.
+// ActionsRequest performs 1 to 1,000 independent actions. Each one succeeds or fails separately.
 type ActionsRequest struct {
+	// Actions lists the actions to perform, from 1 to 1,000.
 	Actions []Action `json:"actions"`
 }
 
-// Action is one step on one reservation. It has the fields of that step's own request, and for its headers Revision and IdempotencyKey.
+// Action is one operation on one reservation in a batch. Op determines which other fields are allowed.
 type Action struct {
-	Op             ActionOp    `json:"op"`
-	ID             string      `json:"id"`
-	Lines          []Line      `json:"lines,omitempty"`
-	InsteadOf      []Line      `json:"instead_of,omitempty"`
-	BuyerID        string      `json:"buyer_id,omitempty"`
-	Reference      *string     `json:"reference,omitzero"`
-	TTLSeconds     int64       `json:"ttl_seconds,omitzero"`
-	Revision       int64       `json:"revision,omitzero"` // only confirm or change this one; 1 is before the first change
-	IdempotencyKey string      `json:"idempotency_key,omitempty"`
-	From           ReturnFrom  `json:"from,omitempty"`
-	Disposition    Disposition `json:"disposition,omitempty"`
-	HappenedAt     Time        `json:"happened_at,omitzero"`
+	// Op is the operation to perform.
+	Op ActionOp `json:"op"`
+	// ID is the ID of the reservation.
+	ID string `json:"id"`
+	// Lines lists the lines for "confirm", "change", "exchange", "return" or "ship", as in the single operation.
+	// AnyOf and AtLeast are allowed only with "change" and "exchange".
+	Lines []Line `json:"lines,omitempty"`
+	// InsteadOf lists the unshipped units to remove from the order, for [ActionExchange].
+	InsteadOf []Line `json:"instead_of,omitempty"`
+	// BuyerID is the new buyer, for [ActionChange]. For [ActionReturn], see [ReturnRequest.BuyerID].
+	BuyerID string `json:"buyer_id,omitempty"`
+	// Reference is the new reference, for [ActionChange].
+	Reference *string `json:"reference,omitzero"`
+	// TTLSeconds is the new lifetime of the reservation, in seconds from now. It is required for "extend", and
+	// optional for "change".
+	TTLSeconds int64 `json:"ttl_seconds,omitzero"`
+	// Revision is the revision that the reservation must have, for [ActionConfirm] and [ActionChange]. It works
+	// like the If-Match header. A reservation that was never changed has revision 1.
+	Revision int64 `json:"revision,omitzero"`
+	// IdempotencyKey is the idempotency key of this action. It is required for "change", for "exchange", and for
+	// "ship" with Lines. It is optional for "return" and for "ship" without Lines. It is not allowed for
+	// "confirm", "cancel" and "extend", which are idempotent without a key.
+	IdempotencyKey string `json:"idempotency_key,omitempty"`
+	// From specifies whether the units had shipped, for [ActionReturn].
+	From ReturnFrom `json:"from,omitempty"`
+	// Disposition specifies what happens to the units, for [ActionReturn].
+	Disposition Disposition `json:"disposition,omitempty"`
+	// HappenedAt is the time of the return or shipment, for [ActionReturn] and [ActionShip]. The default is now.
+	HappenedAt Time `json:"happened_at,omitzero"`
 }
 
-// Validate checks which fields go with the action.
+// Validate checks that the action has the fields that Op requires, and no fields that Op does not allow.
 func (a *Action) Validate() (errs []FieldError) {
 	only := func(op, pointer string, wrong bool) {
 		if wrong {
-			errs = append(errs, FieldAt(pointer, "goes only with op "+op))
+			errs = append(errs, FieldAt(pointer, "is allowed only when op is "+op))
 		}
 	}
 	changes, exchanges, returns, ships := a.Op == ActionChange, a.Op == ActionExchange, a.Op == ActionReturn, a.Op == ActionShip
@@ -293,13 +404,13 @@ func (a *Action) Validate() (errs []FieldError) {
 		errs = append(errs, FieldAt("/ttl_seconds", "is missing"))
 	}
 	if ships && len(a.Lines) > 0 && a.IdempotencyKey == "" {
-		errs = append(errs, FieldAt("/idempotency_key", "is needed with lines: without it a repetition would ship them twice"))
+		errs = append(errs, FieldAt("/idempotency_key", "is required with lines, so that a retry does not ship the units twice"))
 	}
 	if changes && a.IdempotencyKey == "" {
-		errs = append(errs, FieldAt("/idempotency_key", "is missing: without it a late duplicate could undo the next change"))
+		errs = append(errs, FieldAt("/idempotency_key", "is required for a change, so that a delayed duplicate does not overwrite a later change"))
 	}
 	if exchanges && a.IdempotencyKey == "" {
-		errs = append(errs, FieldAt("/idempotency_key", "is missing: without it a repetition would exchange them twice"))
+		errs = append(errs, FieldAt("/idempotency_key", "is required for an exchange, so that a retry does not exchange the units twice"))
 	}
 	if exchanges {
 		errs = append(errs, (&ExchangeRequest{Lines: a.Lines, InsteadOf: a.InsteadOf}).Validate()...)
@@ -310,61 +421,92 @@ func (a *Action) Validate() (errs []FieldError) {
 	return errs
 }
 
-// SaleStatus says whether a SKU is being sold, and if not, why.
+// SaleStatus reports whether a SKU is on sale, or why it is not.
 type SaleStatus string
 
-// Of several that apply, the first one of this list is given.
+// These constants are the sale statuses. If several apply, Stockade reports the first one in this list.
 const (
-	SalePaused  SaleStatus = "paused"
+	// SalePaused means that the SKU is paused.
+	SalePaused SaleStatus = "paused"
+	// SaleNotOpen means that the sale window has not opened yet.
 	SaleNotOpen SaleStatus = "not_open"
-	SaleEnded   SaleStatus = "ended"
+	// SaleEnded means that the sale window has closed.
+	SaleEnded SaleStatus = "ended"
+	// SaleSoldOut means that no units are available.
 	SaleSoldOut SaleStatus = "sold_out"
-	SaleOn      SaleStatus = "on_sale"
+	// SaleOn means that units can be reserved.
+	SaleOn SaleStatus = "on_sale"
 )
 
-// Availability says whether a SKU can be bought, and how many units.
+// Availability reports whether a SKU is on sale and how many units can be reserved.
 type Availability struct {
-	SKU        string              `json:"sku"`
-	Status     SaleStatus          `json:"status"`
-	Available  int64               `json:"available"`  // units that can be reserved now; 0 unless on sale
-	InStock    int64               `json:"in_stock"`   // those of them that are there; the others would be backordered
-	SoldOut    bool                `json:"sold_out"`   // no unit is left, whatever the status
-	MayReturn  bool                `json:"may_return"` // no unit is left, but some are only held and may come back
-	OpensAt    Time                `json:"opens_at,omitzero"`
-	EndsAt     Time                `json:"ends_at,omitzero"`
-	ExpectedAt Time                `json:"expected_at,omitzero"` // when more are to come, if the shop says so and that is still ahead
-	AsOf       Time                `json:"as_of"`
-	Shards     []AvailabilityShard `json:"shards,omitempty"` // what a strong answer stands on
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// Status reports whether the SKU can be reserved, or why it cannot.
+	Status SaleStatus `json:"status"`
+	// Available is the number of units that can be reserved now. It is 0 unless Status is [SaleOn].
+	Available int64 `json:"available"`
+	// InStock is the part of Available that is physically in stock. The remaining units would be backordered.
+	InStock int64 `json:"in_stock"`
+	// SoldOut reports whether no unit is available in any shard or in transit between shards, regardless of
+	// Status. With consistency=strong, it is true only if the wait queue is also empty.
+	SoldOut bool `json:"sold_out"`
+	// MayReturn reports whether the SKU is sold out but open reservations could still release units.
+	MayReturn bool `json:"may_return"`
+	// OpensAt is the time when the sale opens. It is set only while that time is in the future.
+	OpensAt Time `json:"opens_at,omitzero"`
+	// EndsAt is the time when the sale ends or ended. It is zero if the sale has no end.
+	EndsAt Time `json:"ends_at,omitzero"`
+	// ExpectedAt is the time when more stock is expected, according to the SKU's policy. It is set only while
+	// that time is in the future.
+	ExpectedAt Time `json:"expected_at,omitzero"`
+	// AsOf is the time when the data was read.
+	AsOf Time `json:"as_of"`
+	// Shards lists the stock in each shard, from a consistent read that counts every unit exactly once. It is
+	// set only with consistency=strong.
+	Shards []AvailabilityShard `json:"shards,omitempty"`
 }
 
-// AvailabilityShard is what one shard has of a SKU after Applied commands.
+// AvailabilityShard contains one shard's figures in a strongly consistent availability read.
 type AvailabilityShard struct {
-	Shard     int    `json:"shard"`
-	Applied   uint64 `json:"applied"`
-	Available int64  `json:"available"`
-	InTransit int64  `json:"in_transit"` // sent by this shard, and not arrived
-	Waiting   int    `json:"waiting"`    // requests in line
+	// Shard is the number of the shard.
+	Shard int `json:"shard"`
+	// Applied is the number of commands that the shard had applied at the time of the read.
+	Applied uint64 `json:"applied"`
+	// Available is the number of available units in the shard.
+	Available int64 `json:"available"`
+	// InTransit is the number of units that the shard has sent to other shards and that have not arrived yet.
+	InTransit int64 `json:"in_transit"`
+	// Waiting is the number of requests in the shard's wait queue.
+	Waiting int `json:"waiting"`
 }
 
-// AvailabilityRequest asks for the availability of 1 to 1,000 SKUs.
+// AvailabilityRequest requests the availability of 1 to 1,000 SKUs.
 type AvailabilityRequest struct {
+	// SKUs lists the names of the SKUs, from 1 to 1,000.
 	SKUs []string `json:"skus"`
 }
 
-// AvailabilityList has them in the order of the request, but for those that don't exist.
+// AvailabilityList is the response to an [AvailabilityRequest].
 type AvailabilityList struct {
-	Data    []Availability    `json:"data"`
-	Unknown []string          `json:"unknown"`
-	Total   AvailabilityTotal `json:"total"`
+	// Data lists the availability of each SKU that exists, in request order.
+	Data []Availability `json:"data"`
+	// Unknown lists the requested SKUs that do not exist.
+	Unknown []string `json:"unknown"`
+	// Total is the sum over all entries in Data.
+	Total AvailabilityTotal `json:"total"`
 }
 
-// AvailabilityTotal adds up what can be reserved of several SKUs: a product in all its sizes and places.
+// AvailabilityTotal contains the combined availability of several SKUs, such as all sizes and locations of a
+// product.
 type AvailabilityTotal struct {
+	// Available is the number of units that can be reserved now.
 	Available int64 `json:"available"`
-	InStock   int64 `json:"in_stock"`
+	// InStock is the part of Available that is physically in stock.
+	InStock int64 `json:"in_stock"`
 }
 
-// TotalOf adds up.
+// TotalOf returns the combined availability of the SKUs. A SKU that appears more than once is counted once.
 func TotalOf(all []Availability) (t AvailabilityTotal) {
 	counted := make(map[string]bool, len(all))
 	for i := range all {
@@ -375,20 +517,27 @@ func TotalOf(all []Availability) (t AvailabilityTotal) {
 	return t
 }
 
-// AvailabilityPage has those of a page of SKUs, in the order of their names.
+// AvailabilityPage is one page of availability results, sorted by SKU name.
 type AvailabilityPage struct {
-	Data       []Availability     `json:"data"`
-	NextCursor *string            `json:"next_cursor"`     // nil on the last page
-	Total      *AvailabilityTotal `json:"total,omitempty"` // nil: there are other pages
+	// Data lists the availability of each SKU, sorted by name.
+	Data []Availability `json:"data"`
+	// NextCursor is the value to pass as "cursor" to get the next page, or nil on the last page.
+	NextCursor *string `json:"next_cursor"`
+	// Total is the sum over all entries in Data. It is set only if the whole result fits on one page.
+	Total *AvailabilityTotal `json:"total,omitempty"`
 }
 
-// ReservationPage is a page of reservations, the oldest first.
+// ReservationPage is one page of reservations, oldest first.
 type ReservationPage struct {
-	Data       []Reservation `json:"data"`
-	NextCursor *string       `json:"next_cursor"` // nil on the last page
+	// Data lists the reservations, oldest first.
+	Data []Reservation `json:"data"`
+	// NextCursor is the value to pass as "cursor" to get the next page, or nil on the last page.
+	NextCursor *string `json:"next_cursor"`
 }
 
-// ReleaseRequest gives back what a buyer holds, for a reason that is logged.
+// ReleaseRequest cancels a buyer's reservation on behalf of an administrator.
 type ReleaseRequest struct {
+	// Reason describes why the reservation is released, up to 255 bytes. The reason is recorded in the audit
+	// log.
 	Reason string `json:"reason"`
 }

@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// SKUSegment writes a SKU as a segment of a path. Slashes, dots and what else proxies may change are in base64url, behind
-// a ~.
+// SKUSegment encodes a SKU name as a URL path segment. If the name contains a slash or another character that
+// a proxy might change, or consists only of dots, the result is "~" followed by the name in base64url. Other
+// names are returned unchanged.
 func SKUSegment(sku string) string {
 	const safe = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._:-"
 	if strings.Trim(sku, safe) == "" && strings.Trim(sku, ".") != "" {
@@ -17,65 +18,121 @@ func SKUSegment(sku string) string {
 	return "~" + base64.RawURLEncoding.EncodeToString([]byte(sku))
 }
 
-// LateConfirm says what confirming an expired reservation does.
+// LateConfirm specifies what happens when a client confirms an expired reservation.
 type LateConfirm string
 
 const (
-	// LateConfirmRetake takes the units again if there are any.
+	// LateConfirmRetake takes the units again and confirms the reservation, if they are still available.
 	LateConfirmRetake LateConfirm = "retake"
-	// LateConfirmReject refuses.
+	// LateConfirmReject rejects the confirmation.
 	LateConfirmReject LateConfirm = "reject"
 )
 
-// Policy is what the owner of a SKU decides about its sale, but for the safety
-// stock, which is one of the sums.
+// Policy contains the rules for selling a SKU. The safety stock is also part of the policy, but responses
+// report it with the stock levels in [Sums].
 type Policy struct {
-	BackorderLimit    int64       `json:"backorder_limit"`           // so many may be sold before they are there
-	ExpectedAt        Time        `json:"expected_at,omitzero"`      // when more are to come, for the shop window; 0: nobody says
-	LowAt             int64       `json:"low_at"`                    // with so many left an event tells that the SKU runs low; 0: none does
-	MaxPerReservation int64       `json:"max_per_reservation"`       // 0: no limit
-	MaxPerBuyer       int64       `json:"max_per_buyer"`             // 0: no limit
-	LimitGroup        string      `json:"limit_group,omitempty"`     // SKUs with the same one share MaxPerBuyer
-	DefaultTTLSeconds int64       `json:"default_ttl_seconds"`       // when the request names none
-	MaxTTLSeconds     int64       `json:"max_ttl_seconds"`           // at most 2,592,000 (30 days)
-	MaxHoldSeconds    int64       `json:"max_hold_seconds,omitzero"` // from when a reservation was made, over all extensions; 0: no limit
-	LateConfirm       LateConfirm `json:"late_confirm"`
-	SaleStartsAt      Time        `json:"sale_starts_at,omitzero"` // 0: open since ever
-	SaleEndsAt        Time        `json:"sale_ends_at,omitzero"`   // 0: never ends; else the first moment that is closed
-	Watch             bool        `json:"watch"`                   // the SKU gets its own metric series
-	RequireToken      bool        `json:"require_token"`           // reserved only with a purchase token
-	BuyerRequired     bool        `json:"buyer_required"`          // reserved only with a buyer_id
+	// BackorderLimit is the maximum number of units that can be reserved or sold beyond the stock on hand. 0
+	// disables backorders.
+	BackorderLimit int64 `json:"backorder_limit"`
+	// ExpectedAt is the time when more stock is expected. The time is informational and appears in the SKU's
+	// availability.
+	ExpectedAt Time `json:"expected_at,omitzero"`
+	// LowAt is the low-stock threshold. Stockade emits sku.low when the unsold units drop to this number. 0
+	// disables the event.
+	LowAt int64 `json:"low_at"`
+	// MaxPerReservation is the maximum number of units of this SKU in one reservation. 0 means no limit.
+	MaxPerReservation int64 `json:"max_per_reservation"`
+	// MaxPerBuyer is the maximum number of units that one buyer can have reserved and bought in total. 0 means
+	// no limit. The limit does not apply to requests without a BuyerID.
+	MaxPerBuyer int64 `json:"max_per_buyer"`
+	// LimitGroup is the name of the group of SKUs that share this SKU's per-buyer limit. It is empty if the SKU
+	// is not in a group.
+	LimitGroup string `json:"limit_group,omitempty"`
+	// DefaultTTLSeconds is the TTL of reservations that do not set TTLSeconds.
+	DefaultTTLSeconds int64 `json:"default_ttl_seconds"`
+	// MaxTTLSeconds is the highest TTLSeconds that a request can set.
+	MaxTTLSeconds int64 `json:"max_ttl_seconds"`
+	// MaxHoldSeconds is the maximum total lifetime of a reservation in seconds, including all extensions. It is
+	// zero if there is no limit.
+	MaxHoldSeconds int64 `json:"max_hold_seconds,omitzero"`
+	// LateConfirm specifies what happens when a client confirms an expired reservation.
+	LateConfirm LateConfirm `json:"late_confirm"`
+	// SaleStartsAt is the time when the sale opens. It is zero if the sale has no start time.
+	SaleStartsAt Time `json:"sale_starts_at,omitzero"`
+	// SaleEndsAt is the time when the sale ends. It is zero if the sale has no end.
+	SaleEndsAt Time `json:"sale_ends_at,omitzero"`
+	// Watch specifies whether the SKU has its own series in the "stockade_watched_units" metric. At most 50 SKUs
+	// get such series.
+	Watch bool `json:"watch"`
+	// RequireToken specifies whether reservations require a purchase token from POST /v1/tokens.
+	RequireToken bool `json:"require_token"`
+	// BuyerRequired specifies whether reservations require a BuyerID.
+	BuyerRequired bool `json:"buyer_required"`
 }
 
-// PolicyRequest has the fields of Policy as a request sets them. One that is absent takes
-// its default.
+// PolicyRequest sets the fields of a [Policy] in a request. A field with its zero value is omitted from the
+// request.
 type PolicyRequest struct {
-	BackorderLimit    int64       `json:"backorder_limit,omitzero"`
-	ExpectedAt        Time        `json:"expected_at,omitzero"`
-	LowAt             int64       `json:"low_at,omitzero"`
-	MaxPerReservation int64       `json:"max_per_reservation,omitzero"`
-	MaxPerBuyer       int64       `json:"max_per_buyer,omitzero"`
-	LimitGroup        string      `json:"limit_group,omitempty"`
-	DefaultTTLSeconds int64       `json:"default_ttl_seconds,omitzero"` // 0: 600, or MaxTTLSeconds if that is less
-	MaxTTLSeconds     int64       `json:"max_ttl_seconds,omitzero"`     // 0: 2,592,000
-	MaxHoldSeconds    int64       `json:"max_hold_seconds,omitzero"`
-	LateConfirm       LateConfirm `json:"late_confirm,omitempty"` // empty: retake
-	SaleStartsAt      Time        `json:"sale_starts_at,omitzero"`
-	SaleEndsAt        Time        `json:"sale_ends_at,omitzero"`
-	Watch             bool        `json:"watch,omitzero"`
-	RequireToken      bool        `json:"require_token,omitzero"`
-	BuyerRequired     bool        `json:"buyer_required,omitzero"`
+	// BackorderLimit is the maximum number of units that can be reserved or sold beyond the stock on hand. 0
+	// disables backorders.
+	BackorderLimit int64 `json:"backorder_limit,omitzero"`
+	// ExpectedAt is the time when more stock is expected. The time is informational and appears in the SKU's
+	// availability.
+	ExpectedAt Time `json:"expected_at,omitzero"`
+	// LowAt is the low-stock threshold. Stockade emits sku.low when the unsold units drop to this number. 0
+	// disables the event.
+	LowAt int64 `json:"low_at,omitzero"`
+	// MaxPerReservation is the maximum number of units of this SKU in one reservation. 0 means no limit.
+	MaxPerReservation int64 `json:"max_per_reservation,omitzero"`
+	// MaxPerBuyer is the maximum number of units that one buyer can have reserved and bought in total. 0 means
+	// no limit. The limit does not apply to requests without a BuyerID.
+	MaxPerBuyer int64 `json:"max_per_buyer,omitzero"`
+	// LimitGroup is the name of a group of SKUs that share one per-buyer limit, such as the sizes of a product.
+	// Every SKU in the group must have MaxPerBuyer. The limit is 48 bytes.
+	LimitGroup string `json:"limit_group,omitempty"`
+	// DefaultTTLSeconds is the TTL of reservations that do not set TTLSeconds. It must not exceed MaxTTLSeconds.
+	// The default is 600, or MaxTTLSeconds if that is lower.
+	DefaultTTLSeconds int64 `json:"default_ttl_seconds,omitzero"`
+	// MaxTTLSeconds is the highest TTLSeconds that a request can set. The default is 2,592,000 (30 days).
+	MaxTTLSeconds int64 `json:"max_ttl_seconds,omitzero"`
+	// MaxHoldSeconds is the maximum total lifetime of a reservation in seconds, from CreatedAt and including all
+	// extensions. 0 means no limit.
+	MaxHoldSeconds int64 `json:"max_hold_seconds,omitzero"`
+	// LateConfirm specifies what happens when a client confirms an expired reservation. The default is
+	// [LateConfirmRetake].
+	LateConfirm LateConfirm `json:"late_confirm,omitempty"`
+	// SaleStartsAt is the time when the sale opens. Earlier reservation requests are rejected. If not set, the
+	// sale is open immediately.
+	SaleStartsAt Time `json:"sale_starts_at,omitzero"`
+	// SaleEndsAt is the time when the sale ends. Reservation requests at or after this time are rejected. It
+	// must be later than SaleStartsAt. If not set, the sale never ends.
+	SaleEndsAt Time `json:"sale_ends_at,omitzero"`
+	// Watch specifies whether the SKU has its own series in the "stockade_watched_units" metric. At most 50 SKUs
+	// get such series.
+	Watch bool `json:"watch,omitzero"`
+	// RequireToken specifies whether reservations require a purchase token from POST /v1/tokens.
+	RequireToken bool `json:"require_token,omitzero"`
+	// BuyerRequired specifies whether reservations require a BuyerID. Set this to prevent requests without a
+	// buyer from bypassing MaxPerBuyer.
+	BuyerRequired bool `json:"buyer_required,omitzero"`
 }
 
-// PatchSKURequest changes what it names of a SKU's policy, as a JSON merge patch.
+// PatchSKURequest changes the policy of a SKU, as a JSON merge patch. Fields with their zero value are
+// omitted, so they keep their current values.
 type PatchSKURequest struct {
+	// SafetyStock is the number of units that are withheld from sale.
 	SafetyStock int64 `json:"safety_stock,omitzero"`
 	PolicyRequest
-	Components []Component     `json:"components,omitempty"` // at most 32
-	Metadata   json.RawMessage `json:"metadata,omitempty"`   // an object, at most 4 KiB as canonical JSON
+	// Components lists up to 32 SKUs that a bundle consists of. Changing them does not affect existing
+	// reservations. You cannot turn a SKU with its own stock into a bundle, or the reverse.
+	Components []Component `json:"components,omitempty"`
+	// Metadata contains your own data as a JSON object of up to 4 KiB in canonical form. A PATCH request merges
+	// it into the existing metadata.
+	Metadata json.RawMessage `json:"metadata,omitempty"`
 }
 
-// NameIn gives the name of a product: the text that the metadata of its SKU has as "name".
+// NameIn returns the product name from a SKU's metadata, which is the string in its "name" member. It returns
+// "" if there is no such string.
 func NameIn(metadata json.RawMessage) (name string) {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(metadata, &members) == nil {
@@ -84,16 +141,18 @@ func NameIn(metadata json.RawMessage) (name string) {
 	return name
 }
 
-// Component is a SKU of which another one consists, and how many of its units are in one of that.
+// Component describes one of the SKUs that a bundle consists of.
 type Component struct {
-	SKU      string `json:"sku"`
-	Quantity int64  `json:"quantity"`
+	// SKU is the name of the component SKU. It must exist and must not be a bundle.
+	SKU string `json:"sku"`
+	// Quantity is the number of units of the component in one bundle.
+	Quantity int64 `json:"quantity"`
 }
 
-// Validate checks the fields against each other.
+// Validate checks that the fields are consistent with each other.
 func (r *PatchSKURequest) Validate() (errs []FieldError) {
 	if r.MaxTTLSeconds != 0 && r.DefaultTTLSeconds > r.MaxTTLSeconds {
-		errs = append(errs, FieldAt("/default_ttl_seconds", fmt.Sprintf("must not be more than max_ttl_seconds, which is %d", r.MaxTTLSeconds)))
+		errs = append(errs, FieldAt("/default_ttl_seconds", fmt.Sprintf("must not exceed max_ttl_seconds, which is %d", r.MaxTTLSeconds)))
 	}
 	if r.SaleEndsAt != 0 && r.SaleStartsAt >= r.SaleEndsAt {
 		errs = append(errs, FieldAt("/sale_ends_at", "must be later than sale_starts_at"))
@@ -122,217 +181,307 @@ func (r *PatchSKURequest) validateBundle() (errs []FieldError) {
 		{"limit_group", r.LimitGroup != ""}, {"max_hold_seconds", r.MaxHoldSeconds != 0},
 	} {
 		if f.given {
-			errs = append(errs, FieldAt("/"+f.name, "can't be combined with components: set it for each of these"))
+			errs = append(errs, FieldAt("/"+f.name, "cannot be combined with components: set it on each component SKU instead"))
 		}
 	}
 	named := make(map[string]bool)
 	for i, c := range r.Components {
 		if named[c.SKU] {
-			errs = append(errs, FieldAt(fmt.Sprintf("/components/%d/sku", i), "is given twice"))
+			errs = append(errs, FieldAt(fmt.Sprintf("/components/%d/sku", i), "appears more than once"))
 		}
 		named[c.SKU] = true
 	}
 	return errs
 }
 
-// PutSKURequest creates a SKU or replaces its policy. A field that is absent
-// takes its default, not its earlier value.
+// PutSKURequest creates a SKU or replaces its policy. A field that is not set takes its default value, not
+// its previous value.
 type PutSKURequest struct {
-	OnHand *int64 `json:"on_hand,omitzero"` // only to create the SKU
+	// OnHand is the initial stock of a new SKU. Leave it nil to replace the policy of an existing SKU.
+	OnHand *int64 `json:"on_hand,omitzero"`
 	PatchSKURequest
 }
 
-// Validate checks the fields against each other.
+// Validate checks that the fields are consistent with each other.
 func (r *PutSKURequest) Validate() []FieldError {
 	errs := r.PatchSKURequest.Validate()
 	if r.OnHand != nil && *r.OnHand != 0 && len(r.Components) > 0 {
-		errs = append(errs, FieldAt("/on_hand", "can't be combined with components: such a SKU has no stock of its own"))
+		errs = append(errs, FieldAt("/on_hand", "cannot be combined with components, because a bundle has no stock of its own"))
 	}
 	if r.LimitGroup != "" && r.MaxPerBuyer == 0 && len(r.Components) == 0 {
-		errs = append(errs, FieldAt("/limit_group", "goes only with max_per_buyer: set that for each SKU of the group, or take both away"))
+		errs = append(errs, FieldAt("/limit_group", "requires max_per_buyer: set max_per_buyer on every SKU in the group, or remove limit_group"))
 	}
 	if r.OnHand != nil && r.SafetyStock > *r.OnHand {
-		errs = append(errs, FieldAt("/safety_stock", fmt.Sprintf("must not be more than on_hand, which is %d", *r.OnHand)))
+		errs = append(errs, FieldAt("/safety_stock", fmt.Sprintf("must not exceed on_hand, which is %d", *r.OnHand)))
 	}
 	return errs
 }
 
-// SKU is everything known of one SKU: its policy, its sums over all shards and
-// its buckets.
+// SKU contains the policy of a SKU, its total stock levels, and its stock in each shard.
 type SKU struct {
-	SKU     string `json:"sku"`
-	Version uint64 `json:"version"` // of the policy; the ETag
-	Paused  bool   `json:"paused"`
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// Version is the version of the SKU's policy, also sent as the ETag. Sales do not change it.
+	Version uint64 `json:"version"`
+	// Paused reports whether the sale of this SKU is paused.
+	Paused bool `json:"paused"`
 	Sums
-	Waiting  int64      `json:"waiting,omitzero"` // buyers on the waiting list
+	// Waiting is the number of entries on the waitlist.
+	Waiting int64 `json:"waiting,omitzero"`
+	// Borrowed lists the temporary allocations that this SKU has received. It is empty if there are none.
 	Borrowed []Borrowed `json:"borrowed,omitempty"`
-	Buckets  []Bucket   `json:"buckets"`
+	// Buckets lists the SKU's stock in each shard.
+	Buckets []Bucket `json:"buckets"`
 	Policy
-	Components []Component     `json:"components,omitempty"` // what it consists of; Available is how many these allow
-	Metadata   json.RawMessage `json:"metadata,omitempty"`
-	CreatedAt  Time            `json:"created_at"`
-	UpdatedAt  Time            `json:"updated_at"`
-	AsOf       Time            `json:"as_of"`
+	// Components lists the components of one unit, if the SKU is a bundle. For a bundle, Available is the number
+	// of complete bundles that the components allow.
+	Components []Component `json:"components,omitempty"`
+	// Metadata is your own data for the SKU.
+	Metadata json.RawMessage `json:"metadata,omitempty"`
+	// CreatedAt is the time when the SKU was created.
+	CreatedAt Time `json:"created_at"`
+	// UpdatedAt is the time when the policy was last changed.
+	UpdatedAt Time `json:"updated_at"`
+	// AsOf is the time when the data was read.
+	AsOf Time `json:"as_of"`
 	Effect
 }
 
-// Effect is part of the answer to a change of policy or state. The change is made
-// and stays; EffectiveAt is when all shards surely went by it. It is absent when
-// some, PendingShards, could not be seen to in time: they will when they can be
-// reached.
+// Effect reports whether a change has reached all shards. The change is durable in either case. Shards that
+// are unreachable apply it when they become reachable again.
 type Effect struct {
-	EffectiveAt   Time  `json:"effective_at,omitzero"`
+	// EffectiveAt is the time by which all shards had applied a policy change, pause or resume. It is set only
+	// in the response to such a change, and only if no shard is pending.
+	EffectiveAt Time `json:"effective_at,omitzero"`
+	// PendingShards lists the shards that did not acknowledge a policy change, pause or resume in time. The
+	// change is durable and reaches them when they are reachable again. It is set only in the response to such a
+	// change.
 	PendingShards []int `json:"pending_shards,omitempty"`
 }
 
-// SKUVersion is the answer to a change that was made when the SKU could not be
-// read back in time, because a shard can't be reached.
+// SKUVersion identifies the version of a SKU after a change. The server returns it instead of a full [SKU] if
+// the change succeeded but an unreachable shard prevented reading the stock levels. Its fields are a subset
+// of those of SKU, so it can decode either response.
 type SKUVersion struct {
-	SKU     string `json:"sku"`
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// Version is the version of the SKU's policy, also sent as the ETag. Sales do not change it.
 	Version uint64 `json:"version"`
 	Effect
 }
 
-// Bucket is the part of a SKU that one shard owns.
+// Bucket is the part of a SKU's stock that one shard owns.
 type Bucket struct {
-	Shard     int   `json:"shard"`
+	// Shard is the number of the shard.
+	Shard int `json:"shard"`
+	// Available is the number of available units in the shard.
 	Available int64 `json:"available"`
-	Reserved  int64 `json:"reserved"`
+	// Reserved is the number of units in the shard's open reservations.
+	Reserved int64 `json:"reserved"`
+	// Committed is the number of units in the shard that are confirmed and not yet shipped.
 	Committed int64 `json:"committed"`
 }
 
-// SKUSummary is one row of a list of SKUs.
+// SKUSummary describes a SKU in a list or an event.
 type SKUSummary struct {
-	SKU         string   `json:"sku"`
-	Name        string   `json:"name,omitempty"` // of the product: see NameIn
-	Version     uint64   `json:"version"`
-	Paused      bool     `json:"paused"`
-	OnHand      int64    `json:"on_hand"`            // units in the house
-	Available   *int64   `json:"available,omitzero"` // only in a list with it: units for sale, all shards together
-	Rate        *float64 `json:"rate,omitzero"`      // only in a list of the busiest: units asked for a second
-	SafetyStock int64    `json:"safety_stock"`
-	Booked      int64    `json:"booked"` // see Sums
-	Short       int64    `json:"short"`  // see Sums
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// Name is the product name from the SKU's metadata. See [NameIn].
+	Name string `json:"name,omitempty"`
+	// Version is the version of the SKU's policy, also sent as the ETag. Sales do not change it.
+	Version uint64 `json:"version"`
+	// Paused reports whether the sale of this SKU is paused.
+	Paused bool `json:"paused"`
+	// OnHand is the number of units in the warehouse, including reserved units, committed units and safety
+	// stock.
+	OnHand int64 `json:"on_hand"`
+	// Available is the number of available units in all shards. It is set only if the list was requested with
+	// the parameter with=available or top=rate.
+	Available *int64 `json:"available,omitzero"`
+	// Rate is the number of units requested per second. It is set only with top=rate.
+	Rate *float64 `json:"rate,omitzero"`
+	// SafetyStock is the number of units that are withheld from sale.
+	SafetyStock int64 `json:"safety_stock"`
+	// Booked is the book inventory: all units received minus all units shipped, without corrections from
+	// inventory counts. You can send this value with an inventory count instead of a time.
+	Booked int64 `json:"booked"`
+	// Short is the shortfall: units that should be in stock but are missing. A shortfall arises when an
+	// inventory count finds too few units, or when units ship before their restock is recorded. Incoming and
+	// released units cover the shortfall first.
+	Short int64 `json:"short"`
 	Policy
+	// CreatedAt is the time when the SKU was created.
 	CreatedAt Time `json:"created_at"`
+	// UpdatedAt is the time when the policy was last changed.
 	UpdatedAt Time `json:"updated_at"`
 }
 
-// SKUPage is a page of a list of SKUs, in the order of their names.
+// SKUPage is one page of SKUs, sorted by name.
 type SKUPage struct {
-	Data       []SKUSummary `json:"data"`
-	NextCursor *string      `json:"next_cursor"`    // nil on the last page
-	Total      *int         `json:"total,omitzero"` // only in a list with it: how many there are on all pages
+	// Data lists the SKUs, sorted by name. With top=rate, the busiest SKU comes first.
+	Data []SKUSummary `json:"data"`
+	// NextCursor is the value to pass as "cursor" to get the next page, or nil on the last page.
+	NextCursor *string `json:"next_cursor"`
+	// Total is the number of matching SKUs on all pages. It is set only if the list was requested with the
+	// parameter with=total.
+	Total *int `json:"total,omitzero"`
 }
 
-// SKUList has those of some SKUs that exist, in the order in which they were asked for.
+// SKUList lists the requested SKUs that exist, in request order.
 type SKUList struct {
+	// Data lists the requested SKUs that exist, in request order.
 	Data []SKU `json:"data"`
 }
 
-// Buyer says how many units of a SKU count against a buyer's limit: those that are
-// held, and those that were bought and not returned.
+// Buyer reports how many units of a SKU count toward a buyer's limit.
 type Buyer struct {
-	SKU         string `json:"sku"`
-	BuyerID     string `json:"buyer_id"`
-	Counted     int64  `json:"counted"`
-	MaxPerBuyer int64  `json:"max_per_buyer"` // 0: no limit, and nothing is counted
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// BuyerID is the buyer's identifier.
+	BuyerID string `json:"buyer_id"`
+	// Counted is the number of units that count toward the limit. These are the units that the buyer has
+	// reserved, is waiting for, or has bought and not returned.
+	Counted int64 `json:"counted"`
+	// MaxPerBuyer is the SKU's per-buyer limit. 0 means that the SKU has no limit and does not count usage.
+	MaxPerBuyer int64 `json:"max_per_buyer"`
 }
 
-// EraseBuyerRequest has the cluster forget who a buyer is.
+// EraseBuyerRequest erases a buyer's personal data from the cluster.
 type EraseBuyerRequest struct {
+	// BuyerID is the buyer ID to erase, exactly as you sent it with reservations.
 	BuyerID string `json:"buyer_id"`
 }
 
-// ErasedBuyer says what was erased. While nodes are Silent they may still name the buyer in what administrators did: then the
-// request must be repeated.
+// ErasedBuyer is the response to an [EraseBuyerRequest].
 type ErasedBuyer struct {
-	Erased int64    `json:"erased"` // reservations and receipts
+	// Erased is the number of reservations and sales records from which the buyer was removed.
+	Erased int64 `json:"erased"`
+	// Silent lists the IDs of nodes that did not respond, whose audit logs may still contain the buyer. Repeat
+	// the request when these nodes are reachable.
 	Silent []string `json:"silent"`
 }
 
-// RestockRequest adds units to a SKU.
+// RestockRequest adds received units to a SKU.
 type RestockRequest struct {
-	Quantity   int64  `json:"quantity"`
-	Reference  string `json:"reference,omitempty"`
-	HappenedAt Time   `json:"happened_at,omitzero"` // when they came in; 0: now
+	// Quantity is the number of units received.
+	Quantity int64 `json:"quantity"`
+	// Reference is your reference for the restock, such as a delivery number. The limit is 255 bytes.
+	Reference string `json:"reference,omitempty"`
+	// HappenedAt is the time when the units were received. The default is now.
+	HappenedAt Time `json:"happened_at,omitzero"`
 }
 
-// AdjustRequest corrects the count of a SKU, up or down.
+// AdjustRequest corrects the stock of a SKU by a positive or negative amount.
 type AdjustRequest struct {
-	Delta      int64  `json:"delta"`
-	Reason     string `json:"reason"`
-	HappenedAt Time   `json:"happened_at,omitzero"` // since when it is like this; 0: now
+	// Delta is the number of units to add, or a negative number to remove units. It must not be 0.
+	Delta int64 `json:"delta"`
+	// Reason describes why the stock is adjusted, up to 255 bytes. The reason appears in events and the audit
+	// log.
+	Reason string `json:"reason"`
+	// HappenedAt is the time when the stock actually changed. The default is now.
+	HappenedAt Time `json:"happened_at,omitzero"`
 }
 
-// MoveRequest puts units aside for another SKU. Those that are not sold by BackAt go back.
+// MoveRequest moves units to another SKU. With BackAt, the move is a temporary allocation.
 type MoveRequest struct {
-	ToSKU    string `json:"to_sku"`
-	Quantity int64  `json:"quantity"`
-	BackAt   Time   `json:"back_at,omitzero"` // zero: they stay
+	// ToSKU is the SKU that receives the units. It must exist and differ from the source SKU.
+	ToSKU string `json:"to_sku"`
+	// Quantity is the number of units to move.
+	Quantity int64 `json:"quantity"`
+	// BackAt is the time when unsold units return to the source SKU. The time must be in the future, and is
+	// rounded up to a whole second. By default, the move is permanent.
+	BackAt Time `json:"back_at,omitzero"`
 }
 
-// Borrowed is units that a SKU has of another one, and that go back there unless they are sold.
+// Borrowed describes a temporary allocation that a SKU has received from another SKU.
 type Borrowed struct {
-	From     string `json:"from"`
-	Quantity int64  `json:"quantity"`
-	BackAt   Time   `json:"back_at"`
+	// From is the source SKU, to which the units return.
+	From string `json:"from"`
+	// Quantity is the maximum number of units that return. Sold units do not return.
+	Quantity int64 `json:"quantity"`
+	// BackAt is the time when the units return.
+	BackAt Time `json:"back_at"`
 }
 
-// CountRequest brings in what was counted of a SKU, and when: units may come and go meanwhile. Instead of CountedAt, Booked
-// is what the SKU had as booked at that time.
+// CountRequest records an inventory count of a SKU. Set either CountedAt or Booked, so that Stockade can
+// account for stock movements since the count.
 type CountRequest struct {
-	Counted   int64  `json:"counted"`
-	CountedAt Time   `json:"counted_at,omitzero"` // up to three days ago
-	Booked    int64  `json:"booked"`              // means nothing with CountedAt
-	Reason    string `json:"reason,omitempty"`
+	// Counted is the number of units in the warehouse, including units that are reserved, or sold and not yet
+	// shipped.
+	Counted int64 `json:"counted"`
+	// CountedAt is the time when the units were counted, accurate to the second. The time can be up to three
+	// days ago.
+	CountedAt Time `json:"counted_at,omitzero"`
+	// Booked is the SKU's Booked value, read at the time of the count. Use it instead of CountedAt.
+	Booked int64 `json:"booked"`
+	// Reason is a note on the count for events and the audit log, up to 255 bytes.
+	Reason string `json:"reason,omitempty"`
 }
 
-// Validate wants one of the two.
+// Validate checks that CountedAt and Booked are not both set.
 func (r *CountRequest) Validate() []FieldError {
 	if r.CountedAt != 0 && r.Booked != 0 {
-		return []FieldError{FieldAt("/booked", "can't be combined with counted_at")}
+		return []FieldError{FieldAt("/booked", "cannot be combined with counted_at")}
 	}
 	return nil
 }
 
-// CountsRequest brings in 1 to 1,000 counts, each accepted or refused on its own.
+// CountsRequest records 1 to 1,000 independent inventory counts. Each one succeeds or fails separately.
 type CountsRequest struct {
+	// Counts lists the counts to record, from 1 to 1,000.
 	Counts []CountItem `json:"counts"`
 }
 
-// CountItem is the count of a SKU. Its key belongs to the SKU, so that all items may have the same.
+// CountItem is one inventory count in a batch.
 type CountItem struct {
-	SKU            string `json:"sku"`
+	// SKU is the SKU that was counted.
+	SKU string `json:"sku"`
+	// IdempotencyKey is the idempotency key of this count. Keys are scoped to the SKU, so items for different
+	// SKUs can share a key.
 	IdempotencyKey string `json:"idempotency_key"`
 	CountRequest
 }
 
-// CountsAnswer has one result for each count, in the same order.
+// CountsAnswer is the response to a [CountsRequest].
 type CountsAnswer struct {
+	// Results contains one result for each count, in request order.
 	Results []CountResult `json:"results"`
 }
 
-// CountResult says what became of a count: SKU or Problem, with the status that a request of its own would have
-// got.
+// CountResult is the result of one inventory count in a batch. Either SKU or Problem is set.
 type CountResult struct {
-	Status   int         `json:"status"`
-	Replayed bool        `json:"replayed,omitzero"` // the key was seen before; this is its first answer
-	SKU      *CountedSKU `json:"sku,omitempty"`
-	Problem  *Problem    `json:"problem,omitempty"`
+	// Status is the HTTP status that the item would have received as a single request.
+	Status int `json:"status"`
+	// Replayed reports whether the item had already been applied, so that this result is a replay.
+	Replayed bool `json:"replayed,omitzero"`
+	// SKU is the SKU's stock after the count. It is set on success.
+	SKU *CountedSKU `json:"sku,omitempty"`
+	// Problem is the error. It is set on failure.
+	Problem *Problem `json:"problem,omitempty"`
 }
 
-// CountedSKU is what there is of a SKU after a count.
+// CountedSKU contains the stock of a SKU after an inventory count.
 type CountedSKU struct {
-	SKU     string `json:"sku"`
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// Version is the version of the SKU's policy, also sent as the ETag. Sales do not change it.
 	Version uint64 `json:"version"`
-	OnHand  int64  `json:"on_hand"`
-	Booked  int64  `json:"booked"`
-	Short   int64  `json:"short"`
+	// OnHand is the number of units in the warehouse, including reserved units, committed units and safety
+	// stock.
+	OnHand int64 `json:"on_hand"`
+	// Booked is the book inventory: all units received minus all units shipped, without corrections from
+	// inventory counts. You can send this value with an inventory count instead of a time.
+	Booked int64 `json:"booked"`
+	// Short is the shortfall: units that should be in stock but are missing. A shortfall arises when an
+	// inventory count finds too few units, or when units ship before their restock is recorded. Incoming and
+	// released units cover the shortfall first.
+	Short int64 `json:"short"`
 }
 
-// ShipSKURequest tells that everything that was sold of a SKU before a time has left the house.
+// ShipSKURequest marks the earlier sales of a SKU as shipped.
 type ShipSKURequest struct {
+	// SoldBefore is the cutoff time. Units that were sold before it are marked as shipped.
 	SoldBefore Time `json:"sold_before"`
-	HappenedAt Time `json:"happened_at,omitzero"` // when it left; 0: now
+	// HappenedAt is the time when the units left the warehouse. The default is now.
+	HappenedAt Time `json:"happened_at,omitzero"`
 }

@@ -7,15 +7,14 @@ import (
 	"time"
 )
 
-// TimeLayout is how times are written: RFC 3339, UTC, milliseconds.
+// TimeLayout is the format of timestamps in responses: RFC 3339 in UTC, with millisecond precision.
 const TimeLayout = "2006-01-02T15:04:05.000Z"
 
-// Time is a moment in milliseconds since the Unix epoch. In JSON it is a string
-// in TimeLayout. Zero means "none" and is left out of documents.
+// Time is a timestamp in milliseconds since the Unix epoch. It is encoded in JSON as a string in
+// [TimeLayout]. The zero value means that the time is not set, and optional fields omit it.
 type Time int64
 
-// TimeOf converts t, cutting what is finer than a millisecond. The zero
-// time.Time gives the zero Time.
+// TimeOf converts t to a [Time], truncated to milliseconds. It returns 0 for the zero [time.Time].
 func TimeOf(t time.Time) Time {
 	if t.IsZero() {
 		return 0
@@ -23,7 +22,7 @@ func TimeOf(t time.Time) Time {
 	return Time(t.UnixMilli())
 }
 
-// Time gives the moment in UTC; the zero Time gives the zero time.Time.
+// Time converts t to a [time.Time] in UTC. It returns the zero time.Time if t is 0.
 func (t Time) Time() time.Time {
 	if t == 0 {
 		return time.Time{}
@@ -31,13 +30,13 @@ func (t Time) Time() time.Time {
 	return time.UnixMilli(int64(t)).UTC()
 }
 
-// String writes t as JSON does, without the quotes.
+// String returns t formatted with [TimeLayout].
 func (t Time) String() string {
 	b, _ := t.AppendText(nil)
 	return string(b)
 }
 
-// AppendText appends t in TimeLayout. It never fails.
+// AppendText appends t, formatted with [TimeLayout], to b. It never returns an error.
 func (t Time) AppendText(b []byte) ([]byte, error) {
 	at := time.UnixMilli(int64(t)).UTC()
 	year, month, day := at.Date()
@@ -65,16 +64,16 @@ func appendDigits(b []byte, n, highest int) []byte {
 	return b
 }
 
-// MarshalText writes t in TimeLayout. It never fails.
+// MarshalText returns t formatted with [TimeLayout]. It never returns an error.
 func (t Time) MarshalText() ([]byte, error) {
 	return t.AppendText(make([]byte, 0, len(TimeLayout)))
 }
 
 // errTime is what is wrong with a text that is not a time.
-var errTime = errors.New("not a time as in RFC 3339")
+var errTime = errors.New("invalid RFC 3339 timestamp")
 
-// UnmarshalText reads any RFC 3339 time, cutting what is finer than a
-// millisecond. It fails with an error that says so for anything else.
+// UnmarshalText parses an RFC 3339 timestamp and truncates it to milliseconds. It returns an error for any
+// other format.
 func (t *Time) UnmarshalText(text []byte) error {
 	var parsed time.Time
 	if err := parsed.UnmarshalText(text); err != nil {
