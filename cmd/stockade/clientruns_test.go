@@ -32,7 +32,7 @@ const installPython = "python3 -m venv python && python/bin/pip install --quiet 
 
 // samples are the programs in the README of a client, by the word that begins them there.
 var samples = map[string]struct{ word, file, run string }{
-	"typescript": {word: "ts", file: "sample.mjs", run: "node sample.mjs"},
+	"typescript": {word: "js", file: "sample.mjs", run: "node sample.mjs"},
 	"python":     {word: "python", file: "sample.py", run: "python/bin/python sample.py"},
 	"php":        {word: "php", file: "sample.php", run: "php sample.php"},
 }
@@ -92,13 +92,13 @@ func (f *folder) samples(of string) {
 			continue
 		}
 		text, _, _ = strings.Cut(text, "```")
-		text = strings.NewReplacer("127.0.0.1:8400", node.HTTP, `'demo'`, `'`+sku+`'`, `"demo"`, `"`+sku+`"`, "order-1", order).Replace(text)
+		text = strings.NewReplacer("127.0.0.1:8400", node.HTTP, `'demo'`, `'`+sku+`'`, `"demo"`, `"`+sku+`"`, "order-4711", order).Replace(text)
 		if err := os.WriteFile(filepath.Join(f.dir, s.file), []byte(text), 0o600); err != nil {
 			f.t.Fatal(err)
 		}
 		said += string(f.run(s.run, nil))
 	}
-	if !regexp.MustCompile("^held until .*\n" + order + " is confirmed\nreservation\\..*\n$").MatchString(said) {
+	if !regexp.MustCompile("^confirmed\n" + order + "-checkout-1 is confirmed\nreservation\\..*\n$").MatchString(said) {
 		f.t.Errorf("the samples print %s", said)
 	}
 }

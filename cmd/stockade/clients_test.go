@@ -43,6 +43,8 @@ func TestOpenAPIClients(t *testing.T) {
 		path := filepath.Join(clientsDir, name)
 		page := template.New(filepath.Base(path) + ".tmpl").Funcs(template.FuncMap{
 			"type": func(s *schema) string { return d.typeIn(w, s) }, "camel": camel, "pascal": pascal, "python": pythonName, "php": d.phpType,
+			"wrap": wrapIndented, "commentLines": commentLines, "blockComment": blockComment,
+			"docstring": docstring, "escapePython": pythonEscaper.Replace,
 			"reserved": func(fields []field) bool { // some are words of Python, which can't be fields of a class
 				return slices.ContainsFunc(fields, func(f field) bool { return pythonName(f.Name) != f.Name })
 			},
@@ -94,11 +96,12 @@ type parameter struct {
 
 // request is a request, with all that it may be given in one list.
 type request struct {
-	ID, Method, Path, Summary string
-	Fields                    []field
-	Keyed                     bool    // it has an Idempotency-Key
-	Stream                    bool    // its answer is a document a line
-	Answer                    *schema // nil: none
+	ID, Method, Path string
+	Doc              string // the summary and description, in CommonMark
+	Fields           []field
+	Keyed            bool    // it has an Idempotency-Key
+	Stream           bool    // its answer is a document a line
+	Answer           *schema // nil: none
 }
 
 // Subject is what a request is about, which may be given first and without its name: the first field of its path.
@@ -161,16 +164,16 @@ func (d *apiDoc) request(method, path string, text []byte) (op request, err erro
 		Content map[string]struct{ Schema *schema }
 	}
 	var said struct {
-		OperationID, Summary string
-		Added                []string `json:"x-added"` // since the first release: they come last, so that others keep their places
-		Parameters           []map[string]any
-		RequestBody          content
-		Responses            map[string]content
+		OperationID, Summary, Description string
+		Added                             []string `json:"x-added"` // since the first release: they come last, so that others keep their places
+		Parameters                        []map[string]any
+		RequestBody                       content
+		Responses                         map[string]content
 	}
 	if err := json.Unmarshal(text, &said); err != nil {
 		return op, err
 	}
-	op = request{ID: said.OperationID, Method: method, Path: path, Summary: said.Summary}
+	op = request{ID: said.OperationID, Method: method, Path: path, Doc: said.Summary + ".\n\n" + said.Description}
 	for _, p := range said.Parameters {
 		f, err := d.parameter(p)
 		if err != nil {
@@ -205,7 +208,8 @@ func (d *apiDoc) request(method, path string, text []byte) (op request, err erro
 		}
 	}
 	if op.Stream {
-		op.Summary = "As watch, and lines with nothing but a cursor: the first one, and when there is nothing new"
+		op.Doc = "Yields the same events as `watch`, and also checkpoints.\n\n" +
+			"A checkpoint has only a `cursor`. The stream starts with one, and has one about every 15 seconds while it is idle."
 	}
 	return op, nil
 }
@@ -237,22 +241,96 @@ func (d *apiDoc) parameter(said map[string]any) (f field, err error) {
 			return f, err
 		}
 	}
-	f = field{Name: p.Name, Doc: firstSentence(p.Description), Required: p.Required, Schema: p.Schema}
+	f = field{Name: p.Name, Doc: p.Description, Required: p.Required, Schema: p.Schema}
 	if p.In == "header" {
 		f.Name = headerFields[p.Name]
 	}
 	if f.Name == "key" && p.In == "header" {
-		f.Required, f.Doc = false, "Names the request, so that it can be repeated; without one the client makes it."
+		f.Required, f.Doc = false, "The idempotency key. Repeat a call with the same key to retry it safely. "+
+			"If you omit the key, the client generates one for its own retries."
 	}
 	return f, nil
 }
 
-func firstSentence(text string) string {
-	first, _, more := strings.Cut(text, ". ")
-	if more {
-		first += "."
+// commentWidth is the column at which generated comments wrap.
+const commentWidth = 120
+
+// wrapMarkdown wraps CommonMark in which each paragraph and list item is one line. Every output line starts with
+// prefix. Continuation lines are indented by hanging more spaces, or are aligned with the text of their list item.
+// Tables and code blocks are not wrapped.
+func wrapMarkdown(prefix string, hanging int, text string) string {
+	var lines []string
+	inCode := false
+	for source := range strings.SplitSeq(strings.TrimSpace(text), "\n") {
+		fence := strings.HasPrefix(source, "```")
+		inCode = inCode != fence
+		words := strings.Fields(source)
+		if len(words) == 0 || inCode || fence || words[0] == "|" {
+			lines = append(lines, strings.TrimRight(prefix+source, " "))
+			continue
+		}
+		indent := len(source) - len(strings.TrimLeft(source, " "))
+		line := prefix + source[:indent] + words[0]
+		if words[0] == "-" {
+			indent += len("- ")
+		}
+		for _, word := range words[1:] {
+			if len(line)+1+len(word) > commentWidth {
+				lines, line = append(lines, line), prefix+strings.Repeat(" ", indent+hanging)+word
+			} else {
+				line += " " + word
+			}
+		}
+		lines = append(lines, line)
 	}
-	return first
+	return strings.Join(lines, "\n")
+}
+
+// wrapIndented wraps text with the given indentation.
+func wrapIndented(indent, hanging int, text string) string {
+	return wrapMarkdown(strings.Repeat(" ", indent), hanging, text)
+}
+
+// commentLines formats text as the inner lines of a /** */ comment. It escapes "*/", which would end the comment.
+func commentLines(indent, hanging int, text string) string {
+	return wrapMarkdown(strings.Repeat(" ", indent)+" * ", hanging, strings.ReplaceAll(text, "*/", `*\/`))
+}
+
+// blockComment formats text as a /** */ comment, on one line if it fits.
+func blockComment(indent int, text string) string {
+	margin, lines := strings.Repeat(" ", indent), commentLines(indent, 0, text)
+	single := margin + "/** " + strings.TrimPrefix(lines, margin+" * ") + " */"
+	if len(single) <= commentWidth && !strings.Contains(single, "\n") {
+		return single
+	}
+	return margin + "/**\n" + lines + "\n" + margin + " */"
+}
+
+// pythonEscaper escapes text for a triple-quoted Python string.
+var pythonEscaper = strings.NewReplacer(`\`, `\\`, `"""`, `\"\"\"`)
+
+// docstring formats text as a Python docstring, on one line if it fits.
+func docstring(indent int, text string) string {
+	lines := wrapIndented(indent, 0, `"""`+pythonEscaper.Replace(text))
+	if len(lines)+len(`"""`) > commentWidth || strings.Contains(lines, "\n") || strings.HasSuffix(text, `"`) {
+		lines += "\n" + strings.Repeat(" ", indent)
+	}
+	return lines + `"""`
+}
+
+// TestOpenAPIClientComments checks that a description cannot break out of its comment, and that lists stay lists.
+func TestOpenAPIClientComments(t *testing.T) {
+	long := strings.Repeat("x", commentWidth-len(" * - "))
+	for _, c := range []struct{ got, want string }{
+		{blockComment(2, "Accepts */*."), `  /** Accepts *\/*. */`},
+		{blockComment(0, "Cases:\n\n- "+long+" more"), "/**\n * Cases:\n *\n * - " + long + "\n *   more\n */"},
+		{docstring(4, `Has \n and """.`), `    """Has \\n and \"\"\"."""`},
+		{docstring(0, `Send "1"`), `"""Send "1"` + "\n" + `"""`},
+	} {
+		if c.got != c.want {
+			t.Errorf("got %q, want %q", c.got, c.want)
+		}
+	}
 }
 
 // at follows a reference.
@@ -268,7 +346,7 @@ func refName(s *schema) string { return s.Ref[strings.LastIndex(s.Ref, "/")+1:] 
 // Fields are those of an object.
 func (s *schema) Fields() (fields []field) {
 	for name, of := range s.Properties.all {
-		fields = append(fields, field{Name: name, Doc: firstSentence(of.Description), Required: slices.Contains(s.Required, name), Schema: of})
+		fields = append(fields, field{Name: name, Doc: of.Description, Required: slices.Contains(s.Required, name), Schema: of})
 	}
 	return fields
 }

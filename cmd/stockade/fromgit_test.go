@@ -8,46 +8,62 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 )
 
-// TestFromGit installs each client as the README says, from this repository under another address, and runs the
-// README's program in its language as it is.
+// TestFromGit installs each client from this repository with the commands in its README, and runs the first program
+// of that README twice. It also runs the JavaScript sample of the root README.
 func TestFromGit(t *testing.T) {
 	nodes := sharedNodes(t)
 	must(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/demo-git", "", map[string]any{"on_hand": 100})
-	page := strings.ReplaceAll(readText(t, "../../README.md"), "HOST", "git.invalid")
-	_, page, _ = strings.Cut(page, "## From your language\n")
-	block := func(kind string) string {
-		_, text, _ := strings.Cut(page, "```"+kind+"\n")
-		text, _, _ = strings.Cut(text, "```")
-		return strings.NewReplacer("127.0.0.1:8400", nodes[0].HTTP, "demo", "demo-git").Replace(text)
-	}
-	install := make(map[string]string)
-	for _, part := range regexp.MustCompile(`(?m)^# (\S+).*\n((?:[^#\n].*\n)+)`).FindAllStringSubmatch(block("sh"), -1) {
-		install[strings.TrimSuffix(part[1], ",")] = part[2]
-	}
 	served := serveRepository(t)
-	for _, of := range []struct{ name, before, file, text, run string }{
-		{"Go", "go mod init shop", "main.go", block("go"), "go run ."},
-		{"TypeScript", "true", "shop.mjs", block("js"), "node shop.mjs"},
-		{"Python", "/usr/bin/python3 -m venv --system-site-packages own && . own/bin/activate", "shop.py", block("python"), "own/bin/python shop.py"},
-		{"PHP", "composer init --quiet --name shop/shop && composer config repositories.packagist.org false", "shop.php", block("php"), "php shop.php"},
+	for _, c := range []struct{ name, dir, language, setup, file, run string }{
+		{"Go", ".", "go", "go mod init shop", "main.go", "go run ."},
+		{"TypeScript", "typescript", "js", "true", "shop.mjs", "node shop.mjs"},
+		{"Python", "python", "python", "/usr/bin/python3 -m venv --system-site-packages own && . own/bin/activate", "shop.py", "own/bin/python shop.py"},
+		{"PHP", "php", "php", "composer init -n --name=shop/shop && composer config repositories.packagist.org false", "shop.php", "php shop.php"},
 	} {
-		t.Run(of.name, func(t *testing.T) {
+		t.Run(c.name, func(t *testing.T) {
 			needClients(t)
 			f := folder{t: t, dir: t.TempDir(), env: served}
-			if err := os.WriteFile(filepath.Join(f.dir, of.file), []byte(of.text), 0o600); err != nil {
-				t.Fatal(err)
+			// The cluster is shared, so each client needs its own idempotency keys.
+			local := strings.NewReplacer("HOST", "git.invalid", "127.0.0.1:8400", nodes[0].HTTP, "demo", "demo-git", "order-", "git-"+c.name+"-")
+			save := func(program string) {
+				if err := os.WriteFile(filepath.Join(f.dir, c.file), []byte(local.Replace(program)), 0o600); err != nil {
+					t.Fatal(err)
+				}
 			}
-			f.run(of.before+"\n"+install[of.name], nil)
-			if said := string(f.run(of.run, nil)); !strings.HasPrefix(said, "confirmed") {
-				t.Errorf("it prints %s", said)
+			expect := func(want string) {
+				t.Helper()
+				if got := string(f.run(c.run, nil)); got != want {
+					t.Errorf("%s printed %q, want %q", c.run, got, want)
+				}
+			}
+			readme := filepath.Join(clientsDir, c.dir, "README.md")
+			save(firstCodeBlock(t, readme, "## Reserve and confirm", c.language))
+			f.run(c.setup+"\n"+local.Replace(firstCodeBlock(t, readme, "## Install", "sh")), nil)
+			expect("confirmed\n")
+			expect("already confirmed\n")
+			if c.language == "js" {
+				save(firstCodeBlock(t, "../../README.md", "## Client libraries", "js"))
+				expect("confirmed\n")
 			}
 		})
 	}
+}
+
+// firstCodeBlock returns the first code block in the given language from a section of a Markdown file.
+func firstCodeBlock(t *testing.T, path, heading, language string) string {
+	t.Helper()
+	_, section, _ := strings.Cut(readText(t, path), "\n"+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	_, block, found := strings.Cut(section, "```"+language+"\n")
+	if !found {
+		t.Fatalf("%s has no %s block under %q", path, language, heading)
+	}
+	block, _, _ = strings.Cut(block, "```")
+	return block
 }
 
 // serveRepository serves what is committed here as the branch main, and gives the environment in which git finds it

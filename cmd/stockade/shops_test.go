@@ -91,7 +91,8 @@ var (
 	orderOnPage  = regexp.MustCompile(`name="order" value="(.*?)"`)
 	statusOnPage = regexp.MustCompile(`<b>(.*?)</b>`)
 	shopWords    = map[string]string{
-		"It is held for you.": "held", "Paid. Thank you!": "paid", "You have your money back.": "refunded", "It is not to be had. Nothing was paid.": "refused",
+		"Your items are reserved.": "held", "Paid. Thank you!": "paid", "Your order was refunded.": "refunded",
+		"These items are not available. You were not charged.": "refused",
 	}
 )
 

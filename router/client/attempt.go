@@ -70,7 +70,7 @@ func (c *Client) exchange(ctx context.Context, n *node, r *request) (a answer) {
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.method, n.base+r.path, bytes.NewReader(r.body))
 	if err != nil {
-		return answer{err: fmt.Errorf("make the request: %w", err), unsent: true}
+		return answer{err: fmt.Errorf("create request: %w", err), unsent: true}
 	}
 	if r.body != nil {
 		req.Header["Content-Type"] = []string{"application/json"}
@@ -96,7 +96,7 @@ func (c *Client) exchange(ctx context.Context, n *node, r *request) (a answer) {
 	defer func() { _ = res.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
 	if err != nil {
-		return answer{err: fmt.Errorf("read the answer: %w", err)}
+		return answer{err: fmt.Errorf("read response: %w", err)}
 	}
 	a = answer{status: res.StatusCode, body: body, requestID: res.Header.Get("Request-Id")}
 	if seconds, err := strconv.Atoi(res.Header.Get("Retry-After")); err == nil && seconds > 0 {

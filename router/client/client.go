@@ -16,10 +16,12 @@ import (
 	"stockade/router/api"
 )
 
-// Defaults and limits of a Config.
+// These constants are the default timeouts of a [Config].
 const (
-	DefaultTimeout        = 10 * time.Second // several elections
-	DefaultAttemptTimeout = 2 * time.Second  // the server's own default
+	// DefaultTimeout is the default of [Config.Timeout]. It is long enough for several leader elections.
+	DefaultTimeout = 10 * time.Second
+	// DefaultAttemptTimeout is the default of [Config.AttemptTimeout]. It equals the server's default deadline.
+	DefaultAttemptTimeout = 2 * time.Second
 	// maxBatch is how many calls share a request, and batches how many requests with reservations, and as many
 	// with actions, are in flight. More concurrent calls wait for each other.
 	maxBatch = 256
@@ -33,31 +35,35 @@ const (
 	idleTimeout = 90 * time.Second
 )
 
-// Config configures a Client. New copies it. Nodes is required.
+// Config configures a [Client] or a [Stock]. Only Nodes is required.
 type Config struct {
-	// Nodes are addresses of data ports: HOST:PORT, or a URL with http or https. HOST:PORT has https
-	// if TLS is set.
+	// Nodes lists the addresses of one or more nodes, as HOST:PORT or as an http or https URL without a path.
+	// Use the data port for a Client and the admin port for a Stock. An address without a scheme uses https if
+	// TLS is set, and http otherwise.
 	Nodes []string
-	// Token is the bearer token to send, as its file has it; "": none.
+	// Token is the API token to send as a bearer token. Surrounding whitespace is ignored, so you can pass the
+	// contents of a token file. If Token is empty, no token is sent.
 	Token string
-	// TLS configures connections with https, such as by an authority of one's own in RootCAs; nil:
-	// the authorities of this machine are trusted.
+	// TLS configures https connections. To trust the cluster's own CA, set RootCAs. If TLS is nil, the client
+	// trusts the system's CAs.
 	TLS *tls.Config
-	// FixedNodes restricts the client to Nodes, such as the address of a load balancer.
-	// Otherwise it asks them for all nodes.
+	// FixedNodes disables node discovery, so that the client uses only the addresses in Nodes. Set it if Nodes
+	// is the address of a load balancer.
 	FixedNodes bool
-	// Timeout limits all attempts of a call together, if its context has no deadline; 0:
-	// DefaultTimeout.
+	// Timeout limits the total duration of a call, including retries, if the call's context has no deadline. The
+	// default is [DefaultTimeout].
 	Timeout time.Duration
-	// AttemptTimeout limits a node's time for one request; 0: DefaultAttemptTimeout. The
-	// time that a request may wait for units is added.
+	// AttemptTimeout limits how long a node may take for one attempt. For a reserve request, the request's
+	// WaitMS is added. The default is [DefaultAttemptTimeout].
 	AttemptTimeout time.Duration
-	// HTTP sends the requests; nil: a client with suitable settings. Its Timeout should be
-	// 0. It replaces TLS.
+	// HTTP is the HTTP client that sends the requests. If it is nil, the client creates one. If you set it,
+	// leave its Timeout at 0, and configure certificates and redirects on it, because the settings in TLS do not
+	// apply to it.
 	HTTP *http.Client
 }
 
-// Client calls the selling API of a cluster. All methods are safe for concurrent use.
+// Client creates and manages reservations, and reads availability and events, through the data port of a
+// cluster. It is safe for concurrent use.
 type Client struct {
 	timeout        time.Duration
 	attemptTimeout time.Duration
@@ -74,8 +80,8 @@ type Client struct {
 	followed chan struct{} // closed when follow has returned
 }
 
-// New returns a client. It does not wait for nodes, and fails only if the configuration is
-// invalid.
+// New returns a [Client] for the given configuration. It does not wait for a connection, and returns an error
+// only if the configuration is invalid.
 func New(cfg Config) (*Client, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -126,10 +132,10 @@ func keepMethod(next *http.Request, via []*http.Request) error {
 
 func (c *Config) validate() error {
 	if c.Timeout < 0 || c.AttemptTimeout < 0 {
-		return errors.New("a client's timeouts can't be negative")
+		return errors.New("invalid client configuration: Timeout and AttemptTimeout must not be negative")
 	}
 	if c.Token = strings.TrimSpace(c.Token); strings.ContainsFunc(c.Token, unicode.IsControl) {
-		return errors.New("a client's token must be one line of text")
+		return errors.New("invalid API token: it must be a single line without control characters")
 	}
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	c.AttemptTimeout = cmp.Or(c.AttemptTimeout, DefaultAttemptTimeout)
@@ -139,14 +145,15 @@ func (c *Config) validate() error {
 	return nil
 }
 
-// Close ends the client. Calls in flight soon fail, but may have been done.
+// Close stops the client and closes its idle connections. Calls that are in progress fail shortly afterward,
+// but their requests may have taken effect.
 func (c *Client) Close() {
 	c.close()
 	<-c.followed
 	c.http.CloseIdleConnections()
 }
 
-// Nodes returns the addresses that the client uses now.
+// Nodes returns the base URLs of the nodes that the client currently uses.
 func (c *Client) Nodes() []string { return c.nodes.bases() }
 
 // wake makes the client ask for the nodes soon.
@@ -157,8 +164,11 @@ func (c *Client) wake() {
 	}
 }
 
-// NewKey returns an idempotency key with its creation time (UUIDv7). What was done is known by its key for as long as
-// units can be returned, 60 days unless the cluster says otherwise; what came to nothing, for the retention, 15 minutes.
+// NewKey returns a new idempotency key, which is a UUIDv7. Store the key before you send the request, so that
+// you can retry after a crash.
+//
+// By default, Stockade retains the key of a sale or stock movement for 60 days (the return window). It
+// retains the key of a canceled or expired reservation for 15 minutes (the retention period).
 func NewKey() string {
 	id, err := uuid.NewV7()
 	if err != nil {

@@ -134,7 +134,7 @@ func TestGivingUp(t *testing.T) {
 			if (e.Problem == nil) != (row.problm == "") || e.Problem != nil && e.Problem.Code != row.problm {
 				t.Errorf("%s: %+v", row.name, e.Problem)
 			}
-			if said := err.Error(); strings.Contains(said, "repeat it with the key k") != errors.Is(err, ErrUnknown) || !strings.Contains(said, "n1:1") {
+			if said := err.Error(); strings.Contains(said, "retry with idempotency key k") != errors.Is(err, ErrUnknown) || !strings.Contains(said, "n1:1") {
 				t.Errorf("%s: %s", row.name, said)
 			}
 		})

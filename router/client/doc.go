@@ -1,37 +1,53 @@
-// Package client is the Go client of Stockade: Client sells, and Stock changes what there is to sell.
+// Package client is the Go client for Stockade. A [Client] creates and manages reservations. A [Stock]
+// creates SKUs and changes their stock.
 //
-// Create one Client per process:
+// Create one Client per process, and share it between goroutines:
 //
 //	c, err := client.New(client.Config{Nodes: []string{"10.0.0.1:8400", "10.0.0.2:8400"}})
 //	...
-//	r, err := c.Reserve(ctx, orderID, api.ReserveRequest{SKU: "demo", Quantity: 1})
+//	r, err := c.Reserve(ctx, "order-4711-checkout-1", api.ReserveRequest{SKU: "demo", Quantity: 1})
 //	switch {
-//	case errors.Is(err, client.InsufficientStock): // sold out
-//	case errors.Is(err, client.ErrUnknown): // retry later with the same key
+//	case errors.Is(err, client.InsufficientStock):
+//		// The SKU is sold out.
+//	case errors.Is(err, client.ErrUnknown):
+//		// The reservation may exist. Retry later with the same key.
+//	case err != nil:
+//		// The request was rejected, or Stockade is unavailable.
+//	case r.StatusNow == api.StatusCanceled || r.StatusNow == api.StatusExpired:
+//		// The key belongs to a reservation that has ended. Reserve with a new key.
 //	}
 //
-// A cluster with certificates needs its ca.crt and a token: see the example "Secure".
+// For a cluster with TLS, you also need its ca.crt and an API token. See the example "Secure".
 //
 // # Retries
 //
-// Calls retry by the API's contract. A business refusal ends a call at once. If
-// nothing was done for now (a node's 429 or 503, no connection), the request is sent again
-// after the pause that the server asks for. If no node's certificate is trusted,
-// a call ends at once. If the outcome is unknown (504, a proxy's 503, a
-// broken connection), it is sent again with the same key until it has a final
-// answer. A proxy's own refusal, such as 403, ends a call, whose outcome is unknown.
-// Retries end with the call's context, or after Config.Timeout if that
-// has no deadline. Their pauses grow and are random, and a budget limits their
-// load.
+// The client retries automatically, with the same idempotency key. It stops at the deadline of the call's
+// context, or after [Config.Timeout] if the context has no deadline. The result of each attempt determines
+// what happens next:
 //
-// # Batches
+//   - If Stockade rejects the request, the call fails immediately, and the error matches the [Code].
+//   - If no connection is made, or Stockade returns 429 or 503, the attempt had no effect. The client retries,
+//     and honors Retry-After. If time runs out, the error matches [ErrNothingDone].
+//   - If the response is lost, Stockade returns 500 or 504, or a proxy returns 408, 429 or 5xx, the outcome
+//     is unknown. The client retries. If time runs out, the error matches [ErrUnknown].
+//   - If a proxy rejects the request, for example with 403, the call fails immediately with ErrUnknown,
+//     because the proxy may have forwarded the request.
+//   - If Stockade returns 401 or 403 after an attempt with an unknown outcome, the call also fails with
+//     ErrUnknown.
+//   - If the client does not trust any node's certificate, the call fails immediately with
+//     ErrNothingDone.
 //
-// Concurrent calls share requests: those that arrive while others are in flight
-// form the next batch. So an idle client adds no delay, and a busy one sends few
-// requests. Each item of a batch has its own answer.
+// Reads change nothing, so they never fail with ErrUnknown. Retries use exponential backoff with jitter, and
+// a retry budget limits the extra load during an outage.
 //
-// # Nodes
+// # Batching
 //
-// The client starts with the configured addresses. Unless Config.FixedNodes is
-// set it asks them for all nodes, and uses those that answer.
+// The client combines concurrent calls on reservations into batch requests. Calls that start while earlier
+// requests are in flight form the next batch. An idle client therefore adds no delay, and a busy client sends
+// few requests. Each call still succeeds or fails separately.
+//
+// # Node discovery
+//
+// A Client starts with the addresses in [Config.Nodes]. It asks those nodes for the rest of the cluster, and
+// spreads requests over all nodes that it can reach. Set [Config.FixedNodes] to disable discovery.
 package client

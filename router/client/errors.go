@@ -8,27 +8,32 @@ import (
 	"stockade/router/api"
 )
 
-// Kinds of errors for errors.Is. An error of neither kind is a final refusal:
-// see Code.
+// These errors classify a failed call. Test for them with [errors.Is]. An [*Error] that matches neither
+// ErrUnknown nor ErrNothingDone is a definitive rejection, which has a [Code].
 var (
-	// ErrUnknown means that the request may have been done. Repeat the call with
-	// the same key to learn the outcome; Error has the key.
-	ErrUnknown = errors.New("the outcome is unknown")
-	// ErrNothingDone means that nothing was done. The call can be repeated with
-	// any key.
-	ErrNothingDone = errors.New("nothing was done")
-	// ErrClosed means that the client was closed.
-	ErrClosed = errors.New("the client is closed")
+	// ErrUnknown means that the request may or may not have taken effect. To learn the outcome, repeat the call
+	// with the same idempotency key, which is in [Error.Key].
+	ErrUnknown = errors.New("outcome unknown")
+	// ErrNothingDone means that the client gave up and that no attempt of this call took effect, for example
+	// because no node was reachable. It is safe to repeat the call.
+	ErrNothingDone = errors.New("request not executed")
+	// ErrClosed means that the call failed because the client was closed.
+	ErrClosed = errors.New("client is closed")
 )
 
-// Code is the reason of a refusal, as in Problem.Code. It is an error for use
-// with errors.Is, as in errors.Is(err, InsufficientStock).
+// Code is a machine-readable error code, as in [api.Problem.Code]. It implements error so that you can test
+// for it with [errors.Is]:
+//
+//	errors.Is(err, client.InsufficientStock)
+//
+// For a code that has no constant, convert the string: client.Code("count-too-old").
 type Code string
 
-// Error implements error.
+// Error returns the code as a string.
 func (c Code) Error() string { return string(c) }
 
-// The refusals that callers usually handle.
+// These constants are the error codes that applications commonly handle. The page docs/errors.md and the
+// command "stockade explain" describe every code.
 const (
 	BuyerCountedElsewhere  Code = "buyer-counted-elsewhere"
 	BuyerLimitExceeded     Code = "buyer-limit-exceeded"
@@ -55,29 +60,47 @@ const (
 	WaitlistFull           Code = "waitlist-full"
 )
 
-// Error describes a failed call.
+// Error describes a failed call. Use [errors.Is] to test it for a [Code], [ErrUnknown] or [ErrNothingDone],
+// and [errors.As] to read its fields.
 type Error struct {
-	Op       string        // the call, such as "reserve"
-	Problem  *api.Problem  // the last answer; nil if there was none
-	Unknown  bool          // an attempt may have been done
-	Final    bool          // a refusal: the same call would be refused again, unless something happens first
-	Key      string        // the idempotency key that was used, if the call has one
-	Attempts int           // requests sent
-	Took     time.Duration // duration of the call
-	Node     string        // node of the last attempt; "" if there was none
-	Err      error         // the reason for no answer, or for giving up; may be nil
+	// Op is the name of the operation, such as "reserve".
+	Op string
+	// Problem is the error response to the last attempt. It is nil if there was no such response. If a proxy
+	// sent the response, the problem's Code is "http-" followed by the status, such as "http-502".
+	Problem *api.Problem
+	// Unknown reports whether an attempt may have taken effect.
+	Unknown bool
+	// Final reports whether Stockade rejected the request definitively. Repeating the call returns the same
+	// error unless the cause is fixed first.
+	Final bool
+	// Key is the idempotency key of the call. It is empty if the call has no key.
+	Key string
+	// Attempts is the number of attempts that the client made.
+	Attempts int
+	// Took is the total duration of the call.
+	Took time.Duration
+	// Node is the base URL of the node of the last attempt. It is empty if no node was tried.
+	Node string
+	// Err is the reason why there was no response or why the client gave up, such as a network error or
+	// [context.DeadlineExceeded]. It can be nil.
+	Err error
 
-	RequestID string // of the last answer, as the log of its node has it
+	// RequestID is the Request-Id header of the last response. Use it to find the request in the node's log.
+	RequestID string
 }
 
-// Error implements error.
+// Error returns a one-line description of the failure.
 func (e *Error) Error() string {
 	if e.Final {
 		return fmt.Sprintf("%s: %s: %s", e.Op, e.Problem.Code, e.Problem.Detail)
 	}
-	text := fmt.Sprintf("%s: %v after %d attempts in %v", e.Op, e.outcome(), e.Attempts, e.Took.Round(time.Millisecond))
+	attempts := "attempts"
+	if e.Attempts == 1 {
+		attempts = "attempt"
+	}
+	text := fmt.Sprintf("%s: %v after %d %s in %v", e.Op, e.outcome(), e.Attempts, attempts, e.Took.Round(time.Millisecond))
 	if e.Node != "" {
-		text += ", the last at " + e.Node
+		text += " (last node " + e.Node + ")"
 	}
 	if e.Problem != nil {
 		text += fmt.Sprintf(": %s: %s", e.Problem.Code, e.Problem.Detail)
@@ -86,7 +109,7 @@ func (e *Error) Error() string {
 		text += ": " + e.Err.Error()
 	}
 	if e.Unknown && e.Key != "" {
-		text += "; repeat it with the key " + e.Key
+		text += "; retry with idempotency key " + e.Key
 	}
 	return text
 }
@@ -98,7 +121,7 @@ func (e *Error) outcome() error {
 	return ErrNothingDone
 }
 
-// Is supports ErrUnknown, ErrNothingDone and codes.
+// Is reports whether e matches target, which can be a [Code], [ErrUnknown] or [ErrNothingDone].
 func (e *Error) Is(target error) bool {
 	if code, ok := target.(Code); ok {
 		return e.Problem != nil && e.Problem.Code == string(code)
@@ -106,5 +129,5 @@ func (e *Error) Is(target error) bool {
 	return !e.Final && target == e.outcome()
 }
 
-// Unwrap gives the cause.
+// Unwrap returns e.Err.
 func (e *Error) Unwrap() error { return e.Err }

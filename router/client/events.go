@@ -18,10 +18,11 @@ import (
 )
 
 const (
-	// Present is the cursor before everything: first comes what there is, then what changes.
+	// Present is the cursor that starts a stream with a snapshot of the current state, followed by all later
+	// changes.
 	Present = "0"
 
-	// EventsCompacted: the events after a cursor are not kept any more. Begin with Present.
+	// EventsCompacted means that the events after a cursor are no longer retained. Start again from [Present].
 	EventsCompacted Code = "events-compacted"
 
 	// silence is how long a stream may bring nothing, three times what nodes allow themselves.
@@ -32,10 +33,15 @@ const (
 	refusedEvents = 64 << 10
 )
 
-// Watch follows what happens in the cluster: from now on if after is "", else behind the event that
-// came with that cursor. When its node fails it goes on at another one, and nothing is missing or comes
-// twice. Each event has a type, but the last one, which comes with an error: that of ctx, a final refusal
-// such as EventsCompacted, or why no node could be read at the beginning.
+// Watch returns an iterator over the cluster's events. If after is empty, the stream starts now. If after is
+// [Present], it starts with a snapshot. Otherwise, it resumes after the event with that cursor.
+//
+// If a node fails, Watch continues on another node without losing or duplicating changes. The iterator ends
+// by yielding an empty event and an error in these cases:
+//
+//   - The context is done.
+//   - Stockade rejects the request, for example with [EventsCompacted].
+//   - No node is reachable when the stream starts.
 func (c *Client) Watch(ctx context.Context, after string) iter.Seq2[api.Event, error] {
 	return func(yield func(api.Event, error) bool) {
 		for e, err := range c.Events(ctx, after) {
@@ -46,7 +52,8 @@ func (c *Client) Watch(ctx context.Context, after string) iter.Seq2[api.Event, e
 	}
 }
 
-// Events is Watch with the lines that have nothing but a cursor: the first one, and when there is nothing new.
+// Events is like [Client.Watch], but also yields checkpoints. A checkpoint has a Cursor and no Type. The
+// stream starts with a checkpoint, and has one about every 15 seconds while it is idle.
 func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, error] {
 	return func(yield func(api.Event, error) bool) {
 		first := after
@@ -103,12 +110,12 @@ func readEvents(ctx context.Context, c *Client, after *string, yield func(api.Ev
 	for {
 		line, err := lines.ReadSlice('\n')
 		if err != nil {
-			return true, fmt.Errorf("read events of %s: %w", n.base, err)
+			return true, fmt.Errorf("read events from %s: %w", n.base, err)
 		}
 		silent.Reset(silence)
 		var e api.Event
 		if err := json.Unmarshal(bytes.TrimSpace(line), &e); err != nil {
-			return true, fmt.Errorf("read events of %s: %w", n.base, err)
+			return true, fmt.Errorf("read events from %s: %w", n.base, err)
 		}
 		if !yield(e, nil) {
 			return false, nil
@@ -126,7 +133,7 @@ func refusedStream(n *node, res *http.Response) error {
 		err = json.Unmarshal(text, e.Problem)
 	}
 	if err != nil {
-		return fmt.Errorf("%s answered %s: %.200q", n.base, res.Status, bytes.TrimSpace(text))
+		return fmt.Errorf("%s returned %s: %.200q", n.base, res.Status, bytes.TrimSpace(text))
 	}
 	return e
 }

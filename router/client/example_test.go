@@ -14,8 +14,8 @@ import (
 	"stockade/router/client"
 )
 
-// A call makes a reservation, and another one sells it. The key is the order's
-// ID, so that the order can be retried, even by another process.
+// This example reserves two units and confirms the reservation. The idempotency key is the order ID plus the
+// checkout number, so any process can safely retry the call.
 func Example() {
 	shop := newShop(map[string]int64{"demo": 2})
 	defer shop.Close()
@@ -28,9 +28,13 @@ func Example() {
 	defer c.Close()
 
 	ctx := context.Background()
-	r, err := c.Reserve(ctx, "order-4711", api.ReserveRequest{SKU: "demo", Quantity: 2, BuyerID: "ada", TTLSeconds: 300})
+	r, err := c.Reserve(ctx, "order-4711-checkout-1", api.ReserveRequest{SKU: "demo", Quantity: 2, BuyerID: "ada", TTLSeconds: 300})
 	if err != nil {
 		fmt.Println(err)
+		return
+	}
+	if r.StatusNow == api.StatusCanceled || r.StatusNow == api.StatusExpired {
+		fmt.Println("the reservation has ended: reserve again with a new key")
 		return
 	}
 	r, err = c.Confirm(ctx, r.ID)
@@ -38,10 +42,10 @@ func Example() {
 	// Output: confirmed <nil>
 }
 
-// A cluster with certificates: the client trusts its authority, and sends a token that "stockade token make shop
-// --role sell" printed.
+// This example connects to a cluster with TLS. The client trusts the cluster's CA, and sends an API token that was
+// created with "stockade token create shop --role sell".
 func Example_secure() {
-	authority, err := os.ReadFile("/etc/shop/ca.crt")
+	ca, err := os.ReadFile("/etc/shop/ca.crt")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -50,8 +54,8 @@ func Example_secure() {
 		log.Fatal(err)
 	}
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(authority) {
-		log.Fatal("ca.crt has no certificate")
+	if !roots.AppendCertsFromPEM(ca) {
+		log.Fatal("ca.crt contains no PEM certificate")
 	}
 	c, err := client.New(client.Config{
 		Nodes: []string{"10.0.0.1:8400", "10.0.0.2:8400", "10.0.0.3:8400"},
@@ -64,7 +68,7 @@ func Example_secure() {
 	defer c.Close()
 }
 
-// The outcomes that callers should handle.
+// This example shows the outcomes that a caller should handle.
 func ExampleClient_Reserve() {
 	shop := newShop(map[string]int64{"demo": 1})
 	defer shop.Close()
@@ -77,22 +81,24 @@ func ExampleClient_Reserve() {
 
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	_, err = c.Reserve(ctx, "order-4712", api.ReserveRequest{SKU: "demo", Quantity: 3})
+	r, err := c.Reserve(ctx, "order-4712-checkout-1", api.ReserveRequest{SKU: "demo", Quantity: 3})
 	var e *client.Error
 	switch {
+	case err == nil && r.StatusNow != "":
+		fmt.Println("the key was used before, and its reservation is", r.StatusNow)
 	case err == nil:
 		fmt.Println("reserved")
 	case errors.Is(err, client.InsufficientStock) && errors.As(err, &e):
 		fmt.Printf("only %d left\n", *e.Problem.Available)
 	case errors.Is(err, client.ErrUnknown):
-		fmt.Println("ask again later, with the key order-4712")
+		fmt.Println("outcome unknown: retry later with the key order-4712-checkout-1")
 	default:
 		fmt.Println(err)
 	}
 	// Output: only 1 left
 }
 
-// Many reservations at once share requests.
+// This example creates several independent reservations, which the client sends in batches.
 func ExampleClient_ReserveAll() {
 	shop := newShop(map[string]int64{"demo": 2})
 	defer shop.Close()
@@ -104,14 +110,14 @@ func ExampleClient_ReserveAll() {
 	defer c.Close()
 
 	one := api.ReserveRequest{SKU: "demo", Quantity: 1}
-	sold := 0
+	reserved := 0
 	for _, r := range c.ReserveAll(context.Background(), []api.ReserveBatchItem{
 		{IdempotencyKey: "a", ReserveRequest: one}, {IdempotencyKey: "b", ReserveRequest: one}, {IdempotencyKey: "c", ReserveRequest: one},
 	}) {
 		if r.Err == nil {
-			sold++
+			reserved++
 		}
 	}
-	fmt.Println(sold, "of 3")
+	fmt.Println(reserved, "of 3")
 	// Output: 2 of 3
 }

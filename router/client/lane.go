@@ -173,7 +173,7 @@ func (it *item[T]) answer(v verdict, a *answer) {
 // take decodes an answer. If it is invalid, the outcome is unknown.
 func (v *verdict) take(body []byte, into any) {
 	if err := json.Unmarshal(body, into); err != nil {
-		v.kind, v.err = unknown, fmt.Errorf("read the answer: %w", err)
+		v.kind, v.err = unknown, fmt.Errorf("decode response: %w", err)
 	}
 }
 
@@ -182,7 +182,7 @@ func (l *lane[T]) distribute(batch []*item[T], v verdict, a *answer) {
 	var all api.BatchAnswer
 	v.take(a.body, &all)
 	if v.kind == done && len(all.Results) != len(batch) {
-		v.kind, v.err = unknown, fmt.Errorf("%d results for a batch of %d", len(all.Results), len(batch))
+		v.kind, v.err = unknown, fmt.Errorf("invalid batch response: got %d results for %d items", len(all.Results), len(batch))
 	}
 	if v.kind != done {
 		l.answerAll(batch, v)
@@ -195,7 +195,7 @@ func (l *lane[T]) distribute(batch []*item[T], v verdict, a *answer) {
 		case r.Status/100 != 2 && r.Problem != nil:
 			it.verdict.kind, it.verdict.problem = kindOf(r.Status), r.Problem
 		case r.Status/100 != 2 || r.Reservation == nil:
-			it.verdict.kind, it.verdict.err = unknown, fmt.Errorf("the result has status %d and nothing else", r.Status)
+			it.verdict.kind, it.verdict.err = unknown, fmt.Errorf("invalid batch response: a result with status %d has no reservation or problem", r.Status)
 		}
 		close(it.answered)
 	}
@@ -204,7 +204,7 @@ func (l *lane[T]) distribute(batch []*item[T], v verdict, a *answer) {
 // newPost makes a POST request with a JSON document.
 func newPost(path, key string, document any) (*request, error) {
 	if strings.ContainsFunc(key, unicode.IsControl) {
-		return nil, fmt.Errorf("the idempotency key %q has characters that can't be sent", key)
+		return nil, fmt.Errorf("invalid idempotency key %q: it must not contain control characters", key)
 	}
 	r := &request{method: http.MethodPost, path: path, key: key}
 	if document == nil {
@@ -212,7 +212,7 @@ func newPost(path, key string, document any) (*request, error) {
 	}
 	body, err := json.Marshal(document)
 	if err != nil {
-		return nil, fmt.Errorf("write the request: %w", err)
+		return nil, fmt.Errorf("encode request: %w", err)
 	}
 	r.body = body
 	return r, nil

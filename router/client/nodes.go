@@ -41,7 +41,7 @@ type nodeList struct {
 
 func newNodeList(cfg *Config) (*nodeList, error) {
 	if len(cfg.Nodes) == 0 {
-		return nil, errors.New("a client needs the address of at least one node")
+		return nil, errors.New("at least one node address is required")
 	}
 	l := &nodeList{}
 	for _, a := range cfg.Nodes {
@@ -64,10 +64,10 @@ func baseURL(address string) (string, error) {
 	}
 	u, err := url.Parse(address)
 	if err != nil {
-		return "", fmt.Errorf("the address of a node: %w", err)
+		return "", fmt.Errorf("invalid node address: %w", err)
 	}
 	if u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
-		return "", fmt.Errorf("%q is not the address of a node: it must be HOST:PORT or http(s)://HOST:PORT", address)
+		return "", fmt.Errorf("invalid node address %q: expected HOST:PORT or http(s)://HOST:PORT", address)
 	}
 	return u.Scheme + "://" + u.Host, nil
 }
@@ -201,7 +201,7 @@ func (c *Client) learnNodes(ctx context.Context) {
 	}
 }
 
-var errElsewhere = errors.New("not an address for this client")
+var errElsewhere = errors.New("node address is not reachable from this client")
 
 // reachable returns the base URL of a node reported by another one.
 func reachable(teller string, n api.NodeAddress) (string, error) {

@@ -16,13 +16,15 @@ const (
 	actionsBatch = "/v1/actions/batch"
 )
 
-// Reserve holds units of up to 32 SKUs, all or none. The key makes the call idempotent,
-// even from another process: the same key and request return the original reservation, with
-// its current status in StatusNow. If key is "", the call generates one for its own
-// retries.
+// Reserve reserves units of up to 32 SKUs atomically. Either every line is reserved, or none is.
 //
-// Refusals: BuyerLimitExceeded, IdempotencyKeyReused, InsufficientStock,
-// QuantityLimitExceeded, SaleNotOpen, SKUNotFound, SKUPaused. All errors are an *Error.
+// The key makes the call idempotent, even across processes. A later call with the same key and request
+// returns the original reservation, with its current state in StatusNow. Always check StatusNow, because the
+// reservation may have been canceled or may have expired since. If key is empty, Reserve generates a key for
+// its own retries.
+//
+// Every error is an [*Error]. Common codes are [InsufficientStock], [BuyerLimitExceeded],
+// [QuantityLimitExceeded], [SaleNotOpen], [SKUPaused], [SKUNotFound] and [IdempotencyKeyReused].
 func (c *Client) Reserve(ctx context.Context, key string, r api.ReserveRequest) (held *api.Reservation, err error) {
 	if key == "" {
 		key = NewKey()
@@ -43,10 +45,11 @@ func (c *Client) Reserve(ctx context.Context, key string, r api.ReserveRequest) 
 	return held, nil
 }
 
-// JoinWaitlist puts a buyer on the waiting list of a SKU. The result is a reservation that holds nothing until units come for
-// it: an event tells of that. Cancel leaves the list. The key makes the call idempotent, as in Reserve.
+// JoinWaitlist adds a buyer to the waitlist of a SKU. It returns a reservation that has no units while its
+// status is [api.StatusWaiting]. Stockade emits [api.EventOffered] when it reserves units for the buyer. To
+// leave the waitlist, call [Client.Cancel]. The key works as in [Client.Reserve].
 //
-// Refusals: those of Reserve but InsufficientStock, and WaitlistFull.
+// Common error codes are [WaitlistFull] and those of Reserve, except InsufficientStock.
 func (c *Client) JoinWaitlist(ctx context.Context, key string, r api.WaitlistRequest) (*api.Reservation, error) {
 	if key == "" {
 		key = NewKey()
@@ -77,8 +80,8 @@ func alone[T any](ctx context.Context, c *Client, op string, q *request) (*T, er
 	return changed, nil
 }
 
-// ReserveAll makes many independent reservations concurrently, each like Reserve. The
-// results are in the order of the items.
+// ReserveAll calls [Client.Reserve] concurrently for each item. The reservations succeed or fail
+// independently. The results are in the order of the items.
 func (c *Client) ReserveAll(ctx context.Context, items []api.ReserveBatchItem) []ReserveResult {
 	results := make([]ReserveResult, len(items))
 	var wait sync.WaitGroup
@@ -91,37 +94,45 @@ func (c *Client) ReserveAll(ctx context.Context, items []api.ReserveBatchItem) [
 	return results
 }
 
-// ReserveResult is the result of one reservation; one of its fields is nil.
+// ReserveResult is the result of one item of [Client.ReserveAll]. Exactly one of its fields is set.
 type ReserveResult struct {
+	// Reservation is the reservation, if the item succeeded.
 	Reservation *api.Reservation
-	Err         error // an *Error
+	// Err is an [*Error], if the item failed.
+	Err error
 }
 
-// Confirm sells what a reservation holds, or only some lines of it; the rest becomes
-// available again. It is idempotent.
+// Confirm sells the units of a reservation. If lines are given, it sells only those units and releases the
+// rest. Confirm is idempotent.
 //
-// Refusals: ReservationCanceled, ReservationConfirmed (with other lines), ReservationExpired,
-// ReservationNotFound, and SKUPaused: it has expired, and can be confirmed when the sale is resumed.
+// Common error codes are:
+//
+//   - [ReservationCanceled], [ReservationExpired] and [ReservationNotFound].
+//   - [ReservationConfirmed], if the reservation was already confirmed with different lines.
+//   - [SKUPaused], if the reservation has expired and a SKU is paused. You can try again after the SKU is
+//     resumed.
 func (c *Client) Confirm(ctx context.Context, id string, lines ...api.Line) (*api.Reservation, error) {
 	return c.act(ctx, api.Action{Op: api.ActionConfirm, ID: id, Lines: lines})
 }
 
-// ConfirmRevision is Confirm for the cart that the buyer has paid for: of another revision it sells nothing. 1 is before the
-// first change.
-//
-// Refusals: those of Confirm, and PreconditionFailed.
+// ConfirmRevision is like [Client.Confirm], but fails with [PreconditionFailed] unless the reservation has
+// the given revision. Use it to sell exactly the cart that the buyer paid for. A reservation that was never
+// changed has revision 1. Revision 0 disables the check.
 func (c *Client) ConfirmRevision(ctx context.Context, id string, revision int64, lines ...api.Line) (*api.Reservation, error) {
 	return c.act(ctx, api.Action{Op: api.ActionConfirm, ID: id, Revision: revision, Lines: lines})
 }
 
-// Cancel makes what a reservation holds available again. It is idempotent, and ends one that has expired for good.
+// Cancel cancels a reservation and releases its units. Canceling an expired reservation prevents a late
+// confirmation. Cancel is idempotent.
 //
-// Refusals: ReservationConfirmed, ReservationNotFound.
+// Common error codes are [ReservationConfirmed] and [ReservationNotFound].
 func (c *Client) Cancel(ctx context.Context, id string) (*api.Reservation, error) {
 	return c.act(ctx, api.Action{Op: api.ActionCancel, ID: id})
 }
 
-// CancelKey is Cancel for who never learned the id: of the reservation that was made with a key, by a buyer if it had one.
+// CancelKey is like [Client.Cancel], but identifies the reservation by the idempotency key that created it.
+// Use it if you never received the reservation's ID. Pass the buyerID of the original request, or "" if it
+// had none.
 func (c *Client) CancelKey(ctx context.Context, key, buyerID string) (*api.Reservation, error) {
 	q, err := newPost(reservations+"/cancel", "", &api.CancelKeyRequest{IdempotencyKey: key, BuyerID: buyerID})
 	if err != nil {
@@ -130,20 +141,25 @@ func (c *Client) CancelKey(ctx context.Context, key, buyerID string) (*api.Reser
 	return alone[api.Reservation](ctx, c, "cancel", q)
 }
 
-// Extend moves the expiry of a reservation to ttl from now, in whole seconds.
+// Extend extends a reservation so that it expires ttl from now. The ttl is truncated to whole seconds.
+// Extend never shortens a reservation. A SKU's MaxHoldSeconds can limit the extension, so check ExpiresAt.
 //
-// Refusals: ReservationCanceled, ReservationConfirmed, ReservationExpired,
-// ReservationNotFound.
+// Common error codes are [ReservationCanceled], [ReservationConfirmed], [ReservationExpired] and
+// [ReservationNotFound].
 func (c *Client) Extend(ctx context.Context, id string, ttl time.Duration) (*api.Reservation, error) {
 	return c.act(ctx, api.Action{Op: api.ActionExtend, ID: id, TTLSeconds: int64(ttl / time.Second)})
 }
 
-// Change changes an open reservation: what it holds, its buyer, its reference, or how long it lasts. What it keeps
-// nobody else can get. With a revision other than 0 only that one is changed; 1 is before the first change. The key
-// makes the call idempotent; "" generates one.
+// Change changes the lines, buyer, reference or TTL of an open reservation. Units that stay in the cart
+// remain reserved throughout the change. The key makes the call idempotent. If key is empty, Change generates
+// one.
 //
-// Refusals: PreconditionFailed (of another revision), ReservationExpired, ReservationCanceled, ReservationConfirmed,
-// ReservationNotFound, for what grows those of Reserve, and for another buyer BuyerCountedElsewhere.
+// If revision is not 0, the call fails with [PreconditionFailed] unless the reservation has that revision. A
+// reservation that was never changed has revision 1.
+//
+// Other common error codes are [ReservationExpired], [ReservationCanceled], [ReservationConfirmed] and
+// [ReservationNotFound]. Adding units can fail with the codes of [Client.Reserve]. Changing the buyer can
+// fail with [BuyerCountedElsewhere].
 func (c *Client) Change(ctx context.Context, key, id string, revision int64, r api.ChangeRequest) (*api.Reservation, error) {
 	if key == "" {
 		key = NewKey()
@@ -154,10 +170,11 @@ func (c *Client) Change(ctx context.Context, key, id string, revision int64, r a
 	})
 }
 
-// Exchange gives a confirmed reservation other units instead of some that have not left the house, or more, or fewer: all of it or
-// nothing. The key makes the call idempotent; "" generates one.
+// Exchange atomically replaces unshipped units of a confirmed reservation with other units. It can also only
+// add or only remove units. The key makes the call idempotent. If key is empty, Exchange generates one.
 //
-// Refusals: ReservationNotConfirmed, ReservationShipped, LinesExceedReservation, and for the new units those of Reserve.
+// Common error codes are [ReservationShipped], "reservation-not-confirmed" and "lines-exceed-reservation".
+// Adding units can fail with the codes of [Client.Reserve].
 func (c *Client) Exchange(ctx context.Context, key, id string, r api.ExchangeRequest) (*api.Reservation, error) {
 	if key == "" {
 		key = NewKey()
@@ -165,17 +182,22 @@ func (c *Client) Exchange(ctx context.Context, key, id string, r api.ExchangeReq
 	return c.act(ctx, api.Action{Op: api.ActionExchange, ID: id, Lines: r.Lines, InsteadOf: r.InsteadOf, IdempotencyKey: key})
 }
 
-// Return makes units of a confirmed reservation available again: some lines, or everything
-// left. The key makes the call idempotent; "" generates one. It also works weeks later, with the
-// answer that api.LateReturn describes, until ReturnPeriodOver.
+// Return makes sold units of a confirmed reservation available again. It returns the given lines, or all
+// remaining units if there are no lines. The key makes the call idempotent. If key is empty, Return generates
+// one.
 //
-// Refusals: IdempotencyKeyReused, ReservationNotFound, and those that name the reason.
+// Return works until the end of the return window. After the retention period, the result has fewer fields,
+// as [api.LateReturn] describes.
+//
+// Common error codes are [ReturnPeriodOver], [ReservationNotFound], [IdempotencyKeyReused],
+// "reservation-not-confirmed" and "lines-exceed-reservation".
 func (c *Client) Return(ctx context.Context, key, id string, lines ...api.Line) (*api.Reservation, error) {
 	return c.ReturnFrom(ctx, key, id, "", lines...)
 }
 
-// ReturnFrom is Return with the reservation's buyer. Sales from before the cluster used format 4 need it weeks later, so
-// that the units stop counting against the buyer's limit.
+// ReturnFrom is like [Client.Return], but also sends the reservation's buyer ID. You normally do not need it,
+// because Stockade records which buyer's limit the units count toward. For the exception, see
+// docs/operations/upgrades.md.
 func (c *Client) ReturnFrom(ctx context.Context, key, id, buyerID string, lines ...api.Line) (*api.Reservation, error) {
 	if key == "" {
 		key = NewKey()
@@ -183,10 +205,9 @@ func (c *Client) ReturnFrom(ctx context.Context, key, id, buyerID string, lines 
 	return c.act(ctx, api.Action{Op: api.ActionReturn, ID: id, Lines: lines, BuyerID: buyerID, IdempotencyKey: key})
 }
 
-// ReturnAs is Return with all that a request can say: which units come back of a reservation that was shipped in
-// part, and whether they are for sale again.
-//
-// Refusals: as Return, and FromRequired.
+// ReturnAs is like [Client.Return], but accepts all options of an [api.ReturnRequest]. Use it to write off
+// units, to set the time of the return, or to specify whether the units had shipped. If a partial shipment
+// makes the return ambiguous and r.From is empty, the call fails with [FromRequired].
 func (c *Client) ReturnAs(ctx context.Context, key, id string, r api.ReturnRequest) (*api.Reservation, error) {
 	if key == "" {
 		key = NewKey()
@@ -197,15 +218,17 @@ func (c *Client) ReturnAs(ctx context.Context, key, id string, r api.ReturnReque
 	})
 }
 
-// Ship tells that units of a confirmed reservation have left the house: some lines, or everything left. With
-// lines the key makes the call idempotent; "" generates one. It also works weeks later, like Return.
+// Ship records that units of a confirmed reservation have left the warehouse. It ships the given lines, or
+// all remaining units if there are no lines. The key makes a partial shipment idempotent. If lines are given
+// and key is empty, Ship generates a key. Like [Client.Return], Ship also works after the retention period.
 //
-// Refusals: IdempotencyKeyReused, ReservationNotFound, ReturnPeriodOver (without lines), and those that name the reason.
+// Common error codes are [ReservationNotFound], [IdempotencyKeyReused], "reservation-not-confirmed" and
+// "lines-exceed-reservation". A call without lines can fail with [ReturnPeriodOver].
 func (c *Client) Ship(ctx context.Context, key, id string, lines ...api.Line) (*api.Reservation, error) {
 	return c.ShipAs(ctx, key, id, api.ShipRequest{Lines: lines})
 }
 
-// ShipAs is Ship with all that a request can say: when the units left, if that is not now.
+// ShipAs is like [Client.Ship], but accepts an [api.ShipRequest]. Use it to set the time of the shipment.
 func (c *Client) ShipAs(ctx context.Context, key, id string, r api.ShipRequest) (*api.Reservation, error) {
 	if key == "" && len(r.Lines) > 0 {
 		key = NewKey()
@@ -226,25 +249,23 @@ func (c *Client) act(ctx context.Context, a api.Action) (r *api.Reservation, err
 	return r, nil
 }
 
-// Reservation reads a reservation, including everything that was answered before.
-//
-// Refusal: ReservationNotFound.
+// Reservation returns the current state of a reservation. The read is strongly consistent: it reflects every
+// write that was acknowledged before the call. It fails with [ReservationNotFound] if the reservation does
+// not exist or has been purged.
 func (c *Client) Reservation(ctx context.Context, id string) (*api.Reservation, error) {
 	r := new(api.Reservation)
 	return r, c.get(ctx, "reservation", reservations+"/"+url.PathEscape(id), r)
 }
 
-// Availability returns whether a SKU is for sale and how many units, at the time named in
-// the answer.
-//
-// Refusal: SKUNotFound.
+// Availability returns whether a SKU is on sale and how many units are available. The result can be slightly
+// stale, and its AsOf field reports when it was read. It fails with [SKUNotFound] if the SKU does not exist.
 func (c *Client) Availability(ctx context.Context, sku string) (*api.Availability, error) {
 	a := new(api.Availability)
 	return a, c.get(ctx, "availability", availability(sku), a)
 }
 
-// StrongAvailability is Availability including everything that was answered before. It asks
-// every shard.
+// StrongAvailability is like [Client.Availability], but reflects every write that was acknowledged before the
+// call. It is more expensive, because it queries every shard.
 func (c *Client) StrongAvailability(ctx context.Context, sku string) (*api.Availability, error) {
 	a := new(api.Availability)
 	return a, c.get(ctx, "availability", availability(sku)+"?consistency=strong", a)
@@ -252,8 +273,11 @@ func (c *Client) StrongAvailability(ctx context.Context, sku string) (*api.Avail
 
 func availability(sku string) string { return skuPath(sku) + "/availability" }
 
-// PurchaseToken returns the key for one reservation of a SKU by a buyer, or by nobody in particular: for
-// a visitor who is let in. A SKU whose policy says so can only be reserved with such a key.
+// PurchaseToken issues a purchase token for a visitor whom your waiting room admits. The token permits one
+// reservation of the SKU by the given buyer. If buyerID is empty, the reservation must have no buyer ID
+// either.
+//
+// Pass the token as the key to [Client.Reserve]. A SKU with [api.Policy.RequireToken] accepts no other key.
 func (c *Client) PurchaseToken(ctx context.Context, sku, buyerID string) (*api.PurchaseToken, error) {
 	r, err := newPost("/v1/tokens", "", &api.PurchaseTokenRequest{SKU: sku, BuyerID: buyerID})
 	if err != nil {
@@ -263,9 +287,8 @@ func (c *Client) PurchaseToken(ctx context.Context, sku, buyerID string) (*api.P
 	return made, c.read(ctx, "purchase token", r, made)
 }
 
-// Admission returns how many visitors a waiting room may let in.
-//
-// Refusal: SKUNotFound.
+// Admission returns how many visitors a waiting room can admit to the sale of a SKU. It fails with
+// [SKUNotFound] if the SKU does not exist.
 func (c *Client) Admission(ctx context.Context, sku string) (*api.Admission, error) {
 	a := new(api.Admission)
 	return a, c.get(ctx, "admission", skuPath(sku)+"/admission", a)

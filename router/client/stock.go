@@ -9,11 +9,15 @@ import (
 	"stockade/router/api"
 )
 
-// Stock makes SKUs and changes their stock. Its calls are retried as those of a Client are. A key makes one idempotent,
-// even from another process; "" generates one.
+// Stock creates SKUs and changes their stock and policy, through the admin port of a cluster. It is safe for
+// concurrent use, and retries calls in the same way as a [Client].
+//
+// The key parameter of a method makes the call idempotent, even across processes. If key is empty, the method
+// generates a key for its own retries.
 type Stock struct{ c *Client }
 
-// NewStock is New for the administration API: Config.Nodes are addresses of ops ports, and no others are used.
+// NewStock returns a [Stock] for the given configuration. [Config.Nodes] must list admin ports. A Stock uses
+// only these addresses, and does not discover other nodes.
 func NewStock(cfg Config) (*Stock, error) {
 	cfg.FixedNodes = true // nodes name their data ports
 	c, err := New(cfg)
@@ -23,20 +27,18 @@ func NewStock(cfg Config) (*Stock, error) {
 	return &Stock{c}, nil
 }
 
-// Close ends it. Calls in flight soon fail, but may have been done.
+// Close stops the client and closes its idle connections. Calls that are in progress fail shortly afterward,
+// but their requests may have taken effect.
 func (s *Stock) Close() { s.c.Close() }
 
-// SKU reads the stock and the settings of a SKU, including everything that was answered before.
-//
-// Refusal: SKUNotFound.
+// SKU returns the stock levels and policy of a SKU. The read is strongly consistent. It fails with
+// [SKUNotFound] if the SKU does not exist.
 func (s *Stock) SKU(ctx context.Context, sku string) (*api.SKU, error) {
 	read := new(api.SKU)
 	return read, s.c.get(ctx, "sku", skuPath(sku)+"?consistency=strong", read)
 }
 
-// Create makes a SKU.
-//
-// Refusal: PreconditionFailed, if it exists.
+// Create creates a SKU. It fails with [PreconditionFailed] if the SKU already exists.
 func (s *Stock) Create(ctx context.Context, key, sku string, r api.PutSKURequest) (*api.SKUVersion, error) {
 	q, err := newPost(skuPath(sku), cmp.Or(key, NewKey()), &r)
 	if err != nil {
@@ -46,9 +48,8 @@ func (s *Stock) Create(ctx context.Context, key, sku string, r api.PutSKURequest
 	return alone[api.SKUVersion](ctx, s.c, "create", q)
 }
 
-// Change changes settings of a SKU, by their names in the API, such as "max_per_buyer". Nil resets one to its default.
-//
-// Refusal: SKUNotFound.
+// Change updates the policy of a SKU. The keys of settings are JSON field names, such as "max_per_buyer". A
+// nil value resets the field to its default. Change fails with [SKUNotFound] if the SKU does not exist.
 func (s *Stock) Change(ctx context.Context, sku string, settings map[string]any) (*api.SKUVersion, error) {
 	q, err := newPost(skuPath(sku), "", settings)
 	if err != nil {
@@ -58,35 +59,37 @@ func (s *Stock) Change(ctx context.Context, sku string, settings map[string]any)
 	return alone[api.SKUVersion](ctx, s.c, "change", q)
 }
 
-// Restock puts a delivery on sale.
+// Restock adds received units to a SKU.
 func (s *Stock) Restock(ctx context.Context, key, sku string, r api.RestockRequest) (*api.SKUVersion, error) {
 	return s.do(ctx, "restock", key, sku, &r)
 }
 
-// Adjust adds units that were found, or takes away some that were lost.
+// Adjust corrects the stock of a SKU by a positive or negative amount, for example for units that were found
+// or lost.
 func (s *Stock) Adjust(ctx context.Context, key, sku string, r api.AdjustRequest) (*api.SKUVersion, error) {
 	return s.do(ctx, "adjust", key, sku, &r)
 }
 
-// Count brings in what the warehouse has counted. The request must say when.
+// Count records an inventory count. It returns an error without sending a request if both r.CountedAt and
+// r.Booked are zero.
 func (s *Stock) Count(ctx context.Context, key, sku string, r api.CountRequest) (*api.SKUVersion, error) {
 	if r.CountedAt == 0 && r.Booked == 0 { // it would be a count from before the first delivery, and all since would be added
-		return nil, errors.New("count: CountedAt is missing")
+		return nil, errors.New("count: the time of the count is missing: set CountedAt or Booked")
 	}
 	return s.do(ctx, "count", key, sku, &r)
 }
 
-// Move puts units aside for another SKU.
+// Move moves units from a SKU to r.ToSKU. If r.BackAt is set, unsold units return at that time.
 func (s *Stock) Move(ctx context.Context, key, sku string, r api.MoveRequest) (*api.SKUVersion, error) {
 	return s.do(ctx, "move", key, sku, &r)
 }
 
-// Pause pauses the sale of a SKU.
+// Pause pauses the sale of a SKU. Open reservations can still be confirmed.
 func (s *Stock) Pause(ctx context.Context, key, sku string) (*api.SKUVersion, error) {
 	return s.do(ctx, "pause", key, sku, nil)
 }
 
-// Resume resumes it.
+// Resume resumes the sale of a paused SKU.
 func (s *Stock) Resume(ctx context.Context, key, sku string) (*api.SKUVersion, error) {
 	return s.do(ctx, "resume", key, sku, nil)
 }

@@ -24,14 +24,21 @@ const webhookAge = 5 * time.Minute
 // leastSecret is how many bytes a secret has at least. Everybody could sign with an empty one.
 const leastSecret = 24
 
-// ErrWebhookSecret means that WebhookEvent got no secret, perhaps because a setting is missing.
-var ErrWebhookSecret = errors.New("the secret of webhooks is whsec_ and at least 24 bytes in base64; this is none")
+// ErrWebhookSecret means that a webhook secret is empty or malformed. Check your application's configuration.
+var ErrWebhookSecret = errors.New("invalid webhook secret: expected whsec_ followed by at least 24 base64-encoded bytes")
 
-// ErrWebhook means that a request is no webhook of somebody who knows the secret, or an old one. Errors that wrap it say which.
-var ErrWebhook = errors.New("the webhook is not signed with this secret, or older than five minutes")
+// ErrWebhook means that a webhook request failed verification. [WebhookEvent] returns an error that wraps
+// ErrWebhook and describes the cause.
+var ErrWebhook = errors.New("webhook verification failed")
 
-// WebhookEvent returns the event that "stockade events --to https://…" has posted. The secret is a line of its file
-// of secrets, and body what was sent, unchanged. The same event may come again, with the same ID.
+// WebhookEvent verifies a webhook request from "stockade events" and returns its event. The secret is one
+// line of the --secrets file. The body must be the raw request body.
+//
+// The error matches [ErrWebhook] if a header is missing, the signature is wrong, or the timestamp differs
+// from the local clock by more than five minutes. If the secret is empty or malformed, every request fails
+// with [ErrWebhookSecret].
+//
+// An event can be delivered more than once. Use its ID to detect duplicates.
 func WebhookEvent(secret string, header http.Header, body []byte) (e api.Event, err error) {
 	id, at, signatures := header.Get("Webhook-Id"), header.Get("Webhook-Timestamp"), header.Get("Webhook-Signature")
 	right, err := signature(secret, id, at, body)
@@ -40,11 +47,11 @@ func WebhookEvent(secret string, header http.Header, body []byte) (e api.Event, 
 	case err != nil:
 		return e, err
 	case id == "" || unread != nil || signatures == "":
-		return e, forged("the webhook lacks one of the headers webhook-id, webhook-timestamp and webhook-signature")
+		return e, forged("invalid webhook: the webhook-id, webhook-timestamp or webhook-signature header is missing")
 	case !slices.ContainsFunc(strings.Fields(signatures), func(s string) bool { return hmac.Equal([]byte(s), []byte(right)) }):
-		return e, forged("the webhook is not signed with this secret, or its body was changed")
+		return e, forged("invalid webhook signature: check the secret, and pass the raw request body")
 	case time.Since(time.Unix(seconds, 0)).Abs() > webhookAge:
-		return e, forged("the webhook is older than five minutes, or a clock is wrong")
+		return e, forged("invalid webhook timestamp: it differs from the local clock by more than five minutes")
 	}
 	return e, json.Unmarshal(body, &e)
 }
@@ -58,14 +65,16 @@ func (f forged) Error() string { return string(f) }
 // Unwrap gives ErrWebhook.
 func (forged) Unwrap() error { return ErrWebhook }
 
-// NewWebhookSecret makes a secret, for the file of "stockade events --secrets" and for WebhookEvent.
+// NewWebhookSecret generates a random webhook secret, for use with "stockade events --secrets" and
+// [WebhookEvent].
 func NewWebhookSecret() string {
 	key := make([]byte, sha256.Size)
 	rand.Read(key) // never fails
 	return "whsec_" + base64.StdEncoding.EncodeToString(key)
 }
 
-// SignWebhook gives the headers with which a body would be posted now, for your tests.
+// SignWebhook returns the headers of a webhook request with the given body, signed at the current time. Use
+// it to test your webhook handler.
 func SignWebhook(secret string, body []byte) (http.Header, error) {
 	id, at := NewKey(), strconv.FormatInt(time.Now().Unix(), 10)
 	signed, err := signature(secret, id, at, body)

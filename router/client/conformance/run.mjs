@@ -1,8 +1,8 @@
-// Makes the calls on standard input with the installed package, and prints what came of each.
+// Reads calls from standard input, runs them with the installed package, and prints the outcome of each.
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 
-const { newWebhookSecret, Stockade, signWebhook, webhookEvent } = createRequire(import.meta.url)('stockade') // the README's samples import it
+const { newWebhookSecret, Stockade, signWebhook, webhookEvent } = createRequire(import.meta.url)('stockade') // The README's samples test import, so this tests require.
 
 async function make({ call, with: given, take }, client) {
   if (call === 'webhook_event') return webhookEvent(given.secret, given.headers, given.body)

@@ -1,6 +1,6 @@
 <?php
 
-// Makes the calls on standard input with the installed package, and prints what came of each.
+// Reads calls from standard input, runs them with the installed package, and prints the outcome of each.
 
 declare(strict_types=1);
 

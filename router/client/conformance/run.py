@@ -1,4 +1,4 @@
-"""Makes the calls on standard input with the installed package, and prints what came of each."""
+"""Reads calls from standard input, runs them with the installed package, and prints the outcome of each."""
 
 import asyncio
 import itertools

@@ -1,8 +1,9 @@
-// Shop is a small shop that tells no lie, whatever is lost on the way. Beside "stockade dev":
+// Shop is a sample storefront that reserves, sells and refunds orders. It shows each buyer the correct order status
+// even if requests or responses are lost. Start "stockade dev", and then run:
 //
 //	go run ./router/client/shop [127.0.0.1:8080]
 //
-// STOCKADE_URL and STOCKADE_OPS_URL name another cluster.
+// To use another cluster, set STOCKADE_URL (data port) and STOCKADE_OPS_URL (admin port).
 package main
 
 import (
@@ -27,18 +28,18 @@ import (
 
 var (
 	products = []string{"mug", "tee"}
-	words    = map[string]string{
-		"ordering":  "We are looking for your order. Please reload the page.",
-		"held":      "It is held for you.",
-		"paying":    "We are finishing your payment. Please reload the page.",
-		"paid":      "Paid. Thank you!",
-		"refunding": "We are taking it back. Please reload the page.",
-		"refunded":  "You have your money back.",
-		"kept":      "It is too late to give it back.",
-		"refused":   "It is not to be had. Nothing was paid.",
+	messages = map[string]string{
+		"ordering":        "We are processing your order. Please reload the page.",
+		"reserved":        "Your items are reserved.",
+		"paying":          "We are processing your payment. Please reload the page.",
+		"paid":            "Paid. Thank you!",
+		"refunding":       "We are processing your refund. Please reload the page.",
+		"refunded":        "Your order was refunded.",
+		"refund_rejected": "This order can no longer be refunded.",
+		"rejected":        "These items are not available. You were not charged.",
 	}
-	// buttons are what a buyer can do with an order, and what it is then.
-	buttons = map[string][2]string{"held": {"pay", "paying"}, "paid": {"refund", "refunding"}}
+	// buttons maps an order's status to the action that the buyer can take and the status that follows.
+	buttons = map[string][2]string{"reserved": {"pay", "paying"}, "paid": {"refund", "refunding"}}
 )
 
 var page = template.Must(template.New("").Parse(`<!doctype html><html lang="en"><meta charset="utf-8"><title>Shop</title><h1>Shop</h1>
@@ -47,7 +48,7 @@ var page = template.Must(template.New("").Parse(`<!doctype html><html lang="en">
 <input type="hidden" name="order" value="{{.Key}}"><button name="do" value="order">order</button></form>
 <h2>Orders</h2>
 {{range .Orders}}<form method="post"><p>{{range $i, $l := .Lines}}{{if $i}}, {{end}}{{.Quantity}} × {{.SKU}}{{end}}:
-<b>{{index $.Words .Status}}</b><input type="hidden" name="order" value="{{.Key}}">
+<b>{{index $.Messages .Status}}</b><input type="hidden" name="order" value="{{.Key}}">
 {{with index $.Buttons .Status 0}}<button name="do" value="{{.}}">{{.}}</button>{{end}}</p></form>{{end}}`))
 
 type order struct {
@@ -57,7 +58,7 @@ type order struct {
 
 type buyer struct {
 	mu     sync.Mutex
-	orders []*order // yours are in your database, before any call is made for them
+	orders []*order // A real shop saves each order in its database before it calls Stockade.
 }
 
 type shop struct {
@@ -65,37 +66,40 @@ type shop struct {
 	buyers   sync.Map
 }
 
-// advance does the step that an order waits for. Without a clear answer it goes on waiting, and the same call is made again.
+// advance performs the order's pending step. If the outcome is unknown or Stockade is unavailable, the order keeps its
+// status, and the next page load repeats the same call.
 func (s *shop) advance(ctx context.Context, buyerID string, o *order) {
 	var r *api.Reservation
 	var err error
-	refused := "refused"
+	onRejection := "rejected"
 	if o.Status == "ordering" {
 		if r, err = s.stockade.Reserve(ctx, o.Key, api.ReserveRequest{Lines: o.Lines, BuyerID: buyerID, TTLSeconds: 1800}); err == nil {
-			o.ID, o.Status = r.ID, "held"
+			o.ID, o.Status = r.ID, "reserved"
 		}
 	}
 	switch o.Status {
-	case "held":
-		if r, err = s.stockade.Reservation(ctx, o.ID); err == nil && r.Status != api.StatusReserved { // its time is over
-			o.Status = refused
+	case "reserved":
+		// Read the current state, because the reservation may have expired.
+		if r, err = s.stockade.Reservation(ctx, o.ID); err == nil && r.Status != api.StatusReserved {
+			o.Status = onRejection
 		}
 	case "paying":
-		if _, err = s.stockade.Confirm(ctx, o.ID); err == nil { // take the money after this
+		if _, err = s.stockade.Confirm(ctx, o.ID); err == nil { // Capture the payment after this succeeds.
 			o.Status = "paid"
 		}
 	case "refunding":
-		refused = "kept"
+		onRejection = "refund_rejected"
 		if _, err = s.stockade.Return(ctx, "refund-"+o.Key, o.ID, o.Lines...); err == nil {
 			o.Status = "refunded"
 		}
 	}
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Final && slices.Contains([]int{400, 404, 409, 410}, e.Problem.Status) {
-		o.Status = refused
+		o.Status = onRejection
 	}
 }
 
-// act notes what a form asks for. The page has made the order's key, so a second click orders nothing more.
+// act records the buyer's action. The form contains the order's idempotency key, so a double click does not
+// create a second order.
 func (b *buyer) act(form *http.Request) {
 	key, do := form.FormValue("order"), form.FormValue("do")
 	for _, o := range b.orders {
@@ -143,7 +147,8 @@ func (s *shop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			left[sku] = a.Available
 		}
 	}
-	_ = page.Execute(w, map[string]any{"Left": left, "Key": client.NewKey(), "Orders": b.orders, "Words": words, "Buttons": buttons}) // he may have left
+	// Ignore write errors, which mean that the buyer has disconnected.
+	_ = page.Execute(w, map[string]any{"Left": left, "Key": client.NewKey(), "Orders": b.orders, "Messages": messages, "Buttons": buttons})
 }
 
 func main() {
@@ -153,11 +158,11 @@ func main() {
 	}
 	for _, sku := range products {
 		_, err := stock.Create(context.Background(), "", sku, api.PutSKURequest{OnHand: new(int64(5))})
-		if err != nil && !errors.Is(err, client.PreconditionFailed) { // it is there already
+		if err != nil && !errors.Is(err, client.PreconditionFailed) { // PreconditionFailed means that the SKU exists.
 			log.Fatal(err)
 		}
 	}
-	// With FixedNodes it stays with this address, which may be that of a load balancer.
+	// FixedNodes disables node discovery, because this address may be a load balancer.
 	stockade, err := client.New(client.Config{Nodes: []string{cmp.Or(os.Getenv("STOCKADE_URL"), "127.0.0.1:8400")}, FixedNodes: true})
 	if err != nil {
 		log.Fatal(err)

@@ -1,3 +1,3 @@
-// For Deno, which takes this file from a clone: the client with its Options and all other types.
+// The entry point for Deno, which imports the client and its types from a clone of the repository.
 // @ts-types="./stockade.d.cts"
 export * from './stockade.cjs'

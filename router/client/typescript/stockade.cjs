@@ -1,15 +1,15 @@
-// Made from the API's description: go test ./cmd/stockade -run TestOpenAPIClients -update
-// It is CommonJS because import and require both take that. stockade.d.cts has the types and the explanations.
+// Generated from openapi.json. Do not edit. To update, run: go test ./cmd/stockade -run TestOpenAPIClients -update
+// This file is CommonJS so that both import and require can load it. The types and documentation are in stockade.d.cts.
 /** @import * as api from './stockade.cjs' */
 
-/** Milliseconds that a node has for an attempt, and that its answer may be on its way. */
+/** The deadline of one attempt, and the extra time for its response to arrive, in milliseconds. */
 const attemptTime = 2_000
 const slack = 500
-/** A stream that brings nothing for so long is dead: nodes say something every 15 seconds. */
+/** Nodes send a checkpoint every 15 seconds, so a stream that is silent for this long is dead. */
 const silence = 45_000
 
 /**
- * @typedef {object} Answer of a node, or the cause of there being none
+ * @typedef {object} Answer The response of a node, or the reason why there is none.
  * @property {number} status
  * @property {unknown} [body]
  * @property {string} [text]
@@ -31,7 +31,7 @@ const newKey = () => {
   return `${time.slice(0, 8)}-${time.slice(8)}-7${crypto.randomUUID().slice(15)}`
 }
 
-/** Sends requests, and repeats them by the API's rules. */
+/** Sends requests, and retries them according to the API's retry rules. */
 class Client {
   #nodes
   #next = 0
@@ -43,7 +43,7 @@ class Client {
    * @param {api.Options} options
    */
   constructor(nodes, { token = '', timeout = 10_000 } = {}) {
-    if (![nodes].flat()[0]) throw new TypeError("a node's address is missing")
+    if (![nodes].flat()[0]) throw new TypeError("at least one node address is required")
     this.#nodes = [nodes].flat().map((node) => (node.includes('://') ? node : `http://${node}`).replace(/\/$/, ''))
     this.#token = token.trim()
     this.#timeout = timeout
@@ -58,11 +58,11 @@ class Client {
       headers.set('X-Timeout-Ms', `${time}`)
       const answer = await this.#exchange(url, time, { method, headers, ...(body && { body }) })
       if ('body' in answer) return /** @type {never} */ (answer.body)
-      const ours = Boolean(failure(answer).problem) // a proxy may have passed the request on, whatever it says
+      const ours = Boolean(failure(answer).problem) // A proxy may have forwarded the request despite its error.
       const later = [408, 429, 503].includes(answer.status)
       const refused = answer.status > 0 && answer.status < 500 && !later
       unknown ||= method !== 'GET' && !unsent(answer.cause) && !(ours && (later || refused))
-      // Earlier attempts got the same refusal, unless it is about the token, or one of them has made the reason for it.
+      // A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
       if (ours && refused && ![401, 403].includes(answer.status) && !['PATCH', 'DELETE'].includes(method)) unknown = false
       const pause = answer.retryAfter ? answer.retryAfter * (1000 + Math.random() * 500) : backoff(attempt)
       if (refused || Date.now() + pause > end) throw failure(answer, { unknown, key: headers.get('Idempotency-Key') ?? undefined })
@@ -80,7 +80,7 @@ class Client {
       if (answer.ok) return { status: answer.status, body: text ? JSON.parse(text) : undefined }
       return { status: answer.status, text, retryAfter: Number(answer.headers.get('Retry-After')), requestId: answer.headers.get('Request-Id') ?? undefined }
     } catch (cause) {
-      if (cause instanceof Error && 'digest' in cause) throw cause // Next.js tells so that a page can't be made at the build
+      if (cause instanceof Error && 'digest' in cause) throw cause // Next.js throws this to opt out of static rendering.
       return { status: 0, node, cause }
     }
   }
@@ -92,13 +92,13 @@ class Client {
     return fetch(this.#node() + url, { ...init, headers, redirect: 'manual', cache: 'no-store' })
   }
 
-  /** The node whose turn it is. */
+  /** Returns the node for the next attempt. */
   #node() {
     return this.#nodes[this.#next % this.#nodes.length] ?? ''
   }
 
   /**
-   * Reads a stream, and goes on behind its last cursor when a node fails.
+   * Reads the event stream, and resumes from the last cursor when a node fails.
    *
    * @type {(method: string, path: string, request: api.EventsRequest) => AsyncGenerator<api.Event>}
    */
@@ -146,24 +146,14 @@ class Client {
 }
 
 class Stockade extends Client {
-  /** @param {api.FindReservationsRequest} request */
-  findReservations(request = {}) {
-    return this.send('GET', '/v1/reservations', request)
-  }
-
   /** @param {api.ReserveRequest} request */
   reserve(request) {
     return this.send('POST', '/v1/reservations', keyed(request))
   }
 
-  /** @param {api.EraseBuyerRequest} request */
-  eraseBuyer(request) {
-    return this.send('POST', '/v1/buyers/erase', request)
-  }
-
-  /** @param {api.JoinWaitlistRequest} request */
-  joinWaitlist(request) {
-    return this.send('POST', '/v1/waitlist', keyed(request))
+  /** @param {api.FindReservationsRequest} request */
+  findReservations(request = {}) {
+    return this.send('GET', '/v1/reservations', request)
   }
 
   /** @param {Given} request */
@@ -176,14 +166,14 @@ class Stockade extends Client {
     return this.send('POST', '/v1/reservations/{id}/confirm', keyed(about('id', request)))
   }
 
-  /** @param {api.CancelKeyRequest} request */
-  cancelKey(request) {
-    return this.send('POST', '/v1/reservations/cancel', request)
-  }
-
   /** @param {Given} request */
   cancel(...request) {
     return this.send('POST', '/v1/reservations/{id}/cancel', keyed(about('id', request)))
+  }
+
+  /** @param {api.CancelKeyRequest} request */
+  cancelKey(request) {
+    return this.send('POST', '/v1/reservations/cancel', request)
   }
 
   /** @param {Given} request */
@@ -197,8 +187,23 @@ class Stockade extends Client {
   }
 
   /** @param {Given} request */
-  exchange(...request) {
-    return this.send('POST', '/v1/reservations/{id}/exchange', keyed(about('id', request)))
+  listReservations(...request) {
+    return this.send('GET', '/v1/skus/{sku}/reservations', about('sku', request))
+  }
+
+  /** @param {Given} request */
+  release(...request) {
+    return this.send('POST', '/v1/skus/{sku}/reservations/{id}/release', keyed(about('sku', request)))
+  }
+
+  /** @param {Given} request */
+  ship(...request) {
+    return this.send('POST', '/v1/reservations/{id}/ship', keyed(about('id', request)))
+  }
+
+  /** @param {Given} request */
+  shipSku(...request) {
+    return this.send('POST', '/v1/skus/{sku}/ship', about('sku', request))
   }
 
   /** @param {Given} request */
@@ -207,8 +212,13 @@ class Stockade extends Client {
   }
 
   /** @param {Given} request */
-  ship(...request) {
-    return this.send('POST', '/v1/reservations/{id}/ship', keyed(about('id', request)))
+  exchange(...request) {
+    return this.send('POST', '/v1/reservations/{id}/exchange', keyed(about('id', request)))
+  }
+
+  /** @param {api.JoinWaitlistRequest} request */
+  joinWaitlist(request) {
+    return this.send('POST', '/v1/waitlist', keyed(request))
   }
 
   /** @param {Given} request */
@@ -226,39 +236,24 @@ class Stockade extends Client {
     return this.send('POST', '/v1/availability', request)
   }
 
-  /** @param {api.CreatePurchaseTokenRequest} request */
-  createPurchaseToken(request) {
-    return this.send('POST', '/v1/tokens', request)
-  }
-
   /** @param {Given} request */
   admission(...request) {
     return this.send('GET', '/v1/skus/{sku}/admission', about('sku', request))
   }
 
+  /** @param {api.CreatePurchaseTokenRequest} request */
+  createPurchaseToken(request) {
+    return this.send('POST', '/v1/tokens', request)
+  }
+
+  /** @param {api.EventsRequest} request */
+  events(request = {}) {
+    return this.follow('GET', '/v1/events', request)
+  }
+
   /** @param {api.ListSkusRequest} request */
   listSkus(request = {}) {
     return this.send('GET', '/v1/skus', request)
-  }
-
-  /** @param {api.ChangeSkusRequest} request */
-  changeSkus(request) {
-    return this.send('POST', '/v1/bulk', keyed(request))
-  }
-
-  /** @param {api.UndoChangeRequest} request */
-  undoChange(request) {
-    return this.send('POST', '/v1/bulk/undo', keyed(request))
-  }
-
-  /** @param {Given} request */
-  listReservations(...request) {
-    return this.send('GET', '/v1/skus/{sku}/reservations', about('sku', request))
-  }
-
-  /** @param {Given} request */
-  release(...request) {
-    return this.send('POST', '/v1/skus/{sku}/reservations/{id}/release', keyed(about('sku', request)))
   }
 
   /** @param {Given} request */
@@ -281,29 +276,9 @@ class Stockade extends Client {
     return this.send('DELETE', '/v1/skus/{sku}', about('sku', request))
   }
 
-  /** @param {Given} request */
-  restock(...request) {
-    return this.send('POST', '/v1/skus/{sku}/restock', keyed(about('sku', request)))
-  }
-
-  /** @param {Given} request */
-  adjust(...request) {
-    return this.send('POST', '/v1/skus/{sku}/adjust', keyed(about('sku', request)))
-  }
-
-  /** @param {Given} request */
-  move(...request) {
-    return this.send('POST', '/v1/skus/{sku}/move', keyed(about('sku', request)))
-  }
-
-  /** @param {Given} request */
-  count(...request) {
-    return this.send('POST', '/v1/skus/{sku}/count', keyed(about('sku', request)))
-  }
-
-  /** @param {Given} request */
-  shipSku(...request) {
-    return this.send('POST', '/v1/skus/{sku}/ship', about('sku', request))
+  /** @param {api.GetSkusRequest} request */
+  getSkus(request) {
+    return this.send('POST', '/v1/stock', request)
   }
 
   /** @param {Given} request */
@@ -317,6 +292,36 @@ class Stockade extends Client {
   }
 
   /** @param {Given} request */
+  restock(...request) {
+    return this.send('POST', '/v1/skus/{sku}/restock', keyed(about('sku', request)))
+  }
+
+  /** @param {Given} request */
+  adjust(...request) {
+    return this.send('POST', '/v1/skus/{sku}/adjust', keyed(about('sku', request)))
+  }
+
+  /** @param {Given} request */
+  count(...request) {
+    return this.send('POST', '/v1/skus/{sku}/count', keyed(about('sku', request)))
+  }
+
+  /** @param {Given} request */
+  move(...request) {
+    return this.send('POST', '/v1/skus/{sku}/move', keyed(about('sku', request)))
+  }
+
+  /** @param {api.ChangeSkusRequest} request */
+  changeSkus(request) {
+    return this.send('POST', '/v1/bulk', keyed(request))
+  }
+
+  /** @param {api.UndoChangeRequest} request */
+  undoChange(request) {
+    return this.send('POST', '/v1/bulk/undo', keyed(request))
+  }
+
+  /** @param {Given} request */
   getBuyer(...request) {
     return this.send('GET', '/v1/skus/{sku}/buyers/{buyer}', about('sku', request))
   }
@@ -324,6 +329,16 @@ class Stockade extends Client {
   /** @param {Given} request */
   resetBuyer(...request) {
     return this.send('DELETE', '/v1/skus/{sku}/buyers/{buyer}', about('sku', request))
+  }
+
+  /** @param {api.EraseBuyerRequest} request */
+  eraseBuyer(request) {
+    return this.send('POST', '/v1/buyers/erase', request)
+  }
+
+  /** @param {api.ListSalesRequest} request */
+  listSales(request = {}) {
+    return this.send('GET', '/v1/sales', request)
   }
 
   /** @param {Given} request */
@@ -336,28 +351,13 @@ class Stockade extends Client {
     return this.send('GET', '/v1/diary', request)
   }
 
-  /** @param {api.ListSalesRequest} request */
-  listSales(request = {}) {
-    return this.send('GET', '/v1/sales', request)
-  }
-
-  /** @param {api.GetSkusRequest} request */
-  getSkus(request) {
-    return this.send('POST', '/v1/stock', request)
-  }
-
-  /** @param {api.EventsRequest} request */
-  events(request = {}) {
-    return this.follow('GET', '/v1/events', request)
-  }
-
   /** @param {api.EventsRequest} request */
   async *watch(request = {}) {
     for await (const event of this.events(request)) if (event.type) yield event
   }
 }
 
-/** @typedef {[first: string | object, rest?: object]} Given a request, or what it is about and the rest of it */
+/** @typedef {[first: string | object, rest?: object]} Given A request object, or an ID or SKU followed by the other fields. */
 
 /** @type {(name: string, given: Given) => object} */
 const about = (name, [first, rest]) => (typeof first === 'object' ? first : { ...rest, [name]: first })
@@ -368,7 +368,7 @@ const keyed = (request) => ({ ...request, key: request?.key ?? newKey() })
 const headerFields = { key: 'Idempotency-Key', if_match: 'If-Match', if_none_match: 'If-None-Match' }
 
 /**
- * Puts what a request was given where it belongs: into the path, headers, and the query or the body.
+ * Distributes the fields of a request over the path, the headers, and the query or body.
  *
  * @param {string} method
  * @param {string} path
@@ -376,7 +376,7 @@ const headerFields = { key: 'Idempotency-Key', if_match: 'If-Match', if_none_mat
  */
 function compose(method, path, request) {
   /** @type {Record<string, string>} */
-  const rest = JSON.parse(JSON.stringify({ ...request })) // without what is undefined
+  const rest = JSON.parse(JSON.stringify({ ...request })) // This drops undefined fields.
   /** @param {string} name */
   const take = (name) => {
     const value = rest[name] ?? ''
@@ -392,17 +392,17 @@ function compose(method, path, request) {
 }
 
 /**
- * Writes a part of a path. Names of SKUs that proxies would change are in base64url.
+ * Encodes a path segment. SKU names that a proxy might change are encoded in base64url.
  *
  * @param {string} name
  * @param {string} value
  */
 function segment(name, value) {
-  if (value === '') throw new TypeError(`${name} is missing`)
+  if (value === '') throw new TypeError(`${name} is required`)
   if (name === 'sku' && !/^(?!\.+$)[\w.:-]+$/.test(value)) {
     return `~${base64(new TextEncoder().encode(value)).replaceAll('+', '-').replaceAll('/', '_')}`
   }
-  if (/^\.+$/.test(value)) throw new TypeError(`${name} can't be ${value}`) // it would lead to another path
+  if (/^\.+$/.test(value)) throw new TypeError(`invalid ${name} '${value}': it must not consist only of dots`) // It would change the path.
   return encodeURIComponent(value)
 }
 
@@ -414,21 +414,21 @@ const failure = ({ status, text = '', node, cause, requestId }, fields = {}) => 
     const said = JSON.parse(text)
     if (said.status === status && typeof said.code === 'string' && typeof said.detail === 'string') problem = said
   } catch {
-    // It comes from a proxy, or there is none.
+    // The body is empty or comes from a proxy.
   }
-  const reason = problem ? `${problem.code}: ${problem.detail}` : status ? `status ${status}: ${text.slice(0, 200)}` : `no answer from ${node}: ${why(cause)}`
-  const again = fields.unknown && fields.key ? `; it may have been done: repeat it with the key ${fields.key}` : ''
+  const reason = problem ? `${problem.code}: ${problem.detail}` : status ? `unexpected HTTP status ${status}: ${text.slice(0, 200)}` : `no response from ${node}: ${why(cause)}`
+  const again = fields.unknown && fields.key ? `; outcome unknown: retry with idempotency key ${fields.key}` : ''
   return Object.assign(new StockadeError(reason + again, { cause }), { code: problem?.code, problem, requestId, ...fields })
 }
 
 /** @type {(error: unknown) => { message?: string, code?: string }} */
-const causeOf = (error) => Object(Object(error).cause) // fetch itself only says that it failed
+const causeOf = (error) => Object(Object(error).cause) // The error from fetch has the details in its cause.
 
 /** @type {(error: unknown) => string} */
 const why = (error) => causeOf(error).message || causeOf(error).code || String(error)
 
 /**
- * Tells whether there was no connection, as far as the platform says.
+ * Reports whether the connection could not be established, on platforms that report it.
  *
  * @type {(error: unknown) => boolean}
  */
@@ -443,18 +443,18 @@ const sleep = (time) => new Promise((resolve) => setTimeout(resolve, time))
 /** @type {typeof api.webhookEvent} */
 const webhookEvent = async (secret, headers, body) => {
   const key = await keyOf(secret)
-  if (typeof body !== 'string' && !ArrayBuffer.isView(body)) throw new StockadeError('the body of the webhook was parsed already: give it as it came')
+  if (typeof body !== 'string' && !ArrayBuffer.isView(body)) throw new StockadeError('invalid webhook body: pass the raw request body as a string or Uint8Array, not parsed JSON')
   const text = typeof body === 'string' ? body : new TextDecoder().decode(body)
   const given = new Headers(/** @type {HeadersInit} */ (headers))
   const [id, time, signatures] = ['id', 'timestamp', 'signature'].map((name) => given.get(`webhook-${name}`))
-  if (!id || !time || !signatures) throw new StockadeError('the webhook lacks one of the headers webhook-id, webhook-timestamp and webhook-signature')
+  if (!id || !time || !signatures) throw new StockadeError('invalid webhook: the webhook-id, webhook-timestamp or webhook-signature header is missing')
   const signed = new TextEncoder().encode(`${id}.${time}.${text}`)
   for (const [, code = ''] of signatures.matchAll(/(?:^| )v1,([A-Za-z0-9+/]{43}=)/g)) {
     if (!(await crypto.subtle.verify('HMAC', key, bytes(code), signed))) continue
     if (Math.abs(Date.now() / 1000 - Number(time)) < 300) return JSON.parse(text)
-    throw new StockadeError('the webhook is older than five minutes, or a clock is wrong')
+    throw new StockadeError('invalid webhook timestamp: it differs from the local clock by more than five minutes')
   }
-  throw new StockadeError('the webhook is not signed with this secret, or its body was changed')
+  throw new StockadeError('invalid webhook signature: check the secret, and pass the raw request body')
 }
 
 /** @type {typeof api.newWebhookSecret} */
@@ -471,10 +471,10 @@ const signWebhook = async (secret, body) => {
 function keyOf(secret) {
   try {
     const key = bytes(secret.trim().replace('whsec_', ''))
-    // Everybody could sign with an empty one.
+    // Reject short keys, because anyone could sign with an empty key.
     if (key.length >= 24) return crypto.subtle.importKey('raw', key, { name: 'HMAC', hash: 'SHA-256' }, false, ['sign', 'verify'])
-  } catch {} // it is no text, or not in base64
-  throw new StockadeError('the secret of webhooks is whsec_ and at least 24 bytes in base64; this is none')
+  } catch {} // The secret is not a base64 string.
+  throw new StockadeError('invalid webhook secret: expected whsec_ followed by at least 24 base64-encoded bytes')
 }
 
 /** @param {Uint8Array} data */

@@ -1,347 +1,493 @@
-// Made from the API's description: go test ./cmd/stockade -run TestOpenAPIClients -update
+// Generated from openapi.json. Do not edit. To update, run: go test ./cmd/stockade -run TestOpenAPIClients -update
 
+/** How many visitors a waiting room can admit for a SKU. */
 export interface Admission {
+  /** The name of the SKU. */
   sku: string
-  /** Units that nobody holds, 0 unless the SKU is on sale: so many visitors can still get one. */
+  /**
+   * The number of available units, or 0 if the SKU is not on sale. Subtract the visitors whom you have admitted and who
+   * have not reserved yet.
+   */
   admit: number
-  /** Waiting makes sense: the sale has not ended, and units are left or may come back. */
+  /**
+   * Whether other visitors should keep waiting. It is `true` if the sale has not ended and units are either available
+   * or could be released.
+   */
   more_later: boolean
-  /** When this was read. */
+  /** When the data was read. */
   as_of: string
 }
 
+/** Whether a SKU is on sale and how many units can be reserved. */
 export interface Availability {
+  /** The name of the SKU. */
   sku: string
-  /** Whether it can be bought, and if not, why: the first of these that applies. */
+  /**
+   * Whether the SKU can be reserved, or why it cannot. The value is the first of `paused`, `not_open`, `ended`,
+   * `sold_out` and `on_sale` that applies.
+   */
   status: 'paused' | 'not_open' | 'ended' | 'sold_out' | 'on_sale'
-  /** Units that can be reserved now; 0 unless the status is on_sale. */
+  /** The number of units that can be reserved now. It is 0 unless `status` is `on_sale`. */
   available: number
-  /** Those of them that are there. */
+  /** The part of `available` that is physically in stock. The remaining units would be backordered. */
   in_stock: number
-  /** No unit is left anywhere, nor on its way, whatever the status. */
+  /**
+   * Whether no unit is available in any shard or in transit between shards, regardless of `status`. With
+   * `consistency=strong`, it is `true` only if the wait queue is also empty.
+   */
   sold_out: boolean
-  /** No unit is left, but not all are sold: some are held by open reservations and may come back. */
+  /** Whether the SKU is sold out but open reservations could still release units. */
   may_return: boolean
-  /** When the sale will open. */
+  /** When the sale opens. Present only while that time is in the future. */
   opens_at?: string
-  /** When the sale ends or ended. */
+  /** When the sale ends or ended. Absent if the sale has no end. */
   ends_at?: string
-  /** When more units are to come, as the SKU's policy says. */
+  /** When more stock is expected, according to the SKU's policy. Present only while that time is in the future. */
   expected_at?: string
-  /** When this was read. */
+  /** When the data was read. */
   as_of: string
-  /** With consistency=strong: what each shard has, read so that no unit is missed or counted twice. */
+  /**
+   * The stock in each shard, from a consistent read that counts every unit exactly once. Present only with
+   * `consistency=strong`.
+   */
   shards?: AvailabilityShard[]
 }
 
+/** The availability of several SKUs. */
 export interface AvailabilityList {
+  /** The availability of each SKU that exists, in request order. */
   data: Availability[]
-  /** SKUs that do not exist. */
+  /** The requested SKUs that do not exist. */
   unknown: string[]
+  /** The sum over all entries in `data`. */
   total: AvailabilityTotal
 }
 
+/** One page of availability results. */
 export interface AvailabilityPage {
+  /** The availability of each SKU, sorted by name. */
   data: Availability[]
-  /** The parameter cursor for the next page; null on the last one. */
+  /** The value to pass as `cursor` to get the next page, or `null` on the last page. */
   next_cursor: string | null
-  /** Absent if there are other pages. */
+  /** The sum over all entries in `data`. Present only if the whole result fits on one page. */
   total?: AvailabilityTotal
 }
 
-/** What one shard has of a SKU, after so many commands. */
+/** The stock of a SKU in one shard. */
 export interface AvailabilityShard {
-  /** The shard's number. */
+  /** The number of the shard. */
   shard: number
-  /** Commands applied. */
+  /** The number of commands that the shard had applied at the time of the read. */
   applied: number
-  /** Units for sale. */
+  /** The number of available units in the shard. */
   available: number
-  /** Units sent by this shard that have not arrived. */
+  /** The number of units that the shard has sent to other shards and that have not arrived yet. */
   in_transit: number
-  /** Requests that wait in line. */
+  /** The number of requests in the shard's wait queue. */
   waiting: number
 }
 
-/** The sum of data: a product in all its sizes and places. Bundles count beside their components. */
+/**
+ * The sum of the availability of several SKUs, such as all sizes of a product. If both a bundle and its components are
+ * included, the same units are counted for each.
+ */
 export interface AvailabilityTotal {
-  /** Units that can be reserved now. */
+  /** The number of units that can be reserved now. */
   available: number
-  /** Those of them that are there. */
+  /** The part of `available` that is physically in stock. */
   in_stock: number
 }
 
-/** Units that a SKU has of another one. */
+/** A temporary allocation that a SKU has received from another SKU. */
 export interface Borrowed {
+  /** The source SKU, to which the units return. */
   from: string
-  /** So many go back, unless they are sold. */
+  /** The maximum number of units that return. Sold units do not return. */
   quantity: number
+  /** When the units return. */
   back_at: string
 }
 
 /** The part of a SKU's stock that one shard owns. */
 export interface Bucket {
-  /** The shard's number. */
+  /** The number of the shard. */
   shard: number
+  /** The number of available units in the shard. */
   available: number
+  /** The number of units in the shard's open reservations. */
   reserved: number
+  /** The number of units in the shard that are confirmed and not yet shipped. */
   committed: number
 }
 
-/** Why some SKUs were refused. */
+/** A group of SKUs for which a bulk change was rejected with the same error code. */
 export interface BulkReason {
+  /** The error code. */
   code: ProblemCode
-  /** The first of them. */
+  /** The first SKU in the group. */
   sku: string
+  /** The error message for the first SKU. */
   detail: string
+  /** The number of SKUs in the group. */
   count: number
 }
 
+/** The result or progress of a bulk change or an undo. */
 export interface BulkResult {
-  /** To undo it with; absent if it can't be. */
+  /** The ID with which you can undo the change. Absent if the change cannot be undone. */
   id?: string
+  /** Whether the change is complete. It is `false` only in progress lines. */
   done: boolean
-  /** SKUs that are selected. */
+  /** The number of selected SKUs. */
   total: number
+  /** The number of SKUs that were changed. */
   changed: number
-  /** They were like that already. */
+  /** The number of SKUs that needed no change. */
   same: number
+  /** The number of SKUs for which the change was rejected. */
   refused: number
-  /** The first ten that are selected. */
+  /** The names of the first 10 selected SKUs. */
   skus: string[]
+  /** The rejections, grouped by error code. */
   reasons: BulkReason[]
-  /** Only in answers to a change of policy or state: shards that were not seen to go by it in time. */
+  /**
+   * The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
+   * them when they are reachable again. Present only in the response to such a change.
+   */
   pending_shards?: number[]
 }
 
-/** How many units of a SKU count against a buyer's limit: those that are held, and those that were bought and not returned. */
+/** A buyer's usage of a SKU's per-buyer limit. */
 export interface Buyer {
+  /** The name of the SKU. */
   sku: string
+  /** The buyer's identifier. */
   buyer_id: string
+  /**
+   * The number of units that count toward the limit. These are the units that the buyer has reserved, is waiting for,
+   * or has bought and not returned.
+   */
   counted: number
-  /** The limit; 0: there is none, and nothing is counted. */
+  /** The SKU's per-buyer limit. 0 means that the SKU has no limit and does not count usage. */
   max_per_buyer: number
 }
 
-/** What a request wants to hold: of one SKU, or of the first of several that has all units. The answer says which. */
+/** One line of a cart. Set either `sku` or `any_of`. */
 export interface CartLine {
+  /** The SKU to reserve. Cannot be combined with `any_of`. */
   sku?: string
-  /** SKUs of which one is enough, the best first. */
+  /**
+   * Alternative SKUs in order of preference, such as the locations of one product. Stockade takes the first SKU that
+   * has all units in stock, or else the first SKU that can backorder them. SKUs that do not exist, are paused or are
+   * outside their sale window are skipped. A SKU in this list must not appear in another line.
+   */
   any_of?: string[]
+  /**
+   * The number of units to reserve. A line with quantity 0 is ignored, but at least one line must have a positive
+   * quantity.
+   */
   quantity: number
-  /** With any_of: if none has all units in stock, take them from several, in their order. */
+  /**
+   * Whether to combine units from several `any_of` SKUs if no single SKU has all units in stock. The SKUs are used in
+   * order, and the response has a line for each SKU used. Requires `any_of`, and cannot be combined with `wait_ms`.
+   */
   split?: boolean
-  /** Take as many as there are, from this number up to quantity. */
+  /**
+   * The minimum number of units to accept if fewer than `quantity` are available. Stockade then reserves as many units
+   * as it can. Cannot be combined with `wait_ms`.
+   */
   at_least?: number
 }
 
+/** One component of a bundle. */
 export interface Component {
+  /** The name of the component SKU. It must exist and must not be a bundle. */
   sku: string
+  /** The number of units of the component in one bundle. */
   quantity: number
 }
 
-/** What was erased. */
+/** The result of erasing a buyer. */
 export interface ErasedBuyer {
-  /** Reservations and receipts that had the buyer. */
+  /** The number of reservations and sales records from which the buyer was removed. */
   erased: number
-  /** Nodes that did not answer, whose diary may still have the buyer: repeat the request when they are back. */
+  /**
+   * The IDs of nodes that did not respond, whose audit logs may still contain the buyer. Repeat the request when these
+   * nodes are reachable.
+   */
   silent: string[]
 }
 
-/** A change, or in a line with nothing but a cursor, that there was none. */
+/**
+ * A change to a reservation, a SKU or a buyer. In the event stream, an object with only `cursor` is not an event and
+ * only reports the stream's position.
+ */
 export interface Event {
-  /** Stands for the place behind this event. */
+  /**
+   * The position in the stream after this event. Pass it as `after` to resume. In server-sent events, the cursor is the
+   * event's `id` field instead. Absent in webhooks.
+   */
   cursor?: string
-  /** Names the event: the same whenever and wherever it is read, and never used again, also after a backup was restored. */
+  /**
+   * The unique ID of the event. It is the same for every reader and on every node, and is never reused, even after a
+   * restore from a backup.
+   */
   id?: string
-  /** What happened. */
+  /**
+   * The type of the event. `reservation.present` and `sku.present` are not changes. They report the current state to
+   * readers that start with `after=0`.
+   */
   type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present'
+  /** When the change took place. */
   timestamp?: string
+  /** The reservation, SKU or buyer that the event is about. */
   data?: EventData
 }
 
-/** The reservation or the SKU after the change. */
+/** The payload of an event. The event type determines which fields are present. */
 export interface EventData {
-  /** With reservation.returned_late nothing more is known than its id, and lines are the units that were returned. */
+  /**
+   * The reservation after the change. For `reservation.returned_late`, only `id`, `status` and `lines` are present, and
+   * `lines` lists the returned units.
+   */
   reservation?: Reservation | LateReturn
-  /** With reservation.ready and reservation.exchanged. */
+  /**
+   * A summary of a confirmed order. Present for `reservation.ready`, `reservation.exchanged`,
+   * `reservation.shipped_late` and `reservation.returned_late`.
+   */
   receipt?: Record<string, unknown>
+  /** The SKU after the change. Present for events whose type starts with `sku.`. */
   sku?: SKUSummary
-  /** With buyer.erased: who is to be forgotten. */
+  /** For `buyer.erased`, the buyer to erase from your own systems. One erasure can emit several events. */
   buyer_id?: string
-  /** Units that came in, or went if negative. */
+  /** The number of units that were added, or a negative number for units that were removed. */
   change?: number
-  /** With sku.low and sku.back: units that are not sold. */
+  /** For `sku.low` and `sku.back`, the number of unsold units. Reserved units count as unsold. */
   left?: number
-  /** Of a restock, the reason of an adjustment or a count, or the other SKU of a move. */
+  /** The `reference` of a restock, the `reason` of an adjustment or inventory count, or the other SKU of a move. */
   reference?: string
 }
 
+/** One invalid part of a request. Exactly one of `pointer`, `header` and `parameter` identifies the part. */
 export interface FieldError {
-  /** JSON Pointer into the body; empty: all of it. */
+  /** A JSON Pointer to the invalid field in the body. An empty string refers to the whole body. */
   pointer?: string
-  /** Heading of the column in a table, beside the pointer to its field. */
+  /** For a stock file, the heading of the column that `pointer` corresponds to. */
   column?: string
-  /** Name of a request header. */
+  /** The name of the invalid request header. */
   header?: string
-  /** Name of a path or query parameter. */
+  /** The name of the invalid path or query parameter. */
   parameter?: string
+  /** The reason why the value is invalid. */
   detail: string
 }
 
-/** A line of a reservation as it stands. */
+/** A quantity of one SKU in a reservation. */
 export interface HeldLine {
+  /** The name of the SKU. */
   sku: string
-  /** 0 after the line was given back. */
+  /** The number of units. It is 0 for a line that was removed, released or fully returned. */
   quantity: number
 }
 
-/** What has become of a SKU over time, as the nodes that answer know it. */
+/** A time series of a SKU's sales and stock levels. */
 export interface History {
+  /** The name of the SKU. */
   sku: string
+  /** The start of the period. */
   since: string
+  /** The end of the period. */
   until: string
-  /** Seconds that a row adds up. */
+  /** The length of each interval, in seconds. */
   step_seconds: number
-  /** When nothing was for sale for the first time. */
+  /** When the SKU first had no available units in the period. Absent if it did not sell out. */
   sold_out_at?: string
-  /** The steps in which something happened. */
+  /** One row for each interval that had activity. */
   data: HistoryRow[]
-  /** What was changed meanwhile, of this SKU and of the cluster: the newest 1,000. */
+  /**
+   * The audit log entries of the period for this SKU and for the cluster. Only the newest 1,000 entries are included.
+   */
   notes: Note[]
-  /** Nodes that did not answer: what only they know is missing. */
+  /** The IDs of nodes that did not respond. Data that only these nodes have is missing from the result. */
   silent: string[]
 }
 
+/** The activity of a SKU during one interval, and its stock levels at the end of the interval. */
 export interface HistoryRow {
-  /** The begin of the step. */
+  /** The start of the interval. */
   at: string
-  /** Units that buyers got. */
+  /** The number of units that were reserved during the interval. */
   held: number
-  /** Units that were paid for. */
+  /** The number of units that were confirmed during the interval. */
   sold: number
-  /** Units of reservations that were canceled or have expired. */
+  /** The number of units that were released by canceled or expired reservations during the interval. */
   freed: number
-  /** Answers to reservations by problem code; ok for those that were made. */
+  /** The number of reservation requests by result. Each key is an error code, or `ok` for successful requests. */
   answers: Record<string, unknown>
-  /** Units in the house, in the end of the step. */
+  /** The on-hand units at the end of the interval. */
   on_hand: number
-  /** Units for sale or on their way between shards, in the end. */
+  /** The available units at the end of the interval, including units in transit between shards. */
   available: number
-  /** Units held, in the end. */
+  /** The reserved units at the end of the interval. */
   reserved: number
-  /** Units sold that are still in the house, in the end. */
+  /** The confirmed and unshipped units at the end of the interval. */
   committed: number
 }
 
+/** One column of a stock file. */
 export interface ImportColumn {
+  /** The column's heading. */
   heading: string
-  /** What it is taken for; absent: nothing. */
+  /** The field that the column is mapped to. Absent if the column is ignored. */
   field?: string
-  /** Its first cell. */
+  /** The first value in the column. */
   example?: string
 }
 
+/** One possible value of a parsing setting. */
 export interface ImportOption {
+  /** The value to pass in the query parameter. */
   value: string
-  /** What it makes of the file, by an example. */
+  /** An example of how the file is read with this value. */
   result?: string
 }
 
+/** One parsing setting of an import, such as the separator or the date format. */
 export interface ImportPart {
-  /** Of the import, which chooses it. */
+  /** The query parameter that overrides this setting. */
   parameter: string
+  /** The value that was detected or set. */
   value: string
+  /** Why this value was used, or why the setting is ambiguous. */
   reason: string
-  /** It must be chosen: until then the rows that depend on it are refused. */
+  /** Whether the setting is ambiguous. If so, the affected rows are rejected until you set the parameter. */
   asked?: boolean
+  /** The values that you can choose from. */
   options?: ImportOption[]
 }
 
-/** How a stock file is read. Of one that is refused: as far as that is known. */
+/** How Stockade interpreted a stock file. If the file was rejected, the information can be incomplete. */
 export interface ImportReading {
-  /** Those that matter for this file. */
+  /** The parsing settings that are relevant to this file. */
   parts?: ImportPart[]
-  /** All that it has, in their order. */
+  /** All columns of the file, in order. */
   columns?: ImportColumn[]
 }
 
-/** Units were returned or shipped after the retention, when the record of their reservation is gone. lines has what is still sold. */
+/**
+ * A reduced form of a confirmed reservation. Stockade uses it after the retention period if the other fields are no
+ * longer known.
+ */
 export interface LateReturn {
+  /** The ID of the reservation. */
   id: string
+  /** Always `confirmed`. */
   status: 'confirmed'
-  /** What is still sold: without what came back. */
+  /** The units that are sold and have not been returned. */
   lines: HeldLine[]
-  /** Units that were shipped so far. */
+  /** The units that have been shipped so far. */
   shipped?: HeldLine[]
-  /** Units that were returned so far. */
+  /** The units that have been returned so far, including units that an exchange replaced. */
   returned?: HeldLine[]
 }
 
+/** A quantity of one SKU. */
 export interface Line {
+  /** The name of the SKU. */
   sku: string
+  /** The number of units. A line with quantity 0 is ignored. */
   quantity: number
 }
 
-/** Something that somebody has changed. */
+/** An entry in the audit log. */
 export interface Note {
+  /** When the change was requested. */
   at: string
-  /** Such as pause, or restock. */
+  /** The name of the operation, such as `pause` or `restock`. */
   operation: string
-  /** What it was done to, such as sku or node. */
+  /** The object that was changed, identified by path parameters such as `sku` or `node`. */
   target: Record<string, unknown>
-  /** The token or certificate, or unknown. */
+  /**
+   * The caller that made the change. The value is `token` followed by the API token's name, `certificate` followed by
+   * the certificate's name, or `unknown`.
+   */
   who: string
+  /** The `Request-Id` of the request. */
   request_id: string
-  /** The fields that were others before. */
+  /** The previous values of the fields that changed. */
   before?: Record<string, unknown>
-  /** The same fields after it. */
+  /** The new values of the fields that changed. */
   after?: Record<string, unknown>
-  /** What the two don't tell. */
+  /** Additional information about the change, such as the reason for an adjustment. */
   detail?: Record<string, unknown>
-  /** It timed out, and may not have been done. */
+  /**
+   * Whether the request timed out, so that the change may not have been applied. Retries with the same idempotency key
+   * that also timed out are not listed separately.
+   */
   unknown?: boolean
 }
 
+/** One page of the audit log. */
 export interface Notes {
+  /** The entries, newest first. */
   data: Note[]
-  /** The parameter cursor for the next page; null on the last one. */
+  /** The value to pass as `cursor` to get the next page, or `null` on the last page. */
   next_cursor: string | null
-  /** Nodes that did not answer: what only they know is missing. */
+  /** The IDs of nodes that did not respond. Data that only these nodes have is missing from the result. */
   silent: string[]
 }
 
-/** Every answer that is not a success (RFC 9457). */
+/**
+ * An error response in the problem details format of RFC 9457. The optional fields are present only if they apply to
+ * the error.
+ */
 export interface Problem {
-  /** A URL whose page explains the code. */
+  /** A relative URL of the page that explains the error code. */
   type: string
+  /** A short, human-readable summary of the error code. */
   title: string
+  /** The HTTP status code. */
   status: number
-  /** What happened here and what to do. */
+  /** A human-readable explanation of this error and what to do about it. The text can change between releases. */
   detail: string
+  /** The machine-readable error code. Use this field to handle errors in your code. */
   code: ProblemCode
-  /** The same request may be sent again, with the same key. */
+  /** Whether the error is temporary. If so, retry the same request with the same idempotency key. */
   retryable: boolean
+  /** The SKU that caused the error. */
   sku?: string
-  /** In units; for ttl-limit-exceeded in seconds. */
+  /** The requested number of units. For `ttl-limit-exceeded`, the requested number of seconds. */
   requested?: number
+  /** The number of units that the request could have used. */
   available?: number
-  /** In units; for ttl-limit-exceeded in seconds. */
+  /** The limit that was exceeded, in units. For `ttl-limit-exceeded`, the limit is in seconds. */
   limit?: number
-  /** The shard's number. */
+  /** The number of the shard that was unavailable or did not respond in time. */
   shard?: number
-  /** Since when the shard is unavailable. */
+  /** When the shard became unavailable. */
   since?: string
-  /** The reservation that the refusal speaks of. */
+  /**
+   * The reservation that the error refers to. For `idempotency-key-reused`, this is the reservation that the key
+   * originally created.
+   */
   reservation?: Reservation
+  /**
+   * The invalid fields, headers and parameters. For `idempotency-key-reused`, the fields that differ from the original
+   * reservation request.
+   */
   errors?: FieldError[]
-  /** Of a refused cart: every SKU of which there are too few units, and all of an any_of. */
+  /**
+   * For `insufficient-stock`, every SKU in the cart that has too few units. For a line with `any_of`, all alternatives
+   * are listed.
+   */
   shortages?: Shortage[]
+  /** The readiness of each shard. Present only for `GET /readyz?verbose=1`. */
   shards?: ShardReadiness[]
+  /** For a rejected stock file, how Stockade interpreted the file. */
   reading?: ImportReading
 }
 
-/** For programs. /problems/{code} explains each. */
+/** A stable, machine-readable error code. `GET /problems/{code}` explains each code. */
 export type ProblemCode =
   | 'idempotency-key-reused'
   | 'idempotency-key-expired'
@@ -404,729 +550,1144 @@ export type ProblemCode =
   | 'outcome-unknown'
   | 'internal-error'
 
+/** A purchase token, which is valid for one reservation. */
 export interface PurchaseToken {
-  /** The Idempotency-Key of one reservation. */
+  /** The purchase token. Send it as the `Idempotency-Key` of the reservation request. */
   token: string
-  /** From then on it makes no reservation: two thirds of the retention after it was made. */
+  /** When the token expires. Its lifetime is two thirds of the retention period. */
   expires_at: string
 }
 
-/** A hold on units, and what became of it. */
+/** Units that are set aside for a buyer, or sold to a buyer after confirmation. */
 export interface Reservation {
+  /** The ID of the reservation. */
   id: string
+  /**
+   * The state of the reservation. `reserved` means that the units are set aside until `expires_at`. `confirmed` means
+   * that they are sold. `canceled` and `expired` mean that they were released. `waiting` is a waitlist entry that has
+   * no units yet.
+   */
   status: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting'
-  /** What is held, or still sold: without what came back. */
+  /** The SKUs and quantities of the reservation. For a confirmed reservation, the quantities exclude returned units. */
   lines: HeldLine[]
+  /**
+   * The buyer's identifier. Absent if the reservation has no buyer, the buyer was erased, or the retention period has
+   * passed since the confirmation.
+   */
   buyer_id?: string
+  /**
+   * Your reference for the reservation. Absent if none was set, or if the retention period has passed since the
+   * confirmation.
+   */
   reference?: string
-  /** When it was made. */
+  /** When the reservation was created. */
   created_at: string
-  /** Until when it holds, or waits. */
+  /**
+   * When the reservation or waitlist entry expires. A confirmed reservation does not expire. After the retention
+   * period, its `expires_at` is the time of the sale.
+   */
   expires_at: string
-  /** When it was confirmed or canceled or expired. */
+  /** When the reservation was confirmed, was canceled or expired. Absent while the reservation is open. */
   ended_at?: string
-  /** Its place on the waiting list: 1 is the next. */
+  /** The position on the waitlist, where 1 is next. Present only when you create or get a single waitlist entry. */
   place?: number
-  /** Counts the changes: 2 after the first. */
+  /**
+   * The revision of the reservation, which increases with every change. It is 2 after the first change. If absent, the
+   * revision is 1.
+   */
   revision?: number
-  /** Units that were shipped so far. */
+  /** The units that have been shipped so far. */
   shipped?: HeldLine[]
-  /** Units that were returned so far. */
+  /** The units that have been returned so far, including units that an exchange replaced. */
   returned?: HeldLine[]
-  /** Units that have not come yet. */
+  /** The units that are not in stock yet. Absent if no units are backordered. */
   backordered?: HeldLine[]
-  /** If it was sold with backordered units: when the last of them came. */
+  /**
+   * When the last backordered unit arrived and the order became ready to ship. Present only for orders that were
+   * confirmed with backordered units.
+   */
   ready_at?: string
-  /** Only in the answer to a repeated request to reserve. */
+  /**
+   * The current state of the reservation, present only in a replay of the request that created it. In a replay,
+   * `status` is always `reserved` or `waiting`, as in the original response.
+   */
   status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting'
 }
 
+/** One page of reservations. */
 export interface ReservationPage {
+  /** The reservations, oldest first. */
   data: Reservation[]
-  /** The parameter cursor for the next page; null on the last one. */
+  /** The value to pass as `cursor` to get the next page, or `null` on the last page. */
   next_cursor: string | null
 }
 
-/** Everything known of one SKU. */
+/** A SKU with its policy and stock levels. */
 export interface SKU {
+  /** The name of the SKU. */
   sku: string
-  /** Of the policy; the ETag. */
+  /** The version of the SKU's policy, also sent as the `ETag`. Sales do not change it. */
   version: number
+  /** Whether the sale of this SKU is paused. */
   paused: boolean
-  /** Units in the house: available + reserved + committed + in_transit + safety_stock - max(backorder_limit, backordered + short). */
+  /**
+   * The number of units in the warehouse. It equals `available + reserved + committed + in_transit + safety_stock -
+   * max(backorder_limit, backordered + short)`.
+   */
   on_hand: number
+  /**
+   * The book inventory: all units received minus all units shipped, without corrections from inventory counts. You can
+   * send this value with an inventory count instead of a time.
+   */
   booked: number
+  /**
+   * The shortfall: units that should be in stock but are missing. A shortfall arises when an inventory count finds too
+   * few units, or when units ship before their restock is recorded. Incoming and released units cover the shortfall
+   * first.
+   */
   short: number
-  /** Units for sale. */
+  /**
+   * The number of units that are for sale, including units that can be backordered. A pause or the sale window does not
+   * affect this number.
+   */
   available: number
-  /** Units held by open reservations. */
+  /** The number of units in open reservations. */
   reserved: number
-  /** Units sold that are still in the house. */
+  /** The number of units that are confirmed and not yet shipped. */
   committed: number
-  /** Units on their way between shards. */
+  /** The number of units that are being transferred between shards. */
   in_transit: number
-  /** Units withheld from sale. */
+  /** The number of units that are withheld from sale. */
   safety_stock: number
+  /**
+   * The number of reserved or sold units that are not in stock yet. Incoming stock goes to confirmed orders first, in
+   * the order of their sale.
+   */
   backordered: number
-  /** Buyers on the waiting list. */
+  /** The number of entries on the waitlist. Absent if 0. */
   waiting?: number
-  /** What was put aside for it and goes back at a time. */
+  /** The temporary allocations that this SKU has received. Absent if there are none. */
   borrowed?: Borrowed[]
+  /** The SKU's stock in each shard. */
   buckets: Bucket[]
-  /** So many units may be sold before they are there. */
+  /** The maximum number of units that can be reserved or sold beyond the stock on hand. 0 disables backorders. */
   backorder_limit: number
-  /** When more units are to come, as the shop says. */
+  /** When more stock is expected. The time is informational and appears in the SKU's availability. */
   expected_at?: string
-  /** With so few units left the event sku.low tells it; 0: never. */
+  /**
+   * The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0 disables the event.
+   */
   low_at: number
-  /** 0: no limit. */
+  /** The maximum number of units of this SKU in one reservation. 0 means no limit. */
   max_per_reservation: number
-  /** 0: no limit. */
+  /**
+   * The maximum number of units that one buyer can have reserved and bought in total. 0 means no limit. The limit does
+   * not apply to requests without a `buyer_id`.
+   */
   max_per_buyer: number
+  /** The TTL of reservations that do not set `ttl_seconds`. */
   default_ttl_seconds: number
+  /** The highest `ttl_seconds` that a request can set. */
   max_ttl_seconds: number
-  /** SKUs with the same one share max_per_buyer. */
+  /** The name of the group of SKUs that share this SKU's per-buyer limit. Absent if the SKU is not in a group. */
   limit_group?: string
-  /** The longest hold with all extensions. */
+  /** The maximum total lifetime of a reservation in seconds, including all extensions. Absent if there is no limit. */
   max_hold_seconds?: number
+  /**
+   * What happens when an expired reservation is confirmed. `retake` sells the units if they are still available.
+   * `reject` always rejects the confirmation.
+   */
   late_confirm: 'retake' | 'reject'
-  /** Absent: open from the start. */
+  /** When the sale opens. Absent if the sale has no start time. */
   sale_starts_at?: string
-  /** Absent: never ends. */
+  /** When the sale ends. Absent if the sale has no end. */
   sale_ends_at?: string
+  /** Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such series. */
   watch: boolean
+  /** Whether reservations require a purchase token from `POST /v1/tokens`. */
   require_token: boolean
+  /** Whether reservations require a `buyer_id`. */
   buyer_required: boolean
-  /** What one unit consists of. */
+  /**
+   * The components of one unit, if the SKU is a bundle. For a bundle, `available` is the number of complete bundles
+   * that the components allow.
+   */
   components?: Component[]
+  /** Your own data for the SKU. */
   metadata?: Record<string, unknown>
-  /** When it was created. */
+  /** When the SKU was created. */
   created_at: string
-  /** When its policy last changed. */
+  /** When the policy was last changed. */
   updated_at: string
-  /** When this was read. */
+  /** When the data was read. */
   as_of: string
-  /** Only in answers to a change of policy or state: when all shards surely went by it. */
+  /**
+   * The time by which all shards had applied a policy change, pause or resume. Present only in the response to such a
+   * change, and only if no shard is pending.
+   */
   effective_at?: string
-  /** Only in answers to a change of policy or state: shards that were not seen to go by it in time. */
+  /**
+   * The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
+   * them when they are reachable again. Present only in the response to such a change.
+   */
   pending_shards?: number[]
 }
 
+/** A list of SKUs. */
 export interface SKUList {
+  /** The requested SKUs that exist, in request order. */
   data: SKU[]
 }
 
+/** One page of SKUs. */
 export interface SKUPage {
-  /** In the order of the names. */
+  /** The SKUs, sorted by name. With `top=rate`, the busiest SKU comes first. */
   data: SKUSummary[]
-  /** The parameter cursor for the next page; null on the last one. */
+  /** The value to pass as `cursor` to get the next page, or `null` on the last page. */
   next_cursor: string | null
-  /** Only with with=total. */
+  /** The number of matching SKUs on all pages. Present only with `with=total`. */
   total?: number
 }
 
+/** The sales totals of one SKU for a period. */
 export interface SKUSale {
+  /** The name of the SKU. */
   sku: string
+  /** The product name, taken from `name` in the SKU's `metadata`. */
   name?: string
-  /** Units that buyers got. */
+  /** The number of units that were reserved. */
   held: number
-  /** Units that were paid for. */
+  /** The number of units that were confirmed. */
   sold: number
-  /** Units of reservations that were canceled or have expired. */
+  /** The number of units that were released by canceled or expired reservations. */
   freed: number
-  /** Requests for which there were too few units. */
+  /** The number of reservation requests that were rejected for insufficient stock. */
   refused_gone: number
-  /** All other requests that got none. */
+  /** The number of reservation requests that failed for any other reason. */
   refused_other: number
-  /** When there was nothing for sale for the first time. */
+  /** When the SKU first had no available units in the period. Absent if it did not sell out. */
   sold_out_at?: string
-  /** Now; absent if the SKU was deleted. */
+  /** The number of units that are available now. Absent if the SKU was deleted. */
   available?: number
 }
 
+/** A SKU with its policy and basic stock levels, as it appears in lists and events. */
 export interface SKUSummary {
+  /** The name of the SKU. */
   sku: string
-  /** Of the product: the text that its metadata has as name. */
+  /** The product name, taken from `name` in the SKU's `metadata`. */
   name?: string
+  /** The version of the SKU's policy, also sent as the `ETag`. Sales do not change it. */
   version: number
+  /** Whether the sale of this SKU is paused. */
   paused: boolean
-  /** Units in the house. */
+  /** The number of units in the warehouse, including reserved units, committed units and safety stock. */
   on_hand: number
+  /**
+   * The book inventory: all units received minus all units shipped, without corrections from inventory counts. You can
+   * send this value with an inventory count instead of a time.
+   */
   booked: number
+  /**
+   * The shortfall: units that should be in stock but are missing. A shortfall arises when an inventory count finds too
+   * few units, or when units ship before their restock is recorded. Incoming and released units cover the shortfall
+   * first.
+   */
   short: number
-  /** Units for sale on all shards together, at most a few milliseconds old. */
+  /** The number of available units in all shards. Present only with `with=available` or `top=rate`. */
   available?: number
-  /** Units asked for a second; only in a list with top. */
+  /** The number of units requested per second. Present only with `top=rate`. */
   rate?: number
+  /** The number of units that are withheld from sale. */
   safety_stock: number
-  /** So many units may be sold before they are there. */
+  /** The maximum number of units that can be reserved or sold beyond the stock on hand. 0 disables backorders. */
   backorder_limit: number
-  /** When more units are to come, as the shop says. */
+  /** When more stock is expected. The time is informational and appears in the SKU's availability. */
   expected_at?: string
-  /** With so few units left the event sku.low tells it; 0: never. */
+  /**
+   * The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0 disables the event.
+   */
   low_at: number
-  /** 0: no limit. */
+  /** The maximum number of units of this SKU in one reservation. 0 means no limit. */
   max_per_reservation: number
-  /** 0: no limit. */
+  /**
+   * The maximum number of units that one buyer can have reserved and bought in total. 0 means no limit. The limit does
+   * not apply to requests without a `buyer_id`.
+   */
   max_per_buyer: number
+  /** The TTL of reservations that do not set `ttl_seconds`. */
   default_ttl_seconds: number
+  /** The highest `ttl_seconds` that a request can set. */
   max_ttl_seconds: number
-  /** SKUs with the same one share max_per_buyer. */
+  /** The name of the group of SKUs that share this SKU's per-buyer limit. Absent if the SKU is not in a group. */
   limit_group?: string
-  /** The longest hold with all extensions. */
+  /** The maximum total lifetime of a reservation in seconds, including all extensions. Absent if there is no limit. */
   max_hold_seconds?: number
+  /**
+   * What happens when an expired reservation is confirmed. `retake` sells the units if they are still available.
+   * `reject` always rejects the confirmation.
+   */
   late_confirm: 'retake' | 'reject'
-  /** Absent: open from the start. */
+  /** When the sale opens. Absent if the sale has no start time. */
   sale_starts_at?: string
-  /** Absent: never ends. */
+  /** When the sale ends. Absent if the sale has no end. */
   sale_ends_at?: string
+  /** Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such series. */
   watch: boolean
+  /** Whether reservations require a purchase token from `POST /v1/tokens`. */
   require_token: boolean
+  /** Whether reservations require a `buyer_id`. */
   buyer_required: boolean
-  /** When it was created. */
+  /** When the SKU was created. */
   created_at: string
-  /** When its policy last changed. */
+  /** When the policy was last changed. */
   updated_at: string
 }
 
-/** The change was made, but the SKU could not be read back in time because a shard can't be reached. */
+/**
+ * The reduced response to a successful change. Stockade sends it if it cannot read the SKU back in time, for example
+ * because a shard is unreachable.
+ */
 export interface SKUVersion {
+  /** The name of the SKU. */
   sku: string
+  /** The version of the SKU's policy, also sent as the `ETag`. Sales do not change it. */
   version: number
-  /** Only in answers to a change of policy or state: when all shards surely went by it. */
+  /**
+   * The time by which all shards had applied a policy change, pause or resume. Present only in the response to such a
+   * change, and only if no shard is pending.
+   */
   effective_at?: string
-  /** Only in answers to a change of policy or state: shards that were not seen to go by it in time. */
+  /**
+   * The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
+   * them when they are reachable again. Present only in the response to such a change.
+   */
   pending_shards?: number[]
 }
 
+/** One page of sales totals. */
 export interface SalesPage {
+  /** The start of the period. */
   since: string
+  /** The end of the period. */
   until: string
+  /** The totals of each SKU, sorted by name. */
   data: SKUSale[]
-  /** The parameter cursor for the next page; null on the last one. */
+  /** The value to pass as `cursor` to get the next page, or `null` on the last page. */
   next_cursor: string | null
-  /** Nodes that did not answer: what only they know is missing. */
+  /** The IDs of nodes that did not respond. Data that only these nodes have is missing from the result. */
   silent: string[]
 }
 
+/** The readiness of one shard, as this process sees it. */
 export interface ShardReadiness {
-  /** The shard's number. */
+  /** The number of the shard. */
   shard: number
+  /** Whether the shard is ready. */
   ready: boolean
-  /** What is missing. */
+  /** Why the shard is not ready. */
   missing?: string
-  /** Since when. */
+  /** When the shard stopped being ready. */
   since?: string
 }
 
-/** A SKU of which a cart wants more units than there are. */
+/** A SKU that has too few units for a request. */
 export interface Shortage {
+  /** The name of the SKU. */
   sku: string
+  /** The number of units requested. */
   requested: number
-  /** Units for sale, all shards together. */
+  /** The number of available units in all shards. */
   available: number
 }
 
-export interface FindReservationsRequest {
-  /** Only those of this buyer. */
-  buyer?: string | undefined
-  /** Only those with this reference. */
-  reference?: string | undefined
-  /** Reservations on the page, at most 249. */
-  limit?: number | undefined
-  /** next_cursor of the page before. */
-  cursor?: string | undefined
-  /** Only the one that was made with this Idempotency-Key. */
-  key?: string | undefined
-  /** Only those that were sold before their units had come. */
-  preorders?: 'ready' | 'waiting' | undefined
-  /** Only those with this SKU. */
-  sku?: string | undefined
-  /** 1: also those that expired or were canceled, within the retention. */
-  ended?: '' | '0' | '1' | 'false' | 'true' | undefined
-  /** any: buyer and reference in any case, with # or without; part: also as a part of the text. */
-  spelling?: 'any' | 'part' | undefined
-}
-
 export interface ReserveRequest {
-  /** With quantity: the short form of one line. */
+  /** The SKU to reserve, for a reservation with one line. Requires `quantity`, and cannot be combined with `lines`. */
   sku?: string | undefined
+  /** The number of units of `sku` to reserve. */
   quantity?: number | undefined
+  /**
+   * The cart to reserve atomically, with 1 to 32 lines. Lines with the same SKU are summed. Cannot be combined with
+   * `sku` and `quantity`.
+   */
   lines?: CartLine[] | undefined
-  /** How long the units are held. */
+  /**
+   * The number of seconds until the reservation expires. The default is the smallest `default_ttl_seconds` of its SKUs.
+   */
   ttl_seconds?: number | undefined
-  /** Who buys. */
+  /** Your identifier for the buyer, up to 128 bytes. Per-buyer limits and idempotency keys are scoped to it. */
   buyer_id?: string | undefined
-  /** Anything of yours, such as an order number; it is returned unchanged. */
+  /** Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged. */
   reference?: string | undefined
-  /** When there are no units: wait in line so long for some to come back, instead of being refused at once. */
+  /**
+   * How long to wait for units if too few are available, in milliseconds. By default, the request fails immediately.
+   * Without `X-Timeout-Ms`, the request times out 2 seconds after the wait ends. With `X-Timeout-Ms`, the wait ends
+   * shortly before that timeout at the latest. A retry with the same idempotency key can use a different `wait_ms`.
+   */
   wait_ms?: number | undefined
-  /** Names the request, so that it can be repeated; without one the client makes it. */
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
   key?: string | undefined
-  /** With quantity: take as many as there are, from this number up to quantity. */
+  /**
+   * The minimum number of units to accept if fewer than `quantity` are available. Stockade then reserves as many units
+   * as it can. Cannot be combined with `wait_ms`.
+   */
   at_least?: number | undefined
 }
 
-export interface EraseBuyerRequest {
-  /** As in reservations. */
-  buyer_id: string
-}
-
-export interface JoinWaitlistRequest {
-  sku: string
-  quantity: number
-  /** Who waits. */
-  buyer_id: string
-  /** Anything of yours; it is returned unchanged. */
+export interface FindReservationsRequest {
+  /**
+   * Returns only the reservations of this `buyer_id`. Together with `key`, this is the `buyer_id` of the request that
+   * created the reservation.
+   */
+  buyer?: string | undefined
+  /** Returns only reservations with this `reference`. */
   reference?: string | undefined
-  /** How long the units are held once they have come, whatever the SKU's max_ttl_seconds. */
-  ttl_seconds?: number | undefined
-  /** Names the request, so that it can be repeated; without one the client makes it. */
+  /** The maximum number of reservations per page. Values above 249 are treated as 249. */
+  limit?: number | undefined
+  /** The `next_cursor` value from the previous page. Omit it for the first page. */
+  cursor?: string | undefined
+  /**
+   * Returns only the reservation that was created with this idempotency key. If that request had a `buyer_id`, also set
+   * `buyer`.
+   */
   key?: string | undefined
+  /**
+   * Returns only orders that were confirmed with backordered units. `waiting` selects orders that still lack units.
+   * `ready` selects orders that have received all units and have not shipped.
+   */
+  preorders?: 'ready' | 'waiting' | undefined
+  /** Returns only reservations that contain this SKU. */
+  sku?: string | undefined
+  /** Set to `1` to include reservations that expired or were canceled within the retention period. */
+  ended?: '' | '0' | '1' | 'false' | 'true' | undefined
+  /**
+   * Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`. `part` matches values that
+   * contain all of your words, ignoring case, accents and punctuation. After the retention period, only an exact
+   * `buyer` matches.
+   */
+  spelling?: 'any' | 'part' | undefined
 }
 
 export interface GetReservationRequest {
-  /** The reservation's id. */
+  /** The ID of the reservation. */
   id: string
 }
 
 export interface ConfirmRequest {
-  /** The reservation's id. */
+  /** The ID of the reservation. */
   id: string
+  /**
+   * The units to sell, if the buyer takes only part of the reservation. All other units are released. By default, all
+   * units are sold.
+   */
   lines?: Line[] | undefined
-  /** Names the request, so that it can be repeated; without one the client makes it. */
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
   key?: string | undefined
-  /** Change only this version, as the ETag gave it; * is any. */
+  /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
   if_match?: string | undefined
 }
 
-export interface CancelKeyRequest {
-  /** Of the request that made the reservation. */
-  idempotency_key: string
-  /** That request's, if it had one. */
-  buyer_id?: string | undefined
-}
-
 export interface CancelRequest {
-  /** The reservation's id. */
+  /** The ID of the reservation. */
   id: string
-  /** Names the request, so that it can be repeated; without one the client makes it. */
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
   key?: string | undefined
 }
 
+export interface CancelKeyRequest {
+  /** The idempotency key of the request that created the reservation. */
+  idempotency_key: string
+  /** The `buyer_id` of the request that created the reservation. Omit it if that request had none. */
+  buyer_id?: string | undefined
+}
+
 export interface ExtendRequest {
-  /** The reservation's id. */
+  /** The ID of the reservation. */
   id: string
-  /** From now; at most the SKU's max_ttl_seconds. */
+  /**
+   * The new lifetime of the reservation, in seconds from now. It must not exceed the `max_ttl_seconds` of any SKU in
+   * the reservation.
+   */
   ttl_seconds: number
-  /** Names the request, so that it can be repeated; without one the client makes it. */
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
   key?: string | undefined
 }
 
 export interface ChangeRequest {
-  /** The reservation's id. */
+  /** The ID of the reservation. */
   id: string
-  /** Change only this version, as the ETag gave it; * is any. */
+  /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
   if_match?: string | undefined
-  /** The whole cart as it shall be. */
+  /** The complete new cart. Lines that are omitted or have quantity 0 are released. */
   lines?: CartLine[] | undefined
-  /** Another buyer: of a guest who has logged in. */
+  /** The new buyer, for example after a guest logs in. Up to 128 bytes. */
   buyer_id?: string | undefined
-  /** At most 255 bytes. */
+  /** The new reference, up to 255 bytes. */
   reference?: string | undefined
-  /** From now; never shortens. */
+  /** The new lifetime of the reservation, in seconds from now. It never shortens the reservation. */
   ttl_seconds?: number | undefined
-  /** Names the request, so that it can be repeated; without one the client makes it. */
-  key?: string | undefined
-}
-
-export interface ExchangeRequest {
-  /** The reservation's id. */
-  id: string
-  /** What the order takes beside what it has. */
-  lines?: CartLine[] | undefined
-  /** What it gives up of the units that have not left. */
-  instead_of?: Line[] | undefined
-  /** Names the request, so that it can be repeated; without one the client makes it. */
-  key?: string | undefined
-}
-
-export interface ReturnRequest {
-  /** The reservation's id. */
-  id: string
-  lines?: Line[] | undefined
-  /** The reservation's buyer. */
-  buyer_id?: string | undefined
-  from?: 'unshipped' | 'shipped' | undefined
-  disposition?: 'resell' | 'write_off' | undefined
-  /** Names the request, so that it can be repeated; without one the client makes it. */
-  key?: string | undefined
-  /** When they came back, if not now. */
-  happened_at?: string | undefined
-}
-
-export interface ShipRequest {
-  /** The reservation's id. */
-  id: string
-  lines?: Line[] | undefined
-  /** Names the request, so that it can be repeated; without one the client makes it. */
-  key?: string | undefined
-  /** When they left, if not now. */
-  happened_at?: string | undefined
-}
-
-export interface AvailabilityRequest {
-  /** The SKU. */
-  sku: string
-  /** strong: includes everything that was answered before the request. */
-  consistency?: 'strong' | undefined
-}
-
-export interface ListAvailabilityRequest {
-  /** Only SKUs that begin with this. */
-  prefix?: string | undefined
-  /** SKUs on the page. */
-  limit?: number | undefined
-  /** next_cursor of the page before. */
-  cursor?: string | undefined
-}
-
-export interface AvailabilitiesRequest {
-  skus: string[]
-}
-
-export interface CreatePurchaseTokenRequest {
-  sku: string
-  /** Who may use the token. */
-  buyer_id?: string | undefined
-}
-
-export interface AdmissionRequest {
-  /** The SKU. */
-  sku: string
-}
-
-export interface ListSkusRequest {
-  /** Only SKUs that begin with this. */
-  prefix?: string | undefined
-  /** SKUs on the page. */
-  limit?: number | undefined
-  /** next_cursor of the page before. */
-  cursor?: string | undefined
-  /** available: each SKU also has its units for sale, for which all shards are asked. */
-  with?: 'available' | 'total' | 'available,total' | undefined
-  /** rate: instead of a page by name the SKUs that are asked for most, the busiest first, each with its rate. */
-  top?: 'rate' | undefined
-  /** Words that must all be a part of the SKU or of the name of its product, in any case. */
-  search?: string | undefined
-  /** What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it. */
-  filter?: string | undefined
-  /** Of the times in a table, such as Europe/Berlin; without it UTC. */
-  time_zone?: string | undefined
-}
-
-export interface ChangeSkusRequest {
-  /** 1: change nothing, and answer which SKUs are selected. */
-  dry_run?: '' | '0' | '1' | 'false' | 'true' | undefined
-  skus?: string[] | undefined
-  /** Only SKUs that begin with this. */
-  prefix?: string | undefined
-  /** Words that must all be a part of the SKU or of the name of its product, in any case. */
-  search?: string | undefined
-  /** What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it. */
-  filter?: string | undefined
-  /** All SKUs. */
-  all?: boolean | undefined
-  /** SKUs that are left out of the selection. */
-  without?: string[] | undefined
-  /** Nothing is done unless so many are selected (412). */
-  expect?: number | undefined
-  /** true pauses, false resumes. */
-  paused?: boolean | undefined
-  /** A merge patch as for PATCH /v1/skus/{sku}, without components and metadata. */
-  rules?: Record<string, unknown> | undefined
-  /** Units that came in for each, or with a minus that are gone. */
-  delta?: number | undefined
-  /** All that was sold before has left the house. */
-  sold_before?: string | undefined
-  /** Why, or of the delivery. */
-  reference?: string | undefined
-  /** Names the request, so that it can be repeated; without one the client makes it. */
-  key?: string | undefined
-}
-
-export interface UndoChangeRequest {
-  /** Of the change, as its answer and the diary have it. */
-  id: string
-  /** Names the request, so that it can be repeated; without one the client makes it. */
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
   key?: string | undefined
 }
 
 export interface ListReservationsRequest {
-  /** The SKU. */
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
   sku: string
-  /** Only those of this buyer. */
+  /** Returns only the reservations of this `buyer_id`. */
   buyer?: string | undefined
-  /** Only those made so many seconds ago or earlier. */
+  /** Returns only reservations that were created at least this many seconds ago. */
   older_than?: number | undefined
-  /** Reservations on the page, at most 249. */
+  /** The maximum number of reservations per page. Values above 249 are treated as 249. */
   limit?: number | undefined
-  /** next_cursor of the page before. */
+  /** The `next_cursor` value from the previous page. Omit it for the first page. */
   cursor?: string | undefined
-  /** Only the one with this Idempotency-Key. */
+  /**
+   * Returns only the reservation that was created with this idempotency key. If that request had a `buyer_id`, also set
+   * `buyer`.
+   */
   key?: string | undefined
 }
 
 export interface ReleaseRequest {
-  /** The SKU. */
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
   sku: string
-  /** The reservation's id. */
+  /** The ID of the reservation. */
   id: string
-  /** Why the buyer loses the units. */
+  /** Why the reservation is released, up to 255 bytes. The reason is recorded in the audit log. */
   reason: string
-  /** Names the request, so that it can be repeated; without one the client makes it. */
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
   key?: string | undefined
 }
 
-export interface GetSkuRequest {
-  /** The SKU. */
+export interface ShipRequest {
+  /** The ID of the reservation. */
+  id: string
+  /** The units that were shipped. By default, all units that have not shipped yet. Requires an `Idempotency-Key`. */
+  lines?: Line[] | undefined
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
+  /** When the units left the warehouse. The default is now. */
+  happened_at?: string | undefined
+}
+
+export interface ShipSkuRequest {
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
   sku: string
-  /** strong: includes everything that was answered before the request. */
+  /**
+   * Units that were sold before this time are marked as shipped. Units that were sold at or after this time stay on
+   * hand.
+   */
+  sold_before: string
+  /** When the units left the warehouse. The default is now. */
+  happened_at?: string | undefined
+}
+
+export interface ReturnRequest {
+  /** The ID of the reservation. */
+  id: string
+  /**
+   * The units to return. By default, all units that have not been returned yet. Send an `Idempotency-Key` with this
+   * field.
+   */
+  lines?: Line[] | undefined
+  /**
+   * The `buyer_id` of the reservation. You can normally omit it, because Stockade records which buyer's limit the units
+   * count toward.
+   */
+  buyer_id?: string | undefined
+  /**
+   * Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped` cancels units
+   * that never left the warehouse. Required only if a partial shipment makes both possible.
+   */
+  from?: 'unshipped' | 'shipped' | undefined
+  /**
+   * What happens to the returned units. `resell` (the default) makes them available again. `write_off` removes them
+   * from stock, for example because they are damaged.
+   */
+  disposition?: 'resell' | 'write_off' | undefined
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
+  /** When the units came back. The default is now. */
+  happened_at?: string | undefined
+}
+
+export interface ExchangeRequest {
+  /** The ID of the reservation. */
+  id: string
+  /** The units to add to the order. */
+  lines?: CartLine[] | undefined
+  /** The unshipped units to remove from the order. They count as returned. For a bundle, list its components. */
+  instead_of?: Line[] | undefined
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
+}
+
+export interface JoinWaitlistRequest {
+  /** The SKU to wait for. */
+  sku: string
+  /** The number of units to wait for. They count toward the SKU's `max_per_buyer` while the buyer waits. */
+  quantity: number
+  /** Your identifier for the buyer, up to 128 bytes. */
+  buyer_id: string
+  /** Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged. */
+  reference?: string | undefined
+  /** How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds` does not apply. */
+  ttl_seconds?: number | undefined
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
+}
+
+export interface AvailabilityRequest {
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
+  sku: string
+  /**
+   * Set to `strong` to include every change that was acknowledged before the request. By default, the result can be
+   * slightly stale.
+   */
+  consistency?: 'strong' | undefined
+}
+
+export interface ListAvailabilityRequest {
+  /** Returns only SKUs whose names start with this prefix. */
+  prefix?: string | undefined
+  /** The maximum number of SKUs per page. */
+  limit?: number | undefined
+  /** The `next_cursor` value from the previous page. Omit it for the first page. */
+  cursor?: string | undefined
+}
+
+export interface AvailabilitiesRequest {
+  /** The names of the SKUs, from 1 to 1,000. */
+  skus: string[]
+}
+
+export interface AdmissionRequest {
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
+  sku: string
+}
+
+export interface CreatePurchaseTokenRequest {
+  /** The SKU that the token can reserve. */
+  sku: string
+  /**
+   * The buyer who can use the token, up to 128 bytes. If omitted, the token is valid only for a reservation without
+   * `buyer_id`.
+   */
+  buyer_id?: string | undefined
+}
+
+export interface EventsRequest {
+  /**
+   * The cursor after which the stream starts. Use `0` to receive the current state first, as `reservation.present` and
+   * `sku.present` events. By default, the stream starts with the next change.
+   */
+  after?: string | undefined
+  /** Sends only the events of this SKU and of reservations that contain it. */
+  sku?: string | undefined
+}
+
+export interface ListSkusRequest {
+  /** Returns only SKUs whose names start with this prefix. */
+  prefix?: string | undefined
+  /** The maximum number of SKUs per page. */
+  limit?: number | undefined
+  /** The `next_cursor` value from the previous page. Omit it for the first page. */
+  cursor?: string | undefined
+  /**
+   * Adds optional fields to the response. `available` adds each SKU's available units, which requires a query to all
+   * shards. `total` adds the number of matching SKUs on all pages.
+   */
+  with?: 'available' | 'total' | 'available,total' | undefined
+  /**
+   * Set to `rate` to list the SKUs with the highest current demand, busiest first. The result is a single page, and
+   * each SKU has a `rate`. Cannot be combined with `search` or `filter`.
+   */
+  top?: 'rate' | undefined
+  /**
+   * Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a substring of the SKU
+   * name or of the product name (`name` in the SKU's `metadata`).
+   */
+  search?: string | undefined
+  /**
+   * Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`, `sold_out`, `opens`
+   * (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the SKU has a per-buyer or
+   * per-reservation limit). Prefix a condition with `not_` to negate it.
+   */
+  filter?: string | undefined
+  /** The IANA time zone of the times in a CSV export, such as `Europe/Berlin`. The default is UTC. */
+  time_zone?: string | undefined
+}
+
+export interface GetSkuRequest {
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
+  sku: string
+  /**
+   * Set to `strong` to include every change that was acknowledged before the request. By default, the result can be
+   * slightly stale.
+   */
   consistency?: 'strong' | undefined
 }
 
 export interface PutSkuRequest {
-  /** The SKU. */
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
   sku: string
-  /** Change only this version, as the ETag gave it; * is any. */
+  /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
   if_match?: string | undefined
-  /** Create, don't replace. */
+  /** Set to `*` to create the resource only if it does not exist. */
   if_none_match?: '*' | undefined
-  /** The units to begin with. */
+  /** The initial stock of a new SKU. Omit it to replace the policy of an existing SKU. */
   on_hand?: number | undefined
-  /** Units withheld from sale; at creation at most on_hand. */
+  /** The number of units that are withheld from sale. For a new SKU, it must not exceed `on_hand`. */
   safety_stock?: number | undefined
-  /** So many units may be sold before they are there. */
+  /** The maximum number of units that can be reserved or sold beyond the stock on hand. 0 disables backorders. */
   backorder_limit?: number | undefined
-  /** With so few units left the event sku.low tells it; 0: never. */
+  /**
+   * The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0 disables the event.
+   */
   low_at?: number | undefined
-  /** The most units of the SKU in one reservation; 0: no limit. */
+  /** The maximum number of units of this SKU in one reservation. 0 means no limit. */
   max_per_reservation?: number | undefined
-  /** The most units that one buyer may hold and own; 0: no limit. */
+  /**
+   * The maximum number of units that one buyer can have reserved and bought in total. 0 means no limit. The limit does
+   * not apply to requests without a `buyer_id`.
+   */
   max_per_buyer?: number | undefined
-  /** How long a reservation holds that does not say. */
+  /**
+   * The TTL of reservations that do not set `ttl_seconds`. It must not exceed `max_ttl_seconds`. The default is 600, or
+   * `max_ttl_seconds` if that is lower.
+   */
   default_ttl_seconds?: number | undefined
-  /** The longest time a reservation may ask for. */
+  /** The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30 days). */
   max_ttl_seconds?: number | undefined
-  /** What confirming an expired reservation does: take the units again if there are any, or refuse. */
+  /**
+   * What happens when an expired reservation is confirmed. `retake` sells the units if they are still available.
+   * `reject` always rejects the confirmation.
+   */
   late_confirm?: 'retake' | 'reject' | undefined
-  /** Before this moment nothing can be reserved. */
+  /** When the sale opens. Earlier reservation requests are rejected. If not set, the sale is open immediately. */
   sale_starts_at?: string | undefined
-  /** From this moment on nothing can be reserved. */
+  /**
+   * When the sale ends. Reservation requests at or after this time are rejected. It must be later than
+   * `sale_starts_at`. If not set, the sale never ends.
+   */
   sale_ends_at?: string | undefined
-  /** The SKU gets metric series of its own, stockade_watched_units. */
+  /** Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such series. */
   watch?: boolean | undefined
-  /** Reservations need a purchase token: see POST /v1/tokens. */
+  /** Whether reservations require a purchase token from `POST /v1/tokens`. */
   require_token?: boolean | undefined
-  /** Reservations need a buyer_id, without which max_per_buyer does not hold. */
+  /**
+   * Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from bypassing
+   * `max_per_buyer`.
+   */
   buyer_required?: boolean | undefined
-  /** What one unit consists of, such as a lamp and two bulbs. */
+  /**
+   * The SKUs that make up one unit of this SKU, which makes it a bundle. A bundle has no stock of its own, and
+   * reserving it reserves its components. The components' per-buyer limits, TTLs and `late_confirm` policies apply.
+   */
   components?: Component[] | undefined
-  /** Anything of yours, at most 4,096 bytes as canonical JSON (RFC 8785, numbers as they are written). */
+  /**
+   * A JSON object for your own data. It can be up to 4,096 bytes as canonical JSON (RFC 8785, with numbers kept as
+   * written). Its `name` field is used as the product name.
+   */
   metadata?: Record<string, unknown> | undefined
-  /** Names the request, so that it can be repeated; without one the client makes it. */
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
   key?: string | undefined
-  /** When more units are to come, for the shop window. */
+  /** When more stock is expected. The time is informational and appears in the SKU's availability. */
   expected_at?: string | undefined
-  /** SKUs with the same name here share max_per_buyer, which each of them needs: the sizes and places of a product. */
+  /**
+   * The name of a group of SKUs that share one per-buyer limit, such as the sizes of a product. Every SKU in the group
+   * must have `max_per_buyer`. Up to 48 bytes.
+   */
   limit_group?: string | undefined
-  /** The longest time that a reservation holds units, from created_at and with all extensions; 0: no limit. */
+  /**
+   * The maximum total lifetime of a reservation in seconds, from `created_at` and including all extensions. 0 means no
+   * limit.
+   */
   max_hold_seconds?: number | undefined
 }
 
 export interface PatchSkuRequest {
-  /** The SKU. */
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
   sku: string
-  /** Change only this version, as the ETag gave it; * is any. */
+  /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
   if_match?: string | undefined
-  /** Units withheld from sale. */
+  /** The number of units that are withheld from sale. */
   safety_stock?: number | null | undefined
-  /** So many units may be sold before they are there. */
+  /** The maximum number of units that can be reserved or sold beyond the stock on hand. 0 disables backorders. */
   backorder_limit?: number | null | undefined
-  /** With so few units left the event sku.low tells it; 0: never. */
+  /**
+   * The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0 disables the event.
+   */
   low_at?: number | null | undefined
-  /** 0: no limit. */
+  /** The maximum number of units of this SKU in one reservation. 0 means no limit. */
   max_per_reservation?: number | null | undefined
-  /** 0: no limit. */
+  /**
+   * The maximum number of units that one buyer can have reserved and bought in total. 0 means no limit. The limit does
+   * not apply to requests without a `buyer_id`.
+   */
   max_per_buyer?: number | null | undefined
-  /** Not more than max_ttl_seconds. */
+  /**
+   * The TTL of reservations that do not set `ttl_seconds`. It must not exceed `max_ttl_seconds`. The default is 600, or
+   * `max_ttl_seconds` if that is lower.
+   */
   default_ttl_seconds?: number | null | undefined
-  /** Not less than default_ttl_seconds. */
+  /** The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30 days). */
   max_ttl_seconds?: number | null | undefined
+  /**
+   * What happens when an expired reservation is confirmed. `retake` sells the units if they are still available.
+   * `reject` always rejects the confirmation.
+   */
   late_confirm?: 'retake' | 'reject' | null | undefined
+  /** When the sale opens. Earlier reservation requests are rejected. If not set, the sale is open immediately. */
   sale_starts_at?: string | null | undefined
+  /**
+   * When the sale ends. Reservation requests at or after this time are rejected. It must be later than
+   * `sale_starts_at`. If not set, the sale never ends.
+   */
   sale_ends_at?: string | null | undefined
+  /** Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such series. */
   watch?: boolean | null | undefined
+  /** Whether reservations require a purchase token from `POST /v1/tokens`. */
   require_token?: boolean | null | undefined
+  /**
+   * Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from bypassing
+   * `max_per_buyer`.
+   */
   buyer_required?: boolean | null | undefined
-  /** What is held already stays as it is. */
+  /**
+   * The new components of a bundle. Existing reservations do not change. You cannot turn a SKU with its own stock into
+   * a bundle, or the reverse.
+   */
   components?: Component[] | undefined
-  /** Merged into the present one by the same rules. */
+  /**
+   * Changes to your own data, merged into the existing `metadata` object as a merge patch. The result can be up to
+   * 4,096 bytes.
+   */
   metadata?: Record<string, unknown> | null | undefined
-  /** When more units are to come, for the shop window. */
+  /** When more stock is expected. The time is informational and appears in the SKU's availability. */
   expected_at?: string | null | undefined
-  /** SKUs with the same name here share max_per_buyer, which each of them needs: the sizes and places of a product. */
+  /**
+   * The name of a group of SKUs that share one per-buyer limit, such as the sizes of a product. Every SKU in the group
+   * must have `max_per_buyer`. Up to 48 bytes.
+   */
   limit_group?: string | null | undefined
-  /** The longest time that a reservation holds units, from created_at and with all extensions; 0: no limit. */
+  /**
+   * The maximum total lifetime of a reservation in seconds, from `created_at` and including all extensions. 0 means no
+   * limit.
+   */
   max_hold_seconds?: number | null | undefined
 }
 
 export interface DeleteSkuRequest {
-  /** The SKU. */
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
   sku: string
-  /** Change only this version, as the ETag gave it; * is any. */
+  /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
   if_match?: string | undefined
 }
 
-export interface RestockRequest {
-  /** The SKU. */
-  sku: string
-  quantity: number
-  /** At most 255 bytes. */
-  reference?: string | undefined
-  /** Names the request, so that it can be repeated; without one the client makes it. */
-  key?: string | undefined
-  /** When they came in, if not now. */
-  happened_at?: string | undefined
-}
-
-export interface AdjustRequest {
-  /** The SKU. */
-  sku: string
-  /** Units to add or, negative, to take away. */
-  delta: number
-  /** At most 255 bytes. */
-  reason: string
-  /** Names the request, so that it can be repeated; without one the client makes it. */
-  key?: string | undefined
-  /** Since when it is like this, if not from now on. */
-  happened_at?: string | undefined
-}
-
-export interface MoveRequest {
-  /** The SKU. */
-  sku: string
-  to_sku: string
-  quantity: number
-  /** When those that are not sold go back. */
-  back_at?: string | undefined
-  /** Names the request, so that it can be repeated; without one the client makes it. */
-  key?: string | undefined
-}
-
-export interface CountRequest {
-  /** The SKU. */
-  sku: string
-  /** Units that are in the house, also those that are sold and not shipped yet. */
-  counted: number
-  /** Instead of counted_at: booked of the SKU, read when the units were counted. */
-  booked?: number | undefined
-  /** At most 255 bytes. */
-  reason?: string | undefined
-  /** Names the request, so that it can be repeated; without one the client makes it. */
-  key?: string | undefined
-  /** When they were counted: up to three days ago, exact to the second. */
-  counted_at?: string | undefined
-}
-
-export interface ShipSkuRequest {
-  /** The SKU. */
-  sku: string
-  /** What was sold from this moment on is still in the house. */
-  sold_before: string
-  /** When the rest left, if not now. */
-  happened_at?: string | undefined
+export interface GetSkusRequest {
+  /** The names of the SKUs, from 1 to 1,000. */
+  skus: string[]
 }
 
 export interface PauseRequest {
-  /** The SKU. */
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
   sku: string
-  /** Names the request, so that it can be repeated; without one the client makes it. */
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
   key?: string | undefined
 }
 
 export interface ResumeRequest {
-  /** The SKU. */
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
   sku: string
-  /** Names the request, so that it can be repeated; without one the client makes it. */
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
+}
+
+export interface RestockRequest {
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
+  sku: string
+  /** The number of units received. */
+  quantity: number
+  /** Your reference for the restock, such as a delivery number. Up to 255 bytes. */
+  reference?: string | undefined
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
+  /** When the units were received. The default is now. */
+  happened_at?: string | undefined
+}
+
+export interface AdjustRequest {
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
+  sku: string
+  /** The number of units to add, or a negative number to remove units. It must not be 0. */
+  delta: number
+  /** Why the stock is adjusted, up to 255 bytes. The reason appears in events and the audit log. */
+  reason: string
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
+  /** When the stock actually changed. The default is now. */
+  happened_at?: string | undefined
+}
+
+export interface CountRequest {
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
+  sku: string
+  /** The number of units in the warehouse, including units that are reserved, or sold and not yet shipped. */
+  counted: number
+  /** The SKU's `booked` value, read at the time of the count. Use it instead of `counted_at`. */
+  booked?: number | undefined
+  /** A note on the count for events and the audit log, up to 255 bytes. */
+  reason?: string | undefined
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
+  /** When the units were counted, accurate to the second. The time can be up to three days ago. */
+  counted_at?: string | undefined
+}
+
+export interface MoveRequest {
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
+  sku: string
+  /** The SKU that receives the units. It must exist and differ from the source SKU. */
+  to_sku: string
+  /** The number of units to move. */
+  quantity: number
+  /**
+   * When unsold units return to the source SKU. The time must be in the future, and is rounded up to a whole second. By
+   * default, the move is permanent.
+   */
+  back_at?: string | undefined
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
+}
+
+export interface ChangeSkusRequest {
+  /** Set to `1` to see how many SKUs are selected without changing them. */
+  dry_run?: '' | '0' | '1' | 'false' | 'true' | undefined
+  /** Selects SKUs by name, up to 100,000. */
+  skus?: string[] | undefined
+  /** Selects SKUs whose names start with this prefix. */
+  prefix?: string | undefined
+  /**
+   * Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a substring of the SKU
+   * name or of the product name (`name` in the SKU's `metadata`).
+   */
+  search?: string | undefined
+  /**
+   * Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`, `sold_out`, `opens`
+   * (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the SKU has a per-buyer or
+   * per-reservation limit). Prefix a condition with `not_` to negate it.
+   */
+  filter?: string | undefined
+  /** Set to `true` to select all SKUs. */
+  all?: boolean | undefined
+  /** SKUs to exclude from the selection. */
+  without?: string[] | undefined
+  /**
+   * The number of SKUs that you expect to be selected. If the actual number differs, the request fails with status 412
+   * and changes nothing.
+   */
+  expect?: number | undefined
+  /** Set to `true` to pause the SKUs, or to `false` to resume them. */
+  paused?: boolean | undefined
+  /**
+   * A policy update for each SKU, as a JSON merge patch. It accepts the fields of `PATCH /v1/skus/{sku}` except
+   * `components` and `metadata`. A `sale_starts_at` more than a minute in the past is rejected.
+   */
+  rules?: Record<string, unknown> | undefined
+  /** The number of units to add to each SKU, or a negative number to remove units. Requires an `Idempotency-Key`. */
+  delta?: number | undefined
+  /** Marks all units that were sold before this time as shipped. This action cannot be undone. */
+  sold_before?: string | undefined
+  /** The reason for the change or the delivery number, up to 255 bytes. */
+  reference?: string | undefined
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
+}
+
+export interface UndoChangeRequest {
+  /** The ID of the bulk change, from its response or from the audit log. */
+  id: string
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
   key?: string | undefined
 }
 
 export interface GetBuyerRequest {
-  /** The SKU. */
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
   sku: string
-  /** The buyer, as buyer_id in reservations. */
+  /** The buyer's `buyer_id`, as sent with reservations. */
   buyer: string
 }
 
 export interface ResetBuyerRequest {
-  /** The SKU. */
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
   sku: string
-  /** The buyer, as buyer_id in reservations. */
+  /** The buyer's `buyer_id`, as sent with reservations. */
   buyer: string
 }
 
-export interface GetHistoryRequest {
-  /** The SKU. */
-  sku: string
-  /** From when on; a day before until, if it is left out. */
+export interface EraseBuyerRequest {
+  /** The `buyer_id` to erase, exactly as you sent it with reservations. */
+  buyer_id: string
+}
+
+export interface ListSalesRequest {
+  /** The start of the period. The default is 24 hours before `until`. */
   since?: string | undefined
-  /** Until when; now, if it is left out. */
+  /** The end of the period. The default is now. */
   until?: string | undefined
-  /** Seconds that are added up, for at most 100000 rows. */
+  /** The maximum number of SKUs per page. */
+  limit?: number | undefined
+  /** The `next_cursor` value from the previous page. Omit it for the first page. */
+  cursor?: string | undefined
+}
+
+export interface GetHistoryRequest {
+  /**
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url.
+   */
+  sku: string
+  /** The start of the period. The default is 24 hours before `until`. */
+  since?: string | undefined
+  /** The end of the period. The default is now. */
+  until?: string | undefined
+  /**
+   * The length of each interval, in seconds. The period can contain at most 100,000 intervals. By default, Stockade
+   * chooses a length that suits the period.
+   */
   step?: number | undefined
 }
 
 export interface ListNotesRequest {
-  /** From when on; sixty days before until, if it is left out. */
+  /** The start of the period. The default is 60 days before `until`. */
   since?: string | undefined
-  /** Until when; now, if it is left out. */
+  /** The end of the period. The default is now. */
   until?: string | undefined
-  /** Only what was about this SKU, or may have been: of more than 100 SKUs that were changed at once not all are named. */
+  /**
+   * Returns only entries that affect this SKU. An entry for more than 100 SKUs does not name them all, so such entries
+   * are also returned.
+   */
   sku?: string | undefined
-  /** Notes on the page. */
+  /** The maximum number of entries per page. */
   limit?: number | undefined
-  /** next_cursor of the page before. */
+  /** The `next_cursor` value from the previous page. Omit it for the first page. */
   cursor?: string | undefined
-}
-
-export interface ListSalesRequest {
-  /** From when; by default 24 hours before until. */
-  since?: string | undefined
-  /** Until when; now, if it is left out. */
-  until?: string | undefined
-  /** SKUs on the page. */
-  limit?: number | undefined
-  /** next_cursor of the page before. */
-  cursor?: string | undefined
-}
-
-export interface GetSkusRequest {
-  skus: string[]
-}
-
-export interface EventsRequest {
-  /** Where to begin: behind the event that came with this cursor. */
-  after?: string | undefined
-  /** Only events of this SKU and of reservations that have it. */
-  sku?: string | undefined
 }
 
 type EventType = NonNullable<Event['type']>
 type OfReceipt = 'reservation.shipped_late' | 'reservation.ready' | 'reservation.exchanged'
 type Told<Type, Data> = { id: string; type: Type; timestamp: string; data: EventData & Data }
 
-/** Something that has happened. Its type says what its data has. */
+/** An event. Its type determines which fields its data has. */
 export type TypedEvent =
   | Told<Exclude<Extract<EventType, `reservation.${string}`>, OfReceipt | 'reservation.returned_late'>, { reservation: Reservation }>
   | Told<'reservation.returned_late', { reservation: LateReturn }>
@@ -1135,224 +1696,1104 @@ export type TypedEvent =
   | Told<'buyer.erased', { buyer_id: string }>
 
 export interface Options {
-  /** The bearer token to send. */
+  /** The API token to send as a bearer token. */
   token?: string | undefined
-  /** Milliseconds for all attempts of a call: 10,000 unless said otherwise, and what it may wait for units. */
+  /**
+   * The time limit of a call in milliseconds, including retries. The default is 10,000.
+   * If a request has `wait_ms`, that time is added.
+   */
   timeout?: number | undefined
 }
 
-/** The API. Requests about reservations go to the data port, most others about SKUs to the ops port. */
+/**
+ * A client for the Stockade API.
+ *
+ * Connect to the data port (8400) for reservations, availability and events. Connect to the admin port (8401) to
+ * manage SKUs and stock. Calls are retried automatically, with the same idempotency key.
+ *
+ * Pass the headers Idempotency-Key, If-Match and If-None-Match as key, if_match and if_none_match.
+ */
 export class Stockade {
-  /** @param nodes one port of some nodes or of a load balancer, such as http://10.0.0.1:8400 or 10.0.0.1:8400 */
+  /**
+   * @param nodes The address of a node or load balancer, or the addresses of several nodes, such as
+   *   `http://10.0.0.1:8400`. The default scheme is http.
+   */
   constructor(nodes: string | string[], options?: Options)
 
-  /** Find what somebody holds and has bought, or what was sold ahead. */
-  findReservations(request?: FindReservationsRequest): Promise<ReservationPage>
-
-  /** Reserve units. */
+  /**
+   * Create a reservation.
+   *
+   * Sets units aside for a buyer until the reservation's TTL runs out. Confirm the reservation to sell the units. If
+   * you cancel the reservation or it expires, the units become available again.
+   *
+   * Send `sku` and `quantity` for one SKU, or `lines` for a cart of up to 32 lines. A cart is reserved atomically: if
+   * one line is rejected, nothing is reserved.
+   *
+   * Read `lines` in the response to see what was reserved. It can differ from the request in these cases:
+   *
+   * - A line with `any_of` is replaced by the SKU that Stockade chose. With `split`, it can be replaced by several
+   *   SKUs.
+   * - A line with `at_least` can get fewer units than `quantity`.
+   * - A bundle is replaced by its components.
+   *
+   * If too few units are available, the request fails immediately with `insufficient-stock`. Set `wait_ms` to wait in
+   * the wait queue for units instead.
+   *
+   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second reservation. Keys are
+   * scoped to `buyer_id`, so send the same `buyer_id` in every attempt. A replay returns status 201 with the original
+   * `status`, and reports the current state in `status_now`. Rejections are not stored, so you can try again with the
+   * same key.
+   *
+   * For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
+   */
   reserve(request: ReserveRequest): Promise<Reservation>
 
-  /** Forget who a buyer is. */
-  eraseBuyer(request: EraseBuyerRequest): Promise<ErasedBuyer>
+  /**
+   * Search for reservations.
+   *
+   * Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
+   * `preorders`.
+   *
+   * A confirmed reservation can be found by `buyer` or `key` for the return window (60 days by default). It can be
+   * found by `reference` only during the retention period (15 minutes by default).
+   *
+   * If your API token has a SKU prefix, the result omits reservations that contain other SKUs.
+   */
+  findReservations(request?: FindReservationsRequest): Promise<ReservationPage>
 
-  /** Wait for units of a SKU. */
-  joinWaitlist(request: JoinWaitlistRequest): Promise<Reservation>
-
-  /** Read a reservation. */
+  /**
+   * Get a reservation.
+   *
+   * Returns a reservation. The read is strongly consistent: it reflects every change that was acknowledged before the
+   * request.
+   *
+   * A confirmed reservation stays readable for the return window (60 days by default). After the retention period (15
+   * minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation is purged after
+   * the retention period.
+   *
+   * The `ETag` header contains the reservation's revision. Send it as `If-Match` when you confirm or change the
+   * reservation.
+   */
   getReservation(id: string, request?: Omit<GetReservationRequest, 'id'>): Promise<Reservation>
-  /** Read a reservation. */
+  /**
+   * Get a reservation.
+   *
+   * Returns a reservation. The read is strongly consistent: it reflects every change that was acknowledged before the
+   * request.
+   *
+   * A confirmed reservation stays readable for the return window (60 days by default). After the retention period (15
+   * minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation is purged after
+   * the retention period.
+   *
+   * The `ETag` header contains the reservation's revision. Send it as `If-Match` when you confirm or change the
+   * reservation.
+   */
   getReservation(request: GetReservationRequest): Promise<Reservation>
 
-  /** Confirm a reservation: its units are sold. */
+  /**
+   * Confirm a reservation.
+   *
+   * Sells the reserved units. The reservation becomes `confirmed` and no longer expires. Its units count as `committed`
+   * until you report that they have shipped.
+   *
+   * Omit the body to confirm all units. Send `lines` to confirm only some units and release the rest. If the cart can
+   * change while the buyer pays, send the revision that the buyer saw as `If-Match`.
+   *
+   * If the reservation has expired, the `late_confirm` policy of its SKUs decides the result:
+   *
+   * - With `retake` (the default), Stockade sells the units if they are still available and the buyer is within the
+   *   per-buyer limit. Otherwise it returns `reservation-expired`.
+   * - With `reject` on any of the SKUs, Stockade returns `reservation-expired`.
+   *
+   * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. After
+   * `reservation-expired`, the reservation can never be confirmed, even if units become available. After `sku-paused`,
+   * you can retry when the sale resumes.
+   */
   confirm(id: string, request?: Omit<ConfirmRequest, 'id'>): Promise<Reservation>
-  /** Confirm a reservation: its units are sold. */
+  /**
+   * Confirm a reservation.
+   *
+   * Sells the reserved units. The reservation becomes `confirmed` and no longer expires. Its units count as `committed`
+   * until you report that they have shipped.
+   *
+   * Omit the body to confirm all units. Send `lines` to confirm only some units and release the rest. If the cart can
+   * change while the buyer pays, send the revision that the buyer saw as `If-Match`.
+   *
+   * If the reservation has expired, the `late_confirm` policy of its SKUs decides the result:
+   *
+   * - With `retake` (the default), Stockade sells the units if they are still available and the buyer is within the
+   *   per-buyer limit. Otherwise it returns `reservation-expired`.
+   * - With `reject` on any of the SKUs, Stockade returns `reservation-expired`.
+   *
+   * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. After
+   * `reservation-expired`, the reservation can never be confirmed, even if units become available. After `sku-paused`,
+   * you can retry when the sale resumes.
+   */
   confirm(request: ConfirmRequest): Promise<Reservation>
 
-  /** Cancel the reservation that was made with a key. */
-  cancelKey(request: CancelKeyRequest): Promise<Reservation>
-
-  /** Cancel a reservation. */
+  /**
+   * Cancel a reservation.
+   *
+   * Cancels a reservation and makes its units available again. Canceling a waitlist entry removes the buyer from the
+   * waitlist.
+   *
+   * You can also cancel an expired reservation. This prevents a late confirmation from selling it. You cannot cancel a
+   * confirmed reservation: return its units instead.
+   *
+   * **Idempotency.** No key is needed. Canceling a canceled reservation returns 200 again.
+   */
   cancel(id: string, request?: Omit<CancelRequest, 'id'>): Promise<Reservation>
-  /** Cancel a reservation. */
+  /**
+   * Cancel a reservation.
+   *
+   * Cancels a reservation and makes its units available again. Canceling a waitlist entry removes the buyer from the
+   * waitlist.
+   *
+   * You can also cancel an expired reservation. This prevents a late confirmation from selling it. You cannot cancel a
+   * confirmed reservation: return its units instead.
+   *
+   * **Idempotency.** No key is needed. Canceling a canceled reservation returns 200 again.
+   */
   cancel(request: CancelRequest): Promise<Reservation>
 
-  /** Extend a reservation. */
+  /**
+   * Cancel a reservation by idempotency key.
+   *
+   * Cancels the reservation that was created with the given idempotency key. Use this operation when you never received
+   * the reservation's ID, for example because the response was lost.
+   *
+   * Send the same `buyer_id` as the original request. Omit `buyer_id` if the original request had none.
+   *
+   * If the original request is still in progress, this operation can return 404 before the reservation is created. That
+   * reservation then expires at the end of its TTL.
+   *
+   * **Idempotency.** Retries are safe. Canceling a canceled reservation returns 200 again.
+   */
+  cancelKey(request: CancelKeyRequest): Promise<Reservation>
+
+  /**
+   * Extend a reservation.
+   *
+   * Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it does
+   * not change.
+   *
+   * If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
+   * request still succeeds, so read `expires_at` in the response.
+   *
+   * **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
+   */
   extend(id: string, request: Omit<ExtendRequest, 'id'>): Promise<Reservation>
-  /** Extend a reservation. */
+  /**
+   * Extend a reservation.
+   *
+   * Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it does
+   * not change.
+   *
+   * If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
+   * request still succeeds, so read `expires_at` in the response.
+   *
+   * **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
+   */
   extend(request: ExtendRequest): Promise<Reservation>
 
-  /** Change an open reservation. */
+  /**
+   * Change a reservation.
+   *
+   * Changes the cart, buyer, reference or TTL of a reservation in the `reserved` state. The reservation keeps its ID,
+   * and its `revision` increases by one. The change is atomic: if any part is rejected, the reservation stays as it
+   * was.
+   *
+   * `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the cart
+   * are never released, so no other buyer can take them. Only new lines and increased quantities need available stock
+   * and are checked against the SKU's policy.
+   *
+   * Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
+   * toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
+   * `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
+   *
+   * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys are
+   * kept for the retention period (15 minutes by default). A rejection can be stored under its key, so use a new key to
+   * try again.
+   */
   change(id: string, request?: Omit<ChangeRequest, 'id'>): Promise<Reservation>
-  /** Change an open reservation. */
+  /**
+   * Change a reservation.
+   *
+   * Changes the cart, buyer, reference or TTL of a reservation in the `reserved` state. The reservation keeps its ID,
+   * and its `revision` increases by one. The change is atomic: if any part is rejected, the reservation stays as it
+   * was.
+   *
+   * `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the cart
+   * are never released, so no other buyer can take them. Only new lines and increased quantities need available stock
+   * and are checked against the SKU's policy.
+   *
+   * Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
+   * toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
+   * `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
+   *
+   * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys are
+   * kept for the retention period (15 minutes by default). A rejection can be stored under its key, so use a new key to
+   * try again.
+   */
   change(request: ChangeRequest): Promise<Reservation>
 
-  /** Exchange units of a confirmed reservation. */
-  exchange(id: string, request?: Omit<ExchangeRequest, 'id'>): Promise<Reservation>
-  /** Exchange units of a confirmed reservation. */
-  exchange(request: ExchangeRequest): Promise<Reservation>
-
-  /** Return units of a confirmed reservation. */
-  return(id: string, request?: Omit<ReturnRequest, 'id'>): Promise<Reservation | LateReturn>
-  /** Return units of a confirmed reservation. */
-  return(request: ReturnRequest): Promise<Reservation | LateReturn>
-
-  /** Tell that sold units have left the house. */
-  ship(id: string, request?: Omit<ShipRequest, 'id'>): Promise<Reservation | LateReturn>
-  /** Tell that sold units have left the house. */
-  ship(request: ShipRequest): Promise<Reservation | LateReturn>
-
-  /** Whether a SKU can be bought, and how many units. */
-  availability(sku: string, request?: Omit<AvailabilityRequest, 'sku'>): Promise<Availability>
-  /** Whether a SKU can be bought, and how many units. */
-  availability(request: AvailabilityRequest): Promise<Availability>
-
-  /** Whether the SKUs with a prefix can be bought, and how many units of each. */
-  listAvailability(request?: ListAvailabilityRequest): Promise<AvailabilityPage>
-
-  /** Whether many SKUs can be bought, and how many units of each. */
-  availabilities(request: AvailabilitiesRequest): Promise<AvailabilityList>
-
-  /** Make a purchase token. */
-  createPurchaseToken(request: CreatePurchaseTokenRequest): Promise<PurchaseToken>
-
-  /** How many visitors a waiting room may let in. */
-  admission(sku: string, request?: Omit<AdmissionRequest, 'sku'>): Promise<Admission>
-  /** How many visitors a waiting room may let in. */
-  admission(request: AdmissionRequest): Promise<Admission>
-
-  /** List SKUs. */
-  listSkus(request?: ListSkusRequest): Promise<SKUPage>
-
-  /** Do one thing with many SKUs. */
-  changeSkus(request: ChangeSkusRequest): Promise<BulkResult>
-
-  /** Take back a change of many SKUs. */
-  undoChange(request: UndoChangeRequest): Promise<BulkResult>
-
-  /** List the open reservations of a SKU. */
+  /**
+   * List the open reservations of a SKU.
+   *
+   * Lists the open reservations that contain the SKU, oldest first. A reservation is open if its state is `reserved` or
+   * `waiting`, so the list includes waitlist entries. Use this operation to see which buyers have the SKU's units
+   * reserved.
+   *
+   * To find confirmed reservations, use `GET /v1/reservations`.
+   */
   listReservations(sku: string, request?: Omit<ListReservationsRequest, 'sku'>): Promise<ReservationPage>
-  /** List the open reservations of a SKU. */
+  /**
+   * List the open reservations of a SKU.
+   *
+   * Lists the open reservations that contain the SKU, oldest first. A reservation is open if its state is `reserved` or
+   * `waiting`, so the list includes waitlist entries. Use this operation to see which buyers have the SKU's units
+   * reserved.
+   *
+   * To find confirmed reservations, use `GET /v1/reservations`.
+   */
   listReservations(request: ListReservationsRequest): Promise<ReservationPage>
 
-  /** Give back what a buyer holds. */
+  /**
+   * Release a buyer's reservation.
+   *
+   * Cancels a reservation on behalf of an administrator and records the reason in the audit log. All lines of the
+   * reservation are released, including the lines of other SKUs.
+   *
+   * **Idempotency.** No key is needed. Releasing a canceled or expired reservation returns 200.
+   */
   release(sku: string, request: Omit<ReleaseRequest, 'sku'>): Promise<Reservation>
-  /** Give back what a buyer holds. */
+  /**
+   * Release a buyer's reservation.
+   *
+   * Cancels a reservation on behalf of an administrator and records the reason in the audit log. All lines of the
+   * reservation are released, including the lines of other SKUs.
+   *
+   * **Idempotency.** No key is needed. Releasing a canceled or expired reservation returns 200.
+   */
   release(request: ReleaseRequest): Promise<Reservation>
 
-  /** Read a SKU. */
-  getSku(sku: string, request?: Omit<GetSkuRequest, 'sku'>): Promise<SKU>
-  /** Read a SKU. */
-  getSku(request: GetSkuRequest): Promise<SKU>
+  /**
+   * Record a shipment.
+   *
+   * Records that units of a confirmed reservation have left the warehouse. The units are subtracted from the SKU's
+   * `committed` and `on_hand`.
+   *
+   * Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you report the
+   * shipment late, set `happened_at` so that an inventory count taken in the meantime stays correct.
+   *
+   * `lines` is required in two cases:
+   *
+   * - The reservation still has backordered units. If you ship units that Stockade considers backordered, the SKU has a
+   *   shortfall until you record the restock.
+   * - The return window has ended and Stockade has purged the reservation's lines.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without `lines`,
+   * retries are safe without a key. Rejections are not stored, so you can fix the cause and retry with the same key.
+   */
+  ship(id: string, request?: Omit<ShipRequest, 'id'>): Promise<Reservation | LateReturn>
+  /**
+   * Record a shipment.
+   *
+   * Records that units of a confirmed reservation have left the warehouse. The units are subtracted from the SKU's
+   * `committed` and `on_hand`.
+   *
+   * Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you report the
+   * shipment late, set `happened_at` so that an inventory count taken in the meantime stays correct.
+   *
+   * `lines` is required in two cases:
+   *
+   * - The reservation still has backordered units. If you ship units that Stockade considers backordered, the SKU has a
+   *   shortfall until you record the restock.
+   * - The return window has ended and Stockade has purged the reservation's lines.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without `lines`,
+   * retries are safe without a key. Rejections are not stored, so you can fix the cause and retry with the same key.
+   */
+  ship(request: ShipRequest): Promise<Reservation | LateReturn>
 
-  /** Create a SKU or replace its policy. */
-  putSku(sku: string, request?: Omit<PutSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
-  /** Create a SKU or replace its policy. */
-  putSku(request: PutSkuRequest): Promise<SKU | SKUVersion>
-
-  /** Change a part of a SKU's policy. */
-  patchSku(sku: string, request?: Omit<PatchSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
-  /** Change a part of a SKU's policy. */
-  patchSku(request: PatchSkuRequest): Promise<SKU | SKUVersion>
-
-  /** Delete a SKU. */
-  deleteSku(sku: string, request?: Omit<DeleteSkuRequest, 'sku'>): Promise<void>
-  /** Delete a SKU. */
-  deleteSku(request: DeleteSkuRequest): Promise<void>
-
-  /** Add units. */
-  restock(sku: string, request: Omit<RestockRequest, 'sku'>): Promise<SKU | SKUVersion>
-  /** Add units. */
-  restock(request: RestockRequest): Promise<SKU | SKUVersion>
-
-  /** Correct the count. */
-  adjust(sku: string, request: Omit<AdjustRequest, 'sku'>): Promise<SKU | SKUVersion>
-  /** Correct the count. */
-  adjust(request: AdjustRequest): Promise<SKU | SKUVersion>
-
-  /** Put units aside for another SKU. */
-  move(sku: string, request: Omit<MoveRequest, 'sku'>): Promise<SKU | SKUVersion>
-  /** Put units aside for another SKU. */
-  move(request: MoveRequest): Promise<SKU | SKUVersion>
-
-  /** Bring in a count. */
-  count(sku: string, request: Omit<CountRequest, 'sku'>): Promise<SKU | SKUVersion>
-  /** Bring in a count. */
-  count(request: CountRequest): Promise<SKU | SKUVersion>
-
-  /** Tell that everything sold before a time has left the house. */
+  /**
+   * Mark earlier sales of a SKU as shipped.
+   *
+   * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not report
+   * individual shipments. For example, call it once a day with the time of the last carrier pickup.
+   *
+   * An order with backordered units counts as sold when its last unit arrives, at the order's `ready_at`.
+   *
+   * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
+   *
+   * **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time is
+   * in the past.
+   */
   shipSku(sku: string, request: Omit<ShipSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
-  /** Tell that everything sold before a time has left the house. */
+  /**
+   * Mark earlier sales of a SKU as shipped.
+   *
+   * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not report
+   * individual shipments. For example, call it once a day with the time of the last carrier pickup.
+   *
+   * An order with backordered units counts as sold when its last unit arrives, at the order's `ready_at`.
+   *
+   * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
+   *
+   * **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time is
+   * in the past.
+   */
   shipSku(request: ShipSkuRequest): Promise<SKU | SKUVersion>
 
-  /** Pause the sale. */
-  pause(sku: string, request?: Omit<PauseRequest, 'sku'>): Promise<SKU | SKUVersion>
-  /** Pause the sale. */
-  pause(request: PauseRequest): Promise<SKU | SKUVersion>
+  /**
+   * Record a return.
+   *
+   * Takes back units of a confirmed reservation. The units become available again and no longer count toward the
+   * buyer's per-buyer limit. Use this operation both for goods that the buyer sends back and to cancel a confirmed
+   * order before it ships.
+   *
+   * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from` to
+   * say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
+   *
+   * Returns are accepted during the return window (60 days by default). The window starts at the last shipment, or at
+   * the confirmation if no shipment was reported. For a pre-order that has not shipped, it starts when the last unit
+   * arrives. After the window ends, add returned units with a restock.
+   *
+   * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
+   * second time. The refund number is a good key. Rejections are not stored, so you can fix the cause and retry with
+   * the same key.
+   */
+  return(id: string, request?: Omit<ReturnRequest, 'id'>): Promise<Reservation | LateReturn>
+  /**
+   * Record a return.
+   *
+   * Takes back units of a confirmed reservation. The units become available again and no longer count toward the
+   * buyer's per-buyer limit. Use this operation both for goods that the buyer sends back and to cancel a confirmed
+   * order before it ships.
+   *
+   * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from` to
+   * say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
+   *
+   * Returns are accepted during the return window (60 days by default). The window starts at the last shipment, or at
+   * the confirmation if no shipment was reported. For a pre-order that has not shipped, it starts when the last unit
+   * arrives. After the window ends, add returned units with a restock.
+   *
+   * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
+   * second time. The refund number is a good key. Rejections are not stored, so you can fix the cause and retry with
+   * the same key.
+   */
+  return(request: ReturnRequest): Promise<Reservation | LateReturn>
 
-  /** Resume the sale. */
-  resume(sku: string, request?: Omit<ResumeRequest, 'sku'>): Promise<SKU | SKUVersion>
-  /** Resume the sale. */
-  resume(request: ResumeRequest): Promise<SKU | SKUVersion>
+  /**
+   * Exchange units of a confirmed reservation.
+   *
+   * Replaces unshipped units of a confirmed reservation with other units, for example with another size. Stockade sells
+   * the units in `lines` and returns the units in `instead_of` atomically. If the exchange is rejected, the reservation
+   * stays as it was.
+   *
+   * Send only `lines` to add units to the order, or only `instead_of` to remove units. The reservation must still have
+   * at least one unshipped unit.
+   *
+   * The new units need available stock and are checked against their SKU's policy. The replaced units are listed in the
+   * reservation's `returned`.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation. A
+   * rejection can be stored under its key, so use a new key to try again.
+   */
+  exchange(id: string, request?: Omit<ExchangeRequest, 'id'>): Promise<Reservation>
+  /**
+   * Exchange units of a confirmed reservation.
+   *
+   * Replaces unshipped units of a confirmed reservation with other units, for example with another size. Stockade sells
+   * the units in `lines` and returns the units in `instead_of` atomically. If the exchange is rejected, the reservation
+   * stays as it was.
+   *
+   * Send only `lines` to add units to the order, or only `instead_of` to remove units. The reservation must still have
+   * at least one unshipped unit.
+   *
+   * The new units need available stock and are checked against their SKU's policy. The replaced units are listed in the
+   * reservation's `returned`.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation. A
+   * rejection can be stored under its key, so use a new key to try again.
+   */
+  exchange(request: ExchangeRequest): Promise<Reservation>
 
-  /** Read what a buyer's limit counts. */
-  getBuyer(sku: string, request: Omit<GetBuyerRequest, 'sku'>): Promise<Buyer>
-  /** Read what a buyer's limit counts. */
-  getBuyer(request: GetBuyerRequest): Promise<Buyer>
+  /**
+   * Join the waitlist of a SKU.
+   *
+   * Adds a buyer to the SKU's waitlist. The response is a reservation in the `waiting` state, which has no units yet.
+   * If units are already available, Stockade reserves them immediately.
+   *
+   * When units become available, Stockade offers them to the entries in order:
+   *
+   * 1. The entry changes to `reserved` for `ttl_seconds` (one day by default).
+   * 2. Stockade emits a `reservation.offered` event. Use it to notify the buyer.
+   * 3. You confirm the reservation as usual. If the offer expires first, the units go to the next entry.
+   *
+   * If too few units arrive for the first entry, Stockade sets them aside for that entry. If no more arrive within an
+   * hour, they go to later entries. Units are not set aside for an entry of more than 20 units. No offers are made
+   * while the sale is paused or after it has ended.
+   *
+   * A waitlist has room for 10,000 entries, and an entry waits for up to 30 days. To leave the waitlist, cancel the
+   * reservation.
+   *
+   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are scoped
+   * to `buyer_id`. Rejections are not stored, so you can try again with the same key.
+   */
+  joinWaitlist(request: JoinWaitlistRequest): Promise<Reservation>
 
-  /** Reset what a buyer's limit counts. */
-  resetBuyer(sku: string, request: Omit<ResetBuyerRequest, 'sku'>): Promise<void>
-  /** Reset what a buyer's limit counts. */
-  resetBuyer(request: ResetBuyerRequest): Promise<void>
+  /**
+   * Get the availability of a SKU.
+   *
+   * Returns whether the SKU is on sale and how many units can be reserved. For a bundle, the result is the number of
+   * complete bundles that its components allow.
+   *
+   * By default, the result can be stale by up to 50 ms. With `consistency=strong`, it reflects every change that was
+   * acknowledged before the request, and `shards` lists the stock of each shard.
+   *
+   * Another buyer can reserve the units right after you read them. Only a reservation guarantees units.
+   */
+  availability(sku: string, request?: Omit<AvailabilityRequest, 'sku'>): Promise<Availability>
+  /**
+   * Get the availability of a SKU.
+   *
+   * Returns whether the SKU is on sale and how many units can be reserved. For a bundle, the result is the number of
+   * complete bundles that its components allow.
+   *
+   * By default, the result can be stale by up to 50 ms. With `consistency=strong`, it reflects every change that was
+   * acknowledged before the request, and `shards` lists the stock of each shard.
+   *
+   * Another buyer can reserve the units right after you read them. Only a reservation guarantees units.
+   */
+  availability(request: AvailabilityRequest): Promise<Availability>
 
-  /** Tell what has become of a SKU over time. */
-  getHistory(sku: string, request?: Omit<GetHistoryRequest, 'sku'>): Promise<History>
-  /** Tell what has become of a SKU over time. */
-  getHistory(request: GetHistoryRequest): Promise<History>
+  /**
+   * List availability by SKU prefix.
+   *
+   * Returns the availability of all SKUs whose names start with `prefix`, sorted by name. Use this operation to show
+   * all sizes or locations of a product.
+   *
+   * If the whole result fits on one page, `total` contains the sum over all SKUs.
+   */
+  listAvailability(request?: ListAvailabilityRequest): Promise<AvailabilityPage>
 
-  /** List who has changed what. */
-  listNotes(request?: ListNotesRequest): Promise<Notes>
+  /**
+   * Get the availability of several SKUs.
+   *
+   * Returns the availability of up to 1,000 SKUs, for example for a category page. SKUs that do not exist are listed in
+   * `unknown` and do not cause an error.
+   *
+   * This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
+   */
+  availabilities(request: AvailabilitiesRequest): Promise<AvailabilityList>
 
-  /** What became of all SKUs within a time. */
-  listSales(request?: ListSalesRequest): Promise<SalesPage>
+  /**
+   * Get the number of visitors to admit.
+   *
+   * Returns how many visitors your waiting room can admit for a SKU, assuming one unit per visitor.
+   *
+   * Stockade does not track admitted visitors. From `admit`, subtract the visitors whom you have admitted and who have
+   * not reserved yet. If `more_later` is `false`, the sale has ended or all units are sold, so the remaining visitors
+   * can stop waiting.
+   *
+   * The result can be stale by up to 50 ms.
+   */
+  admission(sku: string, request?: Omit<AdmissionRequest, 'sku'>): Promise<Admission>
+  /**
+   * Get the number of visitors to admit.
+   *
+   * Returns how many visitors your waiting room can admit for a SKU, assuming one unit per visitor.
+   *
+   * Stockade does not track admitted visitors. From `admit`, subtract the visitors whom you have admitted and who have
+   * not reserved yet. If `more_later` is `false`, the sale has ended or all units are sold, so the remaining visitors
+   * can stop waiting.
+   *
+   * The result can be stale by up to 50 ms.
+   */
+  admission(request: AdmissionRequest): Promise<Admission>
 
-  /** Read many SKUs. */
-  getSkus(request: GetSkusRequest): Promise<SKUList>
+  /**
+   * Create a purchase token.
+   *
+   * Creates a purchase token for a visitor whom your waiting room has admitted. Send the token as the `Idempotency-Key`
+   * when you create the visitor's reservation. A SKU with `require_token` can be reserved only with a purchase token.
+   *
+   * The token is valid for one reservation that contains only this SKU. The reservation must have the same `buyer_id`
+   * as the token. A token without `buyer_id` is valid only for a reservation without `buyer_id`.
+   *
+   * The token expires after two thirds of the retention period (after 10 minutes by default). It does not set units
+   * aside.
+   *
+   * **Idempotency.** This operation does not use an idempotency key. Every call creates a new token that is valid for
+   * another reservation, so give each visitor only one token.
+   */
+  createPurchaseToken(request: CreatePurchaseTokenRequest): Promise<PurchaseToken>
 
-  /** As watch, and lines with nothing but a cursor: the first one, and when there is nothing new. */
+  /**
+   * Yields the same events as `watch`, and also checkpoints.
+   *
+   * A checkpoint has only a `cursor`. The stream starts with one, and has one about every 15 seconds while it is idle.
+   */
   events(request?: EventsRequest): AsyncGenerator<Event>
 
-  /** What happens, as it happens. Each event has a type and data. */
+  /**
+   * List SKUs.
+   *
+   * Lists SKUs with their policies, sorted by name. Use `prefix`, `search` and `filter` to narrow the list. A SKU must
+   * match all that you set.
+   *
+   * `search`, `filter` and `with=total` may have to scan all SKUs. Listing by `prefix` reads only the requested page.
+   *
+   * To export all matching SKUs as a stock file, send `Accept: text/csv`. You can edit the file and import it again. An
+   * export ignores `limit`, `cursor`, `with` and `top`.
+   */
+  listSkus(request?: ListSkusRequest): Promise<SKUPage>
+
+  /**
+   * Get a SKU.
+   *
+   * Returns the SKU's policy, its stock levels summed over all shards, and its stock in each shard.
+   *
+   * The `ETag` header contains the version of the policy. Send it as `If-Match` to update or delete the SKU only if its
+   * policy has not changed. Sales do not change the version.
+   */
+  getSku(sku: string, request?: Omit<GetSkuRequest, 'sku'>): Promise<SKU>
+  /**
+   * Get a SKU.
+   *
+   * Returns the SKU's policy, its stock levels summed over all shards, and its stock in each shard.
+   *
+   * The `ETag` header contains the version of the policy. Send it as `If-Match` to update or delete the SKU only if its
+   * policy has not changed. Sales do not change the version.
+   */
+  getSku(request: GetSkuRequest): Promise<SKU>
+
+  /**
+   * Create or replace a SKU.
+   *
+   * Creates a SKU, or replaces the whole policy of an existing SKU.
+   *
+   * - To create a SKU, send `on_hand` with its initial stock. To create a bundle, send `components` instead. Add
+   *   `If-None-Match: *` to make sure that no existing SKU is replaced.
+   * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU stays
+   *   paused. To change only some fields, use `PATCH`.
+   *
+   * Omitting a future `sale_starts_at` would open the sale immediately. Stockade rejects such a request with
+   * `sale-start-dropped` unless it has an `If-Match` header.
+   *
+   * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+   * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
+   * and reaches that shard when it is reachable again.
+   *
+   * **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
+   * `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`. A rejection can be stored under its key,
+   * so use a new key to try again.
+   */
+  putSku(sku: string, request?: Omit<PutSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /**
+   * Create or replace a SKU.
+   *
+   * Creates a SKU, or replaces the whole policy of an existing SKU.
+   *
+   * - To create a SKU, send `on_hand` with its initial stock. To create a bundle, send `components` instead. Add
+   *   `If-None-Match: *` to make sure that no existing SKU is replaced.
+   * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU stays
+   *   paused. To change only some fields, use `PATCH`.
+   *
+   * Omitting a future `sale_starts_at` would open the sale immediately. Stockade rejects such a request with
+   * `sale-start-dropped` unless it has an `If-Match` header.
+   *
+   * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+   * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
+   * and reaches that shard when it is reachable again.
+   *
+   * **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
+   * `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`. A rejection can be stored under its key,
+   * so use a new key to try again.
+   */
+  putSku(request: PutSkuRequest): Promise<SKU | SKUVersion>
+
+  /**
+   * Update a SKU's policy.
+   *
+   * Changes individual fields of a SKU's policy. The body is a JSON merge patch (RFC 7396). Omitted fields keep their
+   * values, and `null` resets a field to its default.
+   *
+   * Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not lost.
+   *
+   * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+   * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
+   * and reaches that shard when it is reachable again.
+   *
+   * **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns 412
+   * because the version has changed.
+   */
+  patchSku(sku: string, request?: Omit<PatchSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /**
+   * Update a SKU's policy.
+   *
+   * Changes individual fields of a SKU's policy. The body is a JSON merge patch (RFC 7396). Omitted fields keep their
+   * values, and `null` resets a field to its default.
+   *
+   * Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not lost.
+   *
+   * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+   * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
+   * and reaches that shard when it is reachable again.
+   *
+   * **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns 412
+   * because the version has changed.
+   */
+  patchSku(request: PatchSkuRequest): Promise<SKU | SKUVersion>
+
+  /**
+   * Delete a SKU.
+   *
+   * Deletes a SKU and discards its remaining stock. Units from a temporary allocation return to their source SKU. A SKU
+   * that you later create with the same name is unrelated to the deleted one.
+   *
+   * All of these conditions must hold:
+   *
+   * - The SKU is paused, or its sale has ended.
+   * - No units are reserved.
+   * - No sold units are waiting to be shipped. This condition applies only if you have ever reported a shipment of the
+   *   SKU.
+   * - The SKU is not a component of a bundle.
+   *
+   * **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
+   */
+  deleteSku(sku: string, request?: Omit<DeleteSkuRequest, 'sku'>): Promise<void>
+  /**
+   * Delete a SKU.
+   *
+   * Deletes a SKU and discards its remaining stock. Units from a temporary allocation return to their source SKU. A SKU
+   * that you later create with the same name is unrelated to the deleted one.
+   *
+   * All of these conditions must hold:
+   *
+   * - The SKU is paused, or its sale has ended.
+   * - No units are reserved.
+   * - No sold units are waiting to be shipped. This condition applies only if you have ever reported a shipment of the
+   *   SKU.
+   * - The SKU is not a component of a bundle.
+   *
+   * **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
+   */
+  deleteSku(request: DeleteSkuRequest): Promise<void>
+
+  /**
+   * Get several SKUs.
+   *
+   * Returns the policies and stock levels of up to 1,000 SKUs. SKUs that do not exist are omitted.
+   *
+   * The shards are not read at the same instant, so the stock levels can miss units that are transferred between shards
+   * during the request. For exact figures, use `GET /v1/skus/{sku}`.
+   *
+   * This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
+   */
+  getSkus(request: GetSkusRequest): Promise<SKUList>
+
+  /**
+   * Pause the sale of a SKU.
+   *
+   * Stops new reservations of the SKU, which then fail with `sku-paused`. Open reservations can still be confirmed,
+   * extended and canceled. The waitlist makes no offers during the pause.
+   *
+   * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+   * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
+   * and reaches that shard when it is reachable again.
+   *
+   * **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
+   */
+  pause(sku: string, request?: Omit<PauseRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /**
+   * Pause the sale of a SKU.
+   *
+   * Stops new reservations of the SKU, which then fail with `sku-paused`. Open reservations can still be confirmed,
+   * extended and canceled. The waitlist makes no offers during the pause.
+   *
+   * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+   * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
+   * and reaches that shard when it is reachable again.
+   *
+   * **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
+   */
+  pause(request: PauseRequest): Promise<SKU | SKUVersion>
+
+  /**
+   * Resume the sale of a SKU.
+   *
+   * Allows new reservations of a paused SKU. The SKU's sale window still applies. This operation does not end a
+   * cluster-wide stop of all sales.
+   *
+   * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+   * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
+   * and reaches that shard when it is reachable again.
+   *
+   * **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
+   */
+  resume(sku: string, request?: Omit<ResumeRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /**
+   * Resume the sale of a SKU.
+   *
+   * Allows new reservations of a paused SKU. The SKU's sale window still applies. This operation does not end a
+   * cluster-wide stop of all sales.
+   *
+   * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+   * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
+   * and reaches that shard when it is reachable again.
+   *
+   * **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
+   */
+  resume(request: ResumeRequest): Promise<SKU | SKUVersion>
+
+  /**
+   * Restock a SKU.
+   *
+   * Adds received units to the SKU's stock. The units first cover any shortfall and backorders, and are then offered to
+   * the waitlist and the wait queue. The remaining units become available.
+   *
+   * If you report the restock late, set `happened_at`. If a later inventory count already included the units, the
+   * restock changes `booked` but not `on_hand`.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
+   * and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the cause and
+   * retry with the same key.
+   */
+  restock(sku: string, request: Omit<RestockRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /**
+   * Restock a SKU.
+   *
+   * Adds received units to the SKU's stock. The units first cover any shortfall and backorders, and are then offered to
+   * the waitlist and the wait queue. The remaining units become available.
+   *
+   * If you report the restock late, set `happened_at`. If a later inventory count already included the units, the
+   * restock changes `booked` but not `on_hand`.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
+   * and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the cause and
+   * retry with the same key.
+   */
+  restock(request: RestockRequest): Promise<SKU | SKUVersion>
+
+  /**
+   * Adjust the stock of a SKU.
+   *
+   * Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove only
+   * available units that are in stock. It never takes units that are reserved or committed.
+   *
+   * Do not use an adjustment to record a shipment or the result of an inventory count. Those have their own operations,
+   * which stay correct while orders continue.
+   *
+   * If you report the adjustment late, set `happened_at`. If a later inventory count already included the difference,
+   * the adjustment changes `booked` but not `on_hand`.
+   *
+   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
+   * Keys are scoped to the SKU, and are kept for the return window (60 days by default). Rejections are not stored, so
+   * you can fix the cause and retry with the same key.
+   */
+  adjust(sku: string, request: Omit<AdjustRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /**
+   * Adjust the stock of a SKU.
+   *
+   * Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove only
+   * available units that are in stock. It never takes units that are reserved or committed.
+   *
+   * Do not use an adjustment to record a shipment or the result of an inventory count. Those have their own operations,
+   * which stay correct while orders continue.
+   *
+   * If you report the adjustment late, set `happened_at`. If a later inventory count already included the difference,
+   * the adjustment changes `booked` but not `on_hand`.
+   *
+   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
+   * Keys are scoped to the SKU, and are kept for the return window (60 days by default). Rejections are not stored, so
+   * you can fix the cause and retry with the same key.
+   */
+  adjust(request: AdjustRequest): Promise<SKU | SKUVersion>
+
+  /**
+   * Record an inventory count.
+   *
+   * Corrects the SKU's stock to match a physical count. Count all units in the warehouse, including units that are
+   * reserved, or sold and not yet shipped.
+   *
+   * Sales and shipments can continue during the count. Stockade sets `on_hand` to `counted`, plus the units received
+   * since the count, minus the units shipped since the count. Identify the moment of the count with one of these
+   * fields:
+   *
+   * - `counted_at` is the time of the count, up to three days ago. A count that is older than the SKU's latest count
+   *   changes nothing.
+   * - `booked` is the SKU's book inventory, which you read at the time of the count. Report all earlier stock movements
+   *   before you read it.
+   *
+   * Use the same field for all counts of a SKU.
+   *
+   * If the count finds fewer units than are reserved and committed, no units remain available and `short` reports the
+   * shortfall. Existing reservations are not canceled. Incoming and released units cover the shortfall first.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the SKU,
+   * and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the cause and
+   * retry with the same key.
+   */
+  count(sku: string, request: Omit<CountRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /**
+   * Record an inventory count.
+   *
+   * Corrects the SKU's stock to match a physical count. Count all units in the warehouse, including units that are
+   * reserved, or sold and not yet shipped.
+   *
+   * Sales and shipments can continue during the count. Stockade sets `on_hand` to `counted`, plus the units received
+   * since the count, minus the units shipped since the count. Identify the moment of the count with one of these
+   * fields:
+   *
+   * - `counted_at` is the time of the count, up to three days ago. A count that is older than the SKU's latest count
+   *   changes nothing.
+   * - `booked` is the SKU's book inventory, which you read at the time of the count. Report all earlier stock movements
+   *   before you read it.
+   *
+   * Use the same field for all counts of a SKU.
+   *
+   * If the count finds fewer units than are reserved and committed, no units remain available and `short` reports the
+   * shortfall. Existing reservations are not canceled. Incoming and released units cover the shortfall first.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the SKU,
+   * and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the cause and
+   * retry with the same key.
+   */
+  count(request: CountRequest): Promise<SKU | SKUVersion>
+
+  /**
+   * Move units to another SKU.
+   *
+   * Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs must
+   * exist.
+   *
+   * Set `back_at` to make the move a temporary allocation. At that time, the target SKU's available units return to the
+   * source SKU, up to the quantity moved. Units that are reserved at that time return when they are released, unless
+   * the target SKU has received other units in between. Sold units do not return.
+   *
+   * The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them.
+   *
+   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys are
+   * scoped to the source SKU. A rejection can be stored under its key, so use a new key to try again.
+   */
+  move(sku: string, request: Omit<MoveRequest, 'sku'>): Promise<SKU | SKUVersion>
+  /**
+   * Move units to another SKU.
+   *
+   * Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs must
+   * exist.
+   *
+   * Set `back_at` to make the move a temporary allocation. At that time, the target SKU's available units return to the
+   * source SKU, up to the quantity moved. Units that are reserved at that time return when they are released, unless
+   * the target SKU has received other units in between. Sold units do not return.
+   *
+   * The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them.
+   *
+   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys are
+   * scoped to the source SKU. A rejection can be stored under its key, so use a new key to try again.
+   */
+  move(request: MoveRequest): Promise<SKU | SKUVersion>
+
+  /**
+   * Change SKUs in bulk.
+   *
+   * Applies one action to many SKUs. Select the SKUs in exactly one of these ways:
+   *
+   * - List their names in `skus`.
+   * - Set any combination of `prefix`, `search` and `filter`.
+   * - Set `all` to `true`.
+   *
+   * Then set exactly one action:
+   *
+   * - `paused` pauses or resumes each SKU.
+   * - `rules` updates the policy of each SKU.
+   * - `delta` adds units to each SKU or removes units from it.
+   * - `sold_before` marks earlier sales as shipped.
+   *
+   * `sold_before` requires the `stock` role. The other actions require the `admin` role.
+   *
+   * To check the selection first, send the request with `dry_run=1`. Then pass the returned `total` as `expect`.
+   *
+   * A bulk change is not a transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons` in
+   * the response. The node completes the change even if the client disconnects. The audit log records the change as one
+   * entry. You can undo the change with its `id`, except for `sold_before`.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id` of
+   * the change. If the node fails partway through, send the same request with the same key to change the remaining
+   * SKUs. Use a new key for a different change, or to repeat a change that you have undone.
+   */
+  changeSkus(request: ChangeSkusRequest): Promise<BulkResult>
+
+  /**
+   * Undo a bulk change.
+   *
+   * Reverts a bulk change from the last 60 days. Each SKU gets back its earlier policy, pause state or stock. A change
+   * with `sold_before` cannot be undone.
+   *
+   * An undo does not overwrite later activity. It leaves a SKU unchanged in these cases:
+   *
+   * - The same policy fields were changed again.
+   * - The bulk change paused or resumed the SKU, and the SKU's policy was changed afterward.
+   * - The bulk change added units that buyers have since reserved or bought.
+   * - The bulk change added or removed units, and the SKU has been counted since.
+   * - The SKU was deleted and created again.
+   *
+   * Backups do not include the data that an undo needs.
+   *
+   * **Idempotency.** No key is needed. A retry reverts only the SKUs that have not been reverted yet.
+   */
+  undoChange(request: UndoChangeRequest): Promise<BulkResult>
+
+  /**
+   * Get a buyer's limit usage.
+   *
+   * Returns how many units count toward the SKU's `max_per_buyer` for this buyer. These are the units that the buyer
+   * has reserved, is waiting for on the waitlist, or has bought and not returned. If the SKU has a `limit_group`, the
+   * number covers all SKUs in the group.
+   *
+   * The read is strongly consistent.
+   */
+  getBuyer(sku: string, request: Omit<GetBuyerRequest, 'sku'>): Promise<Buyer>
+  /**
+   * Get a buyer's limit usage.
+   *
+   * Returns how many units count toward the SKU's `max_per_buyer` for this buyer. These are the units that the buyer
+   * has reserved, is waiting for on the waitlist, or has bought and not returned. If the SKU has a `limit_group`, the
+   * number covers all SKUs in the group.
+   *
+   * The read is strongly consistent.
+   */
+  getBuyer(request: GetBuyerRequest): Promise<Buyer>
+
+  /**
+   * Reset a buyer's limit usage.
+   *
+   * Resets the buyer's usage of the SKU's `max_per_buyer` to zero. If the SKU has a `limit_group`, the reset covers all
+   * SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the limit
+   * again.
+   *
+   * **Idempotency.** This operation does not use an idempotency key. A retry resets the usage again, including any
+   * units that the buyer reserved in between.
+   */
+  resetBuyer(sku: string, request: Omit<ResetBuyerRequest, 'sku'>): Promise<void>
+  /**
+   * Reset a buyer's limit usage.
+   *
+   * Resets the buyer's usage of the SKU's `max_per_buyer` to zero. If the SKU has a `limit_group`, the reset covers all
+   * SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the limit
+   * again.
+   *
+   * **Idempotency.** This operation does not use an idempotency key. A retry resets the usage again, including any
+   * units that the buyer reserved in between.
+   */
+  resetBuyer(request: ResetBuyerRequest): Promise<void>
+
+  /**
+   * Erase a buyer's personal data.
+   *
+   * Removes a `buyer_id` from reservations, sales records, per-buyer limits, retained events and the audit log.
+   * Stockade emits a `buyer.erased` event so that your own systems can erase the buyer too.
+   *
+   * The buyer must have no open reservations or waitlist entries. Confirmed orders stay confirmed and can still be
+   * shipped and returned. The buyer's limit usage restarts at zero. The `reference` of a reservation is not erased.
+   *
+   * The ID remains in existing backups, in log files and in exported events. It also remains in the nodes' data
+   * directories until the data there is compacted or overwritten.
+   *
+   * **Idempotency.** No key is needed, and retries are safe. Retry after a 503 or 504 error, because some shards may
+   * not have been reached. If `silent` lists any nodes, retry when those nodes are reachable again.
+   */
+  eraseBuyer(request: EraseBuyerRequest): Promise<ErasedBuyer>
+
+  /**
+   * List sales totals by SKU.
+   *
+   * Returns each SKU's totals for a period: units reserved, sold and released, and rejected requests. The result
+   * includes only SKUs with reservation activity in the period. The default period is the last 24 hours.
+   *
+   * A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
+   */
+  listSales(request?: ListSalesRequest): Promise<SalesPage>
+
+  /**
+   * Get the history of a SKU.
+   *
+   * Returns a time series of the SKU's sales and stock levels, together with the audit log entries of the same period.
+   * The default period is the last 24 hours.
+   *
+   * Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
+   */
+  getHistory(sku: string, request?: Omit<GetHistoryRequest, 'sku'>): Promise<History>
+  /**
+   * Get the history of a SKU.
+   *
+   * Returns a time series of the SKU's sales and stock levels, together with the audit log entries of the same period.
+   * The default period is the last 24 hours.
+   *
+   * Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
+   */
+  getHistory(request: GetHistoryRequest): Promise<History>
+
+  /**
+   * List audit log entries.
+   *
+   * Lists the administrative changes of the last 60 days, newest first. Each entry records who made the change and the
+   * values before and after it.
+   *
+   * The audit log covers changes that require the `stock` or `admin` role, and backup downloads. It does not cover
+   * rejected requests or ordinary reservation requests.
+   */
+  listNotes(request?: ListNotesRequest): Promise<Notes>
+
+  /** Yields events as they happen, and resumes on another node if a node fails. Checkpoints are omitted. */
   watch(request?: EventsRequest): AsyncGenerator<TypedEvent & { cursor: string }>
 }
 
-/** Why a call failed. */
+/** The error of a failed call or webhook verification. */
 export class StockadeError extends Error {
-  /** The reason, for programs; undefined if no node has answered. */
+  /** The machine-readable error code. It is undefined if Stockade sent no error response. */
   code?: ProblemCode
-  /** The last answer, with more about the reason. */
+  /** The problem document of the last response, if Stockade sent one. */
   problem?: Problem
-  /** True: the request may have been carried out; repeat the call with this key to find out. False: this call has done nothing. */
+  /**
+   * Whether the request may have taken effect. If so, repeat the call with the same key to learn the outcome.
+   * Otherwise, this call changed nothing.
+   */
   unknown: boolean
-  /** The key that was sent. */
+  /** The idempotency key that was sent. */
   key?: string
-  /** Of the last answer, as the log of its node has it. */
+  /** The Request-Id of the last response. Use it to find the request in the node's log. */
   requestId?: string | undefined
 }
 
-/** A new key (UUIDv7). What was done is known by its key for 60 days unless the cluster says otherwise, what came to nothing for 15 minutes. */
+/**
+ * Returns a new idempotency key, which is a UUIDv7.
+ *
+ * Store the key before you send the request, so that you can retry after a crash. By default, Stockade retains
+ * the key of a sale or stock movement for 60 days, and of a canceled or expired reservation for 15 minutes.
+ */
 export function newKey(): string
 
 /**
- * The event that a webhook got; an error if it is not signed with the secret, or older than five minutes.
+ * Verifies a webhook request and returns its event.
  *
- * @param secret as in the file of secrets: whsec_…
- * @param headers of the request
- * @param body as it came, before anybody has parsed it
+ * Throws a StockadeError if the secret is invalid, a header is missing, the signature is wrong, or the
+ * timestamp differs from the local clock by more than five minutes.
+ *
+ * @param secret The webhook secret, which starts with `whsec_`.
+ * @param headers The request headers.
+ * @param body The raw request body, before any JSON parsing.
  */
 export function webhookEvent(secret: string, headers: Headers | Record<string, string | string[] | undefined>, body: string | Uint8Array): Promise<Event & TypedEvent>
 
-/** A secret, for the file of `stockade events --secrets` and for webhookEvent. */
+/** Generates a random webhook secret, for use with `stockade events --secrets` and webhookEvent. */
 export function newWebhookSecret(): string
 
-/** The headers with which a body would be posted now, for your tests. */
+/** Returns the headers of a signed webhook request with the given body. Use it to test your webhook handler. */
 export function signWebhook(secret: string, body: string): Promise<Record<string, string>>

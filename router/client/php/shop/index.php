@@ -1,8 +1,9 @@
 <?php
 
-// A small shop that tells no lie, whatever is lost on the way.
-// Beside "stockade dev": php -S 127.0.0.1:8080 -t router/client/php/shop
-// STOCKADE_URL and STOCKADE_OPS_URL name another cluster.
+// A sample storefront that reserves, sells and refunds orders. It shows each buyer the correct order status even if
+// requests or responses are lost.
+// Start "stockade dev", and then run: php -S 127.0.0.1:8080 -t router/client/php/shop
+// To use another cluster, set STOCKADE_URL (data port) and STOCKADE_OPS_URL (admin port).
 
 declare(strict_types=1);
 
@@ -12,33 +13,37 @@ use Stockade\StockadeError;
 spl_autoload_register(fn (string $class) => require __DIR__ . '/../src/' . basename(strtr($class, '\\', '/')) . '.php');
 
 const PRODUCTS = ['mug', 'tee'];
-const WORDS = [
-    'ordering' => 'We are looking for your order. Please reload the page.',
-    'held' => 'It is held for you.',
-    'paying' => 'We are finishing your payment. Please reload the page.',
+const MESSAGES = [
+    'ordering' => 'We are processing your order. Please reload the page.',
+    'reserved' => 'Your items are reserved.',
+    'paying' => 'We are processing your payment. Please reload the page.',
     'paid' => 'Paid. Thank you!',
-    'refunding' => 'We are taking it back. Please reload the page.',
-    'refunded' => 'You have your money back.',
-    'kept' => 'It is too late to give it back.',
-    'refused' => 'It is not to be had. Nothing was paid.',
+    'refunding' => 'We are processing your refund. Please reload the page.',
+    'refunded' => 'Your order was refunded.',
+    'refund_rejected' => 'This order can no longer be refunded.',
+    'rejected' => 'These items are not available. You were not charged.',
 ];
-/** What a buyer can do with an order, and what it is then. */
-const BUTTONS = ['held' => ['pay', 'paying'], 'paid' => ['refund', 'refunding']];
+/** Maps an order's status to the action that the buyer can take and the status that follows. */
+const BUTTONS = ['reserved' => ['pay', 'paying'], 'paid' => ['refund', 'refunding']];
 
-/** Does the step that an order waits for. Without a clear answer it goes on waiting, and the same call is made again. */
+/**
+ * Performs the order's pending step. If the outcome is unknown or Stockade is unavailable, the order keeps its
+ * status, and the next page load repeats the same call.
+ */
 function advance(Stockade $stockade, string $buyer, string $key, array &$order): void
 {
     try {
         if ($order['status'] === 'ordering') {
-            $held = $stockade->reserve(lines: $order['lines'], buyer_id: $buyer, ttl_seconds: 1800, key: $key);
-            [$order['id'], $order['status']] = [$held['id'], 'held'];
+            $reservation = $stockade->reserve(lines: $order['lines'], buyer_id: $buyer, ttl_seconds: 1800, key: $key);
+            [$order['id'], $order['status']] = [$reservation['id'], 'reserved'];
         }
-        if ($order['status'] === 'held') {
-            if ($stockade->getReservation($order['id'])['status'] !== 'reserved') { // its time is over
-                $order['status'] = 'refused';
+        if ($order['status'] === 'reserved') {
+            // Read the current state, because the reservation may have expired.
+            if ($stockade->getReservation($order['id'])['status'] !== 'reserved') {
+                $order['status'] = 'rejected';
             }
         } elseif ($order['status'] === 'paying') {
-            $stockade->confirm($order['id']); // take the money after this
+            $stockade->confirm($order['id']); // Capture the payment after this succeeds.
             $order['status'] = 'paid';
         } elseif ($order['status'] === 'refunding') {
             $stockade->return($order['id'], lines: $order['lines'], key: "refund-$key");
@@ -46,12 +51,15 @@ function advance(Stockade $stockade, string $buyer, string $key, array &$order):
         }
     } catch (StockadeError $error) {
         if (!$error->unknown && in_array($error->problem['status'] ?? 0, [400, 404, 409, 410], true)) {
-            $order['status'] = $order['status'] === 'refunding' ? 'kept' : 'refused';
+            $order['status'] = $order['status'] === 'refunding' ? 'refund_rejected' : 'rejected';
         }
     }
 }
 
-/** Notes what a form asks for. The page has made the order's key, so a second click orders nothing more. */
+/**
+ * Records the buyer's action. The form contains the order's idempotency key, so a double click does not
+ * create a second order.
+ */
 function act(array &$orders, array $form): void
 {
     [$key, $do] = [(string) ($form['order'] ?? ''), $form['do'] ?? ''];
@@ -65,7 +73,7 @@ function act(array &$orders, array $form): void
     }
 }
 
-/** How many units are for sale. A product that Stockade does not know gets five. */
+/** Returns the number of available units. If the SKU does not exist, it is created with five units. */
 function left(Stockade $stockade, string $sku): string
 {
     try {
@@ -82,7 +90,7 @@ function left(Stockade $stockade, string $sku): string
 
 $stockade = new Stockade(getenv('STOCKADE_URL') ?: 'http://127.0.0.1:8400');
 session_start(['name' => 'buyer', 'cookie_samesite' => 'Lax', 'cookie_httponly' => true]);
-$_SESSION['orders'] ??= []; // yours are in your database, before any call is made for them
+$_SESSION['orders'] ??= []; // A real shop saves each order in its database before it calls Stockade.
 if ($_SERVER['REQUEST_METHOD'] === 'POST') {
     act($_SESSION['orders'], $_POST);
     header('Location: /', response_code: 303);
@@ -107,7 +115,7 @@ foreach (array_keys($_SESSION['orders']) as $key) {
 <?php foreach ($_SESSION['orders'] as $key => $order) : ?>
 <form method="post"><p>
     <?= implode(', ', array_map(fn (array $line) => "$line[quantity] × $line[sku]", $order['lines'])) ?>:
-  <b><?= WORDS[$order['status']] ?></b><input type="hidden" name="order" value="<?= $key ?>">
+  <b><?= MESSAGES[$order['status']] ?></b><input type="hidden" name="order" value="<?= $key ?>">
     <?php if ([$button] = BUTTONS[$order['status']] ?? null) : ?>
   <button name="do" value="<?= $button ?>"><?= $button ?></button>
     <?php endif ?>

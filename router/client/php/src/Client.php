@@ -4,13 +4,13 @@ declare(strict_types=1);
 
 namespace Stockade;
 
-/** Sends requests, and repeats them by the API's rules. */
+/** Sends requests, and retries them according to the API's retry rules. */
 abstract class Client
 {
-    /** Seconds that a node has for an attempt, and that its answer may be on its way. */
+    /** The deadline of one attempt, and the extra time for its response to arrive, in seconds. */
     private const ATTEMPT = 2.0;
     private const SLACK = 0.5;
-    /** A stream that brings nothing for so long is dead: nodes say something every 15 seconds. */
+    /** Nodes send a checkpoint every 15 seconds, so a stream that is silent for this long is dead. */
     private const SILENCE = 45;
     private const HEADERS = ['key' => 'Idempotency-Key', 'if_match' => 'If-Match', 'if_none_match' => 'If-None-Match'];
 
@@ -20,10 +20,12 @@ abstract class Client
     private \CurlHandle $curl;
 
     /**
-     * @param string|list<string> $nodes one port of some nodes or of a load balancer, such as http://10.0.0.1:8400
-     * @param ?string $token the bearer token to send
-     * @param ?string $ca the file of an authority of your own, ca.crt
-     * @param float $timeout seconds for all attempts of a call, and what it may wait for units
+     * @param string|list<string> $nodes The address of a node or load balancer, such as http://10.0.0.1:8400, or a
+     *     list of addresses.
+     * @param ?string $token The API token to send as a bearer token.
+     * @param ?string $ca The path of the cluster's CA certificate, ca.crt. By default, the system's CAs are trusted.
+     * @param float $timeout The time limit of a call in seconds, including retries. If a request has wait_ms, that
+     *     time is added.
      */
     final public function __construct(
         string|array $nodes,
@@ -35,7 +37,12 @@ abstract class Client
         $this->curl = curl_init();
     }
 
-    /** A new key (UUIDv7). What was done is known by its key for 60 days unless the cluster says otherwise, what came to nothing for 15 minutes. */
+    /**
+     * Returns a new idempotency key, which is a UUIDv7.
+     *
+     * Store the key before you send the request, so that you can retry after a crash. By default, Stockade retains
+     * the key of a sale or stock movement for 60 days, and of a canceled or expired reservation for 15 minutes.
+     */
     final public static function newKey(): string
     {
         $hex = sprintf('%012x7%s', (int) (microtime(true) * 1000), bin2hex(random_bytes(10)));
@@ -44,11 +51,14 @@ abstract class Client
     }
 
     /**
-     * The event that a webhook got; a StockadeError if it is not signed with the secret, or older than five minutes.
+     * Verifies a webhook request and returns its event.
      *
-     * @param string $secret as in the file of secrets: whsec_…
-     * @param array<string, string> $headers of the request, such as getallheaders()
-     * @param string $body as it came: file_get_contents('php://input')
+     * Throws a StockadeError if the secret is invalid, a header is missing, the signature is wrong, or the
+     * timestamp differs from the local clock by more than five minutes.
+     *
+     * @param string $secret The webhook secret, which starts with whsec_.
+     * @param array<string, string> $headers The request headers, for example from getallheaders().
+     * @param string $body The raw request body, for example from file_get_contents('php://input').
      * @return array<string, mixed>
      */
     final public static function webhookEvent(string $secret, array $headers, string $body): array
@@ -59,23 +69,24 @@ abstract class Client
         $signatures = array_filter(explode(' ', $headers['webhook-signature'] ?? ''));
         $wrong = match (true) {
             $id === '' || $time === '' || !$signatures
-                => 'the webhook lacks one of the headers webhook-id, webhook-timestamp and webhook-signature',
+                => 'invalid webhook: the webhook-id, webhook-timestamp or webhook-signature header is missing',
             !array_filter($signatures, fn (string $one): bool => hash_equals($right, $one))
-                => 'the webhook is not signed with this secret, or its body was changed',
-            abs(time() - (int) $time) >= 300 => 'the webhook is older than five minutes, or a clock is wrong',
+                => 'invalid webhook signature: check the secret, and pass the raw request body',
+            abs(time() - (int) $time) >= 300
+                => 'invalid webhook timestamp: it differs from the local clock by more than five minutes',
             default => null,
         };
         return $wrong ? throw new StockadeError($wrong) : json_decode($body, true, flags: JSON_THROW_ON_ERROR);
     }
 
-    /** A secret, for the file of "stockade events --secrets" and for webhookEvent. */
+    /** Generates a random webhook secret, for use with "stockade events --secrets" and webhookEvent. */
     final public static function newWebhookSecret(): string
     {
         return 'whsec_' . base64_encode(random_bytes(32));
     }
 
     /**
-     * The headers with which a body would be posted now, for your tests.
+     * Returns the headers of a signed webhook request with the given body. Use it to test your webhook handler.
      *
      * @return array<string, string>
      */
@@ -89,15 +100,15 @@ abstract class Client
     private static function signature(string $secret, string $id, string $time, string $body): string
     {
         $key = (string) base64_decode(str_replace('whsec_', '', trim($secret)), true);
-        if (strlen($key) < 24) { // everybody could sign with an empty one
-            throw new StockadeError('the secret of webhooks is whsec_ and at least 24 bytes in base64; this is none');
+        if (strlen($key) < 24) { // Anyone could sign with an empty key.
+            throw new StockadeError('invalid webhook secret: expected whsec_ followed by at least 24 base64-encoded bytes');
         }
         return 'v1,' . base64_encode(hash_hmac('sha256', "$id.$time.$body", $key, true));
     }
 
     /**
-     * @param array<string, mixed> $given what the request has; null is what was not given
-     * @param array<string, mixed> $changes more of the body, where null has a meaning
+     * @param array<string, mixed> $given The fields of the request. Null means that a field is omitted.
+     * @param array<string, mixed> $changes Additional body fields, whose null values are sent.
      */
     final protected function send(string $method, string $path, array $given, array $changes = []): mixed
     {
@@ -114,12 +125,12 @@ abstract class Client
             if (intdiv($answer['status'], 100) === 2) {
                 return $answer['body'];
             }
-            // A proxy may have passed the request on, whatever it says.
+            // A proxy may have forwarded the request despite its error.
             $ours = self::problem($answer) !== null;
             $later = in_array($answer['status'], [408, 429, 503], true);
             $refused = $answer['status'] > 0 && $answer['status'] < 500 && !$later;
             $unknown = $unknown || $method !== 'GET' && !$answer['unsent'] && !($ours && ($later || $refused));
-            // Earlier attempts got the same refusal, unless it is about the token, or one has made the reason for it.
+            // A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
             $same = !in_array($answer['status'], [401, 403], true) && !in_array($method, ['PATCH', 'DELETE'], true);
             if ($ours && $refused && $same) {
                 $unknown = false;
@@ -134,7 +145,7 @@ abstract class Client
     }
 
     /**
-     * Reads a stream, and goes on behind its last cursor when a node fails.
+     * Reads the event stream, and resumes from the last cursor when a node fails.
      *
      * @param array<string, mixed> $given
      */
@@ -160,7 +171,7 @@ abstract class Client
     }
 
     /**
-     * Puts what a request was given where it belongs: into the path, headers, and the query or the body.
+     * Distributes the fields of a request over the path, the headers, and the query or body.
      *
      * @param array<string, mixed> $given
      * @param array<string, mixed> $changes
@@ -183,31 +194,31 @@ abstract class Client
         }
         foreach (array_intersect_key(self::HEADERS, $rest) as $name => $header) {
             if (preg_match('/[[:cntrl:]]/', $rest[$name])) {
-                throw new \InvalidArgumentException("$name has characters that can't be sent");
+                throw new \InvalidArgumentException("invalid $name: it must not contain control characters");
             }
             $headers[] = "$header: $rest[$name]";
             unset($rest[$name]);
         }
-        if (($rest['metadata'] ?? null) === []) { // which would be a list
+        if (($rest['metadata'] ?? null) === []) { // An empty array would be encoded as a JSON list.
             $rest['metadata'] = new \stdClass();
         }
         return [$url, $headers, json_encode((object) $rest, JSON_THROW_ON_ERROR)];
     }
 
-    /** Writes a part of a path. Names of SKUs that proxies would change are in base64url. */
+    /** Encodes a path segment. SKU names that a proxy might change are encoded in base64url. */
     private static function segment(string $name, string $value): string
     {
         if ($name === 'sku' && !preg_match('/^(?!\.+$)[\w.:-]+$/D', $value)) {
             return '~' . strtr(base64_encode($value), '+/', '-_');
         }
-        if (trim($value, '.') === '') { // it would lead to another path
-            throw new \InvalidArgumentException("$name can't be '$value'");
+        if (trim($value, '.') === '') { // It would change the path.
+            throw new \InvalidArgumentException("invalid $name '$value': it must not be empty or consist only of dots");
         }
         return rawurlencode($value);
     }
 
     /**
-     * Sends a request to a node. Without an answer the status is 0.
+     * Sends a request to one node. The status is 0 if there is no response.
      *
      * @param array<int, mixed> $options
      * @return array{status: int, text: string, body: mixed, retryAfter: int, unsent: bool, id?: ?string}
@@ -229,13 +240,13 @@ abstract class Client
         $body = json_decode((string) $text, true);
         if ($status === 0 || intdiv($status, 100) === 2 && $text !== '' && $body === null) {
             $unsent = $status === 0 && curl_getinfo($this->curl, CURLINFO_PRETRANSFER_TIME) == 0;
-            $text = $this->unanswered(curl_error($this->curl) ?: 'what came is not JSON');
+            $text = $this->unanswered(curl_error($this->curl) ?: 'the body is not valid JSON');
             return ['status' => 0, 'text' => $text, 'body' => null, 'retryAfter' => 0, 'unsent' => $unsent];
         }
         return compact('status', 'text', 'body', 'id') + ['retryAfter' => (int) $retryAfter, 'unsent' => false];
     }
 
-    /** The node whose turn it is. */
+    /** Returns the node for the next attempt. */
     private function node(): string
     {
         return rtrim($this->nodes[$this->next % count($this->nodes)], '/');
@@ -243,7 +254,7 @@ abstract class Client
 
     private function unanswered(string $reason): string
     {
-        return 'no answer from ' . $this->node() . ": $reason";
+        return 'no response from ' . $this->node() . ": $reason";
     }
 
     /** @return array<int, mixed> */
@@ -252,7 +263,7 @@ abstract class Client
         return [CURLOPT_URL => $this->node() . $url] + ($this->ca === null ? [] : [CURLOPT_CAINFO => $this->ca]);
     }
 
-    /** Yields the documents of a stream, and at its end the reason. */
+    /** Yields the lines of a stream, followed by a StockadeError that describes why the stream ended. */
     private function stream(string $url, array $headers): \Generator
     {
         $text = '';
@@ -279,7 +290,7 @@ abstract class Client
             }
             curl_multi_select($transfer);
         } while ($running);
-        curl_multi_info_read($transfer); // without it there is no curl_error
+        curl_multi_info_read($transfer); // This call makes the error available to curl_error.
         $reason = $text ?: $this->unanswered(curl_error($curl));
         $answer = ['status' => $status, 'text' => $reason, 'body' => json_decode($text, true)];
         yield self::error($answer, false, null);
@@ -289,7 +300,8 @@ abstract class Client
     private static function error(array $answer, bool $unknown, ?string $key): StockadeError
     {
         $problem = self::problem($answer);
-        $reason = ($answer['status'] ? "status $answer[status]: " : '') . substr($answer['text'], 0, 200);
+        $reason = ($answer['status'] ? "unexpected HTTP status $answer[status]: " : '')
+            . substr($answer['text'], 0, 200);
         if ($problem) {
             $reason = "$problem[code]: $problem[detail]";
         }
@@ -297,7 +309,7 @@ abstract class Client
     }
 
     /**
-     * The body of an answer, if it is a problem of Stockade's.
+     * Returns the body of a response if it is a problem document from Stockade, and null otherwise.
      *
      * @param array{status: int, body: mixed, ...} $answer
      * @return array<string, mixed>|null

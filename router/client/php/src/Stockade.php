@@ -1,14 +1,20 @@
 <?php
 
-// Made from the API's description: go test ./cmd/stockade -run TestOpenAPIClients -update
+// Generated from openapi.json. Do not edit. To update, run: go test ./cmd/stockade -run TestOpenAPIClients -update
 
 declare(strict_types=1);
 
 namespace Stockade;
 
 /**
- * The API. Requests about reservations go to the data port, most others about SKUs to the ops port.
- * Give what a request has as named arguments: $stockade->reserve(sku: 'demo', quantity: 1)
+ * A client for the Stockade API.
+ *
+ * Connect to the data port (8400) for reservations, availability and events. Connect to the admin port (8401) to
+ * manage SKUs and stock. Calls are retried automatically, with the same idempotency key.
+ *
+ * Pass the headers Idempotency-Key, If-Match and If-None-Match as key, if_match and if_none_match.
+ *
+ * Pass the fields of a request as named arguments: $stockade->reserve(sku: 'demo', quantity: 1)
  *
  * @phpstan-type Admission array{sku: string, admit: int, more_later: bool, as_of: string}
  * @phpstan-type Availability array{sku: string, status: 'paused' | 'not_open' | 'ended' | 'sold_out' | 'on_sale', available: int, in_stock: int, sold_out: bool, may_return: bool, opens_at?: string, ends_at?: string, expected_at?: string, as_of: string, shards?: list<AvailabilityShard>}
@@ -56,45 +62,50 @@ namespace Stockade;
 class Stockade extends Client
 {
     /**
-     * Find what somebody holds and has bought, or what was sold ahead.
+     * Create a reservation.
      *
-     * @param string|null $buyer Only those of this buyer.
-     * @param string|null $reference Only those with this reference.
-     * @param int|null $limit Reservations on the page, at most 249.
-     * @param string|null $cursor next_cursor of the page before.
-     * @param string|null $key Only the one that was made with this Idempotency-Key.
-     * @param 'ready' | 'waiting'|null $preorders Only those that were sold before their units had come.
-     * @param string|null $sku Only those with this SKU.
-     * @param '' | '0' | '1' | 'false' | 'true'|null $ended 1: also those that expired or were canceled, within the retention.
-     * @param 'any' | 'part'|null $spelling any: buyer and reference in any case, with # or without; part: also as a part of the text.
-     * @return ReservationPage
-     */
-    public function findReservations(
-        ?string $buyer = null,
-        ?string $reference = null,
-        ?int $limit = null,
-        ?string $cursor = null,
-        ?string $key = null,
-        ?string $preorders = null,
-        ?string $sku = null,
-        ?string $ended = null,
-        ?string $spelling = null,
-    ): array {
-        return $this->send('GET', '/v1/reservations', get_defined_vars());
-    }
-
-    /**
-     * Reserve units.
+     * Sets units aside for a buyer until the reservation's TTL runs out. Confirm the reservation to sell the units. If
+     * you cancel the reservation or it expires, the units become available again.
      *
-     * @param string|null $sku With quantity: the short form of one line.
-     * @param int|null $quantity
-     * @param list<CartLine>|null $lines
-     * @param int|null $ttl_seconds How long the units are held.
-     * @param string|null $buyer_id Who buys.
-     * @param string|null $reference Anything of yours, such as an order number; it is returned unchanged.
-     * @param int|null $wait_ms When there are no units: wait in line so long for some to come back, instead of being refused at once.
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @param int|null $at_least With quantity: take as many as there are, from this number up to quantity.
+     * Send `sku` and `quantity` for one SKU, or `lines` for a cart of up to 32 lines. A cart is reserved atomically: if
+     * one line is rejected, nothing is reserved.
+     *
+     * Read `lines` in the response to see what was reserved. It can differ from the request in these cases:
+     *
+     * - A line with `any_of` is replaced by the SKU that Stockade chose. With `split`, it can be replaced by several
+     *   SKUs.
+     * - A line with `at_least` can get fewer units than `quantity`.
+     * - A bundle is replaced by its components.
+     *
+     * If too few units are available, the request fails immediately with `insufficient-stock`. Set `wait_ms` to wait in
+     * the wait queue for units instead.
+     *
+     * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second reservation. Keys are
+     * scoped to `buyer_id`, so send the same `buyer_id` in every attempt. A replay returns status 201 with the original
+     * `status`, and reports the current state in `status_now`. Rejections are not stored, so you can try again with the
+     * same key.
+     *
+     * For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
+     *
+     * @param string|null $sku The SKU to reserve, for a reservation with one line. Requires `quantity`, and cannot be
+     *     combined with `lines`.
+     * @param int|null $quantity The number of units of `sku` to reserve.
+     * @param list<CartLine>|null $lines The cart to reserve atomically, with 1 to 32 lines. Lines with the same SKU are
+     *     summed. Cannot be combined with `sku` and `quantity`.
+     * @param int|null $ttl_seconds The number of seconds until the reservation expires. The default is the smallest
+     *     `default_ttl_seconds` of its SKUs.
+     * @param string|null $buyer_id Your identifier for the buyer, up to 128 bytes. Per-buyer limits and idempotency
+     *     keys are scoped to it.
+     * @param string|null $reference Your own reference, such as an order number, up to 255 bytes. Stockade returns it
+     *     unchanged.
+     * @param int|null $wait_ms How long to wait for units if too few are available, in milliseconds. By default, the
+     *     request fails immediately. Without `X-Timeout-Ms`, the request times out 2 seconds after the wait ends. With
+     *     `X-Timeout-Ms`, the wait ends shortly before that timeout at the latest. A retry with the same idempotency
+     *     key can use a different `wait_ms`.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @param int|null $at_least The minimum number of units to accept if fewer than `quantity` are available. Stockade
+     *     then reserves as many units as it can. Cannot be combined with `wait_ms`.
      * @return Reservation
      */
     public function reserve(
@@ -113,44 +124,62 @@ class Stockade extends Client
     }
 
     /**
-     * Forget who a buyer is.
+     * Search for reservations.
      *
-     * @param string $buyer_id As in reservations.
-     * @return ErasedBuyer
-     */
-    public function eraseBuyer(
-        string $buyer_id,
-    ): array {
-        return $this->send('POST', '/v1/buyers/erase', get_defined_vars());
-    }
-
-    /**
-     * Wait for units of a SKU.
+     * Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
+     * `preorders`.
      *
-     * @param string $sku
-     * @param int $quantity
-     * @param string $buyer_id Who waits.
-     * @param string|null $reference Anything of yours; it is returned unchanged.
-     * @param int|null $ttl_seconds How long the units are held once they have come, whatever the SKU's max_ttl_seconds.
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @return Reservation
+     * A confirmed reservation can be found by `buyer` or `key` for the return window (60 days by default). It can be
+     * found by `reference` only during the retention period (15 minutes by default).
+     *
+     * If your API token has a SKU prefix, the result omits reservations that contain other SKUs.
+     *
+     * @param string|null $buyer Returns only the reservations of this `buyer_id`. Together with `key`, this is the
+     *     `buyer_id` of the request that created the reservation.
+     * @param string|null $reference Returns only reservations with this `reference`.
+     * @param int|null $limit The maximum number of reservations per page. Values above 249 are treated as 249.
+     * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
+     * @param string|null $key Returns only the reservation that was created with this idempotency key. If that request
+     *     had a `buyer_id`, also set `buyer`.
+     * @param 'ready' | 'waiting'|null $preorders Returns only orders that were confirmed with backordered units.
+     *     `waiting` selects orders that still lack units. `ready` selects orders that have received all units and have
+     *     not shipped.
+     * @param string|null $sku Returns only reservations that contain this SKU.
+     * @param '' | '0' | '1' | 'false' | 'true'|null $ended Set to `1` to include reservations that expired or were
+     *     canceled within the retention period.
+     * @param 'any' | 'part'|null $spelling Relaxes how `buyer` and `reference` are matched. `any` ignores case and a
+     *     leading `#`. `part` matches values that contain all of your words, ignoring case, accents and punctuation.
+     *     After the retention period, only an exact `buyer` matches.
+     * @return ReservationPage
      */
-    public function joinWaitlist(
-        string $sku,
-        int $quantity,
-        string $buyer_id,
+    public function findReservations(
+        ?string $buyer = null,
         ?string $reference = null,
-        ?int $ttl_seconds = null,
+        ?int $limit = null,
+        ?string $cursor = null,
         ?string $key = null,
+        ?string $preorders = null,
+        ?string $sku = null,
+        ?string $ended = null,
+        ?string $spelling = null,
     ): array {
-        $key ??= self::newKey();
-        return $this->send('POST', '/v1/waitlist', get_defined_vars());
+        return $this->send('GET', '/v1/reservations', get_defined_vars());
     }
 
     /**
-     * Read a reservation.
+     * Get a reservation.
      *
-     * @param string $id The reservation's id.
+     * Returns a reservation. The read is strongly consistent: it reflects every change that was acknowledged before the
+     * request.
+     *
+     * A confirmed reservation stays readable for the return window (60 days by default). After the retention period (15
+     * minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation is purged
+     * after the retention period.
+     *
+     * The `ETag` header contains the reservation's revision. Send it as `If-Match` when you confirm or change the
+     * reservation.
+     *
+     * @param string $id The ID of the reservation.
      * @return Reservation
      */
     public function getReservation(
@@ -160,12 +189,31 @@ class Stockade extends Client
     }
 
     /**
-     * Confirm a reservation: its units are sold.
+     * Confirm a reservation.
      *
-     * @param string $id The reservation's id.
-     * @param list<Line>|null $lines
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @param string|null $if_match Change only this version, as the ETag gave it; * is any.
+     * Sells the reserved units. The reservation becomes `confirmed` and no longer expires. Its units count as
+     * `committed` until you report that they have shipped.
+     *
+     * Omit the body to confirm all units. Send `lines` to confirm only some units and release the rest. If the cart can
+     * change while the buyer pays, send the revision that the buyer saw as `If-Match`.
+     *
+     * If the reservation has expired, the `late_confirm` policy of its SKUs decides the result:
+     *
+     * - With `retake` (the default), Stockade sells the units if they are still available and the buyer is within the
+     *   per-buyer limit. Otherwise it returns `reservation-expired`.
+     * - With `reject` on any of the SKUs, Stockade returns `reservation-expired`.
+     *
+     * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. After
+     * `reservation-expired`, the reservation can never be confirmed, even if units become available. After
+     * `sku-paused`, you can retry when the sale resumes.
+     *
+     * @param string $id The ID of the reservation.
+     * @param list<Line>|null $lines The units to sell, if the buyer takes only part of the reservation. All other units
+     *     are released. By default, all units are sold.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
+     *     matches any version.
      * @return Reservation
      */
     public function confirm(
@@ -179,24 +227,19 @@ class Stockade extends Client
     }
 
     /**
-     * Cancel the reservation that was made with a key.
-     *
-     * @param string $idempotency_key Of the request that made the reservation.
-     * @param string|null $buyer_id That request's, if it had one.
-     * @return Reservation
-     */
-    public function cancelKey(
-        string $idempotency_key,
-        ?string $buyer_id = null,
-    ): array {
-        return $this->send('POST', '/v1/reservations/cancel', get_defined_vars());
-    }
-
-    /**
      * Cancel a reservation.
      *
-     * @param string $id The reservation's id.
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
+     * Cancels a reservation and makes its units available again. Canceling a waitlist entry removes the buyer from the
+     * waitlist.
+     *
+     * You can also cancel an expired reservation. This prevents a late confirmation from selling it. You cannot cancel
+     * a confirmed reservation: return its units instead.
+     *
+     * **Idempotency.** No key is needed. Canceling a canceled reservation returns 200 again.
+     *
+     * @param string $id The ID of the reservation.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
      * @return Reservation
      */
     public function cancel(
@@ -208,11 +251,46 @@ class Stockade extends Client
     }
 
     /**
+     * Cancel a reservation by idempotency key.
+     *
+     * Cancels the reservation that was created with the given idempotency key. Use this operation when you never
+     * received the reservation's ID, for example because the response was lost.
+     *
+     * Send the same `buyer_id` as the original request. Omit `buyer_id` if the original request had none.
+     *
+     * If the original request is still in progress, this operation can return 404 before the reservation is created.
+     * That reservation then expires at the end of its TTL.
+     *
+     * **Idempotency.** Retries are safe. Canceling a canceled reservation returns 200 again.
+     *
+     * @param string $idempotency_key The idempotency key of the request that created the reservation.
+     * @param string|null $buyer_id The `buyer_id` of the request that created the reservation. Omit it if that request
+     *     had none.
+     * @return Reservation
+     */
+    public function cancelKey(
+        string $idempotency_key,
+        ?string $buyer_id = null,
+    ): array {
+        return $this->send('POST', '/v1/reservations/cancel', get_defined_vars());
+    }
+
+    /**
      * Extend a reservation.
      *
-     * @param string $id The reservation's id.
-     * @param int $ttl_seconds From now; at most the SKU's max_ttl_seconds.
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
+     * Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it
+     * does not change.
+     *
+     * If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
+     * request still succeeds, so read `expires_at` in the response.
+     *
+     * **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
+     *
+     * @param string $id The ID of the reservation.
+     * @param int $ttl_seconds The new lifetime of the reservation, in seconds from now. It must not exceed the
+     *     `max_ttl_seconds` of any SKU in the reservation.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
      * @return Reservation
      */
     public function extend(
@@ -225,15 +303,36 @@ class Stockade extends Client
     }
 
     /**
-     * Change an open reservation.
+     * Change a reservation.
      *
-     * @param string $id The reservation's id.
-     * @param string|null $if_match Change only this version, as the ETag gave it; * is any.
-     * @param list<CartLine>|null $lines The whole cart as it shall be.
-     * @param string|null $buyer_id Another buyer: of a guest who has logged in.
-     * @param string|null $reference At most 255 bytes.
-     * @param int|null $ttl_seconds From now; never shortens.
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
+     * Changes the cart, buyer, reference or TTL of a reservation in the `reserved` state. The reservation keeps its ID,
+     * and its `revision` increases by one. The change is atomic: if any part is rejected, the reservation stays as it
+     * was.
+     *
+     * `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the cart
+     * are never released, so no other buyer can take them. Only new lines and increased quantities need available stock
+     * and are checked against the SKU's policy.
+     *
+     * Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
+     * toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
+     * `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
+     *
+     * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
+     *
+     * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys
+     * are kept for the retention period (15 minutes by default). A rejection can be stored under its key, so use a new
+     * key to try again.
+     *
+     * @param string $id The ID of the reservation.
+     * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
+     *     matches any version.
+     * @param list<CartLine>|null $lines The complete new cart. Lines that are omitted or have quantity 0 are released.
+     * @param string|null $buyer_id The new buyer, for example after a guest logs in. Up to 128 bytes.
+     * @param string|null $reference The new reference, up to 255 bytes.
+     * @param int|null $ttl_seconds The new lifetime of the reservation, in seconds from now. It never shortens the
+     *     reservation.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
      * @return Reservation
      */
     public function change(
@@ -250,34 +349,157 @@ class Stockade extends Client
     }
 
     /**
-     * Exchange units of a confirmed reservation.
+     * List the open reservations of a SKU.
      *
-     * @param string $id The reservation's id.
-     * @param list<CartLine>|null $lines What the order takes beside what it has.
-     * @param list<Line>|null $instead_of What it gives up of the units that have not left.
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @return Reservation
+     * Lists the open reservations that contain the SKU, oldest first. A reservation is open if its state is `reserved`
+     * or `waiting`, so the list includes waitlist entries. Use this operation to see which buyers have the SKU's units
+     * reserved.
+     *
+     * To find confirmed reservations, use `GET /v1/reservations`.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param string|null $buyer Returns only the reservations of this `buyer_id`.
+     * @param int|null $older_than Returns only reservations that were created at least this many seconds ago.
+     * @param int|null $limit The maximum number of reservations per page. Values above 249 are treated as 249.
+     * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
+     * @param string|null $key Returns only the reservation that was created with this idempotency key. If that request
+     *     had a `buyer_id`, also set `buyer`.
+     * @return ReservationPage
      */
-    public function exchange(
-        string $id,
-        ?array $lines = null,
-        ?array $instead_of = null,
+    public function listReservations(
+        string $sku,
+        ?string $buyer = null,
+        ?int $older_than = null,
+        ?int $limit = null,
+        ?string $cursor = null,
         ?string $key = null,
     ): array {
-        $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/exchange', get_defined_vars());
+        return $this->send('GET', '/v1/skus/{sku}/reservations', get_defined_vars());
     }
 
     /**
-     * Return units of a confirmed reservation.
+     * Release a buyer's reservation.
      *
-     * @param string $id The reservation's id.
-     * @param list<Line>|null $lines
-     * @param string|null $buyer_id The reservation's buyer.
-     * @param 'unshipped' | 'shipped'|null $from
-     * @param 'resell' | 'write_off'|null $disposition
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @param string|null $happened_at When they came back, if not now.
+     * Cancels a reservation on behalf of an administrator and records the reason in the audit log. All lines of the
+     * reservation are released, including the lines of other SKUs.
+     *
+     * **Idempotency.** No key is needed. Releasing a canceled or expired reservation returns 200.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param string $id The ID of the reservation.
+     * @param string $reason Why the reservation is released, up to 255 bytes. The reason is recorded in the audit log.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @return Reservation
+     */
+    public function release(
+        string $sku,
+        string $id,
+        string $reason,
+        ?string $key = null,
+    ): array {
+        $key ??= self::newKey();
+        return $this->send('POST', '/v1/skus/{sku}/reservations/{id}/release', get_defined_vars());
+    }
+
+    /**
+     * Record a shipment.
+     *
+     * Records that units of a confirmed reservation have left the warehouse. The units are subtracted from the SKU's
+     * `committed` and `on_hand`.
+     *
+     * Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you report the
+     * shipment late, set `happened_at` so that an inventory count taken in the meantime stays correct.
+     *
+     * `lines` is required in two cases:
+     *
+     * - The reservation still has backordered units. If you ship units that Stockade considers backordered, the SKU has
+     *   a shortfall until you record the restock.
+     * - The return window has ended and Stockade has purged the reservation's lines.
+     *
+     * **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without
+     * `lines`, retries are safe without a key. Rejections are not stored, so you can fix the cause and retry with the
+     * same key.
+     *
+     * @param string $id The ID of the reservation.
+     * @param list<Line>|null $lines The units that were shipped. By default, all units that have not shipped yet.
+     *     Requires an `Idempotency-Key`.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @param string|null $happened_at When the units left the warehouse. The default is now.
+     * @return Reservation | LateReturn
+     */
+    public function ship(
+        string $id,
+        ?array $lines = null,
+        ?string $key = null,
+        ?string $happened_at = null,
+    ): array {
+        $key ??= self::newKey();
+        return $this->send('POST', '/v1/reservations/{id}/ship', get_defined_vars());
+    }
+
+    /**
+     * Mark earlier sales of a SKU as shipped.
+     *
+     * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not
+     * report individual shipments. For example, call it once a day with the time of the last carrier pickup.
+     *
+     * An order with backordered units counts as sold when its last unit arrives, at the order's `ready_at`.
+     *
+     * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
+     *
+     * **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time is
+     * in the past.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param string $sold_before Units that were sold before this time are marked as shipped. Units that were sold at
+     *     or after this time stay on hand.
+     * @param string|null $happened_at When the units left the warehouse. The default is now.
+     * @return SKU | SKUVersion
+     */
+    public function shipSku(
+        string $sku,
+        string $sold_before,
+        ?string $happened_at = null,
+    ): array {
+        return $this->send('POST', '/v1/skus/{sku}/ship', get_defined_vars());
+    }
+
+    /**
+     * Record a return.
+     *
+     * Takes back units of a confirmed reservation. The units become available again and no longer count toward the
+     * buyer's per-buyer limit. Use this operation both for goods that the buyer sends back and to cancel a confirmed
+     * order before it ships.
+     *
+     * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
+     * to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
+     *
+     * Returns are accepted during the return window (60 days by default). The window starts at the last shipment, or at
+     * the confirmation if no shipment was reported. For a pre-order that has not shipped, it starts when the last unit
+     * arrives. After the window ends, add returned units with a restock.
+     *
+     * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
+     * second time. The refund number is a good key. Rejections are not stored, so you can fix the cause and retry with
+     * the same key.
+     *
+     * @param string $id The ID of the reservation.
+     * @param list<Line>|null $lines The units to return. By default, all units that have not been returned yet. Send an
+     *     `Idempotency-Key` with this field.
+     * @param string|null $buyer_id The `buyer_id` of the reservation. You can normally omit it, because Stockade
+     *     records which buyer's limit the units count toward.
+     * @param 'unshipped' | 'shipped'|null $from Whether the returned units had shipped. `shipped` is for units that the
+     *     buyer sent back. `unshipped` cancels units that never left the warehouse. Required only if a partial shipment
+     *     makes both possible.
+     * @param 'resell' | 'write_off'|null $disposition What happens to the returned units. `resell` (the default) makes
+     *     them available again. `write_off` removes them from stock, for example because they are damaged.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @param string|null $happened_at When the units came back. The default is now.
      * @return Reservation | LateReturn
      */
     public function return(
@@ -294,29 +516,100 @@ class Stockade extends Client
     }
 
     /**
-     * Tell that sold units have left the house.
+     * Exchange units of a confirmed reservation.
      *
-     * @param string $id The reservation's id.
-     * @param list<Line>|null $lines
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @param string|null $happened_at When they left, if not now.
-     * @return Reservation | LateReturn
+     * Replaces unshipped units of a confirmed reservation with other units, for example with another size. Stockade
+     * sells the units in `lines` and returns the units in `instead_of` atomically. If the exchange is rejected, the
+     * reservation stays as it was.
+     *
+     * Send only `lines` to add units to the order, or only `instead_of` to remove units. The reservation must still
+     * have at least one unshipped unit.
+     *
+     * The new units need available stock and are checked against their SKU's policy. The replaced units are listed in
+     * the reservation's `returned`.
+     *
+     * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation. A
+     * rejection can be stored under its key, so use a new key to try again.
+     *
+     * @param string $id The ID of the reservation.
+     * @param list<CartLine>|null $lines The units to add to the order.
+     * @param list<Line>|null $instead_of The unshipped units to remove from the order. They count as returned. For a
+     *     bundle, list its components.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @return Reservation
      */
-    public function ship(
+    public function exchange(
         string $id,
         ?array $lines = null,
+        ?array $instead_of = null,
         ?string $key = null,
-        ?string $happened_at = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/ship', get_defined_vars());
+        return $this->send('POST', '/v1/reservations/{id}/exchange', get_defined_vars());
     }
 
     /**
-     * Whether a SKU can be bought, and how many units.
+     * Join the waitlist of a SKU.
      *
-     * @param string $sku The SKU.
-     * @param 'strong'|null $consistency strong: includes everything that was answered before the request.
+     * Adds a buyer to the SKU's waitlist. The response is a reservation in the `waiting` state, which has no units yet.
+     * If units are already available, Stockade reserves them immediately.
+     *
+     * When units become available, Stockade offers them to the entries in order:
+     *
+     * 1. The entry changes to `reserved` for `ttl_seconds` (one day by default).
+     * 2. Stockade emits a `reservation.offered` event. Use it to notify the buyer.
+     * 3. You confirm the reservation as usual. If the offer expires first, the units go to the next entry.
+     *
+     * If too few units arrive for the first entry, Stockade sets them aside for that entry. If no more arrive within an
+     * hour, they go to later entries. Units are not set aside for an entry of more than 20 units. No offers are made
+     * while the sale is paused or after it has ended.
+     *
+     * A waitlist has room for 10,000 entries, and an entry waits for up to 30 days. To leave the waitlist, cancel the
+     * reservation.
+     *
+     * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are
+     * scoped to `buyer_id`. Rejections are not stored, so you can try again with the same key.
+     *
+     * @param string $sku The SKU to wait for.
+     * @param int $quantity The number of units to wait for. They count toward the SKU's `max_per_buyer` while the buyer
+     *     waits.
+     * @param string $buyer_id Your identifier for the buyer, up to 128 bytes.
+     * @param string|null $reference Your own reference, such as an order number, up to 255 bytes. Stockade returns it
+     *     unchanged.
+     * @param int|null $ttl_seconds How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds`
+     *     does not apply.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @return Reservation
+     */
+    public function joinWaitlist(
+        string $sku,
+        int $quantity,
+        string $buyer_id,
+        ?string $reference = null,
+        ?int $ttl_seconds = null,
+        ?string $key = null,
+    ): array {
+        $key ??= self::newKey();
+        return $this->send('POST', '/v1/waitlist', get_defined_vars());
+    }
+
+    /**
+     * Get the availability of a SKU.
+     *
+     * Returns whether the SKU is on sale and how many units can be reserved. For a bundle, the result is the number of
+     * complete bundles that its components allow.
+     *
+     * By default, the result can be stale by up to 50 ms. With `consistency=strong`, it reflects every change that was
+     * acknowledged before the request, and `shards` lists the stock of each shard.
+     *
+     * Another buyer can reserve the units right after you read them. Only a reservation guarantees units.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param 'strong'|null $consistency Set to `strong` to include every change that was acknowledged before the
+     *     request. By default, the result can be slightly stale.
      * @return Availability
      */
     public function availability(
@@ -327,11 +620,16 @@ class Stockade extends Client
     }
 
     /**
-     * Whether the SKUs with a prefix can be bought, and how many units of each.
+     * List availability by SKU prefix.
      *
-     * @param string|null $prefix Only SKUs that begin with this.
-     * @param int|null $limit SKUs on the page.
-     * @param string|null $cursor next_cursor of the page before.
+     * Returns the availability of all SKUs whose names start with `prefix`, sorted by name. Use this operation to show
+     * all sizes or locations of a product.
+     *
+     * If the whole result fits on one page, `total` contains the sum over all SKUs.
+     *
+     * @param string|null $prefix Returns only SKUs whose names start with this prefix.
+     * @param int|null $limit The maximum number of SKUs per page.
+     * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @return AvailabilityPage
      */
     public function listAvailability(
@@ -343,9 +641,14 @@ class Stockade extends Client
     }
 
     /**
-     * Whether many SKUs can be bought, and how many units of each.
+     * Get the availability of several SKUs.
      *
-     * @param list<string> $skus
+     * Returns the availability of up to 1,000 SKUs, for example for a category page. SKUs that do not exist are listed
+     * in `unknown` and do not cause an error.
+     *
+     * This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
+     *
+     * @param list<string> $skus The names of the SKUs, from 1 to 1,000.
      * @return AvailabilityList
      */
     public function availabilities(
@@ -355,10 +658,45 @@ class Stockade extends Client
     }
 
     /**
-     * Make a purchase token.
+     * Get the number of visitors to admit.
      *
-     * @param string $sku
-     * @param string|null $buyer_id Who may use the token.
+     * Returns how many visitors your waiting room can admit for a SKU, assuming one unit per visitor.
+     *
+     * Stockade does not track admitted visitors. From `admit`, subtract the visitors whom you have admitted and who
+     * have not reserved yet. If `more_later` is `false`, the sale has ended or all units are sold, so the remaining
+     * visitors can stop waiting.
+     *
+     * The result can be stale by up to 50 ms.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @return Admission
+     */
+    public function admission(
+        string $sku,
+    ): array {
+        return $this->send('GET', '/v1/skus/{sku}/admission', get_defined_vars());
+    }
+
+    /**
+     * Create a purchase token.
+     *
+     * Creates a purchase token for a visitor whom your waiting room has admitted. Send the token as the
+     * `Idempotency-Key` when you create the visitor's reservation. A SKU with `require_token` can be reserved only with
+     * a purchase token.
+     *
+     * The token is valid for one reservation that contains only this SKU. The reservation must have the same `buyer_id`
+     * as the token. A token without `buyer_id` is valid only for a reservation without `buyer_id`.
+     *
+     * The token expires after two thirds of the retention period (after 10 minutes by default). It does not set units
+     * aside.
+     *
+     * **Idempotency.** This operation does not use an idempotency key. Every call creates a new token that is valid for
+     * another reservation, so give each visitor only one token.
+     *
+     * @param string $sku The SKU that the token can reserve.
+     * @param string|null $buyer_id The buyer who can use the token, up to 128 bytes. If omitted, the token is valid
+     *     only for a reservation without `buyer_id`.
      * @return PurchaseToken
      */
     public function createPurchaseToken(
@@ -369,28 +707,49 @@ class Stockade extends Client
     }
 
     /**
-     * How many visitors a waiting room may let in.
+     * Yields the same events as `watch`, and also checkpoints.
      *
-     * @param string $sku The SKU.
-     * @return Admission
+     * A checkpoint has only a `cursor`. The stream starts with one, and has one about every 15 seconds while it is
+     * idle.
+     *
+     * @param string|null $after The cursor after which the stream starts. Use `0` to receive the current state first,
+     *     as `reservation.present` and `sku.present` events. By default, the stream starts with the next change.
+     * @param string|null $sku Sends only the events of this SKU and of reservations that contain it.
+     * @return \Generator<int, Event>
      */
-    public function admission(
-        string $sku,
-    ): array {
-        return $this->send('GET', '/v1/skus/{sku}/admission', get_defined_vars());
+    public function events(
+        ?string $after = null,
+        ?string $sku = null,
+    ): \Generator {
+        return $this->follow('GET', '/v1/events', get_defined_vars());
     }
 
     /**
      * List SKUs.
      *
-     * @param string|null $prefix Only SKUs that begin with this.
-     * @param int|null $limit SKUs on the page.
-     * @param string|null $cursor next_cursor of the page before.
-     * @param 'available' | 'total' | 'available,total'|null $with available: each SKU also has its units for sale, for which all shards are asked.
-     * @param 'rate'|null $top rate: instead of a page by name the SKUs that are asked for most, the busiest first, each with its rate.
-     * @param string|null $search Words that must all be a part of the SKU or of the name of its product, in any case.
-     * @param string|null $filter What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it.
-     * @param string|null $time_zone Of the times in a table, such as Europe/Berlin; without it UTC.
+     * Lists SKUs with their policies, sorted by name. Use `prefix`, `search` and `filter` to narrow the list. A SKU
+     * must match all that you set.
+     *
+     * `search`, `filter` and `with=total` may have to scan all SKUs. Listing by `prefix` reads only the requested page.
+     *
+     * To export all matching SKUs as a stock file, send `Accept: text/csv`. You can edit the file and import it again.
+     * An export ignores `limit`, `cursor`, `with` and `top`.
+     *
+     * @param string|null $prefix Returns only SKUs whose names start with this prefix.
+     * @param int|null $limit The maximum number of SKUs per page.
+     * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
+     * @param 'available' | 'total' | 'available,total'|null $with Adds optional fields to the response. `available`
+     *     adds each SKU's available units, which requires a query to all shards. `total` adds the number of matching
+     *     SKUs on all pages.
+     * @param 'rate'|null $top Set to `rate` to list the SKUs with the highest current demand, busiest first. The result
+     *     is a single page, and each SKU has a `rate`. Cannot be combined with `search` or `filter`.
+     * @param string|null $search Selects SKUs that match all of these space-separated words, ignoring case. Each word
+     *     must be a substring of the SKU name or of the product name (`name` in the SKU's `metadata`).
+     * @param string|null $filter Selects SKUs that meet all of these comma-separated conditions. The conditions are
+     *     `paused`, `sold_out`, `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited`
+     *     (the SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
+     * @param string|null $time_zone The IANA time zone of the times in a CSV export, such as `Europe/Berlin`. The
+     *     default is UTC.
      * @return SKUPage
      */
     public function listSkus(
@@ -407,105 +766,17 @@ class Stockade extends Client
     }
 
     /**
-     * Do one thing with many SKUs.
+     * Get a SKU.
      *
-     * @param '' | '0' | '1' | 'false' | 'true'|null $dry_run 1: change nothing, and answer which SKUs are selected.
-     * @param list<string>|null $skus
-     * @param string|null $prefix Only SKUs that begin with this.
-     * @param string|null $search Words that must all be a part of the SKU or of the name of its product, in any case.
-     * @param string|null $filter What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it.
-     * @param bool|null $all All SKUs.
-     * @param list<string>|null $without SKUs that are left out of the selection.
-     * @param int|null $expect Nothing is done unless so many are selected (412).
-     * @param bool|null $paused true pauses, false resumes.
-     * @param array<string, mixed>|null $rules A merge patch as for PATCH /v1/skus/{sku}, without components and metadata.
-     * @param int|null $delta Units that came in for each, or with a minus that are gone.
-     * @param string|null $sold_before All that was sold before has left the house.
-     * @param string|null $reference Why, or of the delivery.
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @return BulkResult
-     */
-    public function changeSkus(
-        ?string $dry_run = null,
-        ?array $skus = null,
-        ?string $prefix = null,
-        ?string $search = null,
-        ?string $filter = null,
-        ?bool $all = null,
-        ?array $without = null,
-        ?int $expect = null,
-        ?bool $paused = null,
-        ?array $rules = null,
-        ?int $delta = null,
-        ?string $sold_before = null,
-        ?string $reference = null,
-        ?string $key = null,
-    ): array {
-        $key ??= self::newKey();
-        return $this->send('POST', '/v1/bulk', get_defined_vars());
-    }
-
-    /**
-     * Take back a change of many SKUs.
+     * Returns the SKU's policy, its stock levels summed over all shards, and its stock in each shard.
      *
-     * @param string $id Of the change, as its answer and the diary have it.
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @return BulkResult
-     */
-    public function undoChange(
-        string $id,
-        ?string $key = null,
-    ): array {
-        $key ??= self::newKey();
-        return $this->send('POST', '/v1/bulk/undo', get_defined_vars());
-    }
-
-    /**
-     * List the open reservations of a SKU.
+     * The `ETag` header contains the version of the policy. Send it as `If-Match` to update or delete the SKU only if
+     * its policy has not changed. Sales do not change the version.
      *
-     * @param string $sku The SKU.
-     * @param string|null $buyer Only those of this buyer.
-     * @param int|null $older_than Only those made so many seconds ago or earlier.
-     * @param int|null $limit Reservations on the page, at most 249.
-     * @param string|null $cursor next_cursor of the page before.
-     * @param string|null $key Only the one with this Idempotency-Key.
-     * @return ReservationPage
-     */
-    public function listReservations(
-        string $sku,
-        ?string $buyer = null,
-        ?int $older_than = null,
-        ?int $limit = null,
-        ?string $cursor = null,
-        ?string $key = null,
-    ): array {
-        return $this->send('GET', '/v1/skus/{sku}/reservations', get_defined_vars());
-    }
-
-    /**
-     * Give back what a buyer holds.
-     *
-     * @param string $sku The SKU.
-     * @param string $id The reservation's id.
-     * @param string $reason Why the buyer loses the units.
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @return Reservation
-     */
-    public function release(
-        string $sku,
-        string $id,
-        string $reason,
-        ?string $key = null,
-    ): array {
-        $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/reservations/{id}/release', get_defined_vars());
-    }
-
-    /**
-     * Read a SKU.
-     *
-     * @param string $sku The SKU.
-     * @param 'strong'|null $consistency strong: includes everything that was answered before the request.
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param 'strong'|null $consistency Set to `strong` to include every change that was acknowledged before the
+     *     request. By default, the result can be slightly stale.
      * @return SKU
      */
     public function getSku(
@@ -516,31 +787,70 @@ class Stockade extends Client
     }
 
     /**
-     * Create a SKU or replace its policy.
+     * Create or replace a SKU.
      *
-     * @param string $sku The SKU.
-     * @param string|null $if_match Change only this version, as the ETag gave it; * is any.
-     * @param '*'|null $if_none_match Create, don't replace.
-     * @param int|null $on_hand The units to begin with.
-     * @param int|null $safety_stock Units withheld from sale; at creation at most on_hand.
-     * @param int|null $backorder_limit So many units may be sold before they are there.
-     * @param int|null $low_at With so few units left the event sku.low tells it; 0: never.
-     * @param int|null $max_per_reservation The most units of the SKU in one reservation; 0: no limit.
-     * @param int|null $max_per_buyer The most units that one buyer may hold and own; 0: no limit.
-     * @param int|null $default_ttl_seconds How long a reservation holds that does not say.
-     * @param int|null $max_ttl_seconds The longest time a reservation may ask for.
-     * @param 'retake' | 'reject'|null $late_confirm What confirming an expired reservation does: take the units again if there are any, or refuse.
-     * @param string|null $sale_starts_at Before this moment nothing can be reserved.
-     * @param string|null $sale_ends_at From this moment on nothing can be reserved.
-     * @param bool|null $watch The SKU gets metric series of its own, stockade_watched_units.
-     * @param bool|null $require_token Reservations need a purchase token: see POST /v1/tokens.
-     * @param bool|null $buyer_required Reservations need a buyer_id, without which max_per_buyer does not hold.
-     * @param list<Component>|null $components What one unit consists of, such as a lamp and two bulbs.
-     * @param array<string, mixed>|null $metadata Anything of yours, at most 4,096 bytes as canonical JSON (RFC 8785, numbers as they are written).
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @param string|null $expected_at When more units are to come, for the shop window.
-     * @param string|null $limit_group SKUs with the same name here share max_per_buyer, which each of them needs: the sizes and places of a product.
-     * @param int|null $max_hold_seconds The longest time that a reservation holds units, from created_at and with all extensions; 0: no limit.
+     * Creates a SKU, or replaces the whole policy of an existing SKU.
+     *
+     * - To create a SKU, send `on_hand` with its initial stock. To create a bundle, send `components` instead. Add
+     *   `If-None-Match: *` to make sure that no existing SKU is replaced.
+     * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU
+     *   stays paused. To change only some fields, use `PATCH`.
+     *
+     * Omitting a future `sale_starts_at` would open the sale immediately. Stockade rejects such a request with
+     * `sale-start-dropped` unless it has an `If-Match` header.
+     *
+     * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+     * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
+     * durable and reaches that shard when it is reachable again.
+     *
+     * **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
+     * `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`. A rejection can be stored under its key,
+     * so use a new key to try again.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
+     *     matches any version.
+     * @param '*'|null $if_none_match Set to `*` to create the resource only if it does not exist.
+     * @param int|null $on_hand The initial stock of a new SKU. Omit it to replace the policy of an existing SKU.
+     * @param int|null $safety_stock The number of units that are withheld from sale. For a new SKU, it must not exceed
+     *     `on_hand`.
+     * @param int|null $backorder_limit The maximum number of units that can be reserved or sold beyond the stock on
+     *     hand. 0 disables backorders.
+     * @param int|null $low_at The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this
+     *     number. 0 disables the event.
+     * @param int|null $max_per_reservation The maximum number of units of this SKU in one reservation. 0 means no
+     *     limit.
+     * @param int|null $max_per_buyer The maximum number of units that one buyer can have reserved and bought in total.
+     *     0 means no limit. The limit does not apply to requests without a `buyer_id`.
+     * @param int|null $default_ttl_seconds The TTL of reservations that do not set `ttl_seconds`. It must not exceed
+     *     `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
+     * @param int|null $max_ttl_seconds The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30
+     *     days).
+     * @param 'retake' | 'reject'|null $late_confirm What happens when an expired reservation is confirmed. `retake`
+     *     sells the units if they are still available. `reject` always rejects the confirmation.
+     * @param string|null $sale_starts_at When the sale opens. Earlier reservation requests are rejected. If not set,
+     *     the sale is open immediately.
+     * @param string|null $sale_ends_at When the sale ends. Reservation requests at or after this time are rejected. It
+     *     must be later than `sale_starts_at`. If not set, the sale never ends.
+     * @param bool|null $watch Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50
+     *     SKUs get such series.
+     * @param bool|null $require_token Whether reservations require a purchase token from `POST /v1/tokens`.
+     * @param bool|null $buyer_required Whether reservations require a `buyer_id`. Set this to prevent requests without
+     *     a buyer from bypassing `max_per_buyer`.
+     * @param list<Component>|null $components The SKUs that make up one unit of this SKU, which makes it a bundle. A
+     *     bundle has no stock of its own, and reserving it reserves its components. The components' per-buyer limits,
+     *     TTLs and `late_confirm` policies apply.
+     * @param array<string, mixed>|null $metadata A JSON object for your own data. It can be up to 4,096 bytes as
+     *     canonical JSON (RFC 8785, with numbers kept as written). Its `name` field is used as the product name.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @param string|null $expected_at When more stock is expected. The time is informational and appears in the SKU's
+     *     availability.
+     * @param string|null $limit_group The name of a group of SKUs that share one per-buyer limit, such as the sizes of
+     *     a product. Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
+     * @param int|null $max_hold_seconds The maximum total lifetime of a reservation in seconds, from `created_at` and
+     *     including all extensions. 0 means no limit.
      * @return SKU | SKUVersion
      */
     public function putSku(
@@ -573,11 +883,26 @@ class Stockade extends Client
     }
 
     /**
-     * Change a part of a SKU's policy.
+     * Update a SKU's policy.
      *
-     * @param string $sku The SKU.
-     * @param string|null $if_match Change only this version, as the ETag gave it; * is any.
-     * @param mixed ...$changes The fields of putSku that change; null resets one to its default.
+     * Changes individual fields of a SKU's policy. The body is a JSON merge patch (RFC 7396). Omitted fields keep their
+     * values, and `null` resets a field to its default.
+     *
+     * Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not
+     * lost.
+     *
+     * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+     * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
+     * durable and reaches that shard when it is reachable again.
+     *
+     * **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns
+     * 412 because the version has changed.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
+     *     matches any version.
+     * @param mixed ...$changes The policy fields to change, named as in putSku. Null resets a field to its default.
      * @return SKU | SKUVersion
      */
     public function patchSku(
@@ -591,8 +916,23 @@ class Stockade extends Client
     /**
      * Delete a SKU.
      *
-     * @param string $sku The SKU.
-     * @param string|null $if_match Change only this version, as the ETag gave it; * is any.
+     * Deletes a SKU and discards its remaining stock. Units from a temporary allocation return to their source SKU. A
+     * SKU that you later create with the same name is unrelated to the deleted one.
+     *
+     * All of these conditions must hold:
+     *
+     * - The SKU is paused, or its sale has ended.
+     * - No units are reserved.
+     * - No sold units are waiting to be shipped. This condition applies only if you have ever reported a shipment of
+     *   the SKU.
+     * - The SKU is not a component of a bundle.
+     *
+     * **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
+     *     matches any version.
      * @return void
      */
     public function deleteSku(
@@ -603,13 +943,96 @@ class Stockade extends Client
     }
 
     /**
-     * Add units.
+     * Get several SKUs.
      *
-     * @param string $sku The SKU.
-     * @param int $quantity
-     * @param string|null $reference At most 255 bytes.
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @param string|null $happened_at When they came in, if not now.
+     * Returns the policies and stock levels of up to 1,000 SKUs. SKUs that do not exist are omitted.
+     *
+     * The shards are not read at the same instant, so the stock levels can miss units that are transferred between
+     * shards during the request. For exact figures, use `GET /v1/skus/{sku}`.
+     *
+     * This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
+     *
+     * @param list<string> $skus The names of the SKUs, from 1 to 1,000.
+     * @return SKUList
+     */
+    public function getSkus(
+        array $skus,
+    ): array {
+        return $this->send('POST', '/v1/stock', get_defined_vars());
+    }
+
+    /**
+     * Pause the sale of a SKU.
+     *
+     * Stops new reservations of the SKU, which then fail with `sku-paused`. Open reservations can still be confirmed,
+     * extended and canceled. The waitlist makes no offers during the pause.
+     *
+     * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+     * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
+     * durable and reaches that shard when it is reachable again.
+     *
+     * **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @return SKU | SKUVersion
+     */
+    public function pause(
+        string $sku,
+        ?string $key = null,
+    ): array {
+        $key ??= self::newKey();
+        return $this->send('POST', '/v1/skus/{sku}/pause', get_defined_vars());
+    }
+
+    /**
+     * Resume the sale of a SKU.
+     *
+     * Allows new reservations of a paused SKU. The SKU's sale window still applies. This operation does not end a
+     * cluster-wide stop of all sales.
+     *
+     * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+     * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
+     * durable and reaches that shard when it is reachable again.
+     *
+     * **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @return SKU | SKUVersion
+     */
+    public function resume(
+        string $sku,
+        ?string $key = null,
+    ): array {
+        $key ??= self::newKey();
+        return $this->send('POST', '/v1/skus/{sku}/resume', get_defined_vars());
+    }
+
+    /**
+     * Restock a SKU.
+     *
+     * Adds received units to the SKU's stock. The units first cover any shortfall and backorders, and are then offered
+     * to the waitlist and the wait queue. The remaining units become available.
+     *
+     * If you report the restock late, set `happened_at`. If a later inventory count already included the units, the
+     * restock changes `booked` but not `on_hand`.
+     *
+     * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
+     * and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the cause and
+     * retry with the same key.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param int $quantity The number of units received.
+     * @param string|null $reference Your reference for the restock, such as a delivery number. Up to 255 bytes.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @param string|null $happened_at When the units were received. The default is now.
      * @return SKU | SKUVersion
      */
     public function restock(
@@ -624,13 +1047,28 @@ class Stockade extends Client
     }
 
     /**
-     * Correct the count.
+     * Adjust the stock of a SKU.
      *
-     * @param string $sku The SKU.
-     * @param int $delta Units to add or, negative, to take away.
-     * @param string $reason At most 255 bytes.
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @param string|null $happened_at Since when it is like this, if not from now on.
+     * Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove
+     * only available units that are in stock. It never takes units that are reserved or committed.
+     *
+     * Do not use an adjustment to record a shipment or the result of an inventory count. Those have their own
+     * operations, which stay correct while orders continue.
+     *
+     * If you report the adjustment late, set `happened_at`. If a later inventory count already included the difference,
+     * the adjustment changes `booked` but not `on_hand`.
+     *
+     * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
+     * Keys are scoped to the SKU, and are kept for the return window (60 days by default). Rejections are not stored,
+     * so you can fix the cause and retry with the same key.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param int $delta The number of units to add, or a negative number to remove units. It must not be 0.
+     * @param string $reason Why the stock is adjusted, up to 255 bytes. The reason appears in events and the audit log.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @param string|null $happened_at When the stock actually changed. The default is now.
      * @return SKU | SKUVersion
      */
     public function adjust(
@@ -645,35 +1083,39 @@ class Stockade extends Client
     }
 
     /**
-     * Put units aside for another SKU.
+     * Record an inventory count.
      *
-     * @param string $sku The SKU.
-     * @param string $to_sku
-     * @param int $quantity
-     * @param string|null $back_at When those that are not sold go back.
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @return SKU | SKUVersion
-     */
-    public function move(
-        string $sku,
-        string $to_sku,
-        int $quantity,
-        ?string $back_at = null,
-        ?string $key = null,
-    ): array {
-        $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/move', get_defined_vars());
-    }
-
-    /**
-     * Bring in a count.
+     * Corrects the SKU's stock to match a physical count. Count all units in the warehouse, including units that are
+     * reserved, or sold and not yet shipped.
      *
-     * @param string $sku The SKU.
-     * @param int $counted Units that are in the house, also those that are sold and not shipped yet.
-     * @param int|null $booked Instead of counted_at: booked of the SKU, read when the units were counted.
-     * @param string|null $reason At most 255 bytes.
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @param string|null $counted_at When they were counted: up to three days ago, exact to the second.
+     * Sales and shipments can continue during the count. Stockade sets `on_hand` to `counted`, plus the units received
+     * since the count, minus the units shipped since the count. Identify the moment of the count with one of these
+     * fields:
+     *
+     * - `counted_at` is the time of the count, up to three days ago. A count that is older than the SKU's latest count
+     *   changes nothing.
+     * - `booked` is the SKU's book inventory, which you read at the time of the count. Report all earlier stock
+     *   movements before you read it.
+     *
+     * Use the same field for all counts of a SKU.
+     *
+     * If the count finds fewer units than are reserved and committed, no units remain available and `short` reports the
+     * shortfall. Existing reservations are not canceled. Incoming and released units cover the shortfall first.
+     *
+     * **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the
+     * SKU, and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the cause
+     * and retry with the same key.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param int $counted The number of units in the warehouse, including units that are reserved, or sold and not yet
+     *     shipped.
+     * @param int|null $booked The SKU's `booked` value, read at the time of the count. Use it instead of `counted_at`.
+     * @param string|null $reason A note on the count for events and the audit log, up to 255 bytes.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @param string|null $counted_at When the units were counted, accurate to the second. The time can be up to three
+     *     days ago.
      * @return SKU | SKUVersion
      */
     public function count(
@@ -689,56 +1131,158 @@ class Stockade extends Client
     }
 
     /**
-     * Tell that everything sold before a time has left the house.
+     * Move units to another SKU.
      *
-     * @param string $sku The SKU.
-     * @param string $sold_before What was sold from this moment on is still in the house.
-     * @param string|null $happened_at When the rest left, if not now.
+     * Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs
+     * must exist.
+     *
+     * Set `back_at` to make the move a temporary allocation. At that time, the target SKU's available units return to
+     * the source SKU, up to the quantity moved. Units that are reserved at that time return when they are released,
+     * unless the target SKU has received other units in between. Sold units do not return.
+     *
+     * The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them.
+     *
+     * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys
+     * are scoped to the source SKU. A rejection can be stored under its key, so use a new key to try again.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param string $to_sku The SKU that receives the units. It must exist and differ from the source SKU.
+     * @param int $quantity The number of units to move.
+     * @param string|null $back_at When unsold units return to the source SKU. The time must be in the future, and is
+     *     rounded up to a whole second. By default, the move is permanent.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
      * @return SKU | SKUVersion
      */
-    public function shipSku(
+    public function move(
         string $sku,
-        string $sold_before,
-        ?string $happened_at = null,
-    ): array {
-        return $this->send('POST', '/v1/skus/{sku}/ship', get_defined_vars());
-    }
-
-    /**
-     * Pause the sale.
-     *
-     * @param string $sku The SKU.
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @return SKU | SKUVersion
-     */
-    public function pause(
-        string $sku,
+        string $to_sku,
+        int $quantity,
+        ?string $back_at = null,
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/pause', get_defined_vars());
+        return $this->send('POST', '/v1/skus/{sku}/move', get_defined_vars());
     }
 
     /**
-     * Resume the sale.
+     * Change SKUs in bulk.
      *
-     * @param string $sku The SKU.
-     * @param string|null $key Names the request, so that it can be repeated; without one the client makes it.
-     * @return SKU | SKUVersion
+     * Applies one action to many SKUs. Select the SKUs in exactly one of these ways:
+     *
+     * - List their names in `skus`.
+     * - Set any combination of `prefix`, `search` and `filter`.
+     * - Set `all` to `true`.
+     *
+     * Then set exactly one action:
+     *
+     * - `paused` pauses or resumes each SKU.
+     * - `rules` updates the policy of each SKU.
+     * - `delta` adds units to each SKU or removes units from it.
+     * - `sold_before` marks earlier sales as shipped.
+     *
+     * `sold_before` requires the `stock` role. The other actions require the `admin` role.
+     *
+     * To check the selection first, send the request with `dry_run=1`. Then pass the returned `total` as `expect`.
+     *
+     * A bulk change is not a transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons`
+     * in the response. The node completes the change even if the client disconnects. The audit log records the change
+     * as one entry. You can undo the change with its `id`, except for `sold_before`.
+     *
+     * **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id`
+     * of the change. If the node fails partway through, send the same request with the same key to change the remaining
+     * SKUs. Use a new key for a different change, or to repeat a change that you have undone.
+     *
+     * @param '' | '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see how many SKUs are selected without
+     *     changing them.
+     * @param list<string>|null $skus Selects SKUs by name, up to 100,000.
+     * @param string|null $prefix Selects SKUs whose names start with this prefix.
+     * @param string|null $search Selects SKUs that match all of these space-separated words, ignoring case. Each word
+     *     must be a substring of the SKU name or of the product name (`name` in the SKU's `metadata`).
+     * @param string|null $filter Selects SKUs that meet all of these comma-separated conditions. The conditions are
+     *     `paused`, `sold_out`, `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited`
+     *     (the SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
+     * @param bool|null $all Set to `true` to select all SKUs.
+     * @param list<string>|null $without SKUs to exclude from the selection.
+     * @param int|null $expect The number of SKUs that you expect to be selected. If the actual number differs, the
+     *     request fails with status 412 and changes nothing.
+     * @param bool|null $paused Set to `true` to pause the SKUs, or to `false` to resume them.
+     * @param array<string, mixed>|null $rules A policy update for each SKU, as a JSON merge patch. It accepts the
+     *     fields of `PATCH /v1/skus/{sku}` except `components` and `metadata`. A `sale_starts_at` more than a minute in
+     *     the past is rejected.
+     * @param int|null $delta The number of units to add to each SKU, or a negative number to remove units. Requires an
+     *     `Idempotency-Key`.
+     * @param string|null $sold_before Marks all units that were sold before this time as shipped. This action cannot be
+     *     undone.
+     * @param string|null $reference The reason for the change or the delivery number, up to 255 bytes.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @return BulkResult
      */
-    public function resume(
-        string $sku,
+    public function changeSkus(
+        ?string $dry_run = null,
+        ?array $skus = null,
+        ?string $prefix = null,
+        ?string $search = null,
+        ?string $filter = null,
+        ?bool $all = null,
+        ?array $without = null,
+        ?int $expect = null,
+        ?bool $paused = null,
+        ?array $rules = null,
+        ?int $delta = null,
+        ?string $sold_before = null,
+        ?string $reference = null,
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/resume', get_defined_vars());
+        return $this->send('POST', '/v1/bulk', get_defined_vars());
     }
 
     /**
-     * Read what a buyer's limit counts.
+     * Undo a bulk change.
      *
-     * @param string $sku The SKU.
-     * @param string $buyer The buyer, as buyer_id in reservations.
+     * Reverts a bulk change from the last 60 days. Each SKU gets back its earlier policy, pause state or stock. A
+     * change with `sold_before` cannot be undone.
+     *
+     * An undo does not overwrite later activity. It leaves a SKU unchanged in these cases:
+     *
+     * - The same policy fields were changed again.
+     * - The bulk change paused or resumed the SKU, and the SKU's policy was changed afterward.
+     * - The bulk change added units that buyers have since reserved or bought.
+     * - The bulk change added or removed units, and the SKU has been counted since.
+     * - The SKU was deleted and created again.
+     *
+     * Backups do not include the data that an undo needs.
+     *
+     * **Idempotency.** No key is needed. A retry reverts only the SKUs that have not been reverted yet.
+     *
+     * @param string $id The ID of the bulk change, from its response or from the audit log.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @return BulkResult
+     */
+    public function undoChange(
+        string $id,
+        ?string $key = null,
+    ): array {
+        $key ??= self::newKey();
+        return $this->send('POST', '/v1/bulk/undo', get_defined_vars());
+    }
+
+    /**
+     * Get a buyer's limit usage.
+     *
+     * Returns how many units count toward the SKU's `max_per_buyer` for this buyer. These are the units that the buyer
+     * has reserved, is waiting for on the waitlist, or has bought and not returned. If the SKU has a `limit_group`, the
+     * number covers all SKUs in the group.
+     *
+     * The read is strongly consistent.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param string $buyer The buyer's `buyer_id`, as sent with reservations.
      * @return Buyer
      */
     public function getBuyer(
@@ -749,10 +1293,18 @@ class Stockade extends Client
     }
 
     /**
-     * Reset what a buyer's limit counts.
+     * Reset a buyer's limit usage.
      *
-     * @param string $sku The SKU.
-     * @param string $buyer The buyer, as buyer_id in reservations.
+     * Resets the buyer's usage of the SKU's `max_per_buyer` to zero. If the SKU has a `limit_group`, the reset covers
+     * all SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the
+     * limit again.
+     *
+     * **Idempotency.** This operation does not use an idempotency key. A retry resets the usage again, including any
+     * units that the buyer reserved in between.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param string $buyer The buyer's `buyer_id`, as sent with reservations.
      * @return void
      */
     public function resetBuyer(
@@ -763,12 +1315,66 @@ class Stockade extends Client
     }
 
     /**
-     * Tell what has become of a SKU over time.
+     * Erase a buyer's personal data.
      *
-     * @param string $sku The SKU.
-     * @param string|null $since From when on; a day before until, if it is left out.
-     * @param string|null $until Until when; now, if it is left out.
-     * @param int|null $step Seconds that are added up, for at most 100000 rows.
+     * Removes a `buyer_id` from reservations, sales records, per-buyer limits, retained events and the audit log.
+     * Stockade emits a `buyer.erased` event so that your own systems can erase the buyer too.
+     *
+     * The buyer must have no open reservations or waitlist entries. Confirmed orders stay confirmed and can still be
+     * shipped and returned. The buyer's limit usage restarts at zero. The `reference` of a reservation is not erased.
+     *
+     * The ID remains in existing backups, in log files and in exported events. It also remains in the nodes' data
+     * directories until the data there is compacted or overwritten.
+     *
+     * **Idempotency.** No key is needed, and retries are safe. Retry after a 503 or 504 error, because some shards may
+     * not have been reached. If `silent` lists any nodes, retry when those nodes are reachable again.
+     *
+     * @param string $buyer_id The `buyer_id` to erase, exactly as you sent it with reservations.
+     * @return ErasedBuyer
+     */
+    public function eraseBuyer(
+        string $buyer_id,
+    ): array {
+        return $this->send('POST', '/v1/buyers/erase', get_defined_vars());
+    }
+
+    /**
+     * List sales totals by SKU.
+     *
+     * Returns each SKU's totals for a period: units reserved, sold and released, and rejected requests. The result
+     * includes only SKUs with reservation activity in the period. The default period is the last 24 hours.
+     *
+     * A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
+     *
+     * @param string|null $since The start of the period. The default is 24 hours before `until`.
+     * @param string|null $until The end of the period. The default is now.
+     * @param int|null $limit The maximum number of SKUs per page.
+     * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
+     * @return SalesPage
+     */
+    public function listSales(
+        ?string $since = null,
+        ?string $until = null,
+        ?int $limit = null,
+        ?string $cursor = null,
+    ): array {
+        return $this->send('GET', '/v1/sales', get_defined_vars());
+    }
+
+    /**
+     * Get the history of a SKU.
+     *
+     * Returns a time series of the SKU's sales and stock levels, together with the audit log entries of the same
+     * period. The default period is the last 24 hours.
+     *
+     * Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
+     *
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url.
+     * @param string|null $since The start of the period. The default is 24 hours before `until`.
+     * @param string|null $until The end of the period. The default is now.
+     * @param int|null $step The length of each interval, in seconds. The period can contain at most 100,000 intervals.
+     *     By default, Stockade chooses a length that suits the period.
      * @return History
      */
     public function getHistory(
@@ -781,13 +1387,20 @@ class Stockade extends Client
     }
 
     /**
-     * List who has changed what.
+     * List audit log entries.
      *
-     * @param string|null $since From when on; sixty days before until, if it is left out.
-     * @param string|null $until Until when; now, if it is left out.
-     * @param string|null $sku Only what was about this SKU, or may have been: of more than 100 SKUs that were changed at once not all are named.
-     * @param int|null $limit Notes on the page.
-     * @param string|null $cursor next_cursor of the page before.
+     * Lists the administrative changes of the last 60 days, newest first. Each entry records who made the change and
+     * the values before and after it.
+     *
+     * The audit log covers changes that require the `stock` or `admin` role, and backup downloads. It does not cover
+     * rejected requests or ordinary reservation requests.
+     *
+     * @param string|null $since The start of the period. The default is 60 days before `until`.
+     * @param string|null $until The end of the period. The default is now.
+     * @param string|null $sku Returns only entries that affect this SKU. An entry for more than 100 SKUs does not name
+     *     them all, so such entries are also returned.
+     * @param int|null $limit The maximum number of entries per page.
+     * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @return Notes
      */
     public function listNotes(
@@ -801,54 +1414,11 @@ class Stockade extends Client
     }
 
     /**
-     * What became of all SKUs within a time.
+     * Yields events as they happen, and resumes on another node if a node fails. Checkpoints are omitted.
      *
-     * @param string|null $since From when; by default 24 hours before until.
-     * @param string|null $until Until when; now, if it is left out.
-     * @param int|null $limit SKUs on the page.
-     * @param string|null $cursor next_cursor of the page before.
-     * @return SalesPage
-     */
-    public function listSales(
-        ?string $since = null,
-        ?string $until = null,
-        ?int $limit = null,
-        ?string $cursor = null,
-    ): array {
-        return $this->send('GET', '/v1/sales', get_defined_vars());
-    }
-
-    /**
-     * Read many SKUs.
-     *
-     * @param list<string> $skus
-     * @return SKUList
-     */
-    public function getSkus(
-        array $skus,
-    ): array {
-        return $this->send('POST', '/v1/stock', get_defined_vars());
-    }
-
-    /**
-     * As watch, and lines with nothing but a cursor: the first one, and when there is nothing new.
-     *
-     * @param string|null $after Where to begin: behind the event that came with this cursor.
-     * @param string|null $sku Only events of this SKU and of reservations that have it.
-     * @return \Generator<int, Event>
-     */
-    public function events(
-        ?string $after = null,
-        ?string $sku = null,
-    ): \Generator {
-        return $this->follow('GET', '/v1/events', get_defined_vars());
-    }
-
-    /**
-     * What happens, as it happens. Each event has a type and data.
-     *
-     * @param string|null $after Where to begin: behind the event that came with this cursor. '0': with all that there is.
-     * @param string|null $sku Only events of this SKU and of reservations that have it.
+     * @param string|null $after The cursor to resume after, or '0' to start with a snapshot of the current state.
+     *     By default, the stream starts now.
+     * @param string|null $sku Limits the stream to events of this SKU and of reservations that contain it.
      * @return \Generator<int, array{cursor: string, id: string, type: string, timestamp: string, data: EventData}>
      */
     public function watch(?string $after = null, ?string $sku = null): \Generator

@@ -4,15 +4,20 @@ declare(strict_types=1);
 
 namespace Stockade;
 
-/** Why a call failed. getCode() has the reason, for programs, such as 'insufficient-stock'; '' if no node has answered. */
+/**
+ * The error of a failed call or webhook verification.
+ *
+ * getCode() returns the machine-readable error code as a string, such as 'insufficient-stock'. It returns '' if
+ * Stockade sent no error response.
+ */
 final class StockadeError extends \RuntimeException
 {
     /**
-     * @param array<string, mixed>|null $problem The last answer, with more about the reason.
-     * @param bool $unknown True: the request may have been carried out; repeat the call with this key to find out.
-     *                      False: this call has done nothing.
-     * @param ?string $key The key that was sent.
-     * @param ?string $requestId Of the last answer, as the log of its node has it.
+     * @param array<string, mixed>|null $problem The problem document of the last response, if Stockade sent one.
+     * @param bool $unknown Whether the request may have taken effect. If so, repeat the call with the same key to
+     *     learn the outcome. Otherwise, this call changed nothing.
+     * @param ?string $key The idempotency key that was sent.
+     * @param ?string $requestId The Request-Id of the last response, to find the request in the node's log.
      */
     public function __construct(
         string $message,
@@ -21,7 +26,7 @@ final class StockadeError extends \RuntimeException
         public readonly ?string $key = null,
         public readonly ?string $requestId = null,
     ) {
-        $again = $unknown && $key !== null ? "; it may have been done: repeat it with the key $key" : '';
+        $again = $unknown && $key !== null ? "; outcome unknown: retry with idempotency key $key" : '';
         parent::__construct($message . $again);
         $this->code = $problem['code'] ?? '';
     }

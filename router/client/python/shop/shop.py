@@ -1,6 +1,8 @@
-"""A small shop that tells no lie, whatever is lost on the way. Beside "stockade dev": python shop.py [127.0.0.1:8080]
+"""A sample storefront that reserves, sells and refunds orders.
 
-STOCKADE_URL and STOCKADE_OPS_URL name another cluster.
+It shows each buyer the correct order status even if requests or responses are lost.
+Start "stockade dev", and then run: python shop.py [127.0.0.1:8080]
+To use another cluster, set STOCKADE_URL (data port) and STOCKADE_OPS_URL (admin port).
 """
 
 import hashlib
@@ -16,17 +18,18 @@ from urllib.parse import parse_qsl
 from stockade import CartLine, Stockade, StockadeError, new_key
 
 PRODUCTS = ["mug", "tee"]
-WORDS = {
-    "ordering": "We are looking for your order. Please reload the page.",
-    "held": "It is held for you.",
-    "paying": "We are finishing your payment. Please reload the page.",
+MESSAGES = {
+    "ordering": "We are processing your order. Please reload the page.",
+    "reserved": "Your items are reserved.",
+    "paying": "We are processing your payment. Please reload the page.",
     "paid": "Paid. Thank you!",
-    "refunding": "We are taking it back. Please reload the page.",
-    "refunded": "You have your money back.",
-    "kept": "It is too late to give it back.",
-    "refused": "It is not to be had. Nothing was paid.",
+    "refunding": "We are processing your refund. Please reload the page.",
+    "refunded": "Your order was refunded.",
+    "refund_rejected": "This order can no longer be refunded.",
+    "rejected": "These items are not available. You were not charged.",
 }
-BUTTONS = {"held": ("pay", "paying"), "paid": ("refund", "refunding")}  # what a buyer can do with an order, and what it is then
+# Maps an order's status to the action that the buyer can take and the status that follows.
+BUTTONS = {"reserved": ("pay", "paying"), "paid": ("refund", "refunding")}
 
 
 @dataclass
@@ -37,33 +40,42 @@ class Order:
 
 
 stockade = Stockade(os.environ.get("STOCKADE_URL", "http://127.0.0.1:8400"))
-# The orders of each buyer; yours are in your database, before any call is made for them. Without the lock a late answer would set one back.
+# The orders of each buyer. A real shop saves each order in its database before it calls Stockade.
+# The lock prevents a late response from overwriting a newer order status.
 buyers: dict[str, tuple[dict[str, Order], Lock]] = {}
 
 
 def advance(buyer: str, key: str, order: Order) -> None:
-    """Does the step that an order waits for. Without a clear answer it goes on waiting, and the same call is made again."""
+    """Performs the order's pending step.
+
+    If the outcome is unknown or Stockade is unavailable, the order keeps its status, and the next page load repeats
+    the same call.
+    """
     try:
         if order.status == "ordering":
             lines: list[CartLine] = [{"sku": sku, "quantity": n} for sku, n in order.units.items()]
             order.id = stockade.reserve(lines=lines, buyer_id=buyer, ttl_seconds=1800, key=key)["id"]
-            order.status = "held"
-        if order.status == "held":
-            if stockade.get_reservation(order.id)["status"] != "reserved":  # its time is over
-                order.status = "refused"
+            order.status = "reserved"
+        if order.status == "reserved":
+            # Read the current state, because the reservation may have expired.
+            if stockade.get_reservation(order.id)["status"] != "reserved":
+                order.status = "rejected"
         elif order.status == "paying":
-            stockade.confirm(order.id)  # take the money after this
+            stockade.confirm(order.id)  # Capture the payment after this succeeds.
             order.status = "paid"
         elif order.status == "refunding":
             stockade.return_(order.id, lines=[{"sku": sku, "quantity": n} for sku, n in order.units.items()], key=f"refund-{key}")
             order.status = "refunded"
     except StockadeError as error:
         if not error.unknown and error.problem and error.problem["status"] in (400, 404, 409, 410):
-            order.status = "kept" if order.status == "refunding" else "refused"
+            order.status = "refund_rejected" if order.status == "refunding" else "rejected"
 
 
 def act(orders: dict[str, Order], form: dict[str, str]) -> None:
-    """Notes what a form asks for. The page has made the order's key, so a second click orders nothing more."""
+    """Records the buyer's action.
+
+    The form contains the order's idempotency key, so a double click does not create a second order.
+    """
     key = form.get("order", "")
     units = {sku: int(form[sku]) for sku in PRODUCTS if re.fullmatch(r"[1-9]\d{0,8}", form.get(sku, ""))}
     if form.get("do") == "order" and units and re.fullmatch(r"[0-9a-f-]{36}", key):
@@ -86,7 +98,7 @@ def page(orders: dict[str, Order]) -> str:
     html += f'<input type="hidden" name="order" value="{new_key()}"><button name="do" value="order">order</button></form><h2>Orders</h2>'
     for key, order in orders.items():
         html += '<form method="post"><p>' + ", ".join(f"{n} × {sku}" for sku, n in order.units.items())
-        html += f': <b>{WORDS[order.status]}</b><input type="hidden" name="order" value="{key}">'
+        html += f': <b>{MESSAGES[order.status]}</b><input type="hidden" name="order" value="{key}">'
         if button := BUTTONS.get(order.status):
             html += f' <button name="do" value="{button[0]}">{button[0]}</button>'
         html += "</p></form>"
@@ -103,20 +115,20 @@ class Shop(BaseHTTPRequestHandler):
         with lock:
             for key, order in orders.items():
                 advance(hashlib.sha256(cookie.encode()).hexdigest(), key, order)
-            self.answer(200, cookie, ("Content-Type", "text/html"), page(orders).encode())
+            self.respond(200, cookie, ("Content-Type", "text/html"), page(orders).encode())
 
     def do_POST(self) -> None:
         cookie = self.cookie()
         orders, lock = buyers.setdefault(cookie, ({}, Lock()))
         with lock:
             act(orders, dict(parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode())))
-        self.answer(303, cookie, ("Location", "/"))
+        self.respond(303, cookie, ("Location", "/"))
 
     def cookie(self) -> str:
         found = re.search(r"\bbuyer=(\w+)", self.headers.get("Cookie", ""), re.ASCII)
         return found[1] if found else secrets.token_hex()
 
-    def answer(self, status: int, cookie: str, header: tuple[str, str], body: bytes = b"") -> None:
+    def respond(self, status: int, cookie: str, header: tuple[str, str], body: bytes = b"") -> None:
         self.send_response_only(status)
         self.send_header(*header)
         self.send_header("Set-Cookie", f"buyer={cookie}; HttpOnly; SameSite=Lax")
@@ -130,7 +142,7 @@ for product in PRODUCTS:
     try:
         stock.put_sku(product, on_hand=5, if_none_match="*")
     except StockadeError as failure:
-        if failure.code != "precondition-failed":  # it is there already
+        if failure.code != "precondition-failed":  # This code means that the SKU exists.
             raise
 host, port = (sys.argv[1:] or ["127.0.0.1:8080"])[0].split(":")
 print(f"http://{host}:{port}", flush=True)

@@ -1,4 +1,4 @@
-"""The client of Stockade: see Stockade, and AsyncStockade for asyncio."""
+"""The Python client for Stockade. Use the Stockade class, or AsyncStockade with asyncio."""
 
 from .api import *  # noqa: F403
 from .client import StockadeError as StockadeError

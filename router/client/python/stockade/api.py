@@ -1,4 +1,4 @@
-"""Made from the API's description: go test ./cmd/stockade -run TestOpenAPIClients -update"""
+"""Generated from openapi.json. Do not edit. To update, run: go test ./cmd/stockade -run TestOpenAPIClients -update"""
 
 from __future__ import annotations
 
@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any, AsyncIterator, Iterator, Literal, cast
 
 from .client import AsyncClient, Client
 
-# Pydantic reads the types while the program runs. It brings typing_extensions, and before Python 3.12 takes no other TypedDict.
+# Pydantic inspects these types at run time. Before Python 3.12, it accepts only the TypedDict of typing_extensions,
+# which it installs.
 if TYPE_CHECKING:
     from typing_extensions import NotRequired, TypedDict, Unpack
 else:
@@ -84,652 +85,899 @@ ProblemCode = Literal[
 
 
 class Admission(TypedDict):
+    """How many visitors a waiting room can admit for a SKU."""
+
     sku: str
+    """The name of the SKU."""
     admit: int
-    """Units that nobody holds, 0 unless the SKU is on sale: so many visitors can still get one."""
+    """The number of available units, or 0 if the SKU is not on sale. Subtract the visitors whom you have admitted and
+    who have not reserved yet.
+    """
     more_later: bool
-    """Waiting makes sense: the sale has not ended, and units are left or may come back."""
+    """Whether other visitors should keep waiting. It is `true` if the sale has not ended and units are either available
+    or could be released.
+    """
     as_of: str
-    """When this was read."""
+    """When the data was read."""
 
 
 class Availability(TypedDict):
+    """Whether a SKU is on sale and how many units can be reserved."""
+
     sku: str
+    """The name of the SKU."""
     status: Literal["paused", "not_open", "ended", "sold_out", "on_sale"]
-    """Whether it can be bought, and if not, why: the first of these that applies."""
+    """Whether the SKU can be reserved, or why it cannot. The value is the first of `paused`, `not_open`, `ended`,
+    `sold_out` and `on_sale` that applies.
+    """
     available: int
-    """Units that can be reserved now; 0 unless the status is on_sale."""
+    """The number of units that can be reserved now. It is 0 unless `status` is `on_sale`."""
     in_stock: int
-    """Those of them that are there."""
+    """The part of `available` that is physically in stock. The remaining units would be backordered."""
     sold_out: bool
-    """No unit is left anywhere, nor on its way, whatever the status."""
+    """Whether no unit is available in any shard or in transit between shards, regardless of `status`. With
+    `consistency=strong`, it is `true` only if the wait queue is also empty.
+    """
     may_return: bool
-    """No unit is left, but not all are sold: some are held by open reservations and may come back."""
+    """Whether the SKU is sold out but open reservations could still release units."""
     opens_at: NotRequired[str]
-    """When the sale will open."""
+    """When the sale opens. Present only while that time is in the future."""
     ends_at: NotRequired[str]
-    """When the sale ends or ended."""
+    """When the sale ends or ended. Absent if the sale has no end."""
     expected_at: NotRequired[str]
-    """When more units are to come, as the SKU's policy says."""
+    """When more stock is expected, according to the SKU's policy. Present only while that time is in the future."""
     as_of: str
-    """When this was read."""
+    """When the data was read."""
     shards: NotRequired[list[AvailabilityShard]]
-    """With consistency=strong: what each shard has, read so that no unit is missed or counted twice."""
+    """The stock in each shard, from a consistent read that counts every unit exactly once. Present only with
+    `consistency=strong`.
+    """
 
 
 class AvailabilityList(TypedDict):
+    """The availability of several SKUs."""
+
     data: list[Availability]
+    """The availability of each SKU that exists, in request order."""
     unknown: list[str]
-    """SKUs that do not exist."""
+    """The requested SKUs that do not exist."""
     total: AvailabilityTotal
+    """The sum over all entries in `data`."""
 
 
 class AvailabilityPage(TypedDict):
+    """One page of availability results."""
+
     data: list[Availability]
+    """The availability of each SKU, sorted by name."""
     next_cursor: str | None
-    """The parameter cursor for the next page; null on the last one."""
+    """The value to pass as `cursor` to get the next page, or `null` on the last page."""
     total: NotRequired[AvailabilityTotal]
-    """Absent if there are other pages."""
+    """The sum over all entries in `data`. Present only if the whole result fits on one page."""
 
 
 class AvailabilityShard(TypedDict):
-    """What one shard has of a SKU, after so many commands."""
+    """The stock of a SKU in one shard."""
 
     shard: int
-    """The shard's number."""
+    """The number of the shard."""
     applied: int
-    """Commands applied."""
+    """The number of commands that the shard had applied at the time of the read."""
     available: int
-    """Units for sale."""
+    """The number of available units in the shard."""
     in_transit: int
-    """Units sent by this shard that have not arrived."""
+    """The number of units that the shard has sent to other shards and that have not arrived yet."""
     waiting: int
-    """Requests that wait in line."""
+    """The number of requests in the shard's wait queue."""
 
 
 class AvailabilityTotal(TypedDict):
-    """The sum of data: a product in all its sizes and places. Bundles count beside their components."""
+    """The sum of the availability of several SKUs, such as all sizes of a product. If both a bundle and its components
+    are included, the same units are counted for each.
+    """
 
     available: int
-    """Units that can be reserved now."""
+    """The number of units that can be reserved now."""
     in_stock: int
-    """Those of them that are there."""
+    """The part of `available` that is physically in stock."""
 
 
 Borrowed = TypedDict("Borrowed", {"from": "str", "quantity": "int", "back_at": "str"})
-"""Units that a SKU has of another one."""
+"""A temporary allocation that a SKU has received from another SKU."""
 
 
 class Bucket(TypedDict):
     """The part of a SKU's stock that one shard owns."""
 
     shard: int
-    """The shard's number."""
+    """The number of the shard."""
     available: int
+    """The number of available units in the shard."""
     reserved: int
+    """The number of units in the shard's open reservations."""
     committed: int
+    """The number of units in the shard that are confirmed and not yet shipped."""
 
 
 class BulkReason(TypedDict):
-    """Why some SKUs were refused."""
+    """A group of SKUs for which a bulk change was rejected with the same error code."""
 
     code: ProblemCode
+    """The error code."""
     sku: str
-    """The first of them."""
+    """The first SKU in the group."""
     detail: str
+    """The error message for the first SKU."""
     count: int
+    """The number of SKUs in the group."""
 
 
 class BulkResult(TypedDict):
+    """The result or progress of a bulk change or an undo."""
+
     id: NotRequired[str]
-    """To undo it with; absent if it can't be."""
+    """The ID with which you can undo the change. Absent if the change cannot be undone."""
     done: bool
+    """Whether the change is complete. It is `false` only in progress lines."""
     total: int
-    """SKUs that are selected."""
+    """The number of selected SKUs."""
     changed: int
+    """The number of SKUs that were changed."""
     same: int
-    """They were like that already."""
+    """The number of SKUs that needed no change."""
     refused: int
+    """The number of SKUs for which the change was rejected."""
     skus: list[str]
-    """The first ten that are selected."""
+    """The names of the first 10 selected SKUs."""
     reasons: list[BulkReason]
+    """The rejections, grouped by error code."""
     pending_shards: NotRequired[list[int]]
-    """Only in answers to a change of policy or state: shards that were not seen to go by it in time."""
+    """The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
+    them when they are reachable again. Present only in the response to such a change.
+    """
 
 
 class Buyer(TypedDict):
-    """How many units of a SKU count against a buyer's limit: those that are held, and those that were bought and not returned."""
+    """A buyer's usage of a SKU's per-buyer limit."""
 
     sku: str
+    """The name of the SKU."""
     buyer_id: str
+    """The buyer's identifier."""
     counted: int
+    """The number of units that count toward the limit. These are the units that the buyer has reserved, is waiting for,
+    or has bought and not returned.
+    """
     max_per_buyer: int
-    """The limit; 0: there is none, and nothing is counted."""
+    """The SKU's per-buyer limit. 0 means that the SKU has no limit and does not count usage."""
 
 
 class CartLine(TypedDict):
-    """What a request wants to hold: of one SKU, or of the first of several that has all units. The answer says which."""
+    """One line of a cart. Set either `sku` or `any_of`."""
 
     sku: NotRequired[str]
+    """The SKU to reserve. Cannot be combined with `any_of`."""
     any_of: NotRequired[list[str]]
-    """SKUs of which one is enough, the best first."""
+    """Alternative SKUs in order of preference, such as the locations of one product. Stockade takes the first SKU that
+    has all units in stock, or else the first SKU that can backorder them. SKUs that do not exist, are paused or are
+    outside their sale window are skipped. A SKU in this list must not appear in another line.
+    """
     quantity: int
+    """The number of units to reserve. A line with quantity 0 is ignored, but at least one line must have a positive
+    quantity.
+    """
     split: NotRequired[bool]
-    """With any_of: if none has all units in stock, take them from several, in their order."""
+    """Whether to combine units from several `any_of` SKUs if no single SKU has all units in stock. The SKUs are used in
+    order, and the response has a line for each SKU used. Requires `any_of`, and cannot be combined with `wait_ms`.
+    """
     at_least: NotRequired[int]
-    """Take as many as there are, from this number up to quantity."""
+    """The minimum number of units to accept if fewer than `quantity` are available. Stockade then reserves as many
+    units as it can. Cannot be combined with `wait_ms`.
+    """
 
 
 class Component(TypedDict):
+    """One component of a bundle."""
+
     sku: str
+    """The name of the component SKU. It must exist and must not be a bundle."""
     quantity: int
+    """The number of units of the component in one bundle."""
 
 
 class ErasedBuyer(TypedDict):
-    """What was erased."""
+    """The result of erasing a buyer."""
 
     erased: int
-    """Reservations and receipts that had the buyer."""
+    """The number of reservations and sales records from which the buyer was removed."""
     silent: list[str]
-    """Nodes that did not answer, whose diary may still have the buyer: repeat the request when they are back."""
+    """The IDs of nodes that did not respond, whose audit logs may still contain the buyer. Repeat the request when
+    these nodes are reachable.
+    """
 
 
 class Event(TypedDict):
-    """A change, or in a line with nothing but a cursor, that there was none."""
+    """A change to a reservation, a SKU or a buyer. In the event stream, an object with only `cursor` is not an event
+    and only reports the stream's position.
+    """
 
     cursor: NotRequired[str]
-    """Stands for the place behind this event."""
+    """The position in the stream after this event. Pass it as `after` to resume. In server-sent events, the cursor is
+    the event's `id` field instead. Absent in webhooks.
+    """
     id: NotRequired[str]
-    """Names the event: the same whenever and wherever it is read, and never used again, also after a backup was restored."""
+    """The unique ID of the event. It is the same for every reader and on every node, and is never reused, even after a
+    restore from a backup.
+    """
     type: NotRequired[Literal["reservation.reserved", "reservation.confirmed", "reservation.canceled", "reservation.expired", "reservation.extended", "reservation.changed", "reservation.returned", "reservation.returned_late", "reservation.shipped", "reservation.shipped_late", "reservation.ready", "reservation.exchanged", "reservation.waiting", "reservation.offered", "reservation.unlisted", "reservation.present", "buyer.erased", "sku.created", "sku.changed", "sku.restocked", "sku.adjusted", "sku.shipped", "sku.counted", "sku.deleted", "sku.low", "sku.sold_out", "sku.back", "sku.moved", "sku.present"]]
-    """What happened."""
+    """The type of the event. `reservation.present` and `sku.present` are not changes. They report the current state to
+    readers that start with `after=0`.
+    """
     timestamp: NotRequired[str]
+    """When the change took place."""
     data: NotRequired[EventData]
+    """The reservation, SKU or buyer that the event is about."""
 
 
 class EventData(TypedDict):
-    """The reservation or the SKU after the change."""
+    """The payload of an event. The event type determines which fields are present."""
 
     reservation: NotRequired[Reservation | LateReturn]
-    """With reservation.returned_late nothing more is known than its id, and lines are the units that were returned."""
+    """The reservation after the change. For `reservation.returned_late`, only `id`, `status` and `lines` are present,
+    and `lines` lists the returned units.
+    """
     receipt: NotRequired[dict[str, Any]]
-    """With reservation.ready and reservation.exchanged."""
+    """A summary of a confirmed order. Present for `reservation.ready`, `reservation.exchanged`,
+    `reservation.shipped_late` and `reservation.returned_late`.
+    """
     sku: NotRequired[SKUSummary]
+    """The SKU after the change. Present for events whose type starts with `sku.`."""
     buyer_id: NotRequired[str]
-    """With buyer.erased: who is to be forgotten."""
+    """For `buyer.erased`, the buyer to erase from your own systems. One erasure can emit several events."""
     change: NotRequired[int]
-    """Units that came in, or went if negative."""
+    """The number of units that were added, or a negative number for units that were removed."""
     left: NotRequired[int]
-    """With sku.low and sku.back: units that are not sold."""
+    """For `sku.low` and `sku.back`, the number of unsold units. Reserved units count as unsold."""
     reference: NotRequired[str]
-    """Of a restock, the reason of an adjustment or a count, or the other SKU of a move."""
+    """The `reference` of a restock, the `reason` of an adjustment or inventory count, or the other SKU of a move."""
 
 
 class FieldError(TypedDict):
+    """One invalid part of a request. Exactly one of `pointer`, `header` and `parameter` identifies the part."""
+
     pointer: NotRequired[str]
-    """JSON Pointer into the body; empty: all of it."""
+    """A JSON Pointer to the invalid field in the body. An empty string refers to the whole body."""
     column: NotRequired[str]
-    """Heading of the column in a table, beside the pointer to its field."""
+    """For a stock file, the heading of the column that `pointer` corresponds to."""
     header: NotRequired[str]
-    """Name of a request header."""
+    """The name of the invalid request header."""
     parameter: NotRequired[str]
-    """Name of a path or query parameter."""
+    """The name of the invalid path or query parameter."""
     detail: str
+    """The reason why the value is invalid."""
 
 
 class HeldLine(TypedDict):
-    """A line of a reservation as it stands."""
+    """A quantity of one SKU in a reservation."""
 
     sku: str
+    """The name of the SKU."""
     quantity: int
-    """0 after the line was given back."""
+    """The number of units. It is 0 for a line that was removed, released or fully returned."""
 
 
 class History(TypedDict):
-    """What has become of a SKU over time, as the nodes that answer know it."""
+    """A time series of a SKU's sales and stock levels."""
 
     sku: str
+    """The name of the SKU."""
     since: str
+    """The start of the period."""
     until: str
+    """The end of the period."""
     step_seconds: int
-    """Seconds that a row adds up."""
+    """The length of each interval, in seconds."""
     sold_out_at: NotRequired[str]
-    """When nothing was for sale for the first time."""
+    """When the SKU first had no available units in the period. Absent if it did not sell out."""
     data: list[HistoryRow]
-    """The steps in which something happened."""
+    """One row for each interval that had activity."""
     notes: list[Note]
-    """What was changed meanwhile, of this SKU and of the cluster: the newest 1,000."""
+    """The audit log entries of the period for this SKU and for the cluster. Only the newest 1,000 entries are included.
+    """
     silent: list[str]
-    """Nodes that did not answer: what only they know is missing."""
+    """The IDs of nodes that did not respond. Data that only these nodes have is missing from the result."""
 
 
 class HistoryRow(TypedDict):
+    """The activity of a SKU during one interval, and its stock levels at the end of the interval."""
+
     at: str
-    """The begin of the step."""
+    """The start of the interval."""
     held: int
-    """Units that buyers got."""
+    """The number of units that were reserved during the interval."""
     sold: int
-    """Units that were paid for."""
+    """The number of units that were confirmed during the interval."""
     freed: int
-    """Units of reservations that were canceled or have expired."""
+    """The number of units that were released by canceled or expired reservations during the interval."""
     answers: dict[str, Any]
-    """Answers to reservations by problem code; ok for those that were made."""
+    """The number of reservation requests by result. Each key is an error code, or `ok` for successful requests."""
     on_hand: int
-    """Units in the house, in the end of the step."""
+    """The on-hand units at the end of the interval."""
     available: int
-    """Units for sale or on their way between shards, in the end."""
+    """The available units at the end of the interval, including units in transit between shards."""
     reserved: int
-    """Units held, in the end."""
+    """The reserved units at the end of the interval."""
     committed: int
-    """Units sold that are still in the house, in the end."""
+    """The confirmed and unshipped units at the end of the interval."""
 
 
 class ImportColumn(TypedDict):
+    """One column of a stock file."""
+
     heading: str
+    """The column's heading."""
     field: NotRequired[str]
-    """What it is taken for; absent: nothing."""
+    """The field that the column is mapped to. Absent if the column is ignored."""
     example: NotRequired[str]
-    """Its first cell."""
+    """The first value in the column."""
 
 
 class ImportOption(TypedDict):
+    """One possible value of a parsing setting."""
+
     value: str
+    """The value to pass in the query parameter."""
     result: NotRequired[str]
-    """What it makes of the file, by an example."""
+    """An example of how the file is read with this value."""
 
 
 class ImportPart(TypedDict):
+    """One parsing setting of an import, such as the separator or the date format."""
+
     parameter: str
-    """Of the import, which chooses it."""
+    """The query parameter that overrides this setting."""
     value: str
+    """The value that was detected or set."""
     reason: str
+    """Why this value was used, or why the setting is ambiguous."""
     asked: NotRequired[bool]
-    """It must be chosen: until then the rows that depend on it are refused."""
+    """Whether the setting is ambiguous. If so, the affected rows are rejected until you set the parameter."""
     options: NotRequired[list[ImportOption]]
+    """The values that you can choose from."""
 
 
 class ImportReading(TypedDict):
-    """How a stock file is read. Of one that is refused: as far as that is known."""
+    """How Stockade interpreted a stock file. If the file was rejected, the information can be incomplete."""
 
     parts: NotRequired[list[ImportPart]]
-    """Those that matter for this file."""
+    """The parsing settings that are relevant to this file."""
     columns: NotRequired[list[ImportColumn]]
-    """All that it has, in their order."""
+    """All columns of the file, in order."""
 
 
 class LateReturn(TypedDict):
-    """Units were returned or shipped after the retention, when the record of their reservation is gone. lines has what is still sold."""
+    """A reduced form of a confirmed reservation. Stockade uses it after the retention period if the other fields are no
+    longer known.
+    """
 
     id: str
+    """The ID of the reservation."""
     status: Literal["confirmed"]
+    """Always `confirmed`."""
     lines: list[HeldLine]
-    """What is still sold: without what came back."""
+    """The units that are sold and have not been returned."""
     shipped: NotRequired[list[HeldLine]]
-    """Units that were shipped so far."""
+    """The units that have been shipped so far."""
     returned: NotRequired[list[HeldLine]]
-    """Units that were returned so far."""
+    """The units that have been returned so far, including units that an exchange replaced."""
 
 
 class Line(TypedDict):
+    """A quantity of one SKU."""
+
     sku: str
+    """The name of the SKU."""
     quantity: int
+    """The number of units. A line with quantity 0 is ignored."""
 
 
 class Note(TypedDict):
-    """Something that somebody has changed."""
+    """An entry in the audit log."""
 
     at: str
+    """When the change was requested."""
     operation: str
-    """Such as pause, or restock."""
+    """The name of the operation, such as `pause` or `restock`."""
     target: dict[str, Any]
-    """What it was done to, such as sku or node."""
+    """The object that was changed, identified by path parameters such as `sku` or `node`."""
     who: str
-    """The token or certificate, or unknown."""
+    """The caller that made the change. The value is `token` followed by the API token's name, `certificate` followed by
+    the certificate's name, or `unknown`.
+    """
     request_id: str
+    """The `Request-Id` of the request."""
     before: NotRequired[dict[str, Any]]
-    """The fields that were others before."""
+    """The previous values of the fields that changed."""
     after: NotRequired[dict[str, Any]]
-    """The same fields after it."""
+    """The new values of the fields that changed."""
     detail: NotRequired[dict[str, Any]]
-    """What the two don't tell."""
+    """Additional information about the change, such as the reason for an adjustment."""
     unknown: NotRequired[bool]
-    """It timed out, and may not have been done."""
+    """Whether the request timed out, so that the change may not have been applied. Retries with the same idempotency
+    key that also timed out are not listed separately.
+    """
 
 
 class Notes(TypedDict):
+    """One page of the audit log."""
+
     data: list[Note]
+    """The entries, newest first."""
     next_cursor: str | None
-    """The parameter cursor for the next page; null on the last one."""
+    """The value to pass as `cursor` to get the next page, or `null` on the last page."""
     silent: list[str]
-    """Nodes that did not answer: what only they know is missing."""
+    """The IDs of nodes that did not respond. Data that only these nodes have is missing from the result."""
 
 
 class Problem(TypedDict):
-    """Every answer that is not a success (RFC 9457)."""
+    """An error response in the problem details format of RFC 9457. The optional fields are present only if they apply
+    to the error.
+    """
 
     type: str
-    """A URL whose page explains the code."""
+    """A relative URL of the page that explains the error code."""
     title: str
+    """A short, human-readable summary of the error code."""
     status: int
+    """The HTTP status code."""
     detail: str
-    """What happened here and what to do."""
+    """A human-readable explanation of this error and what to do about it. The text can change between releases."""
     code: ProblemCode
+    """The machine-readable error code. Use this field to handle errors in your code."""
     retryable: bool
-    """The same request may be sent again, with the same key."""
+    """Whether the error is temporary. If so, retry the same request with the same idempotency key."""
     sku: NotRequired[str]
+    """The SKU that caused the error."""
     requested: NotRequired[int]
-    """In units; for ttl-limit-exceeded in seconds."""
+    """The requested number of units. For `ttl-limit-exceeded`, the requested number of seconds."""
     available: NotRequired[int]
+    """The number of units that the request could have used."""
     limit: NotRequired[int]
-    """In units; for ttl-limit-exceeded in seconds."""
+    """The limit that was exceeded, in units. For `ttl-limit-exceeded`, the limit is in seconds."""
     shard: NotRequired[int]
-    """The shard's number."""
+    """The number of the shard that was unavailable or did not respond in time."""
     since: NotRequired[str]
-    """Since when the shard is unavailable."""
+    """When the shard became unavailable."""
     reservation: NotRequired[Reservation]
-    """The reservation that the refusal speaks of."""
+    """The reservation that the error refers to. For `idempotency-key-reused`, this is the reservation that the key
+    originally created.
+    """
     errors: NotRequired[list[FieldError]]
+    """The invalid fields, headers and parameters. For `idempotency-key-reused`, the fields that differ from the
+    original reservation request.
+    """
     shortages: NotRequired[list[Shortage]]
-    """Of a refused cart: every SKU of which there are too few units, and all of an any_of."""
+    """For `insufficient-stock`, every SKU in the cart that has too few units. For a line with `any_of`, all
+    alternatives are listed.
+    """
     shards: NotRequired[list[ShardReadiness]]
+    """The readiness of each shard. Present only for `GET /readyz?verbose=1`."""
     reading: NotRequired[ImportReading]
+    """For a rejected stock file, how Stockade interpreted the file."""
 
 
 class PurchaseToken(TypedDict):
+    """A purchase token, which is valid for one reservation."""
+
     token: str
-    """The Idempotency-Key of one reservation."""
+    """The purchase token. Send it as the `Idempotency-Key` of the reservation request."""
     expires_at: str
-    """From then on it makes no reservation: two thirds of the retention after it was made."""
+    """When the token expires. Its lifetime is two thirds of the retention period."""
 
 
 class Reservation(TypedDict):
-    """A hold on units, and what became of it."""
+    """Units that are set aside for a buyer, or sold to a buyer after confirmation."""
 
     id: str
+    """The ID of the reservation."""
     status: Literal["reserved", "confirmed", "canceled", "expired", "waiting"]
+    """The state of the reservation. `reserved` means that the units are set aside until `expires_at`. `confirmed` means
+    that they are sold. `canceled` and `expired` mean that they were released. `waiting` is a waitlist entry that has no
+    units yet.
+    """
     lines: list[HeldLine]
-    """What is held, or still sold: without what came back."""
+    """The SKUs and quantities of the reservation. For a confirmed reservation, the quantities exclude returned units.
+    """
     buyer_id: NotRequired[str]
+    """The buyer's identifier. Absent if the reservation has no buyer, the buyer was erased, or the retention period has
+    passed since the confirmation.
+    """
     reference: NotRequired[str]
+    """Your reference for the reservation. Absent if none was set, or if the retention period has passed since the
+    confirmation.
+    """
     created_at: str
-    """When it was made."""
+    """When the reservation was created."""
     expires_at: str
-    """Until when it holds, or waits."""
+    """When the reservation or waitlist entry expires. A confirmed reservation does not expire. After the retention
+    period, its `expires_at` is the time of the sale.
+    """
     ended_at: NotRequired[str]
-    """When it was confirmed or canceled or expired."""
+    """When the reservation was confirmed, was canceled or expired. Absent while the reservation is open."""
     place: NotRequired[int]
-    """Its place on the waiting list: 1 is the next."""
+    """The position on the waitlist, where 1 is next. Present only when you create or get a single waitlist entry."""
     revision: NotRequired[int]
-    """Counts the changes: 2 after the first."""
+    """The revision of the reservation, which increases with every change. It is 2 after the first change. If absent,
+    the revision is 1.
+    """
     shipped: NotRequired[list[HeldLine]]
-    """Units that were shipped so far."""
+    """The units that have been shipped so far."""
     returned: NotRequired[list[HeldLine]]
-    """Units that were returned so far."""
+    """The units that have been returned so far, including units that an exchange replaced."""
     backordered: NotRequired[list[HeldLine]]
-    """Units that have not come yet."""
+    """The units that are not in stock yet. Absent if no units are backordered."""
     ready_at: NotRequired[str]
-    """If it was sold with backordered units: when the last of them came."""
+    """When the last backordered unit arrived and the order became ready to ship. Present only for orders that were
+    confirmed with backordered units.
+    """
     status_now: NotRequired[Literal["reserved", "confirmed", "canceled", "expired", "waiting"]]
-    """Only in the answer to a repeated request to reserve."""
+    """The current state of the reservation, present only in a replay of the request that created it. In a replay,
+    `status` is always `reserved` or `waiting`, as in the original response.
+    """
 
 
 class ReservationPage(TypedDict):
+    """One page of reservations."""
+
     data: list[Reservation]
+    """The reservations, oldest first."""
     next_cursor: str | None
-    """The parameter cursor for the next page; null on the last one."""
+    """The value to pass as `cursor` to get the next page, or `null` on the last page."""
 
 
 class SKU(TypedDict):
-    """Everything known of one SKU."""
+    """A SKU with its policy and stock levels."""
 
     sku: str
+    """The name of the SKU."""
     version: int
-    """Of the policy; the ETag."""
+    """The version of the SKU's policy, also sent as the `ETag`. Sales do not change it."""
     paused: bool
+    """Whether the sale of this SKU is paused."""
     on_hand: int
-    """Units in the house: available + reserved + committed + in_transit + safety_stock - max(backorder_limit, backordered + short)."""
+    """The number of units in the warehouse. It equals `available + reserved + committed + in_transit + safety_stock -
+    max(backorder_limit, backordered + short)`.
+    """
     booked: int
+    """The book inventory: all units received minus all units shipped, without corrections from inventory counts. You
+    can send this value with an inventory count instead of a time.
+    """
     short: int
+    """The shortfall: units that should be in stock but are missing. A shortfall arises when an inventory count finds
+    too few units, or when units ship before their restock is recorded. Incoming and released units cover the shortfall
+    first.
+    """
     available: int
-    """Units for sale."""
+    """The number of units that are for sale, including units that can be backordered. A pause or the sale window does
+    not affect this number.
+    """
     reserved: int
-    """Units held by open reservations."""
+    """The number of units in open reservations."""
     committed: int
-    """Units sold that are still in the house."""
+    """The number of units that are confirmed and not yet shipped."""
     in_transit: int
-    """Units on their way between shards."""
+    """The number of units that are being transferred between shards."""
     safety_stock: int
-    """Units withheld from sale."""
+    """The number of units that are withheld from sale."""
     backordered: int
+    """The number of reserved or sold units that are not in stock yet. Incoming stock goes to confirmed orders first, in
+    the order of their sale.
+    """
     waiting: NotRequired[int]
-    """Buyers on the waiting list."""
+    """The number of entries on the waitlist. Absent if 0."""
     borrowed: NotRequired[list[Borrowed]]
-    """What was put aside for it and goes back at a time."""
+    """The temporary allocations that this SKU has received. Absent if there are none."""
     buckets: list[Bucket]
+    """The SKU's stock in each shard."""
     backorder_limit: int
-    """So many units may be sold before they are there."""
+    """The maximum number of units that can be reserved or sold beyond the stock on hand. 0 disables backorders."""
     expected_at: NotRequired[str]
-    """When more units are to come, as the shop says."""
+    """When more stock is expected. The time is informational and appears in the SKU's availability."""
     low_at: int
-    """With so few units left the event sku.low tells it; 0: never."""
+    """The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0 disables the
+    event.
+    """
     max_per_reservation: int
-    """0: no limit."""
+    """The maximum number of units of this SKU in one reservation. 0 means no limit."""
     max_per_buyer: int
-    """0: no limit."""
+    """The maximum number of units that one buyer can have reserved and bought in total. 0 means no limit. The limit
+    does not apply to requests without a `buyer_id`.
+    """
     default_ttl_seconds: int
+    """The TTL of reservations that do not set `ttl_seconds`."""
     max_ttl_seconds: int
+    """The highest `ttl_seconds` that a request can set."""
     limit_group: NotRequired[str]
-    """SKUs with the same one share max_per_buyer."""
+    """The name of the group of SKUs that share this SKU's per-buyer limit. Absent if the SKU is not in a group."""
     max_hold_seconds: NotRequired[int]
-    """The longest hold with all extensions."""
+    """The maximum total lifetime of a reservation in seconds, including all extensions. Absent if there is no limit."""
     late_confirm: Literal["retake", "reject"]
+    """What happens when an expired reservation is confirmed. `retake` sells the units if they are still available.
+    `reject` always rejects the confirmation.
+    """
     sale_starts_at: NotRequired[str]
-    """Absent: open from the start."""
+    """When the sale opens. Absent if the sale has no start time."""
     sale_ends_at: NotRequired[str]
-    """Absent: never ends."""
+    """When the sale ends. Absent if the sale has no end."""
     watch: bool
+    """Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such series."""
     require_token: bool
+    """Whether reservations require a purchase token from `POST /v1/tokens`."""
     buyer_required: bool
+    """Whether reservations require a `buyer_id`."""
     components: NotRequired[list[Component]]
-    """What one unit consists of."""
+    """The components of one unit, if the SKU is a bundle. For a bundle, `available` is the number of complete bundles
+    that the components allow.
+    """
     metadata: NotRequired[dict[str, Any]]
+    """Your own data for the SKU."""
     created_at: str
-    """When it was created."""
+    """When the SKU was created."""
     updated_at: str
-    """When its policy last changed."""
+    """When the policy was last changed."""
     as_of: str
-    """When this was read."""
+    """When the data was read."""
     effective_at: NotRequired[str]
-    """Only in answers to a change of policy or state: when all shards surely went by it."""
+    """The time by which all shards had applied a policy change, pause or resume. Present only in the response to such a
+    change, and only if no shard is pending.
+    """
     pending_shards: NotRequired[list[int]]
-    """Only in answers to a change of policy or state: shards that were not seen to go by it in time."""
+    """The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
+    them when they are reachable again. Present only in the response to such a change.
+    """
 
 
 class SKUList(TypedDict):
+    """A list of SKUs."""
+
     data: list[SKU]
+    """The requested SKUs that exist, in request order."""
 
 
 class SKUPage(TypedDict):
+    """One page of SKUs."""
+
     data: list[SKUSummary]
-    """In the order of the names."""
+    """The SKUs, sorted by name. With `top=rate`, the busiest SKU comes first."""
     next_cursor: str | None
-    """The parameter cursor for the next page; null on the last one."""
+    """The value to pass as `cursor` to get the next page, or `null` on the last page."""
     total: NotRequired[int]
-    """Only with with=total."""
+    """The number of matching SKUs on all pages. Present only with `with=total`."""
 
 
 class SKUSale(TypedDict):
+    """The sales totals of one SKU for a period."""
+
     sku: str
+    """The name of the SKU."""
     name: NotRequired[str]
+    """The product name, taken from `name` in the SKU's `metadata`."""
     held: int
-    """Units that buyers got."""
+    """The number of units that were reserved."""
     sold: int
-    """Units that were paid for."""
+    """The number of units that were confirmed."""
     freed: int
-    """Units of reservations that were canceled or have expired."""
+    """The number of units that were released by canceled or expired reservations."""
     refused_gone: int
-    """Requests for which there were too few units."""
+    """The number of reservation requests that were rejected for insufficient stock."""
     refused_other: int
-    """All other requests that got none."""
+    """The number of reservation requests that failed for any other reason."""
     sold_out_at: NotRequired[str]
-    """When there was nothing for sale for the first time."""
+    """When the SKU first had no available units in the period. Absent if it did not sell out."""
     available: NotRequired[int]
-    """Now; absent if the SKU was deleted."""
+    """The number of units that are available now. Absent if the SKU was deleted."""
 
 
 class SKUSummary(TypedDict):
+    """A SKU with its policy and basic stock levels, as it appears in lists and events."""
+
     sku: str
+    """The name of the SKU."""
     name: NotRequired[str]
-    """Of the product: the text that its metadata has as name."""
+    """The product name, taken from `name` in the SKU's `metadata`."""
     version: int
+    """The version of the SKU's policy, also sent as the `ETag`. Sales do not change it."""
     paused: bool
+    """Whether the sale of this SKU is paused."""
     on_hand: int
-    """Units in the house."""
+    """The number of units in the warehouse, including reserved units, committed units and safety stock."""
     booked: int
+    """The book inventory: all units received minus all units shipped, without corrections from inventory counts. You
+    can send this value with an inventory count instead of a time.
+    """
     short: int
+    """The shortfall: units that should be in stock but are missing. A shortfall arises when an inventory count finds
+    too few units, or when units ship before their restock is recorded. Incoming and released units cover the shortfall
+    first.
+    """
     available: NotRequired[int]
-    """Units for sale on all shards together, at most a few milliseconds old."""
+    """The number of available units in all shards. Present only with `with=available` or `top=rate`."""
     rate: NotRequired[float]
-    """Units asked for a second; only in a list with top."""
+    """The number of units requested per second. Present only with `top=rate`."""
     safety_stock: int
+    """The number of units that are withheld from sale."""
     backorder_limit: int
-    """So many units may be sold before they are there."""
+    """The maximum number of units that can be reserved or sold beyond the stock on hand. 0 disables backorders."""
     expected_at: NotRequired[str]
-    """When more units are to come, as the shop says."""
+    """When more stock is expected. The time is informational and appears in the SKU's availability."""
     low_at: int
-    """With so few units left the event sku.low tells it; 0: never."""
+    """The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0 disables the
+    event.
+    """
     max_per_reservation: int
-    """0: no limit."""
+    """The maximum number of units of this SKU in one reservation. 0 means no limit."""
     max_per_buyer: int
-    """0: no limit."""
+    """The maximum number of units that one buyer can have reserved and bought in total. 0 means no limit. The limit
+    does not apply to requests without a `buyer_id`.
+    """
     default_ttl_seconds: int
+    """The TTL of reservations that do not set `ttl_seconds`."""
     max_ttl_seconds: int
+    """The highest `ttl_seconds` that a request can set."""
     limit_group: NotRequired[str]
-    """SKUs with the same one share max_per_buyer."""
+    """The name of the group of SKUs that share this SKU's per-buyer limit. Absent if the SKU is not in a group."""
     max_hold_seconds: NotRequired[int]
-    """The longest hold with all extensions."""
+    """The maximum total lifetime of a reservation in seconds, including all extensions. Absent if there is no limit."""
     late_confirm: Literal["retake", "reject"]
+    """What happens when an expired reservation is confirmed. `retake` sells the units if they are still available.
+    `reject` always rejects the confirmation.
+    """
     sale_starts_at: NotRequired[str]
-    """Absent: open from the start."""
+    """When the sale opens. Absent if the sale has no start time."""
     sale_ends_at: NotRequired[str]
-    """Absent: never ends."""
+    """When the sale ends. Absent if the sale has no end."""
     watch: bool
+    """Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such series."""
     require_token: bool
+    """Whether reservations require a purchase token from `POST /v1/tokens`."""
     buyer_required: bool
+    """Whether reservations require a `buyer_id`."""
     created_at: str
-    """When it was created."""
+    """When the SKU was created."""
     updated_at: str
-    """When its policy last changed."""
+    """When the policy was last changed."""
 
 
 class SKUVersion(TypedDict):
-    """The change was made, but the SKU could not be read back in time because a shard can't be reached."""
+    """The reduced response to a successful change. Stockade sends it if it cannot read the SKU back in time, for
+    example because a shard is unreachable.
+    """
 
     sku: str
+    """The name of the SKU."""
     version: int
+    """The version of the SKU's policy, also sent as the `ETag`. Sales do not change it."""
     effective_at: NotRequired[str]
-    """Only in answers to a change of policy or state: when all shards surely went by it."""
+    """The time by which all shards had applied a policy change, pause or resume. Present only in the response to such a
+    change, and only if no shard is pending.
+    """
     pending_shards: NotRequired[list[int]]
-    """Only in answers to a change of policy or state: shards that were not seen to go by it in time."""
+    """The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
+    them when they are reachable again. Present only in the response to such a change.
+    """
 
 
 class SalesPage(TypedDict):
+    """One page of sales totals."""
+
     since: str
+    """The start of the period."""
     until: str
+    """The end of the period."""
     data: list[SKUSale]
+    """The totals of each SKU, sorted by name."""
     next_cursor: str | None
-    """The parameter cursor for the next page; null on the last one."""
+    """The value to pass as `cursor` to get the next page, or `null` on the last page."""
     silent: list[str]
-    """Nodes that did not answer: what only they know is missing."""
+    """The IDs of nodes that did not respond. Data that only these nodes have is missing from the result."""
 
 
 class ShardReadiness(TypedDict):
+    """The readiness of one shard, as this process sees it."""
+
     shard: int
-    """The shard's number."""
+    """The number of the shard."""
     ready: bool
+    """Whether the shard is ready."""
     missing: NotRequired[str]
-    """What is missing."""
+    """Why the shard is not ready."""
     since: NotRequired[str]
-    """Since when."""
+    """When the shard stopped being ready."""
 
 
 class Shortage(TypedDict):
-    """A SKU of which a cart wants more units than there are."""
+    """A SKU that has too few units for a request."""
 
     sku: str
+    """The name of the SKU."""
     requested: int
+    """The number of units requested."""
     available: int
-    """Units for sale, all shards together."""
+    """The number of available units in all shards."""
 
 
 
 class TypedEvent(TypedDict):
-    """Something that has happened. Its type says what its data has."""
+    """An event. Its type determines which fields its data has."""
 
     cursor: str
-    """Stands for the place behind this event."""
+    """The position in the stream after this event. Pass it as `after` to resume."""
     id: str
     type: str
     timestamp: str
     data: EventData
 
 
-class FindReservationsRequest(TypedDict):
-    buyer: NotRequired[str]
-    """Only those of this buyer."""
-    reference: NotRequired[str]
-    """Only those with this reference."""
-    limit: NotRequired[int]
-    """Reservations on the page, at most 249."""
-    cursor: NotRequired[str]
-    """next_cursor of the page before."""
-    key: NotRequired[str]
-    """Only the one that was made with this Idempotency-Key."""
-    preorders: NotRequired[Literal["ready", "waiting"]]
-    """Only those that were sold before their units had come."""
-    sku: NotRequired[str]
-    """Only those with this SKU."""
-    ended: NotRequired[Literal["", "0", "1", "false", "true"]]
-    """1: also those that expired or were canceled, within the retention."""
-    spelling: NotRequired[Literal["any", "part"]]
-    """any: buyer and reference in any case, with # or without; part: also as a part of the text."""
-
-
 class ReserveRequest(TypedDict):
     sku: NotRequired[str]
-    """With quantity: the short form of one line."""
+    """The SKU to reserve, for a reservation with one line. Requires `quantity`, and cannot be combined with `lines`."""
     quantity: NotRequired[int]
+    """The number of units of `sku` to reserve."""
     lines: NotRequired[list[CartLine]]
+    """The cart to reserve atomically, with 1 to 32 lines. Lines with the same SKU are summed. Cannot be combined with
+    `sku` and `quantity`.
+    """
     ttl_seconds: NotRequired[int]
-    """How long the units are held."""
+    """The number of seconds until the reservation expires. The default is the smallest `default_ttl_seconds` of its
+    SKUs.
+    """
     buyer_id: NotRequired[str]
-    """Who buys."""
+    """Your identifier for the buyer, up to 128 bytes. Per-buyer limits and idempotency keys are scoped to it."""
     reference: NotRequired[str]
-    """Anything of yours, such as an order number; it is returned unchanged."""
+    """Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged."""
     wait_ms: NotRequired[int]
-    """When there are no units: wait in line so long for some to come back, instead of being refused at once."""
+    """How long to wait for units if too few are available, in milliseconds. By default, the request fails immediately.
+    Without `X-Timeout-Ms`, the request times out 2 seconds after the wait ends. With `X-Timeout-Ms`, the wait ends
+    shortly before that timeout at the latest. A retry with the same idempotency key can use a different `wait_ms`.
+    """
     key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
     at_least: NotRequired[int]
-    """With quantity: take as many as there are, from this number up to quantity."""
+    """The minimum number of units to accept if fewer than `quantity` are available. Stockade then reserves as many
+    units as it can. Cannot be combined with `wait_ms`.
+    """
 
 
-class EraseBuyerRequest(TypedDict):
-    buyer_id: str
-    """As in reservations."""
-
-
-class JoinWaitlistRequest(TypedDict):
-    sku: str
-    quantity: int
-    buyer_id: str
-    """Who waits."""
+class FindReservationsRequest(TypedDict):
+    buyer: NotRequired[str]
+    """Returns only the reservations of this `buyer_id`. Together with `key`, this is the `buyer_id` of the request that
+    created the reservation.
+    """
     reference: NotRequired[str]
-    """Anything of yours; it is returned unchanged."""
-    ttl_seconds: NotRequired[int]
-    """How long the units are held once they have come, whatever the SKU's max_ttl_seconds."""
+    """Returns only reservations with this `reference`."""
+    limit: NotRequired[int]
+    """The maximum number of reservations per page. Values above 249 are treated as 249."""
+    cursor: NotRequired[str]
+    """The `next_cursor` value from the previous page. Omit it for the first page."""
     key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
+    """Returns only the reservation that was created with this idempotency key. If that request had a `buyer_id`, also
+    set `buyer`.
+    """
+    preorders: NotRequired[Literal["ready", "waiting"]]
+    """Returns only orders that were confirmed with backordered units. `waiting` selects orders that still lack units.
+    `ready` selects orders that have received all units and have not shipped.
+    """
+    sku: NotRequired[str]
+    """Returns only reservations that contain this SKU."""
+    ended: NotRequired[Literal["", "0", "1", "false", "true"]]
+    """Set to `1` to include reservations that expired or were canceled within the retention period."""
+    spelling: NotRequired[Literal["any", "part"]]
+    """Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`. `part` matches values that
+    contain all of your words, ignoring case, accents and punctuation. After the retention period, only an exact `buyer`
+    matches.
+    """
 
 
 class GetReservationOptions(TypedDict):
@@ -738,142 +986,245 @@ class GetReservationOptions(TypedDict):
 
 class GetReservationRequest(GetReservationOptions):
     id: str
-    """The reservation's id."""
+    """The ID of the reservation."""
 
 
 class ConfirmOptions(TypedDict):
     lines: NotRequired[list[Line]]
+    """The units to sell, if the buyer takes only part of the reservation. All other units are released. By default, all
+    units are sold.
+    """
     key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
     if_match: NotRequired[str]
-    """Change only this version, as the ETag gave it; * is any."""
+    """Applies the request only if the current version matches this `ETag` value. `*` matches any version."""
 
 
 class ConfirmRequest(ConfirmOptions):
     id: str
-    """The reservation's id."""
-
-
-class CancelKeyRequest(TypedDict):
-    idempotency_key: str
-    """Of the request that made the reservation."""
-    buyer_id: NotRequired[str]
-    """That request's, if it had one."""
+    """The ID of the reservation."""
 
 
 class CancelOptions(TypedDict):
     key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
 
 
 class CancelRequest(CancelOptions):
     id: str
-    """The reservation's id."""
+    """The ID of the reservation."""
+
+
+class CancelKeyRequest(TypedDict):
+    idempotency_key: str
+    """The idempotency key of the request that created the reservation."""
+    buyer_id: NotRequired[str]
+    """The `buyer_id` of the request that created the reservation. Omit it if that request had none."""
 
 
 class ExtendOptions(TypedDict):
     ttl_seconds: int
-    """From now; at most the SKU's max_ttl_seconds."""
+    """The new lifetime of the reservation, in seconds from now. It must not exceed the `max_ttl_seconds` of any SKU in
+    the reservation.
+    """
     key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
 
 
 class ExtendRequest(ExtendOptions):
     id: str
-    """The reservation's id."""
+    """The ID of the reservation."""
 
 
 class ChangeOptions(TypedDict):
     if_match: NotRequired[str]
-    """Change only this version, as the ETag gave it; * is any."""
+    """Applies the request only if the current version matches this `ETag` value. `*` matches any version."""
     lines: NotRequired[list[CartLine]]
-    """The whole cart as it shall be."""
+    """The complete new cart. Lines that are omitted or have quantity 0 are released."""
     buyer_id: NotRequired[str]
-    """Another buyer: of a guest who has logged in."""
+    """The new buyer, for example after a guest logs in. Up to 128 bytes."""
     reference: NotRequired[str]
-    """At most 255 bytes."""
+    """The new reference, up to 255 bytes."""
     ttl_seconds: NotRequired[int]
-    """From now; never shortens."""
+    """The new lifetime of the reservation, in seconds from now. It never shortens the reservation."""
     key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
 
 
 class ChangeRequest(ChangeOptions):
     id: str
-    """The reservation's id."""
+    """The ID of the reservation."""
 
 
-class ExchangeOptions(TypedDict):
-    lines: NotRequired[list[CartLine]]
-    """What the order takes beside what it has."""
-    instead_of: NotRequired[list[Line]]
-    """What it gives up of the units that have not left."""
+class ListReservationsOptions(TypedDict):
+    buyer: NotRequired[str]
+    """Returns only the reservations of this `buyer_id`."""
+    older_than: NotRequired[int]
+    """Returns only reservations that were created at least this many seconds ago."""
+    limit: NotRequired[int]
+    """The maximum number of reservations per page. Values above 249 are treated as 249."""
+    cursor: NotRequired[str]
+    """The `next_cursor` value from the previous page. Omit it for the first page."""
     key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
+    """Returns only the reservation that was created with this idempotency key. If that request had a `buyer_id`, also
+    set `buyer`.
+    """
 
 
-class ExchangeRequest(ExchangeOptions):
+class ListReservationsRequest(ListReservationsOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
+
+
+class ReleaseOptions(TypedDict):
     id: str
-    """The reservation's id."""
-
-
-class ReturnOptions(TypedDict):
-    lines: NotRequired[list[Line]]
-    buyer_id: NotRequired[str]
-    """The reservation's buyer."""
-    from_: NotRequired[Literal["unshipped", "shipped"]]
-    disposition: NotRequired[Literal["resell", "write_off"]]
+    """The ID of the reservation."""
+    reason: str
+    """Why the reservation is released, up to 255 bytes. The reason is recorded in the audit log."""
     key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
-    happened_at: NotRequired[str]
-    """When they came back, if not now."""
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
 
 
-class ReturnRequest(ReturnOptions):
-    id: str
-    """The reservation's id."""
+class ReleaseRequest(ReleaseOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
 
 
 class ShipOptions(TypedDict):
     lines: NotRequired[list[Line]]
+    """The units that were shipped. By default, all units that have not shipped yet. Requires an `Idempotency-Key`."""
     key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
     happened_at: NotRequired[str]
-    """When they left, if not now."""
+    """When the units left the warehouse. The default is now."""
 
 
 class ShipRequest(ShipOptions):
     id: str
-    """The reservation's id."""
+    """The ID of the reservation."""
+
+
+class ShipSkuOptions(TypedDict):
+    sold_before: str
+    """Units that were sold before this time are marked as shipped. Units that were sold at or after this time stay on
+    hand.
+    """
+    happened_at: NotRequired[str]
+    """When the units left the warehouse. The default is now."""
+
+
+class ShipSkuRequest(ShipSkuOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
+
+
+class ReturnOptions(TypedDict):
+    lines: NotRequired[list[Line]]
+    """The units to return. By default, all units that have not been returned yet. Send an `Idempotency-Key` with this
+    field.
+    """
+    buyer_id: NotRequired[str]
+    """The `buyer_id` of the reservation. You can normally omit it, because Stockade records which buyer's limit the
+    units count toward.
+    """
+    from_: NotRequired[Literal["unshipped", "shipped"]]
+    """Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped` cancels
+    units that never left the warehouse. Required only if a partial shipment makes both possible.
+    """
+    disposition: NotRequired[Literal["resell", "write_off"]]
+    """What happens to the returned units. `resell` (the default) makes them available again. `write_off` removes them
+    from stock, for example because they are damaged.
+    """
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
+    happened_at: NotRequired[str]
+    """When the units came back. The default is now."""
+
+
+class ReturnRequest(ReturnOptions):
+    id: str
+    """The ID of the reservation."""
+
+
+class ExchangeOptions(TypedDict):
+    lines: NotRequired[list[CartLine]]
+    """The units to add to the order."""
+    instead_of: NotRequired[list[Line]]
+    """The unshipped units to remove from the order. They count as returned. For a bundle, list its components."""
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
+
+
+class ExchangeRequest(ExchangeOptions):
+    id: str
+    """The ID of the reservation."""
+
+
+class JoinWaitlistRequest(TypedDict):
+    sku: str
+    """The SKU to wait for."""
+    quantity: int
+    """The number of units to wait for. They count toward the SKU's `max_per_buyer` while the buyer waits."""
+    buyer_id: str
+    """Your identifier for the buyer, up to 128 bytes."""
+    reference: NotRequired[str]
+    """Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged."""
+    ttl_seconds: NotRequired[int]
+    """How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds` does not apply."""
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
 
 
 class AvailabilityOptions(TypedDict):
     consistency: NotRequired[Literal["strong"]]
-    """strong: includes everything that was answered before the request."""
+    """Set to `strong` to include every change that was acknowledged before the request. By default, the result can be
+    slightly stale.
+    """
 
 
 class AvailabilityRequest(AvailabilityOptions):
     sku: str
-    """The SKU."""
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
 
 
 class ListAvailabilityRequest(TypedDict):
     prefix: NotRequired[str]
-    """Only SKUs that begin with this."""
+    """Returns only SKUs whose names start with this prefix."""
     limit: NotRequired[int]
-    """SKUs on the page."""
+    """The maximum number of SKUs per page."""
     cursor: NotRequired[str]
-    """next_cursor of the page before."""
+    """The `next_cursor` value from the previous page. Omit it for the first page."""
 
 
 class AvailabilitiesRequest(TypedDict):
     skus: list[str]
-
-
-class CreatePurchaseTokenRequest(TypedDict):
-    sku: str
-    buyer_id: NotRequired[str]
-    """Who may use the token."""
+    """The names of the SKUs, from 1 to 1,000."""
 
 
 class AdmissionOptions(TypedDict):
@@ -882,1354 +1233,2575 @@ class AdmissionOptions(TypedDict):
 
 class AdmissionRequest(AdmissionOptions):
     sku: str
-    """The SKU."""
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
 
 
-class ListSkusRequest(TypedDict):
-    prefix: NotRequired[str]
-    """Only SKUs that begin with this."""
-    limit: NotRequired[int]
-    """SKUs on the page."""
-    cursor: NotRequired[str]
-    """next_cursor of the page before."""
-    with_: NotRequired[Literal["available", "total", "available,total"]]
-    """available: each SKU also has its units for sale, for which all shards are asked."""
-    top: NotRequired[Literal["rate"]]
-    """rate: instead of a page by name the SKUs that are asked for most, the busiest first, each with its rate."""
-    search: NotRequired[str]
-    """Words that must all be a part of the SKU or of the name of its product, in any case."""
-    filter: NotRequired[str]
-    """What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it."""
-    time_zone: NotRequired[str]
-    """Of the times in a table, such as Europe/Berlin; without it UTC."""
-
-
-class ChangeSkusRequest(TypedDict):
-    dry_run: NotRequired[Literal["", "0", "1", "false", "true"]]
-    """1: change nothing, and answer which SKUs are selected."""
-    skus: NotRequired[list[str]]
-    prefix: NotRequired[str]
-    """Only SKUs that begin with this."""
-    search: NotRequired[str]
-    """Words that must all be a part of the SKU or of the name of its product, in any case."""
-    filter: NotRequired[str]
-    """What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it."""
-    all: NotRequired[bool]
-    """All SKUs."""
-    without: NotRequired[list[str]]
-    """SKUs that are left out of the selection."""
-    expect: NotRequired[int]
-    """Nothing is done unless so many are selected (412)."""
-    paused: NotRequired[bool]
-    """true pauses, false resumes."""
-    rules: NotRequired[dict[str, Any]]
-    """A merge patch as for PATCH /v1/skus/{sku}, without components and metadata."""
-    delta: NotRequired[int]
-    """Units that came in for each, or with a minus that are gone."""
-    sold_before: NotRequired[str]
-    """All that was sold before has left the house."""
-    reference: NotRequired[str]
-    """Why, or of the delivery."""
-    key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
-
-
-class UndoChangeRequest(TypedDict):
-    id: str
-    """Of the change, as its answer and the diary have it."""
-    key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
-
-
-class ListReservationsOptions(TypedDict):
-    buyer: NotRequired[str]
-    """Only those of this buyer."""
-    older_than: NotRequired[int]
-    """Only those made so many seconds ago or earlier."""
-    limit: NotRequired[int]
-    """Reservations on the page, at most 249."""
-    cursor: NotRequired[str]
-    """next_cursor of the page before."""
-    key: NotRequired[str]
-    """Only the one with this Idempotency-Key."""
-
-
-class ListReservationsRequest(ListReservationsOptions):
+class CreatePurchaseTokenRequest(TypedDict):
     sku: str
-    """The SKU."""
-
-
-class ReleaseOptions(TypedDict):
-    id: str
-    """The reservation's id."""
-    reason: str
-    """Why the buyer loses the units."""
-    key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
-
-
-class ReleaseRequest(ReleaseOptions):
-    sku: str
-    """The SKU."""
-
-
-class GetSkuOptions(TypedDict):
-    consistency: NotRequired[Literal["strong"]]
-    """strong: includes everything that was answered before the request."""
-
-
-class GetSkuRequest(GetSkuOptions):
-    sku: str
-    """The SKU."""
-
-
-class PutSkuOptions(TypedDict):
-    if_match: NotRequired[str]
-    """Change only this version, as the ETag gave it; * is any."""
-    if_none_match: NotRequired[Literal["*"]]
-    """Create, don't replace."""
-    on_hand: NotRequired[int]
-    """The units to begin with."""
-    safety_stock: NotRequired[int]
-    """Units withheld from sale; at creation at most on_hand."""
-    backorder_limit: NotRequired[int]
-    """So many units may be sold before they are there."""
-    low_at: NotRequired[int]
-    """With so few units left the event sku.low tells it; 0: never."""
-    max_per_reservation: NotRequired[int]
-    """The most units of the SKU in one reservation; 0: no limit."""
-    max_per_buyer: NotRequired[int]
-    """The most units that one buyer may hold and own; 0: no limit."""
-    default_ttl_seconds: NotRequired[int]
-    """How long a reservation holds that does not say."""
-    max_ttl_seconds: NotRequired[int]
-    """The longest time a reservation may ask for."""
-    late_confirm: NotRequired[Literal["retake", "reject"]]
-    """What confirming an expired reservation does: take the units again if there are any, or refuse."""
-    sale_starts_at: NotRequired[str]
-    """Before this moment nothing can be reserved."""
-    sale_ends_at: NotRequired[str]
-    """From this moment on nothing can be reserved."""
-    watch: NotRequired[bool]
-    """The SKU gets metric series of its own, stockade_watched_units."""
-    require_token: NotRequired[bool]
-    """Reservations need a purchase token: see POST /v1/tokens."""
-    buyer_required: NotRequired[bool]
-    """Reservations need a buyer_id, without which max_per_buyer does not hold."""
-    components: NotRequired[list[Component]]
-    """What one unit consists of, such as a lamp and two bulbs."""
-    metadata: NotRequired[dict[str, Any]]
-    """Anything of yours, at most 4,096 bytes as canonical JSON (RFC 8785, numbers as they are written)."""
-    key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
-    expected_at: NotRequired[str]
-    """When more units are to come, for the shop window."""
-    limit_group: NotRequired[str]
-    """SKUs with the same name here share max_per_buyer, which each of them needs: the sizes and places of a product."""
-    max_hold_seconds: NotRequired[int]
-    """The longest time that a reservation holds units, from created_at and with all extensions; 0: no limit."""
-
-
-class PutSkuRequest(PutSkuOptions):
-    sku: str
-    """The SKU."""
-
-
-class PatchSkuOptions(TypedDict):
-    if_match: NotRequired[str]
-    """Change only this version, as the ETag gave it; * is any."""
-    safety_stock: NotRequired[int | None]
-    """Units withheld from sale."""
-    backorder_limit: NotRequired[int | None]
-    """So many units may be sold before they are there."""
-    low_at: NotRequired[int | None]
-    """With so few units left the event sku.low tells it; 0: never."""
-    max_per_reservation: NotRequired[int | None]
-    """0: no limit."""
-    max_per_buyer: NotRequired[int | None]
-    """0: no limit."""
-    default_ttl_seconds: NotRequired[int | None]
-    """Not more than max_ttl_seconds."""
-    max_ttl_seconds: NotRequired[int | None]
-    """Not less than default_ttl_seconds."""
-    late_confirm: NotRequired[Literal["retake", "reject"] | None]
-    sale_starts_at: NotRequired[str | None]
-    sale_ends_at: NotRequired[str | None]
-    watch: NotRequired[bool | None]
-    require_token: NotRequired[bool | None]
-    buyer_required: NotRequired[bool | None]
-    components: NotRequired[list[Component]]
-    """What is held already stays as it is."""
-    metadata: NotRequired[dict[str, Any] | None]
-    """Merged into the present one by the same rules."""
-    expected_at: NotRequired[str | None]
-    """When more units are to come, for the shop window."""
-    limit_group: NotRequired[str | None]
-    """SKUs with the same name here share max_per_buyer, which each of them needs: the sizes and places of a product."""
-    max_hold_seconds: NotRequired[int | None]
-    """The longest time that a reservation holds units, from created_at and with all extensions; 0: no limit."""
-
-
-class PatchSkuRequest(PatchSkuOptions):
-    sku: str
-    """The SKU."""
-
-
-class DeleteSkuOptions(TypedDict):
-    if_match: NotRequired[str]
-    """Change only this version, as the ETag gave it; * is any."""
-
-
-class DeleteSkuRequest(DeleteSkuOptions):
-    sku: str
-    """The SKU."""
-
-
-class RestockOptions(TypedDict):
-    quantity: int
-    reference: NotRequired[str]
-    """At most 255 bytes."""
-    key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
-    happened_at: NotRequired[str]
-    """When they came in, if not now."""
-
-
-class RestockRequest(RestockOptions):
-    sku: str
-    """The SKU."""
-
-
-class AdjustOptions(TypedDict):
-    delta: int
-    """Units to add or, negative, to take away."""
-    reason: str
-    """At most 255 bytes."""
-    key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
-    happened_at: NotRequired[str]
-    """Since when it is like this, if not from now on."""
-
-
-class AdjustRequest(AdjustOptions):
-    sku: str
-    """The SKU."""
-
-
-class MoveOptions(TypedDict):
-    to_sku: str
-    quantity: int
-    back_at: NotRequired[str]
-    """When those that are not sold go back."""
-    key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
-
-
-class MoveRequest(MoveOptions):
-    sku: str
-    """The SKU."""
-
-
-class CountOptions(TypedDict):
-    counted: int
-    """Units that are in the house, also those that are sold and not shipped yet."""
-    booked: NotRequired[int]
-    """Instead of counted_at: booked of the SKU, read when the units were counted."""
-    reason: NotRequired[str]
-    """At most 255 bytes."""
-    key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
-    counted_at: NotRequired[str]
-    """When they were counted: up to three days ago, exact to the second."""
-
-
-class CountRequest(CountOptions):
-    sku: str
-    """The SKU."""
-
-
-class ShipSkuOptions(TypedDict):
-    sold_before: str
-    """What was sold from this moment on is still in the house."""
-    happened_at: NotRequired[str]
-    """When the rest left, if not now."""
-
-
-class ShipSkuRequest(ShipSkuOptions):
-    sku: str
-    """The SKU."""
-
-
-class PauseOptions(TypedDict):
-    key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
-
-
-class PauseRequest(PauseOptions):
-    sku: str
-    """The SKU."""
-
-
-class ResumeOptions(TypedDict):
-    key: NotRequired[str]
-    """Names the request, so that it can be repeated; without one the client makes it."""
-
-
-class ResumeRequest(ResumeOptions):
-    sku: str
-    """The SKU."""
-
-
-class GetBuyerOptions(TypedDict):
-    buyer: str
-    """The buyer, as buyer_id in reservations."""
-
-
-class GetBuyerRequest(GetBuyerOptions):
-    sku: str
-    """The SKU."""
-
-
-class ResetBuyerOptions(TypedDict):
-    buyer: str
-    """The buyer, as buyer_id in reservations."""
-
-
-class ResetBuyerRequest(ResetBuyerOptions):
-    sku: str
-    """The SKU."""
-
-
-class GetHistoryOptions(TypedDict):
-    since: NotRequired[str]
-    """From when on; a day before until, if it is left out."""
-    until: NotRequired[str]
-    """Until when; now, if it is left out."""
-    step: NotRequired[int]
-    """Seconds that are added up, for at most 100000 rows."""
-
-
-class GetHistoryRequest(GetHistoryOptions):
-    sku: str
-    """The SKU."""
-
-
-class ListNotesRequest(TypedDict):
-    since: NotRequired[str]
-    """From when on; sixty days before until, if it is left out."""
-    until: NotRequired[str]
-    """Until when; now, if it is left out."""
-    sku: NotRequired[str]
-    """Only what was about this SKU, or may have been: of more than 100 SKUs that were changed at once not all are named."""
-    limit: NotRequired[int]
-    """Notes on the page."""
-    cursor: NotRequired[str]
-    """next_cursor of the page before."""
-
-
-class ListSalesRequest(TypedDict):
-    since: NotRequired[str]
-    """From when; by default 24 hours before until."""
-    until: NotRequired[str]
-    """Until when; now, if it is left out."""
-    limit: NotRequired[int]
-    """SKUs on the page."""
-    cursor: NotRequired[str]
-    """next_cursor of the page before."""
-
-
-class GetSkusRequest(TypedDict):
-    skus: list[str]
+    """The SKU that the token can reserve."""
+    buyer_id: NotRequired[str]
+    """The buyer who can use the token, up to 128 bytes. If omitted, the token is valid only for a reservation without
+    `buyer_id`.
+    """
 
 
 class EventsRequest(TypedDict):
     after: NotRequired[str]
-    """Where to begin: behind the event that came with this cursor."""
+    """The cursor after which the stream starts. Use `0` to receive the current state first, as `reservation.present`
+    and `sku.present` events. By default, the stream starts with the next change.
+    """
     sku: NotRequired[str]
-    """Only events of this SKU and of reservations that have it."""
+    """Sends only the events of this SKU and of reservations that contain it."""
+
+
+class ListSkusRequest(TypedDict):
+    prefix: NotRequired[str]
+    """Returns only SKUs whose names start with this prefix."""
+    limit: NotRequired[int]
+    """The maximum number of SKUs per page."""
+    cursor: NotRequired[str]
+    """The `next_cursor` value from the previous page. Omit it for the first page."""
+    with_: NotRequired[Literal["available", "total", "available,total"]]
+    """Adds optional fields to the response. `available` adds each SKU's available units, which requires a query to all
+    shards. `total` adds the number of matching SKUs on all pages.
+    """
+    top: NotRequired[Literal["rate"]]
+    """Set to `rate` to list the SKUs with the highest current demand, busiest first. The result is a single page, and
+    each SKU has a `rate`. Cannot be combined with `search` or `filter`.
+    """
+    search: NotRequired[str]
+    """Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a substring of the
+    SKU name or of the product name (`name` in the SKU's `metadata`).
+    """
+    filter: NotRequired[str]
+    """Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`, `sold_out`, `opens`
+    (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the SKU has a per-buyer or
+    per-reservation limit). Prefix a condition with `not_` to negate it.
+    """
+    time_zone: NotRequired[str]
+    """The IANA time zone of the times in a CSV export, such as `Europe/Berlin`. The default is UTC."""
+
+
+class GetSkuOptions(TypedDict):
+    consistency: NotRequired[Literal["strong"]]
+    """Set to `strong` to include every change that was acknowledged before the request. By default, the result can be
+    slightly stale.
+    """
+
+
+class GetSkuRequest(GetSkuOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
+
+
+class PutSkuOptions(TypedDict):
+    if_match: NotRequired[str]
+    """Applies the request only if the current version matches this `ETag` value. `*` matches any version."""
+    if_none_match: NotRequired[Literal["*"]]
+    """Set to `*` to create the resource only if it does not exist."""
+    on_hand: NotRequired[int]
+    """The initial stock of a new SKU. Omit it to replace the policy of an existing SKU."""
+    safety_stock: NotRequired[int]
+    """The number of units that are withheld from sale. For a new SKU, it must not exceed `on_hand`."""
+    backorder_limit: NotRequired[int]
+    """The maximum number of units that can be reserved or sold beyond the stock on hand. 0 disables backorders."""
+    low_at: NotRequired[int]
+    """The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0 disables the
+    event.
+    """
+    max_per_reservation: NotRequired[int]
+    """The maximum number of units of this SKU in one reservation. 0 means no limit."""
+    max_per_buyer: NotRequired[int]
+    """The maximum number of units that one buyer can have reserved and bought in total. 0 means no limit. The limit
+    does not apply to requests without a `buyer_id`.
+    """
+    default_ttl_seconds: NotRequired[int]
+    """The TTL of reservations that do not set `ttl_seconds`. It must not exceed `max_ttl_seconds`. The default is 600,
+    or `max_ttl_seconds` if that is lower.
+    """
+    max_ttl_seconds: NotRequired[int]
+    """The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30 days)."""
+    late_confirm: NotRequired[Literal["retake", "reject"]]
+    """What happens when an expired reservation is confirmed. `retake` sells the units if they are still available.
+    `reject` always rejects the confirmation.
+    """
+    sale_starts_at: NotRequired[str]
+    """When the sale opens. Earlier reservation requests are rejected. If not set, the sale is open immediately."""
+    sale_ends_at: NotRequired[str]
+    """When the sale ends. Reservation requests at or after this time are rejected. It must be later than
+    `sale_starts_at`. If not set, the sale never ends.
+    """
+    watch: NotRequired[bool]
+    """Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such series."""
+    require_token: NotRequired[bool]
+    """Whether reservations require a purchase token from `POST /v1/tokens`."""
+    buyer_required: NotRequired[bool]
+    """Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from bypassing
+    `max_per_buyer`.
+    """
+    components: NotRequired[list[Component]]
+    """The SKUs that make up one unit of this SKU, which makes it a bundle. A bundle has no stock of its own, and
+    reserving it reserves its components. The components' per-buyer limits, TTLs and `late_confirm` policies apply.
+    """
+    metadata: NotRequired[dict[str, Any]]
+    """A JSON object for your own data. It can be up to 4,096 bytes as canonical JSON (RFC 8785, with numbers kept as
+    written). Its `name` field is used as the product name.
+    """
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
+    expected_at: NotRequired[str]
+    """When more stock is expected. The time is informational and appears in the SKU's availability."""
+    limit_group: NotRequired[str]
+    """The name of a group of SKUs that share one per-buyer limit, such as the sizes of a product. Every SKU in the
+    group must have `max_per_buyer`. Up to 48 bytes.
+    """
+    max_hold_seconds: NotRequired[int]
+    """The maximum total lifetime of a reservation in seconds, from `created_at` and including all extensions. 0 means
+    no limit.
+    """
+
+
+class PutSkuRequest(PutSkuOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
+
+
+class PatchSkuOptions(TypedDict):
+    if_match: NotRequired[str]
+    """Applies the request only if the current version matches this `ETag` value. `*` matches any version."""
+    safety_stock: NotRequired[int | None]
+    """The number of units that are withheld from sale."""
+    backorder_limit: NotRequired[int | None]
+    """The maximum number of units that can be reserved or sold beyond the stock on hand. 0 disables backorders."""
+    low_at: NotRequired[int | None]
+    """The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0 disables the
+    event.
+    """
+    max_per_reservation: NotRequired[int | None]
+    """The maximum number of units of this SKU in one reservation. 0 means no limit."""
+    max_per_buyer: NotRequired[int | None]
+    """The maximum number of units that one buyer can have reserved and bought in total. 0 means no limit. The limit
+    does not apply to requests without a `buyer_id`.
+    """
+    default_ttl_seconds: NotRequired[int | None]
+    """The TTL of reservations that do not set `ttl_seconds`. It must not exceed `max_ttl_seconds`. The default is 600,
+    or `max_ttl_seconds` if that is lower.
+    """
+    max_ttl_seconds: NotRequired[int | None]
+    """The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30 days)."""
+    late_confirm: NotRequired[Literal["retake", "reject"] | None]
+    """What happens when an expired reservation is confirmed. `retake` sells the units if they are still available.
+    `reject` always rejects the confirmation.
+    """
+    sale_starts_at: NotRequired[str | None]
+    """When the sale opens. Earlier reservation requests are rejected. If not set, the sale is open immediately."""
+    sale_ends_at: NotRequired[str | None]
+    """When the sale ends. Reservation requests at or after this time are rejected. It must be later than
+    `sale_starts_at`. If not set, the sale never ends.
+    """
+    watch: NotRequired[bool | None]
+    """Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such series."""
+    require_token: NotRequired[bool | None]
+    """Whether reservations require a purchase token from `POST /v1/tokens`."""
+    buyer_required: NotRequired[bool | None]
+    """Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from bypassing
+    `max_per_buyer`.
+    """
+    components: NotRequired[list[Component]]
+    """The new components of a bundle. Existing reservations do not change. You cannot turn a SKU with its own stock
+    into a bundle, or the reverse.
+    """
+    metadata: NotRequired[dict[str, Any] | None]
+    """Changes to your own data, merged into the existing `metadata` object as a merge patch. The result can be up to
+    4,096 bytes.
+    """
+    expected_at: NotRequired[str | None]
+    """When more stock is expected. The time is informational and appears in the SKU's availability."""
+    limit_group: NotRequired[str | None]
+    """The name of a group of SKUs that share one per-buyer limit, such as the sizes of a product. Every SKU in the
+    group must have `max_per_buyer`. Up to 48 bytes.
+    """
+    max_hold_seconds: NotRequired[int | None]
+    """The maximum total lifetime of a reservation in seconds, from `created_at` and including all extensions. 0 means
+    no limit.
+    """
+
+
+class PatchSkuRequest(PatchSkuOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
+
+
+class DeleteSkuOptions(TypedDict):
+    if_match: NotRequired[str]
+    """Applies the request only if the current version matches this `ETag` value. `*` matches any version."""
+
+
+class DeleteSkuRequest(DeleteSkuOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
+
+
+class GetSkusRequest(TypedDict):
+    skus: list[str]
+    """The names of the SKUs, from 1 to 1,000."""
+
+
+class PauseOptions(TypedDict):
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
+
+
+class PauseRequest(PauseOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
+
+
+class ResumeOptions(TypedDict):
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
+
+
+class ResumeRequest(ResumeOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
+
+
+class RestockOptions(TypedDict):
+    quantity: int
+    """The number of units received."""
+    reference: NotRequired[str]
+    """Your reference for the restock, such as a delivery number. Up to 255 bytes."""
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
+    happened_at: NotRequired[str]
+    """When the units were received. The default is now."""
+
+
+class RestockRequest(RestockOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
+
+
+class AdjustOptions(TypedDict):
+    delta: int
+    """The number of units to add, or a negative number to remove units. It must not be 0."""
+    reason: str
+    """Why the stock is adjusted, up to 255 bytes. The reason appears in events and the audit log."""
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
+    happened_at: NotRequired[str]
+    """When the stock actually changed. The default is now."""
+
+
+class AdjustRequest(AdjustOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
+
+
+class CountOptions(TypedDict):
+    counted: int
+    """The number of units in the warehouse, including units that are reserved, or sold and not yet shipped."""
+    booked: NotRequired[int]
+    """The SKU's `booked` value, read at the time of the count. Use it instead of `counted_at`."""
+    reason: NotRequired[str]
+    """A note on the count for events and the audit log, up to 255 bytes."""
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
+    counted_at: NotRequired[str]
+    """When the units were counted, accurate to the second. The time can be up to three days ago."""
+
+
+class CountRequest(CountOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
+
+
+class MoveOptions(TypedDict):
+    to_sku: str
+    """The SKU that receives the units. It must exist and differ from the source SKU."""
+    quantity: int
+    """The number of units to move."""
+    back_at: NotRequired[str]
+    """When unsold units return to the source SKU. The time must be in the future, and is rounded up to a whole second.
+    By default, the move is permanent.
+    """
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
+
+
+class MoveRequest(MoveOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
+
+
+class ChangeSkusRequest(TypedDict):
+    dry_run: NotRequired[Literal["", "0", "1", "false", "true"]]
+    """Set to `1` to see how many SKUs are selected without changing them."""
+    skus: NotRequired[list[str]]
+    """Selects SKUs by name, up to 100,000."""
+    prefix: NotRequired[str]
+    """Selects SKUs whose names start with this prefix."""
+    search: NotRequired[str]
+    """Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a substring of the
+    SKU name or of the product name (`name` in the SKU's `metadata`).
+    """
+    filter: NotRequired[str]
+    """Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`, `sold_out`, `opens`
+    (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the SKU has a per-buyer or
+    per-reservation limit). Prefix a condition with `not_` to negate it.
+    """
+    all: NotRequired[bool]
+    """Set to `true` to select all SKUs."""
+    without: NotRequired[list[str]]
+    """SKUs to exclude from the selection."""
+    expect: NotRequired[int]
+    """The number of SKUs that you expect to be selected. If the actual number differs, the request fails with status
+    412 and changes nothing.
+    """
+    paused: NotRequired[bool]
+    """Set to `true` to pause the SKUs, or to `false` to resume them."""
+    rules: NotRequired[dict[str, Any]]
+    """A policy update for each SKU, as a JSON merge patch. It accepts the fields of `PATCH /v1/skus/{sku}` except
+    `components` and `metadata`. A `sale_starts_at` more than a minute in the past is rejected.
+    """
+    delta: NotRequired[int]
+    """The number of units to add to each SKU, or a negative number to remove units. Requires an `Idempotency-Key`."""
+    sold_before: NotRequired[str]
+    """Marks all units that were sold before this time as shipped. This action cannot be undone."""
+    reference: NotRequired[str]
+    """The reason for the change or the delivery number, up to 255 bytes."""
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
+
+
+class UndoChangeRequest(TypedDict):
+    id: str
+    """The ID of the bulk change, from its response or from the audit log."""
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
+
+
+class GetBuyerOptions(TypedDict):
+    buyer: str
+    """The buyer's `buyer_id`, as sent with reservations."""
+
+
+class GetBuyerRequest(GetBuyerOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
+
+
+class ResetBuyerOptions(TypedDict):
+    buyer: str
+    """The buyer's `buyer_id`, as sent with reservations."""
+
+
+class ResetBuyerRequest(ResetBuyerOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
+
+
+class EraseBuyerRequest(TypedDict):
+    buyer_id: str
+    """The `buyer_id` to erase, exactly as you sent it with reservations."""
+
+
+class ListSalesRequest(TypedDict):
+    since: NotRequired[str]
+    """The start of the period. The default is 24 hours before `until`."""
+    until: NotRequired[str]
+    """The end of the period. The default is now."""
+    limit: NotRequired[int]
+    """The maximum number of SKUs per page."""
+    cursor: NotRequired[str]
+    """The `next_cursor` value from the previous page. Omit it for the first page."""
+
+
+class GetHistoryOptions(TypedDict):
+    since: NotRequired[str]
+    """The start of the period. The default is 24 hours before `until`."""
+    until: NotRequired[str]
+    """The end of the period. The default is now."""
+    step: NotRequired[int]
+    """The length of each interval, in seconds. The period can contain at most 100,000 intervals. By default, Stockade
+    chooses a length that suits the period.
+    """
+
+
+class GetHistoryRequest(GetHistoryOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url.
+    """
+
+
+class ListNotesRequest(TypedDict):
+    since: NotRequired[str]
+    """The start of the period. The default is 60 days before `until`."""
+    until: NotRequired[str]
+    """The end of the period. The default is now."""
+    sku: NotRequired[str]
+    """Returns only entries that affect this SKU. An entry for more than 100 SKUs does not name them all, so such
+    entries are also returned.
+    """
+    limit: NotRequired[int]
+    """The maximum number of entries per page."""
+    cursor: NotRequired[str]
+    """The `next_cursor` value from the previous page. Omit it for the first page."""
 
 
 class Stockade(Client):
-    """The API. Requests about reservations go to the data port, most others about SKUs to the ops port."""
+    """A client for the Stockade API.
 
-    def find_reservations(self, **request: Unpack[FindReservationsRequest]) -> ReservationPage:
-        """Find what somebody holds and has bought, or what was sold ahead.
+    Connect to the data port (8400) for reservations, availability and events. Connect to the admin port (8401) to
+    manage SKUs and stock. Calls are retried automatically, with the same idempotency key.
 
-        Args:
-            buyer: Only those of this buyer.
-            reference: Only those with this reference.
-            limit: Reservations on the page, at most 249.
-            cursor: next_cursor of the page before.
-            key: Only the one that was made with this Idempotency-Key.
-            preorders: Only those that were sold before their units had come.
-            sku: Only those with this SKU.
-            ended: 1: also those that expired or were canceled, within the retention.
-            spelling: any: buyer and reference in any case, with # or without; part: also as a part of the text.
-        """
-        return self._send("GET", "/v1/reservations", {**request})
+    Pass the headers Idempotency-Key, If-Match and If-None-Match as key, if_match and if_none_match.
+    """
 
     def reserve(self, **request: Unpack[ReserveRequest]) -> Reservation:
-        """Reserve units.
+        """Create a reservation.
+
+        Sets units aside for a buyer until the reservation's TTL runs out. Confirm the reservation to sell the units. If
+        you cancel the reservation or it expires, the units become available again.
+
+        Send `sku` and `quantity` for one SKU, or `lines` for a cart of up to 32 lines. A cart is reserved atomically:
+        if one line is rejected, nothing is reserved.
+
+        Read `lines` in the response to see what was reserved. It can differ from the request in these cases:
+
+        - A line with `any_of` is replaced by the SKU that Stockade chose. With `split`, it can be replaced by several
+          SKUs.
+        - A line with `at_least` can get fewer units than `quantity`.
+        - A bundle is replaced by its components.
+
+        If too few units are available, the request fails immediately with `insufficient-stock`. Set `wait_ms` to wait
+        in the wait queue for units instead.
+
+        **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second reservation. Keys
+        are scoped to `buyer_id`, so send the same `buyer_id` in every attempt. A replay returns status 201 with the
+        original `status`, and reports the current state in `status_now`. Rejections are not stored, so you can try
+        again with the same key.
+
+        For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
 
         Args:
-            sku: With quantity: the short form of one line.
-            quantity: int
-            lines: list[CartLine]
-            ttl_seconds: How long the units are held.
-            buyer_id: Who buys.
-            reference: Anything of yours, such as an order number; it is returned unchanged.
-            wait_ms: When there are no units: wait in line so long for some to come back, instead of being refused at once.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-            at_least: With quantity: take as many as there are, from this number up to quantity.
+            sku: The SKU to reserve, for a reservation with one line. Requires `quantity`, and cannot be combined with
+                `lines`.
+            quantity: The number of units of `sku` to reserve.
+            lines: The cart to reserve atomically, with 1 to 32 lines. Lines with the same SKU are summed. Cannot be
+                combined with `sku` and `quantity`.
+            ttl_seconds: The number of seconds until the reservation expires. The default is the smallest
+                `default_ttl_seconds` of its SKUs.
+            buyer_id: Your identifier for the buyer, up to 128 bytes. Per-buyer limits and idempotency keys are scoped
+                to it.
+            reference: Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged.
+            wait_ms: How long to wait for units if too few are available, in milliseconds. By default, the request fails
+                immediately. Without `X-Timeout-Ms`, the request times out 2 seconds after the wait ends. With
+                `X-Timeout-Ms`, the wait ends shortly before that timeout at the latest. A retry with the same
+                idempotency key can use a different `wait_ms`.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+            at_least: The minimum number of units to accept if fewer than `quantity` are available. Stockade then
+                reserves as many units as it can. Cannot be combined with `wait_ms`.
         """
         return self._send("POST", "/v1/reservations", {**request}, keyed=True)
 
-    def erase_buyer(self, **request: Unpack[EraseBuyerRequest]) -> ErasedBuyer:
-        """Forget who a buyer is.
+    def find_reservations(self, **request: Unpack[FindReservationsRequest]) -> ReservationPage:
+        """Search for reservations.
+
+        Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
+        `preorders`.
+
+        A confirmed reservation can be found by `buyer` or `key` for the return window (60 days by default). It can be
+        found by `reference` only during the retention period (15 minutes by default).
+
+        If your API token has a SKU prefix, the result omits reservations that contain other SKUs.
 
         Args:
-            buyer_id: As in reservations.
+            buyer: Returns only the reservations of this `buyer_id`. Together with `key`, this is the `buyer_id` of the
+                request that created the reservation.
+            reference: Returns only reservations with this `reference`.
+            limit: The maximum number of reservations per page. Values above 249 are treated as 249.
+            cursor: The `next_cursor` value from the previous page. Omit it for the first page.
+            key: Returns only the reservation that was created with this idempotency key. If that request had a
+                `buyer_id`, also set `buyer`.
+            preorders: Returns only orders that were confirmed with backordered units. `waiting` selects orders that
+                still lack units. `ready` selects orders that have received all units and have not shipped.
+            sku: Returns only reservations that contain this SKU.
+            ended: Set to `1` to include reservations that expired or were canceled within the retention period.
+            spelling: Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`. `part`
+                matches values that contain all of your words, ignoring case, accents and punctuation. After the
+                retention period, only an exact `buyer` matches.
         """
-        return self._send("POST", "/v1/buyers/erase", {**request})
-
-    def join_waitlist(self, **request: Unpack[JoinWaitlistRequest]) -> Reservation:
-        """Wait for units of a SKU.
-
-        Args:
-            sku: str
-            quantity: int
-            buyer_id: Who waits.
-            reference: Anything of yours; it is returned unchanged.
-            ttl_seconds: How long the units are held once they have come, whatever the SKU's max_ttl_seconds.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-        """
-        return self._send("POST", "/v1/waitlist", {**request}, keyed=True)
+        return self._send("GET", "/v1/reservations", {**request})
 
     def get_reservation(self, id: str, **request: Unpack[GetReservationOptions]) -> Reservation:
-        """Read a reservation.
+        """Get a reservation.
+
+        Returns a reservation. The read is strongly consistent: it reflects every change that was acknowledged before
+        the request.
+
+        A confirmed reservation stays readable for the return window (60 days by default). After the retention period
+        (15 minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation is
+        purged after the retention period.
+
+        The `ETag` header contains the reservation's revision. Send it as `If-Match` when you confirm or change the
+        reservation.
 
         Args:
-            id: The reservation's id.
+            id: The ID of the reservation.
         """
         return self._send("GET", "/v1/reservations/{id}", {**request, "id": id})
 
     def confirm(self, id: str, **request: Unpack[ConfirmOptions]) -> Reservation:
-        """Confirm a reservation: its units are sold.
+        """Confirm a reservation.
+
+        Sells the reserved units. The reservation becomes `confirmed` and no longer expires. Its units count as
+        `committed` until you report that they have shipped.
+
+        Omit the body to confirm all units. Send `lines` to confirm only some units and release the rest. If the cart
+        can change while the buyer pays, send the revision that the buyer saw as `If-Match`.
+
+        If the reservation has expired, the `late_confirm` policy of its SKUs decides the result:
+
+        - With `retake` (the default), Stockade sells the units if they are still available and the buyer is within the
+          per-buyer limit. Otherwise it returns `reservation-expired`.
+        - With `reject` on any of the SKUs, Stockade returns `reservation-expired`.
+
+        **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. After
+        `reservation-expired`, the reservation can never be confirmed, even if units become available. After
+        `sku-paused`, you can retry when the sale resumes.
 
         Args:
-            id: The reservation's id.
-            lines: list[Line]
-            key: Names the request, so that it can be repeated; without one the client makes it.
-            if_match: Change only this version, as the ETag gave it; * is any.
+            id: The ID of the reservation.
+            lines: The units to sell, if the buyer takes only part of the reservation. All other units are released. By
+                default, all units are sold.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+            if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
+                version.
         """
         return self._send("POST", "/v1/reservations/{id}/confirm", {**request, "id": id}, keyed=True)
-
-    def cancel_key(self, **request: Unpack[CancelKeyRequest]) -> Reservation:
-        """Cancel the reservation that was made with a key.
-
-        Args:
-            idempotency_key: Of the request that made the reservation.
-            buyer_id: That request's, if it had one.
-        """
-        return self._send("POST", "/v1/reservations/cancel", {**request})
 
     def cancel(self, id: str, **request: Unpack[CancelOptions]) -> Reservation:
         """Cancel a reservation.
 
+        Cancels a reservation and makes its units available again. Canceling a waitlist entry removes the buyer from the
+        waitlist.
+
+        You can also cancel an expired reservation. This prevents a late confirmation from selling it. You cannot cancel
+        a confirmed reservation: return its units instead.
+
+        **Idempotency.** No key is needed. Canceling a canceled reservation returns 200 again.
+
         Args:
-            id: The reservation's id.
-            key: Names the request, so that it can be repeated; without one the client makes it.
+            id: The ID of the reservation.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
         """
         return self._send("POST", "/v1/reservations/{id}/cancel", {**request, "id": id}, keyed=True)
+
+    def cancel_key(self, **request: Unpack[CancelKeyRequest]) -> Reservation:
+        """Cancel a reservation by idempotency key.
+
+        Cancels the reservation that was created with the given idempotency key. Use this operation when you never
+        received the reservation's ID, for example because the response was lost.
+
+        Send the same `buyer_id` as the original request. Omit `buyer_id` if the original request had none.
+
+        If the original request is still in progress, this operation can return 404 before the reservation is created.
+        That reservation then expires at the end of its TTL.
+
+        **Idempotency.** Retries are safe. Canceling a canceled reservation returns 200 again.
+
+        Args:
+            idempotency_key: The idempotency key of the request that created the reservation.
+            buyer_id: The `buyer_id` of the request that created the reservation. Omit it if that request had none.
+        """
+        return self._send("POST", "/v1/reservations/cancel", {**request})
 
     def extend(self, id: str, **request: Unpack[ExtendOptions]) -> Reservation:
         """Extend a reservation.
 
+        Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it
+        does not change.
+
+        If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
+        request still succeeds, so read `expires_at` in the response.
+
+        **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
+
         Args:
-            id: The reservation's id.
-            ttl_seconds: From now; at most the SKU's max_ttl_seconds.
-            key: Names the request, so that it can be repeated; without one the client makes it.
+            id: The ID of the reservation.
+            ttl_seconds: The new lifetime of the reservation, in seconds from now. It must not exceed the
+                `max_ttl_seconds` of any SKU in the reservation.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
         """
         return self._send("POST", "/v1/reservations/{id}/extend", {**request, "id": id}, keyed=True)
 
     def change(self, id: str, **request: Unpack[ChangeOptions]) -> Reservation:
-        """Change an open reservation.
+        """Change a reservation.
+
+        Changes the cart, buyer, reference or TTL of a reservation in the `reserved` state. The reservation keeps its
+        ID, and its `revision` increases by one. The change is atomic: if any part is rejected, the reservation stays as
+        it was.
+
+        `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the
+        cart are never released, so no other buyer can take them. Only new lines and increased quantities need available
+        stock and are checked against the SKU's policy.
+
+        Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
+        toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
+        `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
+
+        To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
+
+        **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys
+        are kept for the retention period (15 minutes by default). A rejection can be stored under its key, so use a new
+        key to try again.
 
         Args:
-            id: The reservation's id.
-            if_match: Change only this version, as the ETag gave it; * is any.
-            lines: The whole cart as it shall be.
-            buyer_id: Another buyer: of a guest who has logged in.
-            reference: At most 255 bytes.
-            ttl_seconds: From now; never shortens.
-            key: Names the request, so that it can be repeated; without one the client makes it.
+            id: The ID of the reservation.
+            if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
+                version.
+            lines: The complete new cart. Lines that are omitted or have quantity 0 are released.
+            buyer_id: The new buyer, for example after a guest logs in. Up to 128 bytes.
+            reference: The new reference, up to 255 bytes.
+            ttl_seconds: The new lifetime of the reservation, in seconds from now. It never shortens the reservation.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
         """
         return self._send("POST", "/v1/reservations/{id}/change", {**request, "id": id}, keyed=True)
-
-    def exchange(self, id: str, **request: Unpack[ExchangeOptions]) -> Reservation:
-        """Exchange units of a confirmed reservation.
-
-        Args:
-            id: The reservation's id.
-            lines: What the order takes beside what it has.
-            instead_of: What it gives up of the units that have not left.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-        """
-        return self._send("POST", "/v1/reservations/{id}/exchange", {**request, "id": id}, keyed=True)
-
-    def return_(self, id: str, **request: Unpack[ReturnOptions]) -> Reservation | LateReturn:
-        """Return units of a confirmed reservation.
-
-        Args:
-            id: The reservation's id.
-            lines: list[Line]
-            buyer_id: The reservation's buyer.
-            from_: Literal["unshipped", "shipped"]
-            disposition: Literal["resell", "write_off"]
-            key: Names the request, so that it can be repeated; without one the client makes it.
-            happened_at: When they came back, if not now.
-        """
-        return self._send("POST", "/v1/reservations/{id}/return", {**request, "id": id}, keyed=True)
-
-    def ship(self, id: str, **request: Unpack[ShipOptions]) -> Reservation | LateReturn:
-        """Tell that sold units have left the house.
-
-        Args:
-            id: The reservation's id.
-            lines: list[Line]
-            key: Names the request, so that it can be repeated; without one the client makes it.
-            happened_at: When they left, if not now.
-        """
-        return self._send("POST", "/v1/reservations/{id}/ship", {**request, "id": id}, keyed=True)
-
-    def availability(self, sku: str, **request: Unpack[AvailabilityOptions]) -> Availability:
-        """Whether a SKU can be bought, and how many units.
-
-        Args:
-            sku: The SKU.
-            consistency: strong: includes everything that was answered before the request.
-        """
-        return self._send("GET", "/v1/skus/{sku}/availability", {**request, "sku": sku})
-
-    def list_availability(self, **request: Unpack[ListAvailabilityRequest]) -> AvailabilityPage:
-        """Whether the SKUs with a prefix can be bought, and how many units of each.
-
-        Args:
-            prefix: Only SKUs that begin with this.
-            limit: SKUs on the page.
-            cursor: next_cursor of the page before.
-        """
-        return self._send("GET", "/v1/availability", {**request})
-
-    def availabilities(self, **request: Unpack[AvailabilitiesRequest]) -> AvailabilityList:
-        """Whether many SKUs can be bought, and how many units of each.
-
-        Args:
-            skus: list[str]
-        """
-        return self._send("POST", "/v1/availability", {**request})
-
-    def create_purchase_token(self, **request: Unpack[CreatePurchaseTokenRequest]) -> PurchaseToken:
-        """Make a purchase token.
-
-        Args:
-            sku: str
-            buyer_id: Who may use the token.
-        """
-        return self._send("POST", "/v1/tokens", {**request})
-
-    def admission(self, sku: str, **request: Unpack[AdmissionOptions]) -> Admission:
-        """How many visitors a waiting room may let in.
-
-        Args:
-            sku: The SKU.
-        """
-        return self._send("GET", "/v1/skus/{sku}/admission", {**request, "sku": sku})
-
-    def list_skus(self, **request: Unpack[ListSkusRequest]) -> SKUPage:
-        """List SKUs.
-
-        Args:
-            prefix: Only SKUs that begin with this.
-            limit: SKUs on the page.
-            cursor: next_cursor of the page before.
-            with_: available: each SKU also has its units for sale, for which all shards are asked.
-            top: rate: instead of a page by name the SKUs that are asked for most, the busiest first, each with its rate.
-            search: Words that must all be a part of the SKU or of the name of its product, in any case.
-            filter: What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it.
-            time_zone: Of the times in a table, such as Europe/Berlin; without it UTC.
-        """
-        return self._send("GET", "/v1/skus", {**request})
-
-    def change_skus(self, **request: Unpack[ChangeSkusRequest]) -> BulkResult:
-        """Do one thing with many SKUs.
-
-        Args:
-            dry_run: 1: change nothing, and answer which SKUs are selected.
-            skus: list[str]
-            prefix: Only SKUs that begin with this.
-            search: Words that must all be a part of the SKU or of the name of its product, in any case.
-            filter: What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it.
-            all: All SKUs.
-            without: SKUs that are left out of the selection.
-            expect: Nothing is done unless so many are selected (412).
-            paused: true pauses, false resumes.
-            rules: A merge patch as for PATCH /v1/skus/{sku}, without components and metadata.
-            delta: Units that came in for each, or with a minus that are gone.
-            sold_before: All that was sold before has left the house.
-            reference: Why, or of the delivery.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-        """
-        return self._send("POST", "/v1/bulk", {**request}, keyed=True)
-
-    def undo_change(self, **request: Unpack[UndoChangeRequest]) -> BulkResult:
-        """Take back a change of many SKUs.
-
-        Args:
-            id: Of the change, as its answer and the diary have it.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-        """
-        return self._send("POST", "/v1/bulk/undo", {**request}, keyed=True)
 
     def list_reservations(self, sku: str, **request: Unpack[ListReservationsOptions]) -> ReservationPage:
         """List the open reservations of a SKU.
 
+        Lists the open reservations that contain the SKU, oldest first. A reservation is open if its state is `reserved`
+        or `waiting`, so the list includes waitlist entries. Use this operation to see which buyers have the SKU's units
+        reserved.
+
+        To find confirmed reservations, use `GET /v1/reservations`.
+
         Args:
-            sku: The SKU.
-            buyer: Only those of this buyer.
-            older_than: Only those made so many seconds ago or earlier.
-            limit: Reservations on the page, at most 249.
-            cursor: next_cursor of the page before.
-            key: Only the one with this Idempotency-Key.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            buyer: Returns only the reservations of this `buyer_id`.
+            older_than: Returns only reservations that were created at least this many seconds ago.
+            limit: The maximum number of reservations per page. Values above 249 are treated as 249.
+            cursor: The `next_cursor` value from the previous page. Omit it for the first page.
+            key: Returns only the reservation that was created with this idempotency key. If that request had a
+                `buyer_id`, also set `buyer`.
         """
         return self._send("GET", "/v1/skus/{sku}/reservations", {**request, "sku": sku})
 
     def release(self, sku: str, **request: Unpack[ReleaseOptions]) -> Reservation:
-        """Give back what a buyer holds.
+        """Release a buyer's reservation.
+
+        Cancels a reservation on behalf of an administrator and records the reason in the audit log. All lines of the
+        reservation are released, including the lines of other SKUs.
+
+        **Idempotency.** No key is needed. Releasing a canceled or expired reservation returns 200.
 
         Args:
-            sku: The SKU.
-            id: The reservation's id.
-            reason: Why the buyer loses the units.
-            key: Names the request, so that it can be repeated; without one the client makes it.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            id: The ID of the reservation.
+            reason: Why the reservation is released, up to 255 bytes. The reason is recorded in the audit log.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
         """
         return self._send("POST", "/v1/skus/{sku}/reservations/{id}/release", {**request, "sku": sku}, keyed=True)
 
-    def get_sku(self, sku: str, **request: Unpack[GetSkuOptions]) -> SKU:
-        """Read a SKU.
+    def ship(self, id: str, **request: Unpack[ShipOptions]) -> Reservation | LateReturn:
+        """Record a shipment.
+
+        Records that units of a confirmed reservation have left the warehouse. The units are subtracted from the SKU's
+        `committed` and `on_hand`.
+
+        Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you report the
+        shipment late, set `happened_at` so that an inventory count taken in the meantime stays correct.
+
+        `lines` is required in two cases:
+
+        - The reservation still has backordered units. If you ship units that Stockade considers backordered, the SKU
+          has a shortfall until you record the restock.
+        - The return window has ended and Stockade has purged the reservation's lines.
+
+        **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without
+        `lines`, retries are safe without a key. Rejections are not stored, so you can fix the cause and retry with the
+        same key.
 
         Args:
-            sku: The SKU.
-            consistency: strong: includes everything that was answered before the request.
+            id: The ID of the reservation.
+            lines: The units that were shipped. By default, all units that have not shipped yet. Requires an
+                `Idempotency-Key`.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+            happened_at: When the units left the warehouse. The default is now.
+        """
+        return self._send("POST", "/v1/reservations/{id}/ship", {**request, "id": id}, keyed=True)
+
+    def ship_sku(self, sku: str, **request: Unpack[ShipSkuOptions]) -> SKU | SKUVersion:
+        """Mark earlier sales of a SKU as shipped.
+
+        Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not
+        report individual shipments. For example, call it once a day with the time of the last carrier pickup.
+
+        An order with backordered units counts as sold when its last unit arrives, at the order's `ready_at`.
+
+        The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
+
+        **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time
+        is in the past.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            sold_before: Units that were sold before this time are marked as shipped. Units that were sold at or after
+                this time stay on hand.
+            happened_at: When the units left the warehouse. The default is now.
+        """
+        return self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku})
+
+    def return_(self, id: str, **request: Unpack[ReturnOptions]) -> Reservation | LateReturn:
+        """Record a return.
+
+        Takes back units of a confirmed reservation. The units become available again and no longer count toward the
+        buyer's per-buyer limit. Use this operation both for goods that the buyer sends back and to cancel a confirmed
+        order before it ships.
+
+        Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
+        to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
+
+        Returns are accepted during the return window (60 days by default). The window starts at the last shipment, or
+        at the confirmation if no shipment was reported. For a pre-order that has not shipped, it starts when the last
+        unit arrives. After the window ends, add returned units with a restock.
+
+        **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units
+        a second time. The refund number is a good key. Rejections are not stored, so you can fix the cause and retry
+        with the same key.
+
+        Args:
+            id: The ID of the reservation.
+            lines: The units to return. By default, all units that have not been returned yet. Send an `Idempotency-Key`
+                with this field.
+            buyer_id: The `buyer_id` of the reservation. You can normally omit it, because Stockade records which
+                buyer's limit the units count toward.
+            from_: Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped`
+                cancels units that never left the warehouse. Required only if a partial shipment makes both possible.
+            disposition: What happens to the returned units. `resell` (the default) makes them available again.
+                `write_off` removes them from stock, for example because they are damaged.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+            happened_at: When the units came back. The default is now.
+        """
+        return self._send("POST", "/v1/reservations/{id}/return", {**request, "id": id}, keyed=True)
+
+    def exchange(self, id: str, **request: Unpack[ExchangeOptions]) -> Reservation:
+        """Exchange units of a confirmed reservation.
+
+        Replaces unshipped units of a confirmed reservation with other units, for example with another size. Stockade
+        sells the units in `lines` and returns the units in `instead_of` atomically. If the exchange is rejected, the
+        reservation stays as it was.
+
+        Send only `lines` to add units to the order, or only `instead_of` to remove units. The reservation must still
+        have at least one unshipped unit.
+
+        The new units need available stock and are checked against their SKU's policy. The replaced units are listed in
+        the reservation's `returned`.
+
+        **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation. A
+        rejection can be stored under its key, so use a new key to try again.
+
+        Args:
+            id: The ID of the reservation.
+            lines: The units to add to the order.
+            instead_of: The unshipped units to remove from the order. They count as returned. For a bundle, list its
+                components.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return self._send("POST", "/v1/reservations/{id}/exchange", {**request, "id": id}, keyed=True)
+
+    def join_waitlist(self, **request: Unpack[JoinWaitlistRequest]) -> Reservation:
+        """Join the waitlist of a SKU.
+
+        Adds a buyer to the SKU's waitlist. The response is a reservation in the `waiting` state, which has no units
+        yet. If units are already available, Stockade reserves them immediately.
+
+        When units become available, Stockade offers them to the entries in order:
+
+        1. The entry changes to `reserved` for `ttl_seconds` (one day by default).
+        2. Stockade emits a `reservation.offered` event. Use it to notify the buyer.
+        3. You confirm the reservation as usual. If the offer expires first, the units go to the next entry.
+
+        If too few units arrive for the first entry, Stockade sets them aside for that entry. If no more arrive within
+        an hour, they go to later entries. Units are not set aside for an entry of more than 20 units. No offers are
+        made while the sale is paused or after it has ended.
+
+        A waitlist has room for 10,000 entries, and an entry waits for up to 30 days. To leave the waitlist, cancel the
+        reservation.
+
+        **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are
+        scoped to `buyer_id`. Rejections are not stored, so you can try again with the same key.
+
+        Args:
+            sku: The SKU to wait for.
+            quantity: The number of units to wait for. They count toward the SKU's `max_per_buyer` while the buyer
+                waits.
+            buyer_id: Your identifier for the buyer, up to 128 bytes.
+            reference: Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged.
+            ttl_seconds: How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds` does not
+                apply.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return self._send("POST", "/v1/waitlist", {**request}, keyed=True)
+
+    def availability(self, sku: str, **request: Unpack[AvailabilityOptions]) -> Availability:
+        """Get the availability of a SKU.
+
+        Returns whether the SKU is on sale and how many units can be reserved. For a bundle, the result is the number of
+        complete bundles that its components allow.
+
+        By default, the result can be stale by up to 50 ms. With `consistency=strong`, it reflects every change that was
+        acknowledged before the request, and `shards` lists the stock of each shard.
+
+        Another buyer can reserve the units right after you read them. Only a reservation guarantees units.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
+                the result can be slightly stale.
+        """
+        return self._send("GET", "/v1/skus/{sku}/availability", {**request, "sku": sku})
+
+    def list_availability(self, **request: Unpack[ListAvailabilityRequest]) -> AvailabilityPage:
+        """List availability by SKU prefix.
+
+        Returns the availability of all SKUs whose names start with `prefix`, sorted by name. Use this operation to show
+        all sizes or locations of a product.
+
+        If the whole result fits on one page, `total` contains the sum over all SKUs.
+
+        Args:
+            prefix: Returns only SKUs whose names start with this prefix.
+            limit: The maximum number of SKUs per page.
+            cursor: The `next_cursor` value from the previous page. Omit it for the first page.
+        """
+        return self._send("GET", "/v1/availability", {**request})
+
+    def availabilities(self, **request: Unpack[AvailabilitiesRequest]) -> AvailabilityList:
+        """Get the availability of several SKUs.
+
+        Returns the availability of up to 1,000 SKUs, for example for a category page. SKUs that do not exist are listed
+        in `unknown` and do not cause an error.
+
+        This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
+
+        Args:
+            skus: The names of the SKUs, from 1 to 1,000.
+        """
+        return self._send("POST", "/v1/availability", {**request})
+
+    def admission(self, sku: str, **request: Unpack[AdmissionOptions]) -> Admission:
+        """Get the number of visitors to admit.
+
+        Returns how many visitors your waiting room can admit for a SKU, assuming one unit per visitor.
+
+        Stockade does not track admitted visitors. From `admit`, subtract the visitors whom you have admitted and who
+        have not reserved yet. If `more_later` is `false`, the sale has ended or all units are sold, so the remaining
+        visitors can stop waiting.
+
+        The result can be stale by up to 50 ms.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+        """
+        return self._send("GET", "/v1/skus/{sku}/admission", {**request, "sku": sku})
+
+    def create_purchase_token(self, **request: Unpack[CreatePurchaseTokenRequest]) -> PurchaseToken:
+        """Create a purchase token.
+
+        Creates a purchase token for a visitor whom your waiting room has admitted. Send the token as the
+        `Idempotency-Key` when you create the visitor's reservation. A SKU with `require_token` can be reserved only
+        with a purchase token.
+
+        The token is valid for one reservation that contains only this SKU. The reservation must have the same
+        `buyer_id` as the token. A token without `buyer_id` is valid only for a reservation without `buyer_id`.
+
+        The token expires after two thirds of the retention period (after 10 minutes by default). It does not set units
+        aside.
+
+        **Idempotency.** This operation does not use an idempotency key. Every call creates a new token that is valid
+        for another reservation, so give each visitor only one token.
+
+        Args:
+            sku: The SKU that the token can reserve.
+            buyer_id: The buyer who can use the token, up to 128 bytes. If omitted, the token is valid only for a
+                reservation without `buyer_id`.
+        """
+        return self._send("POST", "/v1/tokens", {**request})
+
+    def events(self, **request: Unpack[EventsRequest]) -> Iterator[Event]:
+        """Yields the same events as `watch`, and also checkpoints.
+
+        A checkpoint has only a `cursor`. The stream starts with one, and has one about every 15 seconds while it is
+        idle.
+
+        Args:
+            after: The cursor after which the stream starts. Use `0` to receive the current state first, as
+                `reservation.present` and `sku.present` events. By default, the stream starts with the next change.
+            sku: Sends only the events of this SKU and of reservations that contain it.
+        """
+        return self._follow("GET", "/v1/events", {**request})
+
+    def list_skus(self, **request: Unpack[ListSkusRequest]) -> SKUPage:
+        """List SKUs.
+
+        Lists SKUs with their policies, sorted by name. Use `prefix`, `search` and `filter` to narrow the list. A SKU
+        must match all that you set.
+
+        `search`, `filter` and `with=total` may have to scan all SKUs. Listing by `prefix` reads only the requested
+        page.
+
+        To export all matching SKUs as a stock file, send `Accept: text/csv`. You can edit the file and import it again.
+        An export ignores `limit`, `cursor`, `with` and `top`.
+
+        Args:
+            prefix: Returns only SKUs whose names start with this prefix.
+            limit: The maximum number of SKUs per page.
+            cursor: The `next_cursor` value from the previous page. Omit it for the first page.
+            with_: Adds optional fields to the response. `available` adds each SKU's available units, which requires a
+                query to all shards. `total` adds the number of matching SKUs on all pages.
+            top: Set to `rate` to list the SKUs with the highest current demand, busiest first. The result is a single
+                page, and each SKU has a `rate`. Cannot be combined with `search` or `filter`.
+            search: Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a
+                substring of the SKU name or of the product name (`name` in the SKU's `metadata`).
+            filter: Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`,
+                `sold_out`, `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the
+                SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
+            time_zone: The IANA time zone of the times in a CSV export, such as `Europe/Berlin`. The default is UTC.
+        """
+        return self._send("GET", "/v1/skus", {**request})
+
+    def get_sku(self, sku: str, **request: Unpack[GetSkuOptions]) -> SKU:
+        """Get a SKU.
+
+        Returns the SKU's policy, its stock levels summed over all shards, and its stock in each shard.
+
+        The `ETag` header contains the version of the policy. Send it as `If-Match` to update or delete the SKU only if
+        its policy has not changed. Sales do not change the version.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
+                the result can be slightly stale.
         """
         return self._send("GET", "/v1/skus/{sku}", {**request, "sku": sku})
 
     def put_sku(self, sku: str, **request: Unpack[PutSkuOptions]) -> SKU | SKUVersion:
-        """Create a SKU or replace its policy.
+        """Create or replace a SKU.
+
+        Creates a SKU, or replaces the whole policy of an existing SKU.
+
+        - To create a SKU, send `on_hand` with its initial stock. To create a bundle, send `components` instead. Add
+          `If-None-Match: *` to make sure that no existing SKU is replaced.
+        - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU
+          stays paused. To change only some fields, use `PATCH`.
+
+        Omitting a future `sale_starts_at` would open the sale immediately. Stockade rejects such a request with
+        `sale-start-dropped` unless it has an `If-Match` header.
+
+        Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+        does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
+        durable and reaches that shard when it is reachable again.
+
+        **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
+        `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`. A rejection can be stored under its
+        key, so use a new key to try again.
 
         Args:
-            sku: The SKU.
-            if_match: Change only this version, as the ETag gave it; * is any.
-            if_none_match: Create, don't replace.
-            on_hand: The units to begin with.
-            safety_stock: Units withheld from sale; at creation at most on_hand.
-            backorder_limit: So many units may be sold before they are there.
-            low_at: With so few units left the event sku.low tells it; 0: never.
-            max_per_reservation: The most units of the SKU in one reservation; 0: no limit.
-            max_per_buyer: The most units that one buyer may hold and own; 0: no limit.
-            default_ttl_seconds: How long a reservation holds that does not say.
-            max_ttl_seconds: The longest time a reservation may ask for.
-            late_confirm: What confirming an expired reservation does: take the units again if there are any, or refuse.
-            sale_starts_at: Before this moment nothing can be reserved.
-            sale_ends_at: From this moment on nothing can be reserved.
-            watch: The SKU gets metric series of its own, stockade_watched_units.
-            require_token: Reservations need a purchase token: see POST /v1/tokens.
-            buyer_required: Reservations need a buyer_id, without which max_per_buyer does not hold.
-            components: What one unit consists of, such as a lamp and two bulbs.
-            metadata: Anything of yours, at most 4,096 bytes as canonical JSON (RFC 8785, numbers as they are written).
-            key: Names the request, so that it can be repeated; without one the client makes it.
-            expected_at: When more units are to come, for the shop window.
-            limit_group: SKUs with the same name here share max_per_buyer, which each of them needs: the sizes and places of a product.
-            max_hold_seconds: The longest time that a reservation holds units, from created_at and with all extensions; 0: no limit.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
+                version.
+            if_none_match: Set to `*` to create the resource only if it does not exist.
+            on_hand: The initial stock of a new SKU. Omit it to replace the policy of an existing SKU.
+            safety_stock: The number of units that are withheld from sale. For a new SKU, it must not exceed `on_hand`.
+            backorder_limit: The maximum number of units that can be reserved or sold beyond the stock on hand. 0
+                disables backorders.
+            low_at: The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0
+                disables the event.
+            max_per_reservation: The maximum number of units of this SKU in one reservation. 0 means no limit.
+            max_per_buyer: The maximum number of units that one buyer can have reserved and bought in total. 0 means no
+                limit. The limit does not apply to requests without a `buyer_id`.
+            default_ttl_seconds: The TTL of reservations that do not set `ttl_seconds`. It must not exceed
+                `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
+            max_ttl_seconds: The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30 days).
+            late_confirm: What happens when an expired reservation is confirmed. `retake` sells the units if they are
+                still available. `reject` always rejects the confirmation.
+            sale_starts_at: When the sale opens. Earlier reservation requests are rejected. If not set, the sale is open
+                immediately.
+            sale_ends_at: When the sale ends. Reservation requests at or after this time are rejected. It must be later
+                than `sale_starts_at`. If not set, the sale never ends.
+            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such
+                series.
+            require_token: Whether reservations require a purchase token from `POST /v1/tokens`.
+            buyer_required: Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from
+                bypassing `max_per_buyer`.
+            components: The SKUs that make up one unit of this SKU, which makes it a bundle. A bundle has no stock of
+                its own, and reserving it reserves its components. The components' per-buyer limits, TTLs and
+                `late_confirm` policies apply.
+            metadata: A JSON object for your own data. It can be up to 4,096 bytes as canonical JSON (RFC 8785, with
+                numbers kept as written). Its `name` field is used as the product name.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+            expected_at: When more stock is expected. The time is informational and appears in the SKU's availability.
+            limit_group: The name of a group of SKUs that share one per-buyer limit, such as the sizes of a product.
+                Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
+            max_hold_seconds: The maximum total lifetime of a reservation in seconds, from `created_at` and including
+                all extensions. 0 means no limit.
         """
         return self._send("PUT", "/v1/skus/{sku}", {**request, "sku": sku}, keyed=True)
 
     def patch_sku(self, sku: str, **request: Unpack[PatchSkuOptions]) -> SKU | SKUVersion:
-        """Change a part of a SKU's policy.
+        """Update a SKU's policy.
+
+        Changes individual fields of a SKU's policy. The body is a JSON merge patch (RFC 7396). Omitted fields keep
+        their values, and `null` resets a field to its default.
+
+        Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not
+        lost.
+
+        Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+        does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
+        durable and reaches that shard when it is reachable again.
+
+        **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns
+        412 because the version has changed.
 
         Args:
-            sku: The SKU.
-            if_match: Change only this version, as the ETag gave it; * is any.
-            safety_stock: Units withheld from sale.
-            backorder_limit: So many units may be sold before they are there.
-            low_at: With so few units left the event sku.low tells it; 0: never.
-            max_per_reservation: 0: no limit.
-            max_per_buyer: 0: no limit.
-            default_ttl_seconds: Not more than max_ttl_seconds.
-            max_ttl_seconds: Not less than default_ttl_seconds.
-            late_confirm: Literal["retake", "reject"] | None
-            sale_starts_at: str | None
-            sale_ends_at: str | None
-            watch: bool | None
-            require_token: bool | None
-            buyer_required: bool | None
-            components: What is held already stays as it is.
-            metadata: Merged into the present one by the same rules.
-            expected_at: When more units are to come, for the shop window.
-            limit_group: SKUs with the same name here share max_per_buyer, which each of them needs: the sizes and places of a product.
-            max_hold_seconds: The longest time that a reservation holds units, from created_at and with all extensions; 0: no limit.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
+                version.
+            safety_stock: The number of units that are withheld from sale.
+            backorder_limit: The maximum number of units that can be reserved or sold beyond the stock on hand. 0
+                disables backorders.
+            low_at: The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0
+                disables the event.
+            max_per_reservation: The maximum number of units of this SKU in one reservation. 0 means no limit.
+            max_per_buyer: The maximum number of units that one buyer can have reserved and bought in total. 0 means no
+                limit. The limit does not apply to requests without a `buyer_id`.
+            default_ttl_seconds: The TTL of reservations that do not set `ttl_seconds`. It must not exceed
+                `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
+            max_ttl_seconds: The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30 days).
+            late_confirm: What happens when an expired reservation is confirmed. `retake` sells the units if they are
+                still available. `reject` always rejects the confirmation.
+            sale_starts_at: When the sale opens. Earlier reservation requests are rejected. If not set, the sale is open
+                immediately.
+            sale_ends_at: When the sale ends. Reservation requests at or after this time are rejected. It must be later
+                than `sale_starts_at`. If not set, the sale never ends.
+            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such
+                series.
+            require_token: Whether reservations require a purchase token from `POST /v1/tokens`.
+            buyer_required: Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from
+                bypassing `max_per_buyer`.
+            components: The new components of a bundle. Existing reservations do not change. You cannot turn a SKU with
+                its own stock into a bundle, or the reverse.
+            metadata: Changes to your own data, merged into the existing `metadata` object as a merge patch. The result
+                can be up to 4,096 bytes.
+            expected_at: When more stock is expected. The time is informational and appears in the SKU's availability.
+            limit_group: The name of a group of SKUs that share one per-buyer limit, such as the sizes of a product.
+                Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
+            max_hold_seconds: The maximum total lifetime of a reservation in seconds, from `created_at` and including
+                all extensions. 0 means no limit.
         """
         return self._send("PATCH", "/v1/skus/{sku}", {**request, "sku": sku})
 
     def delete_sku(self, sku: str, **request: Unpack[DeleteSkuOptions]) -> None:
         """Delete a SKU.
 
+        Deletes a SKU and discards its remaining stock. Units from a temporary allocation return to their source SKU. A
+        SKU that you later create with the same name is unrelated to the deleted one.
+
+        All of these conditions must hold:
+
+        - The SKU is paused, or its sale has ended.
+        - No units are reserved.
+        - No sold units are waiting to be shipped. This condition applies only if you have ever reported a shipment of
+          the SKU.
+        - The SKU is not a component of a bundle.
+
+        **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
+
         Args:
-            sku: The SKU.
-            if_match: Change only this version, as the ETag gave it; * is any.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
+                version.
         """
         return self._send("DELETE", "/v1/skus/{sku}", {**request, "sku": sku})
 
-    def restock(self, sku: str, **request: Unpack[RestockOptions]) -> SKU | SKUVersion:
-        """Add units.
+    def get_skus(self, **request: Unpack[GetSkusRequest]) -> SKUList:
+        """Get several SKUs.
+
+        Returns the policies and stock levels of up to 1,000 SKUs. SKUs that do not exist are omitted.
+
+        The shards are not read at the same instant, so the stock levels can miss units that are transferred between
+        shards during the request. For exact figures, use `GET /v1/skus/{sku}`.
+
+        This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
 
         Args:
-            sku: The SKU.
-            quantity: int
-            reference: At most 255 bytes.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-            happened_at: When they came in, if not now.
+            skus: The names of the SKUs, from 1 to 1,000.
         """
-        return self._send("POST", "/v1/skus/{sku}/restock", {**request, "sku": sku}, keyed=True)
-
-    def adjust(self, sku: str, **request: Unpack[AdjustOptions]) -> SKU | SKUVersion:
-        """Correct the count.
-
-        Args:
-            sku: The SKU.
-            delta: Units to add or, negative, to take away.
-            reason: At most 255 bytes.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-            happened_at: Since when it is like this, if not from now on.
-        """
-        return self._send("POST", "/v1/skus/{sku}/adjust", {**request, "sku": sku}, keyed=True)
-
-    def move(self, sku: str, **request: Unpack[MoveOptions]) -> SKU | SKUVersion:
-        """Put units aside for another SKU.
-
-        Args:
-            sku: The SKU.
-            to_sku: str
-            quantity: int
-            back_at: When those that are not sold go back.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-        """
-        return self._send("POST", "/v1/skus/{sku}/move", {**request, "sku": sku}, keyed=True)
-
-    def count(self, sku: str, **request: Unpack[CountOptions]) -> SKU | SKUVersion:
-        """Bring in a count.
-
-        Args:
-            sku: The SKU.
-            counted: Units that are in the house, also those that are sold and not shipped yet.
-            booked: Instead of counted_at: booked of the SKU, read when the units were counted.
-            reason: At most 255 bytes.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-            counted_at: When they were counted: up to three days ago, exact to the second.
-        """
-        return self._send("POST", "/v1/skus/{sku}/count", {**request, "sku": sku}, keyed=True)
-
-    def ship_sku(self, sku: str, **request: Unpack[ShipSkuOptions]) -> SKU | SKUVersion:
-        """Tell that everything sold before a time has left the house.
-
-        Args:
-            sku: The SKU.
-            sold_before: What was sold from this moment on is still in the house.
-            happened_at: When the rest left, if not now.
-        """
-        return self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku})
+        return self._send("POST", "/v1/stock", {**request})
 
     def pause(self, sku: str, **request: Unpack[PauseOptions]) -> SKU | SKUVersion:
-        """Pause the sale.
+        """Pause the sale of a SKU.
+
+        Stops new reservations of the SKU, which then fail with `sku-paused`. Open reservations can still be confirmed,
+        extended and canceled. The waitlist makes no offers during the pause.
+
+        Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+        does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
+        durable and reaches that shard when it is reachable again.
+
+        **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
 
         Args:
-            sku: The SKU.
-            key: Names the request, so that it can be repeated; without one the client makes it.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
         """
         return self._send("POST", "/v1/skus/{sku}/pause", {**request, "sku": sku}, keyed=True)
 
     def resume(self, sku: str, **request: Unpack[ResumeOptions]) -> SKU | SKUVersion:
-        """Resume the sale.
+        """Resume the sale of a SKU.
+
+        Allows new reservations of a paused SKU. The SKU's sale window still applies. This operation does not end a
+        cluster-wide stop of all sales.
+
+        Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+        does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
+        durable and reaches that shard when it is reachable again.
+
+        **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
 
         Args:
-            sku: The SKU.
-            key: Names the request, so that it can be repeated; without one the client makes it.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
         """
         return self._send("POST", "/v1/skus/{sku}/resume", {**request, "sku": sku}, keyed=True)
 
-    def get_buyer(self, sku: str, **request: Unpack[GetBuyerOptions]) -> Buyer:
-        """Read what a buyer's limit counts.
+    def restock(self, sku: str, **request: Unpack[RestockOptions]) -> SKU | SKUVersion:
+        """Restock a SKU.
+
+        Adds received units to the SKU's stock. The units first cover any shortfall and backorders, and are then offered
+        to the waitlist and the wait queue. The remaining units become available.
+
+        If you report the restock late, set `happened_at`. If a later inventory count already included the units, the
+        restock changes `booked` but not `on_hand`.
+
+        **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the
+        SKU, and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the
+        cause and retry with the same key.
 
         Args:
-            sku: The SKU.
-            buyer: The buyer, as buyer_id in reservations.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            quantity: The number of units received.
+            reference: Your reference for the restock, such as a delivery number. Up to 255 bytes.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+            happened_at: When the units were received. The default is now.
+        """
+        return self._send("POST", "/v1/skus/{sku}/restock", {**request, "sku": sku}, keyed=True)
+
+    def adjust(self, sku: str, **request: Unpack[AdjustOptions]) -> SKU | SKUVersion:
+        """Adjust the stock of a SKU.
+
+        Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove
+        only available units that are in stock. It never takes units that are reserved or committed.
+
+        Do not use an adjustment to record a shipment or the result of an inventory count. Those have their own
+        operations, which stay correct while orders continue.
+
+        If you report the adjustment late, set `happened_at`. If a later inventory count already included the
+        difference, the adjustment changes `booked` but not `on_hand`.
+
+        **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
+        Keys are scoped to the SKU, and are kept for the return window (60 days by default). Rejections are not stored,
+        so you can fix the cause and retry with the same key.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            delta: The number of units to add, or a negative number to remove units. It must not be 0.
+            reason: Why the stock is adjusted, up to 255 bytes. The reason appears in events and the audit log.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+            happened_at: When the stock actually changed. The default is now.
+        """
+        return self._send("POST", "/v1/skus/{sku}/adjust", {**request, "sku": sku}, keyed=True)
+
+    def count(self, sku: str, **request: Unpack[CountOptions]) -> SKU | SKUVersion:
+        """Record an inventory count.
+
+        Corrects the SKU's stock to match a physical count. Count all units in the warehouse, including units that are
+        reserved, or sold and not yet shipped.
+
+        Sales and shipments can continue during the count. Stockade sets `on_hand` to `counted`, plus the units received
+        since the count, minus the units shipped since the count. Identify the moment of the count with one of these
+        fields:
+
+        - `counted_at` is the time of the count, up to three days ago. A count that is older than the SKU's latest count
+          changes nothing.
+        - `booked` is the SKU's book inventory, which you read at the time of the count. Report all earlier stock
+          movements before you read it.
+
+        Use the same field for all counts of a SKU.
+
+        If the count finds fewer units than are reserved and committed, no units remain available and `short` reports
+        the shortfall. Existing reservations are not canceled. Incoming and released units cover the shortfall first.
+
+        **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the
+        SKU, and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the
+        cause and retry with the same key.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            counted: The number of units in the warehouse, including units that are reserved, or sold and not yet
+                shipped.
+            booked: The SKU's `booked` value, read at the time of the count. Use it instead of `counted_at`.
+            reason: A note on the count for events and the audit log, up to 255 bytes.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+            counted_at: When the units were counted, accurate to the second. The time can be up to three days ago.
+        """
+        return self._send("POST", "/v1/skus/{sku}/count", {**request, "sku": sku}, keyed=True)
+
+    def move(self, sku: str, **request: Unpack[MoveOptions]) -> SKU | SKUVersion:
+        """Move units to another SKU.
+
+        Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs
+        must exist.
+
+        Set `back_at` to make the move a temporary allocation. At that time, the target SKU's available units return to
+        the source SKU, up to the quantity moved. Units that are reserved at that time return when they are released,
+        unless the target SKU has received other units in between. Sold units do not return.
+
+        The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them.
+
+        **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys
+        are scoped to the source SKU. A rejection can be stored under its key, so use a new key to try again.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            to_sku: The SKU that receives the units. It must exist and differ from the source SKU.
+            quantity: The number of units to move.
+            back_at: When unsold units return to the source SKU. The time must be in the future, and is rounded up to a
+                whole second. By default, the move is permanent.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return self._send("POST", "/v1/skus/{sku}/move", {**request, "sku": sku}, keyed=True)
+
+    def change_skus(self, **request: Unpack[ChangeSkusRequest]) -> BulkResult:
+        """Change SKUs in bulk.
+
+        Applies one action to many SKUs. Select the SKUs in exactly one of these ways:
+
+        - List their names in `skus`.
+        - Set any combination of `prefix`, `search` and `filter`.
+        - Set `all` to `true`.
+
+        Then set exactly one action:
+
+        - `paused` pauses or resumes each SKU.
+        - `rules` updates the policy of each SKU.
+        - `delta` adds units to each SKU or removes units from it.
+        - `sold_before` marks earlier sales as shipped.
+
+        `sold_before` requires the `stock` role. The other actions require the `admin` role.
+
+        To check the selection first, send the request with `dry_run=1`. Then pass the returned `total` as `expect`.
+
+        A bulk change is not a transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons`
+        in the response. The node completes the change even if the client disconnects. The audit log records the change
+        as one entry. You can undo the change with its `id`, except for `sold_before`.
+
+        **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id`
+        of the change. If the node fails partway through, send the same request with the same key to change the
+        remaining SKUs. Use a new key for a different change, or to repeat a change that you have undone.
+
+        Args:
+            dry_run: Set to `1` to see how many SKUs are selected without changing them.
+            skus: Selects SKUs by name, up to 100,000.
+            prefix: Selects SKUs whose names start with this prefix.
+            search: Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a
+                substring of the SKU name or of the product name (`name` in the SKU's `metadata`).
+            filter: Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`,
+                `sold_out`, `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the
+                SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
+            all: Set to `true` to select all SKUs.
+            without: SKUs to exclude from the selection.
+            expect: The number of SKUs that you expect to be selected. If the actual number differs, the request fails
+                with status 412 and changes nothing.
+            paused: Set to `true` to pause the SKUs, or to `false` to resume them.
+            rules: A policy update for each SKU, as a JSON merge patch. It accepts the fields of `PATCH /v1/skus/{sku}`
+                except `components` and `metadata`. A `sale_starts_at` more than a minute in the past is rejected.
+            delta: The number of units to add to each SKU, or a negative number to remove units. Requires an
+                `Idempotency-Key`.
+            sold_before: Marks all units that were sold before this time as shipped. This action cannot be undone.
+            reference: The reason for the change or the delivery number, up to 255 bytes.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return self._send("POST", "/v1/bulk", {**request}, keyed=True)
+
+    def undo_change(self, **request: Unpack[UndoChangeRequest]) -> BulkResult:
+        """Undo a bulk change.
+
+        Reverts a bulk change from the last 60 days. Each SKU gets back its earlier policy, pause state or stock. A
+        change with `sold_before` cannot be undone.
+
+        An undo does not overwrite later activity. It leaves a SKU unchanged in these cases:
+
+        - The same policy fields were changed again.
+        - The bulk change paused or resumed the SKU, and the SKU's policy was changed afterward.
+        - The bulk change added units that buyers have since reserved or bought.
+        - The bulk change added or removed units, and the SKU has been counted since.
+        - The SKU was deleted and created again.
+
+        Backups do not include the data that an undo needs.
+
+        **Idempotency.** No key is needed. A retry reverts only the SKUs that have not been reverted yet.
+
+        Args:
+            id: The ID of the bulk change, from its response or from the audit log.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return self._send("POST", "/v1/bulk/undo", {**request}, keyed=True)
+
+    def get_buyer(self, sku: str, **request: Unpack[GetBuyerOptions]) -> Buyer:
+        """Get a buyer's limit usage.
+
+        Returns how many units count toward the SKU's `max_per_buyer` for this buyer. These are the units that the buyer
+        has reserved, is waiting for on the waitlist, or has bought and not returned. If the SKU has a `limit_group`,
+        the number covers all SKUs in the group.
+
+        The read is strongly consistent.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            buyer: The buyer's `buyer_id`, as sent with reservations.
         """
         return self._send("GET", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku})
 
     def reset_buyer(self, sku: str, **request: Unpack[ResetBuyerOptions]) -> None:
-        """Reset what a buyer's limit counts.
+        """Reset a buyer's limit usage.
+
+        Resets the buyer's usage of the SKU's `max_per_buyer` to zero. If the SKU has a `limit_group`, the reset covers
+        all SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the
+        limit again.
+
+        **Idempotency.** This operation does not use an idempotency key. A retry resets the usage again, including any
+        units that the buyer reserved in between.
 
         Args:
-            sku: The SKU.
-            buyer: The buyer, as buyer_id in reservations.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            buyer: The buyer's `buyer_id`, as sent with reservations.
         """
         return self._send("DELETE", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku})
 
-    def get_history(self, sku: str, **request: Unpack[GetHistoryOptions]) -> History:
-        """Tell what has become of a SKU over time.
+    def erase_buyer(self, **request: Unpack[EraseBuyerRequest]) -> ErasedBuyer:
+        """Erase a buyer's personal data.
+
+        Removes a `buyer_id` from reservations, sales records, per-buyer limits, retained events and the audit log.
+        Stockade emits a `buyer.erased` event so that your own systems can erase the buyer too.
+
+        The buyer must have no open reservations or waitlist entries. Confirmed orders stay confirmed and can still be
+        shipped and returned. The buyer's limit usage restarts at zero. The `reference` of a reservation is not erased.
+
+        The ID remains in existing backups, in log files and in exported events. It also remains in the nodes' data
+        directories until the data there is compacted or overwritten.
+
+        **Idempotency.** No key is needed, and retries are safe. Retry after a 503 or 504 error, because some shards may
+        not have been reached. If `silent` lists any nodes, retry when those nodes are reachable again.
 
         Args:
-            sku: The SKU.
-            since: From when on; a day before until, if it is left out.
-            until: Until when; now, if it is left out.
-            step: Seconds that are added up, for at most 100000 rows.
+            buyer_id: The `buyer_id` to erase, exactly as you sent it with reservations.
+        """
+        return self._send("POST", "/v1/buyers/erase", {**request})
+
+    def list_sales(self, **request: Unpack[ListSalesRequest]) -> SalesPage:
+        """List sales totals by SKU.
+
+        Returns each SKU's totals for a period: units reserved, sold and released, and rejected requests. The result
+        includes only SKUs with reservation activity in the period. The default period is the last 24 hours.
+
+        A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
+
+        Args:
+            since: The start of the period. The default is 24 hours before `until`.
+            until: The end of the period. The default is now.
+            limit: The maximum number of SKUs per page.
+            cursor: The `next_cursor` value from the previous page. Omit it for the first page.
+        """
+        return self._send("GET", "/v1/sales", {**request})
+
+    def get_history(self, sku: str, **request: Unpack[GetHistoryOptions]) -> History:
+        """Get the history of a SKU.
+
+        Returns a time series of the SKU's sales and stock levels, together with the audit log entries of the same
+        period. The default period is the last 24 hours.
+
+        Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            since: The start of the period. The default is 24 hours before `until`.
+            until: The end of the period. The default is now.
+            step: The length of each interval, in seconds. The period can contain at most 100,000 intervals. By default,
+                Stockade chooses a length that suits the period.
         """
         return self._send("GET", "/v1/skus/{sku}/history", {**request, "sku": sku})
 
     def list_notes(self, **request: Unpack[ListNotesRequest]) -> Notes:
-        """List who has changed what.
+        """List audit log entries.
+
+        Lists the administrative changes of the last 60 days, newest first. Each entry records who made the change and
+        the values before and after it.
+
+        The audit log covers changes that require the `stock` or `admin` role, and backup downloads. It does not cover
+        rejected requests or ordinary reservation requests.
 
         Args:
-            since: From when on; sixty days before until, if it is left out.
-            until: Until when; now, if it is left out.
-            sku: Only what was about this SKU, or may have been: of more than 100 SKUs that were changed at once not all are named.
-            limit: Notes on the page.
-            cursor: next_cursor of the page before.
+            since: The start of the period. The default is 60 days before `until`.
+            until: The end of the period. The default is now.
+            sku: Returns only entries that affect this SKU. An entry for more than 100 SKUs does not name them all, so
+                such entries are also returned.
+            limit: The maximum number of entries per page.
+            cursor: The `next_cursor` value from the previous page. Omit it for the first page.
         """
         return self._send("GET", "/v1/diary", {**request})
 
-    def list_sales(self, **request: Unpack[ListSalesRequest]) -> SalesPage:
-        """What became of all SKUs within a time.
-
-        Args:
-            since: From when; by default 24 hours before until.
-            until: Until when; now, if it is left out.
-            limit: SKUs on the page.
-            cursor: next_cursor of the page before.
-        """
-        return self._send("GET", "/v1/sales", {**request})
-
-    def get_skus(self, **request: Unpack[GetSkusRequest]) -> SKUList:
-        """Read many SKUs.
-
-        Args:
-            skus: list[str]
-        """
-        return self._send("POST", "/v1/stock", {**request})
-
-    def events(self, **request: Unpack[EventsRequest]) -> Iterator[Event]:
-        """As watch, and lines with nothing but a cursor: the first one, and when there is nothing new.
-
-        Args:
-            after: Where to begin: behind the event that came with this cursor.
-            sku: Only events of this SKU and of reservations that have it.
-        """
-        return self._follow("GET", "/v1/events", {**request})
-
     def watch(self, **request: Unpack[EventsRequest]) -> Iterator[TypedEvent]:
-        """What happens, as it happens. Each event has a type and data."""
+        """Yields events as they happen, and resumes on another node if a node fails. Checkpoints are omitted."""
         return (cast(TypedEvent, event) for event in self.events(**request) if "type" in event)
 
 
 class AsyncStockade(AsyncClient):
-    """The same for asyncio."""
-
-    async def find_reservations(self, **request: Unpack[FindReservationsRequest]) -> ReservationPage:
-        """Find what somebody holds and has bought, or what was sold ahead.
-
-        Args:
-            buyer: Only those of this buyer.
-            reference: Only those with this reference.
-            limit: Reservations on the page, at most 249.
-            cursor: next_cursor of the page before.
-            key: Only the one that was made with this Idempotency-Key.
-            preorders: Only those that were sold before their units had come.
-            sku: Only those with this SKU.
-            ended: 1: also those that expired or were canceled, within the retention.
-            spelling: any: buyer and reference in any case, with # or without; part: also as a part of the text.
-        """
-        return await self._send("GET", "/v1/reservations", {**request})
+    """A client for the Stockade API with the same methods as Stockade, for use with asyncio."""
 
     async def reserve(self, **request: Unpack[ReserveRequest]) -> Reservation:
-        """Reserve units.
+        """Create a reservation.
+
+        Sets units aside for a buyer until the reservation's TTL runs out. Confirm the reservation to sell the units. If
+        you cancel the reservation or it expires, the units become available again.
+
+        Send `sku` and `quantity` for one SKU, or `lines` for a cart of up to 32 lines. A cart is reserved atomically:
+        if one line is rejected, nothing is reserved.
+
+        Read `lines` in the response to see what was reserved. It can differ from the request in these cases:
+
+        - A line with `any_of` is replaced by the SKU that Stockade chose. With `split`, it can be replaced by several
+          SKUs.
+        - A line with `at_least` can get fewer units than `quantity`.
+        - A bundle is replaced by its components.
+
+        If too few units are available, the request fails immediately with `insufficient-stock`. Set `wait_ms` to wait
+        in the wait queue for units instead.
+
+        **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second reservation. Keys
+        are scoped to `buyer_id`, so send the same `buyer_id` in every attempt. A replay returns status 201 with the
+        original `status`, and reports the current state in `status_now`. Rejections are not stored, so you can try
+        again with the same key.
+
+        For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
 
         Args:
-            sku: With quantity: the short form of one line.
-            quantity: int
-            lines: list[CartLine]
-            ttl_seconds: How long the units are held.
-            buyer_id: Who buys.
-            reference: Anything of yours, such as an order number; it is returned unchanged.
-            wait_ms: When there are no units: wait in line so long for some to come back, instead of being refused at once.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-            at_least: With quantity: take as many as there are, from this number up to quantity.
+            sku: The SKU to reserve, for a reservation with one line. Requires `quantity`, and cannot be combined with
+                `lines`.
+            quantity: The number of units of `sku` to reserve.
+            lines: The cart to reserve atomically, with 1 to 32 lines. Lines with the same SKU are summed. Cannot be
+                combined with `sku` and `quantity`.
+            ttl_seconds: The number of seconds until the reservation expires. The default is the smallest
+                `default_ttl_seconds` of its SKUs.
+            buyer_id: Your identifier for the buyer, up to 128 bytes. Per-buyer limits and idempotency keys are scoped
+                to it.
+            reference: Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged.
+            wait_ms: How long to wait for units if too few are available, in milliseconds. By default, the request fails
+                immediately. Without `X-Timeout-Ms`, the request times out 2 seconds after the wait ends. With
+                `X-Timeout-Ms`, the wait ends shortly before that timeout at the latest. A retry with the same
+                idempotency key can use a different `wait_ms`.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+            at_least: The minimum number of units to accept if fewer than `quantity` are available. Stockade then
+                reserves as many units as it can. Cannot be combined with `wait_ms`.
         """
         return await self._send("POST", "/v1/reservations", {**request}, keyed=True)
 
-    async def erase_buyer(self, **request: Unpack[EraseBuyerRequest]) -> ErasedBuyer:
-        """Forget who a buyer is.
+    async def find_reservations(self, **request: Unpack[FindReservationsRequest]) -> ReservationPage:
+        """Search for reservations.
+
+        Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
+        `preorders`.
+
+        A confirmed reservation can be found by `buyer` or `key` for the return window (60 days by default). It can be
+        found by `reference` only during the retention period (15 minutes by default).
+
+        If your API token has a SKU prefix, the result omits reservations that contain other SKUs.
 
         Args:
-            buyer_id: As in reservations.
+            buyer: Returns only the reservations of this `buyer_id`. Together with `key`, this is the `buyer_id` of the
+                request that created the reservation.
+            reference: Returns only reservations with this `reference`.
+            limit: The maximum number of reservations per page. Values above 249 are treated as 249.
+            cursor: The `next_cursor` value from the previous page. Omit it for the first page.
+            key: Returns only the reservation that was created with this idempotency key. If that request had a
+                `buyer_id`, also set `buyer`.
+            preorders: Returns only orders that were confirmed with backordered units. `waiting` selects orders that
+                still lack units. `ready` selects orders that have received all units and have not shipped.
+            sku: Returns only reservations that contain this SKU.
+            ended: Set to `1` to include reservations that expired or were canceled within the retention period.
+            spelling: Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`. `part`
+                matches values that contain all of your words, ignoring case, accents and punctuation. After the
+                retention period, only an exact `buyer` matches.
         """
-        return await self._send("POST", "/v1/buyers/erase", {**request})
-
-    async def join_waitlist(self, **request: Unpack[JoinWaitlistRequest]) -> Reservation:
-        """Wait for units of a SKU.
-
-        Args:
-            sku: str
-            quantity: int
-            buyer_id: Who waits.
-            reference: Anything of yours; it is returned unchanged.
-            ttl_seconds: How long the units are held once they have come, whatever the SKU's max_ttl_seconds.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-        """
-        return await self._send("POST", "/v1/waitlist", {**request}, keyed=True)
+        return await self._send("GET", "/v1/reservations", {**request})
 
     async def get_reservation(self, id: str, **request: Unpack[GetReservationOptions]) -> Reservation:
-        """Read a reservation.
+        """Get a reservation.
+
+        Returns a reservation. The read is strongly consistent: it reflects every change that was acknowledged before
+        the request.
+
+        A confirmed reservation stays readable for the return window (60 days by default). After the retention period
+        (15 minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation is
+        purged after the retention period.
+
+        The `ETag` header contains the reservation's revision. Send it as `If-Match` when you confirm or change the
+        reservation.
 
         Args:
-            id: The reservation's id.
+            id: The ID of the reservation.
         """
         return await self._send("GET", "/v1/reservations/{id}", {**request, "id": id})
 
     async def confirm(self, id: str, **request: Unpack[ConfirmOptions]) -> Reservation:
-        """Confirm a reservation: its units are sold.
+        """Confirm a reservation.
+
+        Sells the reserved units. The reservation becomes `confirmed` and no longer expires. Its units count as
+        `committed` until you report that they have shipped.
+
+        Omit the body to confirm all units. Send `lines` to confirm only some units and release the rest. If the cart
+        can change while the buyer pays, send the revision that the buyer saw as `If-Match`.
+
+        If the reservation has expired, the `late_confirm` policy of its SKUs decides the result:
+
+        - With `retake` (the default), Stockade sells the units if they are still available and the buyer is within the
+          per-buyer limit. Otherwise it returns `reservation-expired`.
+        - With `reject` on any of the SKUs, Stockade returns `reservation-expired`.
+
+        **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. After
+        `reservation-expired`, the reservation can never be confirmed, even if units become available. After
+        `sku-paused`, you can retry when the sale resumes.
 
         Args:
-            id: The reservation's id.
-            lines: list[Line]
-            key: Names the request, so that it can be repeated; without one the client makes it.
-            if_match: Change only this version, as the ETag gave it; * is any.
+            id: The ID of the reservation.
+            lines: The units to sell, if the buyer takes only part of the reservation. All other units are released. By
+                default, all units are sold.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+            if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
+                version.
         """
         return await self._send("POST", "/v1/reservations/{id}/confirm", {**request, "id": id}, keyed=True)
-
-    async def cancel_key(self, **request: Unpack[CancelKeyRequest]) -> Reservation:
-        """Cancel the reservation that was made with a key.
-
-        Args:
-            idempotency_key: Of the request that made the reservation.
-            buyer_id: That request's, if it had one.
-        """
-        return await self._send("POST", "/v1/reservations/cancel", {**request})
 
     async def cancel(self, id: str, **request: Unpack[CancelOptions]) -> Reservation:
         """Cancel a reservation.
 
+        Cancels a reservation and makes its units available again. Canceling a waitlist entry removes the buyer from the
+        waitlist.
+
+        You can also cancel an expired reservation. This prevents a late confirmation from selling it. You cannot cancel
+        a confirmed reservation: return its units instead.
+
+        **Idempotency.** No key is needed. Canceling a canceled reservation returns 200 again.
+
         Args:
-            id: The reservation's id.
-            key: Names the request, so that it can be repeated; without one the client makes it.
+            id: The ID of the reservation.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
         """
         return await self._send("POST", "/v1/reservations/{id}/cancel", {**request, "id": id}, keyed=True)
+
+    async def cancel_key(self, **request: Unpack[CancelKeyRequest]) -> Reservation:
+        """Cancel a reservation by idempotency key.
+
+        Cancels the reservation that was created with the given idempotency key. Use this operation when you never
+        received the reservation's ID, for example because the response was lost.
+
+        Send the same `buyer_id` as the original request. Omit `buyer_id` if the original request had none.
+
+        If the original request is still in progress, this operation can return 404 before the reservation is created.
+        That reservation then expires at the end of its TTL.
+
+        **Idempotency.** Retries are safe. Canceling a canceled reservation returns 200 again.
+
+        Args:
+            idempotency_key: The idempotency key of the request that created the reservation.
+            buyer_id: The `buyer_id` of the request that created the reservation. Omit it if that request had none.
+        """
+        return await self._send("POST", "/v1/reservations/cancel", {**request})
 
     async def extend(self, id: str, **request: Unpack[ExtendOptions]) -> Reservation:
         """Extend a reservation.
 
+        Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it
+        does not change.
+
+        If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
+        request still succeeds, so read `expires_at` in the response.
+
+        **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
+
         Args:
-            id: The reservation's id.
-            ttl_seconds: From now; at most the SKU's max_ttl_seconds.
-            key: Names the request, so that it can be repeated; without one the client makes it.
+            id: The ID of the reservation.
+            ttl_seconds: The new lifetime of the reservation, in seconds from now. It must not exceed the
+                `max_ttl_seconds` of any SKU in the reservation.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
         """
         return await self._send("POST", "/v1/reservations/{id}/extend", {**request, "id": id}, keyed=True)
 
     async def change(self, id: str, **request: Unpack[ChangeOptions]) -> Reservation:
-        """Change an open reservation.
+        """Change a reservation.
+
+        Changes the cart, buyer, reference or TTL of a reservation in the `reserved` state. The reservation keeps its
+        ID, and its `revision` increases by one. The change is atomic: if any part is rejected, the reservation stays as
+        it was.
+
+        `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the
+        cart are never released, so no other buyer can take them. Only new lines and increased quantities need available
+        stock and are checked against the SKU's policy.
+
+        Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
+        toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
+        `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
+
+        To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
+
+        **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys
+        are kept for the retention period (15 minutes by default). A rejection can be stored under its key, so use a new
+        key to try again.
 
         Args:
-            id: The reservation's id.
-            if_match: Change only this version, as the ETag gave it; * is any.
-            lines: The whole cart as it shall be.
-            buyer_id: Another buyer: of a guest who has logged in.
-            reference: At most 255 bytes.
-            ttl_seconds: From now; never shortens.
-            key: Names the request, so that it can be repeated; without one the client makes it.
+            id: The ID of the reservation.
+            if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
+                version.
+            lines: The complete new cart. Lines that are omitted or have quantity 0 are released.
+            buyer_id: The new buyer, for example after a guest logs in. Up to 128 bytes.
+            reference: The new reference, up to 255 bytes.
+            ttl_seconds: The new lifetime of the reservation, in seconds from now. It never shortens the reservation.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
         """
         return await self._send("POST", "/v1/reservations/{id}/change", {**request, "id": id}, keyed=True)
-
-    async def exchange(self, id: str, **request: Unpack[ExchangeOptions]) -> Reservation:
-        """Exchange units of a confirmed reservation.
-
-        Args:
-            id: The reservation's id.
-            lines: What the order takes beside what it has.
-            instead_of: What it gives up of the units that have not left.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-        """
-        return await self._send("POST", "/v1/reservations/{id}/exchange", {**request, "id": id}, keyed=True)
-
-    async def return_(self, id: str, **request: Unpack[ReturnOptions]) -> Reservation | LateReturn:
-        """Return units of a confirmed reservation.
-
-        Args:
-            id: The reservation's id.
-            lines: list[Line]
-            buyer_id: The reservation's buyer.
-            from_: Literal["unshipped", "shipped"]
-            disposition: Literal["resell", "write_off"]
-            key: Names the request, so that it can be repeated; without one the client makes it.
-            happened_at: When they came back, if not now.
-        """
-        return await self._send("POST", "/v1/reservations/{id}/return", {**request, "id": id}, keyed=True)
-
-    async def ship(self, id: str, **request: Unpack[ShipOptions]) -> Reservation | LateReturn:
-        """Tell that sold units have left the house.
-
-        Args:
-            id: The reservation's id.
-            lines: list[Line]
-            key: Names the request, so that it can be repeated; without one the client makes it.
-            happened_at: When they left, if not now.
-        """
-        return await self._send("POST", "/v1/reservations/{id}/ship", {**request, "id": id}, keyed=True)
-
-    async def availability(self, sku: str, **request: Unpack[AvailabilityOptions]) -> Availability:
-        """Whether a SKU can be bought, and how many units.
-
-        Args:
-            sku: The SKU.
-            consistency: strong: includes everything that was answered before the request.
-        """
-        return await self._send("GET", "/v1/skus/{sku}/availability", {**request, "sku": sku})
-
-    async def list_availability(self, **request: Unpack[ListAvailabilityRequest]) -> AvailabilityPage:
-        """Whether the SKUs with a prefix can be bought, and how many units of each.
-
-        Args:
-            prefix: Only SKUs that begin with this.
-            limit: SKUs on the page.
-            cursor: next_cursor of the page before.
-        """
-        return await self._send("GET", "/v1/availability", {**request})
-
-    async def availabilities(self, **request: Unpack[AvailabilitiesRequest]) -> AvailabilityList:
-        """Whether many SKUs can be bought, and how many units of each.
-
-        Args:
-            skus: list[str]
-        """
-        return await self._send("POST", "/v1/availability", {**request})
-
-    async def create_purchase_token(self, **request: Unpack[CreatePurchaseTokenRequest]) -> PurchaseToken:
-        """Make a purchase token.
-
-        Args:
-            sku: str
-            buyer_id: Who may use the token.
-        """
-        return await self._send("POST", "/v1/tokens", {**request})
-
-    async def admission(self, sku: str, **request: Unpack[AdmissionOptions]) -> Admission:
-        """How many visitors a waiting room may let in.
-
-        Args:
-            sku: The SKU.
-        """
-        return await self._send("GET", "/v1/skus/{sku}/admission", {**request, "sku": sku})
-
-    async def list_skus(self, **request: Unpack[ListSkusRequest]) -> SKUPage:
-        """List SKUs.
-
-        Args:
-            prefix: Only SKUs that begin with this.
-            limit: SKUs on the page.
-            cursor: next_cursor of the page before.
-            with_: available: each SKU also has its units for sale, for which all shards are asked.
-            top: rate: instead of a page by name the SKUs that are asked for most, the busiest first, each with its rate.
-            search: Words that must all be a part of the SKU or of the name of its product, in any case.
-            filter: What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it.
-            time_zone: Of the times in a table, such as Europe/Berlin; without it UTC.
-        """
-        return await self._send("GET", "/v1/skus", {**request})
-
-    async def change_skus(self, **request: Unpack[ChangeSkusRequest]) -> BulkResult:
-        """Do one thing with many SKUs.
-
-        Args:
-            dry_run: 1: change nothing, and answer which SKUs are selected.
-            skus: list[str]
-            prefix: Only SKUs that begin with this.
-            search: Words that must all be a part of the SKU or of the name of its product, in any case.
-            filter: What all must be, with commas between: paused, sold_out, opens (later), ends, limited; each also with not_ before it.
-            all: All SKUs.
-            without: SKUs that are left out of the selection.
-            expect: Nothing is done unless so many are selected (412).
-            paused: true pauses, false resumes.
-            rules: A merge patch as for PATCH /v1/skus/{sku}, without components and metadata.
-            delta: Units that came in for each, or with a minus that are gone.
-            sold_before: All that was sold before has left the house.
-            reference: Why, or of the delivery.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-        """
-        return await self._send("POST", "/v1/bulk", {**request}, keyed=True)
-
-    async def undo_change(self, **request: Unpack[UndoChangeRequest]) -> BulkResult:
-        """Take back a change of many SKUs.
-
-        Args:
-            id: Of the change, as its answer and the diary have it.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-        """
-        return await self._send("POST", "/v1/bulk/undo", {**request}, keyed=True)
 
     async def list_reservations(self, sku: str, **request: Unpack[ListReservationsOptions]) -> ReservationPage:
         """List the open reservations of a SKU.
 
+        Lists the open reservations that contain the SKU, oldest first. A reservation is open if its state is `reserved`
+        or `waiting`, so the list includes waitlist entries. Use this operation to see which buyers have the SKU's units
+        reserved.
+
+        To find confirmed reservations, use `GET /v1/reservations`.
+
         Args:
-            sku: The SKU.
-            buyer: Only those of this buyer.
-            older_than: Only those made so many seconds ago or earlier.
-            limit: Reservations on the page, at most 249.
-            cursor: next_cursor of the page before.
-            key: Only the one with this Idempotency-Key.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            buyer: Returns only the reservations of this `buyer_id`.
+            older_than: Returns only reservations that were created at least this many seconds ago.
+            limit: The maximum number of reservations per page. Values above 249 are treated as 249.
+            cursor: The `next_cursor` value from the previous page. Omit it for the first page.
+            key: Returns only the reservation that was created with this idempotency key. If that request had a
+                `buyer_id`, also set `buyer`.
         """
         return await self._send("GET", "/v1/skus/{sku}/reservations", {**request, "sku": sku})
 
     async def release(self, sku: str, **request: Unpack[ReleaseOptions]) -> Reservation:
-        """Give back what a buyer holds.
+        """Release a buyer's reservation.
+
+        Cancels a reservation on behalf of an administrator and records the reason in the audit log. All lines of the
+        reservation are released, including the lines of other SKUs.
+
+        **Idempotency.** No key is needed. Releasing a canceled or expired reservation returns 200.
 
         Args:
-            sku: The SKU.
-            id: The reservation's id.
-            reason: Why the buyer loses the units.
-            key: Names the request, so that it can be repeated; without one the client makes it.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            id: The ID of the reservation.
+            reason: Why the reservation is released, up to 255 bytes. The reason is recorded in the audit log.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
         """
         return await self._send("POST", "/v1/skus/{sku}/reservations/{id}/release", {**request, "sku": sku}, keyed=True)
 
-    async def get_sku(self, sku: str, **request: Unpack[GetSkuOptions]) -> SKU:
-        """Read a SKU.
+    async def ship(self, id: str, **request: Unpack[ShipOptions]) -> Reservation | LateReturn:
+        """Record a shipment.
+
+        Records that units of a confirmed reservation have left the warehouse. The units are subtracted from the SKU's
+        `committed` and `on_hand`.
+
+        Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you report the
+        shipment late, set `happened_at` so that an inventory count taken in the meantime stays correct.
+
+        `lines` is required in two cases:
+
+        - The reservation still has backordered units. If you ship units that Stockade considers backordered, the SKU
+          has a shortfall until you record the restock.
+        - The return window has ended and Stockade has purged the reservation's lines.
+
+        **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without
+        `lines`, retries are safe without a key. Rejections are not stored, so you can fix the cause and retry with the
+        same key.
 
         Args:
-            sku: The SKU.
-            consistency: strong: includes everything that was answered before the request.
+            id: The ID of the reservation.
+            lines: The units that were shipped. By default, all units that have not shipped yet. Requires an
+                `Idempotency-Key`.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+            happened_at: When the units left the warehouse. The default is now.
+        """
+        return await self._send("POST", "/v1/reservations/{id}/ship", {**request, "id": id}, keyed=True)
+
+    async def ship_sku(self, sku: str, **request: Unpack[ShipSkuOptions]) -> SKU | SKUVersion:
+        """Mark earlier sales of a SKU as shipped.
+
+        Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not
+        report individual shipments. For example, call it once a day with the time of the last carrier pickup.
+
+        An order with backordered units counts as sold when its last unit arrives, at the order's `ready_at`.
+
+        The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
+
+        **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time
+        is in the past.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            sold_before: Units that were sold before this time are marked as shipped. Units that were sold at or after
+                this time stay on hand.
+            happened_at: When the units left the warehouse. The default is now.
+        """
+        return await self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku})
+
+    async def return_(self, id: str, **request: Unpack[ReturnOptions]) -> Reservation | LateReturn:
+        """Record a return.
+
+        Takes back units of a confirmed reservation. The units become available again and no longer count toward the
+        buyer's per-buyer limit. Use this operation both for goods that the buyer sends back and to cancel a confirmed
+        order before it ships.
+
+        Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
+        to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
+
+        Returns are accepted during the return window (60 days by default). The window starts at the last shipment, or
+        at the confirmation if no shipment was reported. For a pre-order that has not shipped, it starts when the last
+        unit arrives. After the window ends, add returned units with a restock.
+
+        **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units
+        a second time. The refund number is a good key. Rejections are not stored, so you can fix the cause and retry
+        with the same key.
+
+        Args:
+            id: The ID of the reservation.
+            lines: The units to return. By default, all units that have not been returned yet. Send an `Idempotency-Key`
+                with this field.
+            buyer_id: The `buyer_id` of the reservation. You can normally omit it, because Stockade records which
+                buyer's limit the units count toward.
+            from_: Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped`
+                cancels units that never left the warehouse. Required only if a partial shipment makes both possible.
+            disposition: What happens to the returned units. `resell` (the default) makes them available again.
+                `write_off` removes them from stock, for example because they are damaged.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+            happened_at: When the units came back. The default is now.
+        """
+        return await self._send("POST", "/v1/reservations/{id}/return", {**request, "id": id}, keyed=True)
+
+    async def exchange(self, id: str, **request: Unpack[ExchangeOptions]) -> Reservation:
+        """Exchange units of a confirmed reservation.
+
+        Replaces unshipped units of a confirmed reservation with other units, for example with another size. Stockade
+        sells the units in `lines` and returns the units in `instead_of` atomically. If the exchange is rejected, the
+        reservation stays as it was.
+
+        Send only `lines` to add units to the order, or only `instead_of` to remove units. The reservation must still
+        have at least one unshipped unit.
+
+        The new units need available stock and are checked against their SKU's policy. The replaced units are listed in
+        the reservation's `returned`.
+
+        **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation. A
+        rejection can be stored under its key, so use a new key to try again.
+
+        Args:
+            id: The ID of the reservation.
+            lines: The units to add to the order.
+            instead_of: The unshipped units to remove from the order. They count as returned. For a bundle, list its
+                components.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return await self._send("POST", "/v1/reservations/{id}/exchange", {**request, "id": id}, keyed=True)
+
+    async def join_waitlist(self, **request: Unpack[JoinWaitlistRequest]) -> Reservation:
+        """Join the waitlist of a SKU.
+
+        Adds a buyer to the SKU's waitlist. The response is a reservation in the `waiting` state, which has no units
+        yet. If units are already available, Stockade reserves them immediately.
+
+        When units become available, Stockade offers them to the entries in order:
+
+        1. The entry changes to `reserved` for `ttl_seconds` (one day by default).
+        2. Stockade emits a `reservation.offered` event. Use it to notify the buyer.
+        3. You confirm the reservation as usual. If the offer expires first, the units go to the next entry.
+
+        If too few units arrive for the first entry, Stockade sets them aside for that entry. If no more arrive within
+        an hour, they go to later entries. Units are not set aside for an entry of more than 20 units. No offers are
+        made while the sale is paused or after it has ended.
+
+        A waitlist has room for 10,000 entries, and an entry waits for up to 30 days. To leave the waitlist, cancel the
+        reservation.
+
+        **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are
+        scoped to `buyer_id`. Rejections are not stored, so you can try again with the same key.
+
+        Args:
+            sku: The SKU to wait for.
+            quantity: The number of units to wait for. They count toward the SKU's `max_per_buyer` while the buyer
+                waits.
+            buyer_id: Your identifier for the buyer, up to 128 bytes.
+            reference: Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged.
+            ttl_seconds: How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds` does not
+                apply.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return await self._send("POST", "/v1/waitlist", {**request}, keyed=True)
+
+    async def availability(self, sku: str, **request: Unpack[AvailabilityOptions]) -> Availability:
+        """Get the availability of a SKU.
+
+        Returns whether the SKU is on sale and how many units can be reserved. For a bundle, the result is the number of
+        complete bundles that its components allow.
+
+        By default, the result can be stale by up to 50 ms. With `consistency=strong`, it reflects every change that was
+        acknowledged before the request, and `shards` lists the stock of each shard.
+
+        Another buyer can reserve the units right after you read them. Only a reservation guarantees units.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
+                the result can be slightly stale.
+        """
+        return await self._send("GET", "/v1/skus/{sku}/availability", {**request, "sku": sku})
+
+    async def list_availability(self, **request: Unpack[ListAvailabilityRequest]) -> AvailabilityPage:
+        """List availability by SKU prefix.
+
+        Returns the availability of all SKUs whose names start with `prefix`, sorted by name. Use this operation to show
+        all sizes or locations of a product.
+
+        If the whole result fits on one page, `total` contains the sum over all SKUs.
+
+        Args:
+            prefix: Returns only SKUs whose names start with this prefix.
+            limit: The maximum number of SKUs per page.
+            cursor: The `next_cursor` value from the previous page. Omit it for the first page.
+        """
+        return await self._send("GET", "/v1/availability", {**request})
+
+    async def availabilities(self, **request: Unpack[AvailabilitiesRequest]) -> AvailabilityList:
+        """Get the availability of several SKUs.
+
+        Returns the availability of up to 1,000 SKUs, for example for a category page. SKUs that do not exist are listed
+        in `unknown` and do not cause an error.
+
+        This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
+
+        Args:
+            skus: The names of the SKUs, from 1 to 1,000.
+        """
+        return await self._send("POST", "/v1/availability", {**request})
+
+    async def admission(self, sku: str, **request: Unpack[AdmissionOptions]) -> Admission:
+        """Get the number of visitors to admit.
+
+        Returns how many visitors your waiting room can admit for a SKU, assuming one unit per visitor.
+
+        Stockade does not track admitted visitors. From `admit`, subtract the visitors whom you have admitted and who
+        have not reserved yet. If `more_later` is `false`, the sale has ended or all units are sold, so the remaining
+        visitors can stop waiting.
+
+        The result can be stale by up to 50 ms.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+        """
+        return await self._send("GET", "/v1/skus/{sku}/admission", {**request, "sku": sku})
+
+    async def create_purchase_token(self, **request: Unpack[CreatePurchaseTokenRequest]) -> PurchaseToken:
+        """Create a purchase token.
+
+        Creates a purchase token for a visitor whom your waiting room has admitted. Send the token as the
+        `Idempotency-Key` when you create the visitor's reservation. A SKU with `require_token` can be reserved only
+        with a purchase token.
+
+        The token is valid for one reservation that contains only this SKU. The reservation must have the same
+        `buyer_id` as the token. A token without `buyer_id` is valid only for a reservation without `buyer_id`.
+
+        The token expires after two thirds of the retention period (after 10 minutes by default). It does not set units
+        aside.
+
+        **Idempotency.** This operation does not use an idempotency key. Every call creates a new token that is valid
+        for another reservation, so give each visitor only one token.
+
+        Args:
+            sku: The SKU that the token can reserve.
+            buyer_id: The buyer who can use the token, up to 128 bytes. If omitted, the token is valid only for a
+                reservation without `buyer_id`.
+        """
+        return await self._send("POST", "/v1/tokens", {**request})
+
+    def events(self, **request: Unpack[EventsRequest]) -> AsyncIterator[Event]:
+        """Yields the same events as `watch`, and also checkpoints.
+
+        A checkpoint has only a `cursor`. The stream starts with one, and has one about every 15 seconds while it is
+        idle.
+
+        Args:
+            after: The cursor after which the stream starts. Use `0` to receive the current state first, as
+                `reservation.present` and `sku.present` events. By default, the stream starts with the next change.
+            sku: Sends only the events of this SKU and of reservations that contain it.
+        """
+        return self._follow("GET", "/v1/events", {**request})
+
+    async def list_skus(self, **request: Unpack[ListSkusRequest]) -> SKUPage:
+        """List SKUs.
+
+        Lists SKUs with their policies, sorted by name. Use `prefix`, `search` and `filter` to narrow the list. A SKU
+        must match all that you set.
+
+        `search`, `filter` and `with=total` may have to scan all SKUs. Listing by `prefix` reads only the requested
+        page.
+
+        To export all matching SKUs as a stock file, send `Accept: text/csv`. You can edit the file and import it again.
+        An export ignores `limit`, `cursor`, `with` and `top`.
+
+        Args:
+            prefix: Returns only SKUs whose names start with this prefix.
+            limit: The maximum number of SKUs per page.
+            cursor: The `next_cursor` value from the previous page. Omit it for the first page.
+            with_: Adds optional fields to the response. `available` adds each SKU's available units, which requires a
+                query to all shards. `total` adds the number of matching SKUs on all pages.
+            top: Set to `rate` to list the SKUs with the highest current demand, busiest first. The result is a single
+                page, and each SKU has a `rate`. Cannot be combined with `search` or `filter`.
+            search: Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a
+                substring of the SKU name or of the product name (`name` in the SKU's `metadata`).
+            filter: Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`,
+                `sold_out`, `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the
+                SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
+            time_zone: The IANA time zone of the times in a CSV export, such as `Europe/Berlin`. The default is UTC.
+        """
+        return await self._send("GET", "/v1/skus", {**request})
+
+    async def get_sku(self, sku: str, **request: Unpack[GetSkuOptions]) -> SKU:
+        """Get a SKU.
+
+        Returns the SKU's policy, its stock levels summed over all shards, and its stock in each shard.
+
+        The `ETag` header contains the version of the policy. Send it as `If-Match` to update or delete the SKU only if
+        its policy has not changed. Sales do not change the version.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
+                the result can be slightly stale.
         """
         return await self._send("GET", "/v1/skus/{sku}", {**request, "sku": sku})
 
     async def put_sku(self, sku: str, **request: Unpack[PutSkuOptions]) -> SKU | SKUVersion:
-        """Create a SKU or replace its policy.
+        """Create or replace a SKU.
+
+        Creates a SKU, or replaces the whole policy of an existing SKU.
+
+        - To create a SKU, send `on_hand` with its initial stock. To create a bundle, send `components` instead. Add
+          `If-None-Match: *` to make sure that no existing SKU is replaced.
+        - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU
+          stays paused. To change only some fields, use `PATCH`.
+
+        Omitting a future `sale_starts_at` would open the sale immediately. Stockade rejects such a request with
+        `sale-start-dropped` unless it has an `If-Match` header.
+
+        Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+        does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
+        durable and reaches that shard when it is reachable again.
+
+        **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
+        `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`. A rejection can be stored under its
+        key, so use a new key to try again.
 
         Args:
-            sku: The SKU.
-            if_match: Change only this version, as the ETag gave it; * is any.
-            if_none_match: Create, don't replace.
-            on_hand: The units to begin with.
-            safety_stock: Units withheld from sale; at creation at most on_hand.
-            backorder_limit: So many units may be sold before they are there.
-            low_at: With so few units left the event sku.low tells it; 0: never.
-            max_per_reservation: The most units of the SKU in one reservation; 0: no limit.
-            max_per_buyer: The most units that one buyer may hold and own; 0: no limit.
-            default_ttl_seconds: How long a reservation holds that does not say.
-            max_ttl_seconds: The longest time a reservation may ask for.
-            late_confirm: What confirming an expired reservation does: take the units again if there are any, or refuse.
-            sale_starts_at: Before this moment nothing can be reserved.
-            sale_ends_at: From this moment on nothing can be reserved.
-            watch: The SKU gets metric series of its own, stockade_watched_units.
-            require_token: Reservations need a purchase token: see POST /v1/tokens.
-            buyer_required: Reservations need a buyer_id, without which max_per_buyer does not hold.
-            components: What one unit consists of, such as a lamp and two bulbs.
-            metadata: Anything of yours, at most 4,096 bytes as canonical JSON (RFC 8785, numbers as they are written).
-            key: Names the request, so that it can be repeated; without one the client makes it.
-            expected_at: When more units are to come, for the shop window.
-            limit_group: SKUs with the same name here share max_per_buyer, which each of them needs: the sizes and places of a product.
-            max_hold_seconds: The longest time that a reservation holds units, from created_at and with all extensions; 0: no limit.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
+                version.
+            if_none_match: Set to `*` to create the resource only if it does not exist.
+            on_hand: The initial stock of a new SKU. Omit it to replace the policy of an existing SKU.
+            safety_stock: The number of units that are withheld from sale. For a new SKU, it must not exceed `on_hand`.
+            backorder_limit: The maximum number of units that can be reserved or sold beyond the stock on hand. 0
+                disables backorders.
+            low_at: The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0
+                disables the event.
+            max_per_reservation: The maximum number of units of this SKU in one reservation. 0 means no limit.
+            max_per_buyer: The maximum number of units that one buyer can have reserved and bought in total. 0 means no
+                limit. The limit does not apply to requests without a `buyer_id`.
+            default_ttl_seconds: The TTL of reservations that do not set `ttl_seconds`. It must not exceed
+                `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
+            max_ttl_seconds: The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30 days).
+            late_confirm: What happens when an expired reservation is confirmed. `retake` sells the units if they are
+                still available. `reject` always rejects the confirmation.
+            sale_starts_at: When the sale opens. Earlier reservation requests are rejected. If not set, the sale is open
+                immediately.
+            sale_ends_at: When the sale ends. Reservation requests at or after this time are rejected. It must be later
+                than `sale_starts_at`. If not set, the sale never ends.
+            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such
+                series.
+            require_token: Whether reservations require a purchase token from `POST /v1/tokens`.
+            buyer_required: Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from
+                bypassing `max_per_buyer`.
+            components: The SKUs that make up one unit of this SKU, which makes it a bundle. A bundle has no stock of
+                its own, and reserving it reserves its components. The components' per-buyer limits, TTLs and
+                `late_confirm` policies apply.
+            metadata: A JSON object for your own data. It can be up to 4,096 bytes as canonical JSON (RFC 8785, with
+                numbers kept as written). Its `name` field is used as the product name.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+            expected_at: When more stock is expected. The time is informational and appears in the SKU's availability.
+            limit_group: The name of a group of SKUs that share one per-buyer limit, such as the sizes of a product.
+                Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
+            max_hold_seconds: The maximum total lifetime of a reservation in seconds, from `created_at` and including
+                all extensions. 0 means no limit.
         """
         return await self._send("PUT", "/v1/skus/{sku}", {**request, "sku": sku}, keyed=True)
 
     async def patch_sku(self, sku: str, **request: Unpack[PatchSkuOptions]) -> SKU | SKUVersion:
-        """Change a part of a SKU's policy.
+        """Update a SKU's policy.
+
+        Changes individual fields of a SKU's policy. The body is a JSON merge patch (RFC 7396). Omitted fields keep
+        their values, and `null` resets a field to its default.
+
+        Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not
+        lost.
+
+        Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+        does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
+        durable and reaches that shard when it is reachable again.
+
+        **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns
+        412 because the version has changed.
 
         Args:
-            sku: The SKU.
-            if_match: Change only this version, as the ETag gave it; * is any.
-            safety_stock: Units withheld from sale.
-            backorder_limit: So many units may be sold before they are there.
-            low_at: With so few units left the event sku.low tells it; 0: never.
-            max_per_reservation: 0: no limit.
-            max_per_buyer: 0: no limit.
-            default_ttl_seconds: Not more than max_ttl_seconds.
-            max_ttl_seconds: Not less than default_ttl_seconds.
-            late_confirm: Literal["retake", "reject"] | None
-            sale_starts_at: str | None
-            sale_ends_at: str | None
-            watch: bool | None
-            require_token: bool | None
-            buyer_required: bool | None
-            components: What is held already stays as it is.
-            metadata: Merged into the present one by the same rules.
-            expected_at: When more units are to come, for the shop window.
-            limit_group: SKUs with the same name here share max_per_buyer, which each of them needs: the sizes and places of a product.
-            max_hold_seconds: The longest time that a reservation holds units, from created_at and with all extensions; 0: no limit.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
+                version.
+            safety_stock: The number of units that are withheld from sale.
+            backorder_limit: The maximum number of units that can be reserved or sold beyond the stock on hand. 0
+                disables backorders.
+            low_at: The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0
+                disables the event.
+            max_per_reservation: The maximum number of units of this SKU in one reservation. 0 means no limit.
+            max_per_buyer: The maximum number of units that one buyer can have reserved and bought in total. 0 means no
+                limit. The limit does not apply to requests without a `buyer_id`.
+            default_ttl_seconds: The TTL of reservations that do not set `ttl_seconds`. It must not exceed
+                `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
+            max_ttl_seconds: The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30 days).
+            late_confirm: What happens when an expired reservation is confirmed. `retake` sells the units if they are
+                still available. `reject` always rejects the confirmation.
+            sale_starts_at: When the sale opens. Earlier reservation requests are rejected. If not set, the sale is open
+                immediately.
+            sale_ends_at: When the sale ends. Reservation requests at or after this time are rejected. It must be later
+                than `sale_starts_at`. If not set, the sale never ends.
+            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such
+                series.
+            require_token: Whether reservations require a purchase token from `POST /v1/tokens`.
+            buyer_required: Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from
+                bypassing `max_per_buyer`.
+            components: The new components of a bundle. Existing reservations do not change. You cannot turn a SKU with
+                its own stock into a bundle, or the reverse.
+            metadata: Changes to your own data, merged into the existing `metadata` object as a merge patch. The result
+                can be up to 4,096 bytes.
+            expected_at: When more stock is expected. The time is informational and appears in the SKU's availability.
+            limit_group: The name of a group of SKUs that share one per-buyer limit, such as the sizes of a product.
+                Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
+            max_hold_seconds: The maximum total lifetime of a reservation in seconds, from `created_at` and including
+                all extensions. 0 means no limit.
         """
         return await self._send("PATCH", "/v1/skus/{sku}", {**request, "sku": sku})
 
     async def delete_sku(self, sku: str, **request: Unpack[DeleteSkuOptions]) -> None:
         """Delete a SKU.
 
+        Deletes a SKU and discards its remaining stock. Units from a temporary allocation return to their source SKU. A
+        SKU that you later create with the same name is unrelated to the deleted one.
+
+        All of these conditions must hold:
+
+        - The SKU is paused, or its sale has ended.
+        - No units are reserved.
+        - No sold units are waiting to be shipped. This condition applies only if you have ever reported a shipment of
+          the SKU.
+        - The SKU is not a component of a bundle.
+
+        **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
+
         Args:
-            sku: The SKU.
-            if_match: Change only this version, as the ETag gave it; * is any.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
+                version.
         """
         return await self._send("DELETE", "/v1/skus/{sku}", {**request, "sku": sku})
 
-    async def restock(self, sku: str, **request: Unpack[RestockOptions]) -> SKU | SKUVersion:
-        """Add units.
+    async def get_skus(self, **request: Unpack[GetSkusRequest]) -> SKUList:
+        """Get several SKUs.
+
+        Returns the policies and stock levels of up to 1,000 SKUs. SKUs that do not exist are omitted.
+
+        The shards are not read at the same instant, so the stock levels can miss units that are transferred between
+        shards during the request. For exact figures, use `GET /v1/skus/{sku}`.
+
+        This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
 
         Args:
-            sku: The SKU.
-            quantity: int
-            reference: At most 255 bytes.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-            happened_at: When they came in, if not now.
+            skus: The names of the SKUs, from 1 to 1,000.
         """
-        return await self._send("POST", "/v1/skus/{sku}/restock", {**request, "sku": sku}, keyed=True)
-
-    async def adjust(self, sku: str, **request: Unpack[AdjustOptions]) -> SKU | SKUVersion:
-        """Correct the count.
-
-        Args:
-            sku: The SKU.
-            delta: Units to add or, negative, to take away.
-            reason: At most 255 bytes.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-            happened_at: Since when it is like this, if not from now on.
-        """
-        return await self._send("POST", "/v1/skus/{sku}/adjust", {**request, "sku": sku}, keyed=True)
-
-    async def move(self, sku: str, **request: Unpack[MoveOptions]) -> SKU | SKUVersion:
-        """Put units aside for another SKU.
-
-        Args:
-            sku: The SKU.
-            to_sku: str
-            quantity: int
-            back_at: When those that are not sold go back.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-        """
-        return await self._send("POST", "/v1/skus/{sku}/move", {**request, "sku": sku}, keyed=True)
-
-    async def count(self, sku: str, **request: Unpack[CountOptions]) -> SKU | SKUVersion:
-        """Bring in a count.
-
-        Args:
-            sku: The SKU.
-            counted: Units that are in the house, also those that are sold and not shipped yet.
-            booked: Instead of counted_at: booked of the SKU, read when the units were counted.
-            reason: At most 255 bytes.
-            key: Names the request, so that it can be repeated; without one the client makes it.
-            counted_at: When they were counted: up to three days ago, exact to the second.
-        """
-        return await self._send("POST", "/v1/skus/{sku}/count", {**request, "sku": sku}, keyed=True)
-
-    async def ship_sku(self, sku: str, **request: Unpack[ShipSkuOptions]) -> SKU | SKUVersion:
-        """Tell that everything sold before a time has left the house.
-
-        Args:
-            sku: The SKU.
-            sold_before: What was sold from this moment on is still in the house.
-            happened_at: When the rest left, if not now.
-        """
-        return await self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku})
+        return await self._send("POST", "/v1/stock", {**request})
 
     async def pause(self, sku: str, **request: Unpack[PauseOptions]) -> SKU | SKUVersion:
-        """Pause the sale.
+        """Pause the sale of a SKU.
+
+        Stops new reservations of the SKU, which then fail with `sku-paused`. Open reservations can still be confirmed,
+        extended and canceled. The waitlist makes no offers during the pause.
+
+        Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+        does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
+        durable and reaches that shard when it is reachable again.
+
+        **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
 
         Args:
-            sku: The SKU.
-            key: Names the request, so that it can be repeated; without one the client makes it.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
         """
         return await self._send("POST", "/v1/skus/{sku}/pause", {**request, "sku": sku}, keyed=True)
 
     async def resume(self, sku: str, **request: Unpack[ResumeOptions]) -> SKU | SKUVersion:
-        """Resume the sale.
+        """Resume the sale of a SKU.
+
+        Allows new reservations of a paused SKU. The SKU's sale window still applies. This operation does not end a
+        cluster-wide stop of all sales.
+
+        Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
+        does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
+        durable and reaches that shard when it is reachable again.
+
+        **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
 
         Args:
-            sku: The SKU.
-            key: Names the request, so that it can be repeated; without one the client makes it.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
         """
         return await self._send("POST", "/v1/skus/{sku}/resume", {**request, "sku": sku}, keyed=True)
 
-    async def get_buyer(self, sku: str, **request: Unpack[GetBuyerOptions]) -> Buyer:
-        """Read what a buyer's limit counts.
+    async def restock(self, sku: str, **request: Unpack[RestockOptions]) -> SKU | SKUVersion:
+        """Restock a SKU.
+
+        Adds received units to the SKU's stock. The units first cover any shortfall and backorders, and are then offered
+        to the waitlist and the wait queue. The remaining units become available.
+
+        If you report the restock late, set `happened_at`. If a later inventory count already included the units, the
+        restock changes `booked` but not `on_hand`.
+
+        **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the
+        SKU, and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the
+        cause and retry with the same key.
 
         Args:
-            sku: The SKU.
-            buyer: The buyer, as buyer_id in reservations.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            quantity: The number of units received.
+            reference: Your reference for the restock, such as a delivery number. Up to 255 bytes.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+            happened_at: When the units were received. The default is now.
+        """
+        return await self._send("POST", "/v1/skus/{sku}/restock", {**request, "sku": sku}, keyed=True)
+
+    async def adjust(self, sku: str, **request: Unpack[AdjustOptions]) -> SKU | SKUVersion:
+        """Adjust the stock of a SKU.
+
+        Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove
+        only available units that are in stock. It never takes units that are reserved or committed.
+
+        Do not use an adjustment to record a shipment or the result of an inventory count. Those have their own
+        operations, which stay correct while orders continue.
+
+        If you report the adjustment late, set `happened_at`. If a later inventory count already included the
+        difference, the adjustment changes `booked` but not `on_hand`.
+
+        **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
+        Keys are scoped to the SKU, and are kept for the return window (60 days by default). Rejections are not stored,
+        so you can fix the cause and retry with the same key.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            delta: The number of units to add, or a negative number to remove units. It must not be 0.
+            reason: Why the stock is adjusted, up to 255 bytes. The reason appears in events and the audit log.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+            happened_at: When the stock actually changed. The default is now.
+        """
+        return await self._send("POST", "/v1/skus/{sku}/adjust", {**request, "sku": sku}, keyed=True)
+
+    async def count(self, sku: str, **request: Unpack[CountOptions]) -> SKU | SKUVersion:
+        """Record an inventory count.
+
+        Corrects the SKU's stock to match a physical count. Count all units in the warehouse, including units that are
+        reserved, or sold and not yet shipped.
+
+        Sales and shipments can continue during the count. Stockade sets `on_hand` to `counted`, plus the units received
+        since the count, minus the units shipped since the count. Identify the moment of the count with one of these
+        fields:
+
+        - `counted_at` is the time of the count, up to three days ago. A count that is older than the SKU's latest count
+          changes nothing.
+        - `booked` is the SKU's book inventory, which you read at the time of the count. Report all earlier stock
+          movements before you read it.
+
+        Use the same field for all counts of a SKU.
+
+        If the count finds fewer units than are reserved and committed, no units remain available and `short` reports
+        the shortfall. Existing reservations are not canceled. Incoming and released units cover the shortfall first.
+
+        **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the
+        SKU, and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the
+        cause and retry with the same key.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            counted: The number of units in the warehouse, including units that are reserved, or sold and not yet
+                shipped.
+            booked: The SKU's `booked` value, read at the time of the count. Use it instead of `counted_at`.
+            reason: A note on the count for events and the audit log, up to 255 bytes.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+            counted_at: When the units were counted, accurate to the second. The time can be up to three days ago.
+        """
+        return await self._send("POST", "/v1/skus/{sku}/count", {**request, "sku": sku}, keyed=True)
+
+    async def move(self, sku: str, **request: Unpack[MoveOptions]) -> SKU | SKUVersion:
+        """Move units to another SKU.
+
+        Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs
+        must exist.
+
+        Set `back_at` to make the move a temporary allocation. At that time, the target SKU's available units return to
+        the source SKU, up to the quantity moved. Units that are reserved at that time return when they are released,
+        unless the target SKU has received other units in between. Sold units do not return.
+
+        The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them.
+
+        **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys
+        are scoped to the source SKU. A rejection can be stored under its key, so use a new key to try again.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            to_sku: The SKU that receives the units. It must exist and differ from the source SKU.
+            quantity: The number of units to move.
+            back_at: When unsold units return to the source SKU. The time must be in the future, and is rounded up to a
+                whole second. By default, the move is permanent.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return await self._send("POST", "/v1/skus/{sku}/move", {**request, "sku": sku}, keyed=True)
+
+    async def change_skus(self, **request: Unpack[ChangeSkusRequest]) -> BulkResult:
+        """Change SKUs in bulk.
+
+        Applies one action to many SKUs. Select the SKUs in exactly one of these ways:
+
+        - List their names in `skus`.
+        - Set any combination of `prefix`, `search` and `filter`.
+        - Set `all` to `true`.
+
+        Then set exactly one action:
+
+        - `paused` pauses or resumes each SKU.
+        - `rules` updates the policy of each SKU.
+        - `delta` adds units to each SKU or removes units from it.
+        - `sold_before` marks earlier sales as shipped.
+
+        `sold_before` requires the `stock` role. The other actions require the `admin` role.
+
+        To check the selection first, send the request with `dry_run=1`. Then pass the returned `total` as `expect`.
+
+        A bulk change is not a transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons`
+        in the response. The node completes the change even if the client disconnects. The audit log records the change
+        as one entry. You can undo the change with its `id`, except for `sold_before`.
+
+        **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id`
+        of the change. If the node fails partway through, send the same request with the same key to change the
+        remaining SKUs. Use a new key for a different change, or to repeat a change that you have undone.
+
+        Args:
+            dry_run: Set to `1` to see how many SKUs are selected without changing them.
+            skus: Selects SKUs by name, up to 100,000.
+            prefix: Selects SKUs whose names start with this prefix.
+            search: Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a
+                substring of the SKU name or of the product name (`name` in the SKU's `metadata`).
+            filter: Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`,
+                `sold_out`, `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the
+                SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
+            all: Set to `true` to select all SKUs.
+            without: SKUs to exclude from the selection.
+            expect: The number of SKUs that you expect to be selected. If the actual number differs, the request fails
+                with status 412 and changes nothing.
+            paused: Set to `true` to pause the SKUs, or to `false` to resume them.
+            rules: A policy update for each SKU, as a JSON merge patch. It accepts the fields of `PATCH /v1/skus/{sku}`
+                except `components` and `metadata`. A `sale_starts_at` more than a minute in the past is rejected.
+            delta: The number of units to add to each SKU, or a negative number to remove units. Requires an
+                `Idempotency-Key`.
+            sold_before: Marks all units that were sold before this time as shipped. This action cannot be undone.
+            reference: The reason for the change or the delivery number, up to 255 bytes.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return await self._send("POST", "/v1/bulk", {**request}, keyed=True)
+
+    async def undo_change(self, **request: Unpack[UndoChangeRequest]) -> BulkResult:
+        """Undo a bulk change.
+
+        Reverts a bulk change from the last 60 days. Each SKU gets back its earlier policy, pause state or stock. A
+        change with `sold_before` cannot be undone.
+
+        An undo does not overwrite later activity. It leaves a SKU unchanged in these cases:
+
+        - The same policy fields were changed again.
+        - The bulk change paused or resumed the SKU, and the SKU's policy was changed afterward.
+        - The bulk change added units that buyers have since reserved or bought.
+        - The bulk change added or removed units, and the SKU has been counted since.
+        - The SKU was deleted and created again.
+
+        Backups do not include the data that an undo needs.
+
+        **Idempotency.** No key is needed. A retry reverts only the SKUs that have not been reverted yet.
+
+        Args:
+            id: The ID of the bulk change, from its response or from the audit log.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return await self._send("POST", "/v1/bulk/undo", {**request}, keyed=True)
+
+    async def get_buyer(self, sku: str, **request: Unpack[GetBuyerOptions]) -> Buyer:
+        """Get a buyer's limit usage.
+
+        Returns how many units count toward the SKU's `max_per_buyer` for this buyer. These are the units that the buyer
+        has reserved, is waiting for on the waitlist, or has bought and not returned. If the SKU has a `limit_group`,
+        the number covers all SKUs in the group.
+
+        The read is strongly consistent.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            buyer: The buyer's `buyer_id`, as sent with reservations.
         """
         return await self._send("GET", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku})
 
     async def reset_buyer(self, sku: str, **request: Unpack[ResetBuyerOptions]) -> None:
-        """Reset what a buyer's limit counts.
+        """Reset a buyer's limit usage.
+
+        Resets the buyer's usage of the SKU's `max_per_buyer` to zero. If the SKU has a `limit_group`, the reset covers
+        all SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the
+        limit again.
+
+        **Idempotency.** This operation does not use an idempotency key. A retry resets the usage again, including any
+        units that the buyer reserved in between.
 
         Args:
-            sku: The SKU.
-            buyer: The buyer, as buyer_id in reservations.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            buyer: The buyer's `buyer_id`, as sent with reservations.
         """
         return await self._send("DELETE", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku})
 
-    async def get_history(self, sku: str, **request: Unpack[GetHistoryOptions]) -> History:
-        """Tell what has become of a SKU over time.
+    async def erase_buyer(self, **request: Unpack[EraseBuyerRequest]) -> ErasedBuyer:
+        """Erase a buyer's personal data.
+
+        Removes a `buyer_id` from reservations, sales records, per-buyer limits, retained events and the audit log.
+        Stockade emits a `buyer.erased` event so that your own systems can erase the buyer too.
+
+        The buyer must have no open reservations or waitlist entries. Confirmed orders stay confirmed and can still be
+        shipped and returned. The buyer's limit usage restarts at zero. The `reference` of a reservation is not erased.
+
+        The ID remains in existing backups, in log files and in exported events. It also remains in the nodes' data
+        directories until the data there is compacted or overwritten.
+
+        **Idempotency.** No key is needed, and retries are safe. Retry after a 503 or 504 error, because some shards may
+        not have been reached. If `silent` lists any nodes, retry when those nodes are reachable again.
 
         Args:
-            sku: The SKU.
-            since: From when on; a day before until, if it is left out.
-            until: Until when; now, if it is left out.
-            step: Seconds that are added up, for at most 100000 rows.
+            buyer_id: The `buyer_id` to erase, exactly as you sent it with reservations.
+        """
+        return await self._send("POST", "/v1/buyers/erase", {**request})
+
+    async def list_sales(self, **request: Unpack[ListSalesRequest]) -> SalesPage:
+        """List sales totals by SKU.
+
+        Returns each SKU's totals for a period: units reserved, sold and released, and rejected requests. The result
+        includes only SKUs with reservation activity in the period. The default period is the last 24 hours.
+
+        A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
+
+        Args:
+            since: The start of the period. The default is 24 hours before `until`.
+            until: The end of the period. The default is now.
+            limit: The maximum number of SKUs per page.
+            cursor: The `next_cursor` value from the previous page. Omit it for the first page.
+        """
+        return await self._send("GET", "/v1/sales", {**request})
+
+    async def get_history(self, sku: str, **request: Unpack[GetHistoryOptions]) -> History:
+        """Get the history of a SKU.
+
+        Returns a time series of the SKU's sales and stock levels, together with the audit log entries of the same
+        period. The default period is the last 24 hours.
+
+        Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
+
+        Args:
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url.
+            since: The start of the period. The default is 24 hours before `until`.
+            until: The end of the period. The default is now.
+            step: The length of each interval, in seconds. The period can contain at most 100,000 intervals. By default,
+                Stockade chooses a length that suits the period.
         """
         return await self._send("GET", "/v1/skus/{sku}/history", {**request, "sku": sku})
 
     async def list_notes(self, **request: Unpack[ListNotesRequest]) -> Notes:
-        """List who has changed what.
+        """List audit log entries.
+
+        Lists the administrative changes of the last 60 days, newest first. Each entry records who made the change and
+        the values before and after it.
+
+        The audit log covers changes that require the `stock` or `admin` role, and backup downloads. It does not cover
+        rejected requests or ordinary reservation requests.
 
         Args:
-            since: From when on; sixty days before until, if it is left out.
-            until: Until when; now, if it is left out.
-            sku: Only what was about this SKU, or may have been: of more than 100 SKUs that were changed at once not all are named.
-            limit: Notes on the page.
-            cursor: next_cursor of the page before.
+            since: The start of the period. The default is 60 days before `until`.
+            until: The end of the period. The default is now.
+            sku: Returns only entries that affect this SKU. An entry for more than 100 SKUs does not name them all, so
+                such entries are also returned.
+            limit: The maximum number of entries per page.
+            cursor: The `next_cursor` value from the previous page. Omit it for the first page.
         """
         return await self._send("GET", "/v1/diary", {**request})
 
-    async def list_sales(self, **request: Unpack[ListSalesRequest]) -> SalesPage:
-        """What became of all SKUs within a time.
-
-        Args:
-            since: From when; by default 24 hours before until.
-            until: Until when; now, if it is left out.
-            limit: SKUs on the page.
-            cursor: next_cursor of the page before.
-        """
-        return await self._send("GET", "/v1/sales", {**request})
-
-    async def get_skus(self, **request: Unpack[GetSkusRequest]) -> SKUList:
-        """Read many SKUs.
-
-        Args:
-            skus: list[str]
-        """
-        return await self._send("POST", "/v1/stock", {**request})
-
-    def events(self, **request: Unpack[EventsRequest]) -> AsyncIterator[Event]:
-        """As watch, and lines with nothing but a cursor: the first one, and when there is nothing new.
-
-        Args:
-            after: Where to begin: behind the event that came with this cursor.
-            sku: Only events of this SKU and of reservations that have it.
-        """
-        return self._follow("GET", "/v1/events", {**request})
-
     def watch(self, **request: Unpack[EventsRequest]) -> AsyncIterator[TypedEvent]:
-        """What happens, as it happens. Each event has a type and data."""
+        """Yields events as they happen, and resumes on another node if a node fails. Checkpoints are omitted."""
         return (cast(TypedEvent, event) async for event in self.events(**request) if "type" in event)
 
 
@@ -2279,45 +3851,45 @@ __all__ = [
     "SalesPage",
     "ShardReadiness",
     "Shortage",
-    "FindReservationsRequest",
     "ReserveRequest",
-    "EraseBuyerRequest",
-    "JoinWaitlistRequest",
+    "FindReservationsRequest",
     "GetReservationRequest",
     "ConfirmRequest",
-    "CancelKeyRequest",
     "CancelRequest",
+    "CancelKeyRequest",
     "ExtendRequest",
     "ChangeRequest",
-    "ExchangeRequest",
-    "ReturnRequest",
+    "ListReservationsRequest",
+    "ReleaseRequest",
     "ShipRequest",
+    "ShipSkuRequest",
+    "ReturnRequest",
+    "ExchangeRequest",
+    "JoinWaitlistRequest",
     "AvailabilityRequest",
     "ListAvailabilityRequest",
     "AvailabilitiesRequest",
-    "CreatePurchaseTokenRequest",
     "AdmissionRequest",
+    "CreatePurchaseTokenRequest",
+    "EventsRequest",
     "ListSkusRequest",
-    "ChangeSkusRequest",
-    "UndoChangeRequest",
-    "ListReservationsRequest",
-    "ReleaseRequest",
     "GetSkuRequest",
     "PutSkuRequest",
     "PatchSkuRequest",
     "DeleteSkuRequest",
-    "RestockRequest",
-    "AdjustRequest",
-    "MoveRequest",
-    "CountRequest",
-    "ShipSkuRequest",
+    "GetSkusRequest",
     "PauseRequest",
     "ResumeRequest",
+    "RestockRequest",
+    "AdjustRequest",
+    "CountRequest",
+    "MoveRequest",
+    "ChangeSkusRequest",
+    "UndoChangeRequest",
     "GetBuyerRequest",
     "ResetBuyerRequest",
+    "EraseBuyerRequest",
+    "ListSalesRequest",
     "GetHistoryRequest",
     "ListNotesRequest",
-    "ListSalesRequest",
-    "GetSkusRequest",
-    "EventsRequest",
 ]

@@ -1,4 +1,4 @@
-"""Sends requests, and repeats them by the API's rules."""
+"""Sends requests, and retries them according to the API's retry rules."""
 
 from __future__ import annotations
 
@@ -26,33 +26,38 @@ from urllib.parse import quote, urlencode, urlsplit
 if TYPE_CHECKING:
     from .api import Event, Problem
 
-ATTEMPT = 2.0  # seconds that a node has for an attempt
-SLACK = 0.5  # and that its answer may be on its way
-SILENCE = 45.0  # a stream that brings nothing for so long is dead: nodes say something every 15 seconds
-HOLDS = ("/v1/reservations", "/v1/waitlist")  # where reservations are made
+ATTEMPT = 2.0  # The deadline of one attempt, in seconds.
+SLACK = 0.5  # The extra time for a response to arrive.
+SILENCE = 45.0  # Nodes send a checkpoint every 15 seconds, so a stream that is silent for this long is dead.
+HOLDS = ("/v1/reservations", "/v1/waitlist")  # The paths that create reservations.
 HEADERS = {"key": "Idempotency-Key", "if_match": "If-Match", "if_none_match": "If-None-Match"}
 
 
 class StockadeError(Exception):
-    """Why a call failed."""
+    """The error of a failed call or webhook verification."""
 
     def __init__(self, reason: str, problem: Optional[Problem] = None, unknown: bool = False, key: Optional[str] = None, request_id: Optional[str] = None):
-        again = f"; it may have been done: repeat it with the key {key}" if unknown and key else ""
+        again = f"; outcome unknown: retry with idempotency key {key}" if unknown and key else ""
         super().__init__(reason + again)
         self.problem = problem
-        """The last answer, with more about the reason."""
+        """The problem document of the last response, if Stockade sent one."""
         self.code = problem["code"] if problem else None
-        """The reason, for programs; None if no node has answered."""
+        """The machine-readable error code. It is None if Stockade sent no error response."""
         self.unknown = unknown
-        """True: the request may have been carried out; repeat the call with this key to find out. False: this call has done nothing."""
+        """Whether the request may have taken effect. If so, repeat the call with the same key to learn the outcome.
+        Otherwise, this call changed nothing."""
         self.key = key
-        """The key that was sent."""
+        """The idempotency key that was sent."""
         self.request_id = request_id
-        """Of the last answer, as the log of its node has it."""
+        """The Request-Id of the last response. Use it to find the request in the node's log."""
 
 
 def new_key() -> str:
-    """A new key (UUIDv7). What was done is known by its key for 60 days unless the cluster says otherwise, what came to nothing for 15 minutes."""
+    """Returns a new idempotency key, which is a UUIDv7.
+
+    Store the key before you send the request, so that you can retry after a crash. By default, Stockade retains
+    the key of a sale or stock movement for 60 days, and of a canceled or expired reservation for 15 minutes.
+    """
     now = f"{time.time_ns() // 1_000_000:012x}"
     return f"{now[:8]}-{now[8:]}-7{str(uuid.uuid4())[15:]}"
 
@@ -62,11 +67,11 @@ class Request(NamedTuple):
     url: str
     headers: dict[str, str]
     body: Optional[bytes]
-    wait: float  # seconds that it may wait for units
+    wait: float  # How long the request may wait for units, in seconds.
 
 
 def compose(method: str, path: str, given: Mapping[str, Any], keyed: bool = False) -> Request:
-    """Puts what a request was given where it belongs: into the path, headers, and the query or the body."""
+    """Distributes the fields of a request over the path, the headers, and the query or body."""
     rest = {name.rstrip("_"): value for name, value in given.items()}
     if keyed:
         rest["key"] = rest.get("key") or new_key()
@@ -78,54 +83,59 @@ def compose(method: str, path: str, given: Mapping[str, Any], keyed: bool = Fals
 
 
 def segment(name: str, given: object) -> str:
-    """Writes a part of a path. Names of SKUs that proxies would change are in base64url."""
+    """Encodes a path segment. SKU names that a proxy might change are encoded in base64url."""
     if given is None:
-        raise TypeError(f"{name} is missing")
+        raise TypeError(f"{name} is required")
     value = str(given)
     if name == "sku" and not re.fullmatch(r"(?!\.+$)[A-Za-z0-9_.:-]+", value):
         return "~" + base64.urlsafe_b64encode(value.encode()).decode()
     if not value.strip("."):
-        raise ValueError(f"{name} can't be {value!r}")  # it would lead to another path
+        raise ValueError(f"invalid {name} {value!r}: it must not be empty or consist only of dots")  # It would change the path.
     return quote(value, safe="")
 
 
 class Answer(NamedTuple):
-    status: int  # 0: there was none
+    status: int  # 0 means no response.
     text: bytes = b""
     retry_after: float = 0
     cause: Optional[Exception] = None
-    node: str = ""  # that did not answer
-    unsent: bool = False  # there was no connection
+    node: str = ""  # The node that did not respond.
+    unsent: bool = False  # Whether the connection could not be established.
     request_id: Optional[str] = None
 
     def error(self, unknown: bool = False, key: Optional[str] = None) -> StockadeError:
-        reason = f"status {self.status}: {self.text[:200]!r}" if self.status else f"no answer from {self.node}: {self.cause!r}"
+        reason = f"unexpected HTTP status {self.status}: {self.text[:200]!r}" if self.status else f"no response from {self.node}: {self.cause!r}"
         try:
             problem = json.loads(self.text)
             if problem["status"] == self.status:
                 return StockadeError(problem["code"] + ": " + problem["detail"], problem, unknown, key, self.request_id)
-        except (ValueError, LookupError, TypeError):  # it comes from a proxy, or there is none
+        except (ValueError, LookupError, TypeError):  # The body is empty or comes from a proxy.
             pass
         return StockadeError(reason, None, unknown, key)
 
 
 class Connections(threading.local):
-    """Those of a thread."""
+    """The open connections of one thread."""
 
     def __init__(self) -> None:
-        self.open: dict[tuple[int, int], HTTPConnection] = {}  # by process and node, for a fork copies them
+        self.open: dict[tuple[int, int], HTTPConnection] = {}  # Keyed by process and node, because a fork copies the dict.
 
 
 class Client:
     def __init__(self, node: Union[str, Sequence[str]], *more: str, token: str = "", ca: Optional[str] = None, timeout: float = 10):
-        """
-        node, more: one port of some nodes or of a load balancer, such as http://10.0.0.1:8400 or 10.0.0.1:8400
-        token: the bearer token to send
-        ca: the file of an authority of your own, ca.crt
-        timeout: seconds for all attempts of a call, and what it may wait for units
+        """Creates a client. It connects when you make the first call.
+
+        Args:
+            node: The address of a node or load balancer, such as http://10.0.0.1:8400, or a list of addresses.
+                The default scheme is http.
+            more: The addresses of further nodes.
+            token: The API token to send as a bearer token.
+            ca: The path of the cluster's CA certificate, ca.crt. By default, the system's CAs are trusted.
+            timeout: The time limit of a call in seconds, including retries. If a request has wait_ms, that time
+                is added.
         """
         if not node:
-            raise ValueError("a node's address is missing")
+            raise ValueError("at least one node address is required")
         nodes = (node, *more) if isinstance(node, str) else (*node, *more)
         self._nodes = [urlsplit(one if "://" in one else f"http://{one}") for one in nodes]
         self._next = 0
@@ -147,11 +157,11 @@ class Client:
             answer = self._exchange(request, max(0.001, min(end - time.monotonic(), ATTEMPT + request.wait, 30)))
             if answer.status // 100 == 2:
                 return json.loads(answer.text) if answer.text else None
-            ours = answer.error().problem is not None  # a proxy may have passed the request on, whatever it says
+            ours = answer.error().problem is not None  # A proxy may have forwarded the request despite its error.
             later = answer.status in (408, 429, 503)
             refused = 0 < answer.status < 500 and not later
             unknown = unknown or request.method != "GET" and not answer.unsent and not (ours and (later or refused))
-            # Earlier attempts got the same refusal, unless it is about the token, or one of them has made the reason for it.
+            # A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
             if ours and refused and answer.status not in (401, 403) and request.method not in ("PATCH", "DELETE"):
                 unknown = False
             pause = answer.retry_after * random.uniform(1, 1.5) or backoff(attempt)
@@ -175,7 +185,7 @@ class Client:
             headers = {**self._headers, **request.headers, "X-Timeout-Ms": str(int(limit * 1000))}
             connection.request(request.method, self._nodes[at].path.rstrip("/") + request.url, request.body, headers)
             with connection.getresponse() as answer:
-                after = answer.headers.get("Retry-After", "")  # a proxy may name a date
+                after = answer.headers.get("Retry-After", "")  # A proxy may send a date instead of seconds.
                 return Answer(answer.status, answer.read(), float(after) if after.isdecimal() else 0, request_id=answer.headers.get("Request-Id"))
         except (OSError, HTTPException, ValueError) as cause:
             connection.close()
@@ -191,7 +201,7 @@ class Client:
         return self._read(Stream(), method, path, given)
 
     def _read(self, stream: Stream, method: str, path: str, given: Mapping[str, Any]) -> Iterator[Any]:
-        """Reads a stream, and goes on behind its last cursor when a node fails."""
+        """Reads the event stream, and resumes from the last cursor when a node fails."""
         after, began, failures = given.get("after"), False, 0
         while not stream.over:
             at = self._next % len(self._nodes)
@@ -213,7 +223,7 @@ class Client:
 
 
 class Stream:
-    """A stream of events, which another thread may end."""
+    """An event stream that another thread can close."""
 
     def __init__(self) -> None:
         self.over = False
@@ -241,7 +251,7 @@ class Stream:
 
 
 class AsyncClient(Client):
-    """Makes its calls in threads, at most so many at the same time."""
+    """Runs calls in a thread pool. The threads argument limits the number of concurrent calls."""
 
     def __init__(self, node: Union[str, Sequence[str]], *more: str, token: str = "", ca: Optional[str] = None, timeout: float = 10, threads: int = 100):
         super().__init__(node, *more, token=token, ca=ca, timeout=timeout)
@@ -253,17 +263,18 @@ class AsyncClient(Client):
         try:
             return await asyncio.wrap_future(call)
         except asyncio.CancelledError:
-            # A thread that runs can't be cancelled, and only it knows the key of what it may get.
+            # A running thread cannot be canceled. If it creates a reservation with a generated key, the caller has
+            # no way to find that reservation, so cancel it.
             if path in HOLDS and keyed and not given.get("key") and not call.cancel():
                 give_back = partial(self._give_back, request.headers["Idempotency-Key"], given.get("buyer_id"))
-                if call.done():  # a callback would run here, in the event loop
+                if call.done():  # A callback would run immediately and block the event loop.
                     self._threads.submit(give_back, call)
                 else:
                     call.add_done_callback(give_back)
             raise
 
     def _give_back(self, key: str, buyer: Optional[str], call: Future[Any]) -> None:
-        """Cancels the reservation that a call has made. If that fails, it ends with its time."""
+        """Cancels the reservation that an abandoned call created. If that fails, the reservation expires normally."""
         error = call.exception()
         if not isinstance(error, StockadeError) or error.unknown:
             with suppress(StockadeError):
@@ -284,32 +295,35 @@ def backoff(attempt: int) -> float:
 
 
 def webhook_event(secret: str, headers: Mapping[str, str], body: Union[bytes, str]) -> Event:
-    """
-    The event that a webhook got; a StockadeError if it is not signed with the secret, or older than five minutes.
+    """Verifies a webhook request and returns its event.
 
-    secret: as in the file of secrets: whsec_…
-    headers: of the request
-    body: as it came, before anybody has parsed it
+    Raises a StockadeError if the secret is invalid, a header is missing, the signature is wrong, or the
+    timestamp differs from the local clock by more than five minutes.
+
+    Args:
+        secret: The webhook secret, which starts with whsec_.
+        headers: The request headers.
+        body: The raw request body, before any JSON parsing.
     """
     given = {name.lower(): value for name, value in headers.items()}
     name, at, signatures = (given.get(f"webhook-{part}", "") for part in ("id", "timestamp", "signature"))
     right = signature(secret, name, at, body)
     if not (name and at.isdecimal() and signatures):
-        raise StockadeError("the webhook lacks one of the headers webhook-id, webhook-timestamp and webhook-signature")
+        raise StockadeError("invalid webhook: the webhook-id, webhook-timestamp or webhook-signature header is missing")
     if not any(hmac.compare_digest(right.encode(), one.encode()) for one in signatures.split()):
-        raise StockadeError("the webhook is not signed with this secret, or its body was changed")
+        raise StockadeError("invalid webhook signature: check the secret, and pass the raw request body")
     if abs(time.time() - int(at)) >= 300:
-        raise StockadeError("the webhook is older than five minutes, or a clock is wrong")
+        raise StockadeError("invalid webhook timestamp: it differs from the local clock by more than five minutes")
     return json.loads(body)
 
 
 def new_webhook_secret() -> str:
-    """A secret, for the file of "stockade events --secrets" and for webhook_event."""
+    """Generates a random webhook secret, for use with "stockade events --secrets" and webhook_event."""
     return "whsec_" + base64.b64encode(os.urandom(32)).decode()
 
 
 def sign_webhook(secret: str, body: Union[bytes, str]) -> dict[str, str]:
-    """The headers with which a body would be posted now, for your tests."""
+    """Returns the headers of a signed webhook request with the given body. Use it to test your webhook handler."""
     name, at = new_key(), str(int(time.time()))
     return {"webhook-id": name, "webhook-timestamp": at, "webhook-signature": signature(secret, name, at, body)}
 
@@ -319,7 +333,7 @@ def signature(secret: str, name: str, at: str, body: Union[bytes, str]) -> str:
         key = base64.b64decode((secret or "").strip().replace("whsec_", ""), validate=True)
     except ValueError:
         key = b""
-    if len(key) < 24:  # everybody could sign with an empty one
-        raise StockadeError("the secret of webhooks is whsec_ and at least 24 bytes in base64; this is none")
+    if len(key) < 24:  # Anyone could sign with an empty key.
+        raise StockadeError("invalid webhook secret: expected whsec_ followed by at least 24 base64-encoded bytes")
     signed = f"{name}.{at}.".encode() + (body.encode() if isinstance(body, str) else body)
     return "v1," + base64.b64encode(hmac.digest(key, signed, hashlib.sha256)).decode()

@@ -1,31 +1,35 @@
-// A small shop that tells no lie, whatever is lost on the way. Beside "stockade dev": node shop.mjs [127.0.0.1:8080]
-// STOCKADE_URL and STOCKADE_OPS_URL name another cluster.
+// A sample storefront that reserves, sells and refunds orders. It shows each buyer the correct order status even if
+// requests or responses are lost. Start "stockade dev", and then run: node shop.mjs [127.0.0.1:8080]
+// To use another cluster, set STOCKADE_URL (data port) and STOCKADE_OPS_URL (admin port).
 import { createHash, randomUUID } from 'node:crypto'
 import { createServer } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { newKey, Stockade, StockadeError } from 'stockade'
 
 const products = ['mug', 'tee']
-const words = {
-  ordering: 'We are looking for your order. Please reload the page.',
-  held: 'It is held for you.',
-  paying: 'We are finishing your payment. Please reload the page.',
+const messages = {
+  ordering: 'We are processing your order. Please reload the page.',
+  reserved: 'Your items are reserved.',
+  paying: 'We are processing your payment. Please reload the page.',
   paid: 'Paid. Thank you!',
-  refunding: 'We are taking it back. Please reload the page.',
-  refunded: 'You have your money back.',
-  kept: 'It is too late to give it back.',
-  refused: 'It is not to be had. Nothing was paid.',
+  refunding: 'We are processing your refund. Please reload the page.',
+  refunded: 'Your order was refunded.',
+  refund_rejected: 'This order can no longer be refunded.',
+  rejected: 'These items are not available. You were not charged.',
 }
-/** @typedef {{ lines: { sku: string, quantity: number }[], status: keyof typeof words, id: string }} Order */
-/** @type {Record<string, [string, Order['status']]>} what a buyer can do with an order, and what it is then */
-const buttons = { held: ['pay', 'paying'], paid: ['refund', 'refunding'] }
+/** @typedef {{ lines: { sku: string, quantity: number }[], status: keyof typeof messages, id: string }} Order */
+// Maps an order's status to the action that the buyer can take and the status that follows.
+/** @type {Record<string, [string, Order['status']]>} */
+const buttons = { reserved: ['pay', 'paying'], paid: ['refund', 'refunding'] }
 
 const stockade = new Stockade(process.env.STOCKADE_URL ?? 'http://127.0.0.1:8400')
-/** @type {Map<string, { orders: Map<string, Order>, turn: Promise<unknown> }>} yours are in your database, before any call is made for them */
+// A real shop saves each order in its database before it calls Stockade.
+/** @type {Map<string, { orders: Map<string, Order>, turn: Promise<unknown> }>} */
 const buyers = new Map()
 
 /**
- * Does the step that an order waits for. Without a clear answer it goes on waiting, and the same call is made again.
+ * Performs the order's pending step. If the outcome is unknown or Stockade is unavailable, the order keeps its
+ * status, and the next page load repeats the same call.
  *
  * @type {(buyer: string, key: string, order: Order) => Promise<void>}
  */
@@ -33,12 +37,13 @@ const advance = async (buyer, key, order) => {
   try {
     if (order.status === 'ordering') {
       order.id = (await stockade.reserve({ lines: order.lines, buyer_id: buyer, ttl_seconds: 1800, key })).id
-      order.status = 'held'
+      order.status = 'reserved'
     }
-    if (order.status === 'held') {
-      if ((await stockade.getReservation(order.id)).status !== 'reserved') order.status = 'refused' // its time is over
+    if (order.status === 'reserved') {
+      // Read the current state, because the reservation may have expired.
+      if ((await stockade.getReservation(order.id)).status !== 'reserved') order.status = 'rejected'
     } else if (order.status === 'paying') {
-      await stockade.confirm(order.id) // take the money after this
+      await stockade.confirm(order.id) // Capture the payment after this succeeds.
       order.status = 'paid'
     } else if (order.status === 'refunding') {
       await stockade.return(order.id, { lines: order.lines, key: `refund-${key}` })
@@ -46,13 +51,14 @@ const advance = async (buyer, key, order) => {
     }
   } catch (error) {
     if (!(error instanceof StockadeError)) throw error
-    const refused = !error.unknown && [400, 404, 409, 410].includes(error.problem?.status ?? 0)
-    if (refused) order.status = order.status === 'refunding' ? 'kept' : 'refused'
+    const rejected = !error.unknown && [400, 404, 409, 410].includes(error.problem?.status ?? 0)
+    if (rejected) order.status = order.status === 'refunding' ? 'refund_rejected' : 'rejected'
   }
 }
 
 /**
- * Notes what a form asks for. The page has made the order's key, so a second click orders nothing more.
+ * Records the buyer's action. The form contains the order's idempotency key, so a double click does not
+ * create a second order.
  *
  * @type {(orders: Map<string, Order>, form: URLSearchParams) => void}
  */
@@ -75,7 +81,7 @@ const page = async (orders) => {
   html += `<input type="hidden" name="order" value="${newKey()}"><button name="do" value="order">order</button></form><h2>Orders</h2>`
   for (const [key, { lines, status }] of orders) {
     const button = buttons[status]?.[0]
-    html += `<form method="post"><p>${lines.map((line) => `${line.quantity} × ${line.sku}`).join(', ')}: <b>${words[status]}</b>`
+    html += `<form method="post"><p>${lines.map((line) => `${line.quantity} × ${line.sku}`).join(', ')}: <b>${messages[status]}</b>`
     html += `<input type="hidden" name="order" value="${key}">${button ? ` <button name="do" value="${button}">${button}</button>` : ''}</p></form>`
   }
   return html
@@ -84,7 +90,7 @@ const page = async (orders) => {
 const stock = new Stockade(process.env.STOCKADE_OPS_URL ?? 'http://127.0.0.1:8401')
 for (const sku of products) {
   await stock.putSku(sku, { on_hand: 5, if_none_match: '*' }).catch((error) => {
-    if (error.code !== 'precondition-failed') throw error // it is there already
+    if (error.code !== 'precondition-failed') throw error // This code means that the SKU exists.
   })
 }
 const [host, port] = (process.argv[2] ?? '127.0.0.1:8080').split(':')
@@ -93,7 +99,7 @@ createServer((request, response) => {
   const buyer = buyers.get(cookie) ?? { orders: new Map(), turn: Promise.resolve() }
   buyers.set(cookie, buyer)
   response.setHeader('Set-Cookie', `buyer=${cookie}; HttpOnly; SameSite=Lax`)
-  // One request of a buyer at a time: else a late answer would set an order back.
+  // Handle one request per buyer at a time, so that a late response cannot overwrite a newer order status.
   buyer.turn = buyer.turn.then(async () => {
     if (request.method === 'POST') {
       act(buyer.orders, new URLSearchParams(await text(request).catch(() => '')))

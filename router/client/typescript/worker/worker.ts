@@ -1,18 +1,19 @@
-// Keeps a shop's PostgreSQL in step with Stockade: what is delivered goes on sale, and products and orders show what was
-// sold. Beside "stockade dev": DATABASE_URL=postgres://localhost/shop npm start
+// A sample worker that synchronizes a shop's PostgreSQL database with Stockade. It sends each new row of the deliveries
+// table to Stockade as a restock, and updates the products and orders tables from the event stream.
+// Start "stockade dev", and then run: DATABASE_URL=postgres://localhost/shop npm start
 import { setTimeout } from 'node:timers/promises'
 import pg from 'pg'
-import { type Event, newKey, Stockade, StockadeError } from '../stockade.cjs' // yours comes from 'stockade'
+import { type Event, newKey, Stockade, StockadeError } from '../stockade.cjs' // In your project, import from 'stockade'.
 
 const selling = new Stockade(process.env.STOCKADE_URL ?? 'http://127.0.0.1:8400')
 const stock = new Stockade(process.env.STOCKADE_OPS_URL ?? 'http://127.0.0.1:8401')
 const db = new pg.Pool({ connectionString: process.env.DATABASE_URL })
 
-/** Puts on sale what the shop has written into deliveries. The key is kept first, so that nothing counts twice. */
+/** Restocks each new delivery. The idempotency key is saved first, so that a retry cannot add the units twice. */
 async function deliver(): Promise<void> {
   const { rows } = await db.query('SELECT id, sku, quantity, key FROM deliveries WHERE NOT on_sale ORDER BY id')
-  for (const { id, sku, quantity, key: kept } of rows) {
-    const key = kept ?? newKey()
+  for (const { id, sku, quantity, key: savedKey } of rows) {
+    const key = savedKey ?? newKey()
     await db.query('UPDATE deliveries SET key = $1 WHERE id = $2', [key, id])
     await stock.putSku({ sku, on_hand: 0, if_none_match: '*' }).catch(unless('precondition-failed'))
     await stock.restock({ sku, quantity, key })
@@ -20,18 +21,18 @@ async function deliver(): Promise<void> {
   }
 }
 
-/** Ignores an error that says that all is well already. */
+/** Returns an error handler that ignores the given error code and rethrows all other errors. */
 function unless(code: string) {
   return (error: unknown) => {
     if (!(error instanceof StockadeError) || error.code !== code) throw error
   }
 }
 
-/** Notes an event, and the place behind it. An event that comes again does no harm. */
-async function note({ cursor, data }: Event): Promise<void> {
+/** Applies an event to the tables and saves its cursor. Applying an event twice is harmless. */
+async function applyEvent({ cursor, data }: Event): Promise<void> {
   const reservation = data?.reservation
   if (reservation && 'reference' in reservation) {
-    const id = reservation.reference?.split('\0').join('\uFFFD') // PostgreSQL takes no zeros in texts
+    const id = reservation.reference?.split('\0').join('\uFFFD') // PostgreSQL cannot store NUL characters.
     await db.query('INSERT INTO orders VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET status = $2', [id, reservation.status])
   }
   const skus = data?.sku ? [data.sku.sku] : (reservation?.lines ?? []).map((line) => line.sku)
@@ -45,10 +46,11 @@ async function note({ cursor, data }: Event): Promise<void> {
 async function follow(): Promise<void> {
   const { rows } = await db.query('SELECT cursor FROM position')
   try {
-    for await (const event of selling.events({ after: rows[0].cursor })) await note(event)
+    for await (const event of selling.events({ after: rows[0].cursor })) await applyEvent(event)
   } catch (error) {
     unless('events-compacted')(error)
-    await db.query("UPDATE position SET cursor = '0'") // it was away for too long: all that there is comes again
+    // The saved cursor is too old, so start again from a snapshot of the current state.
+    await db.query("UPDATE position SET cursor = '0'")
   }
 }
 
