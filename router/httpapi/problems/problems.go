@@ -259,7 +259,7 @@ var failures = []problem{
 		Code: NotReady, Status: http.StatusServiceUnavailable,
 		Title: "Node not ready",
 		What:  "The node is not ready to serve requests. For a probe with strict=1, at least one shard or replica is unhealthy. An operation also returns this code if it requires a cluster upgrade that has not been finalized.",
-		Retry: "Yes. Probes are repeated automatically.",
+		Retry: "Yes, after a short wait. If the operation requires a finalized upgrade, finalize it first.",
 		Do:    "Wait, and send requests to other nodes in the meantime. If the error persists, check /readyz?verbose=1, which shows what is missing and since when. To finalize an upgrade, run stockade cluster upgrade.",
 	}},
 	{Explanation: api.Explanation{

@@ -53,7 +53,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusUnprocessableEntity,
 			Title:  "Idempotency key expired",
-			What:   "The key is a UUIDv7 or ULID, and its timestamp is too old for Stockade to know whether the key was already used. For /change, this applies to keys older than the retention period. For any operation, it applies to keys created before the cluster was restored from a backup or upgraded to format version 5.",
+			What:   "The key is a UUIDv7 or ULID, and its timestamp is too old for Stockade to know whether the key was already used. For /change, this applies to keys older than the retention period. For operations on reservations and for counts, the error also occurs for keys that were generated before the last restore from a backup.",
 			Done:   "This request changed nothing. An earlier request with the same key may have been applied.",
 			Do:     "Look up the original request in your own records, by reservation ID or reference. If you still need to send this request, use a new key. GET /v1/cluster reports the retention period as retention_seconds.",
 		},
@@ -176,7 +176,7 @@ var refusals = []problem{
 			Status: http.StatusConflict,
 			Title:  "Reservation has backordered units",
 			What:   "A shipment without lines covers the whole reservation, but some of its units are still on backorder. The reservation's backordered field lists them.",
-			Do:     "If the units have arrived, record them with /restock on the admin port and retry. To report a partial shipment, or one that shipped ahead of earlier backorders, send the shipped lines and an Idempotency-Key.",
+			Do:     "If the units have arrived, record them with /restock on the admin port and retry. To ship part of the order, or to ship it before older pre-orders, send the shipped lines and an Idempotency-Key.",
 		},
 	},
 	{
@@ -214,7 +214,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusGone,
 			Title:  "Reservation expired",
-			What:   "The reservation expired, and its units were released. A confirm request gets this error only if the SKU's late_confirm policy is \"reject\", or if the units are no longer available. A return request gets status 409 instead of 410.",
+			What:   "The reservation expired, and its units were released. A confirm request gets this error if the SKU's late_confirm policy is \"reject\", or if Stockade cannot reserve the units again, for example because they are sold out.",
 			Do:     "Create a new reservation if the buyer still wants the units. To avoid this error, extend reservations earlier or request a longer ttl_seconds.",
 		},
 	},
@@ -258,7 +258,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
 			Title:  "Book inventory too high",
-			What:   "In an inventory count, the booked field must be the SKU's book inventory at the time of the count. The SKU never had a book inventory this high, so the value may come from another column or another SKU.",
+			What:   "In an inventory count, the booked field must be the SKU's book inventory at the time of the count. The value in the request is higher than any book inventory that this SKU has had.",
 			Do:     "Send counted_at (the time of the count) instead of the booked field. Alternatively, read the current book inventory and count again.",
 		},
 	},
@@ -268,7 +268,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Inventory count too old",
-			What:   "counted_at is more than three days ago, or before the cluster was upgraded to format version 5. Stockade does not have the exact times of the stock movements since then, so it cannot apply the count.",
+			What:   "counted_at is more than three days ago, or earlier than the cluster's first record of stock movement times. Stockade does not have the exact times of the stock movements since then, so it cannot apply the count.",
 			Do:     "Count the units again, and submit the count within three days.",
 		},
 	},
@@ -372,7 +372,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
 			Title:  "TTL limit exceeded",
-			What:   "ttl_seconds exceeds the SKU's max_ttl_seconds or max_hold_seconds. The requested and limit fields are in seconds.",
+			What:   "ttl_seconds exceeds the SKU's max_ttl_seconds or max_hold_seconds. The error states both durations in seconds.",
 			Do:     "Request a shorter TTL, and extend the reservation while the buyer is still active.",
 		},
 	},
@@ -397,7 +397,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Per-buyer limit tracked in another shard",
-			What:   "In a cluster with several active shards, each buyer's units are counted in that buyer's home shard. A reservation stays in its original shard when its buyer_id changes, so it cannot contain SKUs that have max_per_buyer.",
+			What:   "In a cluster with several active shards, each buyer's units are counted in that buyer's home shard. A reservation cannot move to another shard. You therefore cannot change the buyer of a reservation that contains a SKU with max_per_buyer, or add such a SKU after changing the buyer.",
 			Do:     "Create a separate reservation for this SKU with the new buyer_id, or have buyers log in before they reserve it.",
 		},
 	},
@@ -454,7 +454,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Units are reserved or committed",
-			What:   "An adjustment, a move, or a higher safety stock can take only available units, and the SKU has too few. Deleting a SKU returns this code while the SKU has reserved or committed units.",
+			What:   "The SKU has too few available units for this adjustment, move or safety stock increase. Deleting a SKU returns this code while the SKU has reserved units. If you report shipments, committed units also prevent the deletion.",
 			Do:     "Use a smaller quantity, or pause the SKU and wait until its open reservations end. Retry an adjustment with the same Idempotency-Key, and any other request with a new key.",
 		},
 	},
