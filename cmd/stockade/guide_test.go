@@ -235,11 +235,28 @@ type guideOrder struct {
 	reservationID  string
 }
 
+func (o guideOrder) key(number int) string { return fmt.Sprintf("%s-checkout-%d", o.id, number) }
+
+// leaveCheckout implements leave_checkout of docs/checkout.md.
+func (o guideOrder) leaveCheckout(t *testing.T, addrs addresses) {
+	t.Helper()
+	for number := o.checkoutNumber; ; number++ {
+		request := api.CancelKeyRequest{IdempotencyKey: o.key(number), BuyerID: o.cart.BuyerID}
+		response, err := call(http.MethodPost, addrs.HTTP, "/v1/reservations/cancel", "", request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if response.status != http.StatusOK {
+			return
+		}
+	}
+}
+
 // withReservation implements ensure_reservation of docs/checkout.md. It returns the updated order.
 func (o guideOrder) withReservation(t *testing.T, addrs addresses) guideOrder {
 	t.Helper()
 	for ; ; o.checkoutNumber++ {
-		key := fmt.Sprintf("%s-%d", o.id, o.checkoutNumber)
+		key := o.key(o.checkoutNumber)
 		response, err := call(http.MethodPost, addrs.HTTP, "/v1/reservations", key, o.cart)
 		if err != nil {
 			t.Fatal(err)
@@ -307,6 +324,19 @@ func TestGuideCheckout(t *testing.T) {
 			order.withReservation(t, addrs) // The checkout number rolls back to 1 each time.
 			wantStockLevels(t, addrs, "changed", stockLevels{available: 2 - quantity, reserved: quantity})
 		}
+	})
+
+	t.Run("a login releases the guest's rolled-back reservations", func(t *testing.T) {
+		order := newOrder(t, "login", 600)
+		for _, quantity := range []int64{1, 2} {
+			order.cart.Quantity = quantity
+			order.withReservation(t, addrs) // The order records neither reservation.
+		}
+		order.leaveCheckout(t, addrs)
+		wantStockLevels(t, addrs, "login", stockLevels{available: 2})
+		order.cart.BuyerID = "customer"
+		order.withReservation(t, addrs).act(t, addrs, "confirm", http.StatusOK)
+		wantStockLevels(t, addrs, "login", stockLevels{committed: 2})
 	})
 
 	t.Run("a rolled-back reservation strands nothing", func(t *testing.T) {
