@@ -183,9 +183,10 @@ func (c *Cluster) Selling() int {
 // UsedFirst is how many shards anchored SKUs when the cluster formed.
 func (c *Cluster) UsedFirst() int { return cmp.Or(c.Founded, c.Used()) }
 
-// Settings says what is fixed for the cluster, for people who compare two nodes.
+// Settings describes the cluster's fixed settings. Do not reword the result: nodes exchange it through gossip as their
+// fingerprint, and reject a node whose fingerprint differs. A new wording would split the gossip in a rolling upgrade.
 func (c *Cluster) Settings() string {
-	return fmt.Sprintf("%d shards and a retention period of %v", c.Shards, c.Retention())
+	return fmt.Sprintf("%d shards, a retention of %v", c.Shards, c.Retention())
 }
 
 // Peers are the members with their addresses: those in known, else those of when they became

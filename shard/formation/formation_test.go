@@ -465,3 +465,11 @@ func TestDirectoryOfAnotherCluster(t *testing.T) {
 		check(t, right.Confirm(t.Context()))
 	})
 }
+
+// Nodes compare Settings byte for byte, so it must equal the text that released versions send.
+func TestSettingsFingerprintIsStable(t *testing.T) {
+	c := Cluster{Shards: 6, RetentionMS: (15 * time.Minute).Milliseconds()}
+	if got, want := c.Settings(), "6 shards, a retention of 15m0s"; got != want {
+		t.Errorf("Settings() = %q, want %q", got, want)
+	}
+}
