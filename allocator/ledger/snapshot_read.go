@@ -64,7 +64,7 @@ func (r reader) scalars() *State {
 	r.Check(c.Shards <= allocator.MaxShards && idle < uint64(c.Shards), "bad number of shards")
 	c.InUse = c.Shards - int(idle)
 	c.Retention = allocator.Millis(r.UpTo(uint64(allocator.MaxRetention), "retention"))
-	c.ExpiryPerStamp = int(r.UpTo(MaxExpiryPerStamp, "expiries per stamp"))
+	c.ExpiryPerStamp = int(r.UpTo(MaxExpiryPerStamp, "expiries per timestamp"))
 	r.Check(c == c.withDefaults(), "bad configuration")
 	if r.Err != nil {
 		return nil

@@ -60,10 +60,10 @@ line=$(grep -hE '^(docker|podman) run .* stockade dev ' ../../docs/installation.
 podman --runtime runc run --name "$project" --label "io.podman.compose.project=$project" $limits \
   $(echo "$line" | sed -e 's/:8400-8401:/:23400-23401:/' -e "s, stockade , $image ,") >"$dir/banner" 2>>"$dir/log" &
 demo=$!
-soon "the demo does not start" grep -q '^Ctrl-C' "$dir/banner"
+soon "the demo does not start" grep -q '^Press Ctrl-C' "$dir/banner"
 ! podman port "$project" | grep -v -e '-> 127.0.0.1:' || fail "the demo is published to other machines"
 sed -i 's,//127.0.0.1:840,//127.0.0.1:2340,g' "$dir/banner"
-console=$(awk '$1 == "console" && $2 ~ "^http://127.0.0.1:" { print $2 }' "$dir/banner")
+console=$(awk '$1 == "Console" && $2 ~ "^http://127.0.0.1:" { print $2 }' "$dir/banner")
 curl -fsS -H 'Accept: text/html' "$console" | grep -q '<title>Stockade' || fail "the console does not open: $(cat "$dir/banner")"
 grep -E '^  (id=|curl )' "$dir/banner" | sh -e | grep -c '"confirmed"' >/dev/null || fail "the banner's commands sell nothing"
 for file in LICENSE THIRD-PARTY-NOTICES.txt; do podman cp "$project:/licenses/$file" - | tar -xO | cmp - "$dir/$file"; done

@@ -55,7 +55,7 @@ func TestOf(t *testing.T) {
 			[]string{"severe invariants Node b exited to avoid returning incorrect results: shard 3: it is damaged."}},
 		"a disk is damaged": {func(v *api.Cluster) { down(v, "b"); v.Nodes[1].Fault = &api.Fault{Reason: "it is damaged", Data: true} },
 			[]string{"severe nodes Node b exited to avoid returning incorrect results: it is damaged.", "warning nodes Sales continue, but node b is down."}},
-		"memory fills":      {func(v *api.Cluster) { v.Nodes[0].MemoryUsed = 0.8 }, []string{"warning memory Sales continue, but node a is using 80% of its memory limit"}},
+		"memory fills":      {func(v *api.Cluster) { v.Nodes[0].MemoryUsed = 0.8 }, []string{"warning memory Sales continue, but node a is using 80% of the memory that is available for its data."}},
 		"memory is full":    {func(v *api.Cluster) { v.Nodes[0].MemoryUsed = 1 }, []string{"severe memory New reservations are rejected: node a has reached its memory limit."}},
 		"a node is drained": {func(v *api.Cluster) { v.Nodes[2].State = "drained" }, []string{"warning nodes Sales continue, but node c is drained"}},
 		"an upgrade": {func(v *api.Cluster) { v.Nodes[2].Version, v.Nodes[2].Format = "1.1", 5 },

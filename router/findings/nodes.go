@@ -39,7 +39,7 @@ func ofNode(n *api.Node) (found []api.Trouble) {
 	case n.MemoryUsed > MemoryFilling:
 		found = append(found, api.Trouble{
 			Check: memory, Nodes: on, Command: "free -h", Runbook: "StockadeMemoryFilling",
-			What: fmt.Sprintf("Sales continue, but node %s is using %.0f%% of its memory limit for reservations.", n.ID, 100*n.MemoryUsed),
+			What: fmt.Sprintf("Sales continue, but node %s is using %.0f%% of the memory that is available for its data.", n.ID, 100*n.MemoryUsed),
 			Do:   "New reservations are rejected at 100%. Give the node more memory, or use shorter reservation TTLs.",
 		})
 	}

@@ -230,7 +230,7 @@ func checkLeaders(x *examination) []Finding {
 	if most-least <= 1 {
 		return nil
 	}
-	return []Finding{newFinding(levelWarning, "This reduces throughput under high load. Transfer the leadership of some shards, or restart the busiest node, which transfers its leaderships",
+	return []Finding{newFinding(levelWarning, "This reduces throughput under high load. Transfer the leadership of some shards to other nodes. Restarting a node also moves leadership away from it",
 		"shard leadership is unbalanced: %s", strings.Join(words, ", ")).helped("", "stockade cluster handoff SHARD")}
 }
 
