@@ -280,6 +280,10 @@ Changes made after the backup was taken are lost, and the command prints that ti
 Reservations whose TTL has passed in the meantime expire immediately. Backups do
 not contain API tokens, so you must create those again.
 
+Sales resume as soon as the restore completes, even if they were stopped when the
+backup was taken. To prevent that, first run "stockade cluster stop-sales" on the
+new cluster.
+
 If a restore fails partway, the cluster sells nothing until you repeat the restore
 successfully.`,
 		Example: "  stockade restore stockade.backup --ops-url http://10.0.0.1:8401",
@@ -303,16 +307,33 @@ successfully.`,
 			return translate(cmd, "", err)
 		}
 		shown.clear()
-		return printAnswer(cmd, body, showRestored)
+		return printAnswer(cmd, body, func(w io.Writer, r *api.Restored) {
+			showRestored(w, r)
+			showSalesAfterRestore(cmd, w, r)
+		})
 	}
 	return destructive(cmd)
 }
 
 func showRestored(w io.Writer, r *api.Restored) {
-	fmt.Fprintf(w, "Restored %s with %s and %s.\nMISSING: all changes since %s. Sales resumed at %s.\n"+
+	fmt.Fprintf(w, "Restored %s with %s and %s.\nMISSING: all changes since %s.\n"+
 		"Backups do not contain API tokens. Create them again with \"stockade token create\", including the token for Prometheus.\n"+
 		"Update the Prometheus targets with the addresses of the new nodes.\n",
-		plural(r.SKUs, "SKU"), plural(r.OnHand, "unit"), plural(r.Reservations, "open reservation"), r.TakenAt, r.RestoredAt)
+		plural(r.SKUs, "SKU"), plural(r.OnHand, "unit"), plural(r.Reservations, "open reservation"), r.TakenAt)
+}
+
+// showSalesAfterRestore reports whether the restored cluster is selling. The response to a restore does not say whether
+// all sales are stopped, so this takes another request.
+func showSalesAfterRestore(cmd *cobra.Command, w io.Writer, r *api.Restored) {
+	cluster, err := answerTo[api.Cluster](cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
+	switch {
+	case err != nil: // the restore itself has succeeded
+		fmt.Fprintln(w, "To check whether sales are running, run: stockade cluster status")
+	case cluster.SalesStopped != nil:
+		showSales(w, cluster.SalesStopped)
+	default:
+		fmt.Fprintf(w, "Sales resumed at %s.\n", r.RestoredAt)
+	}
 }
 
 // progress shows on a terminal how much was read.

@@ -268,3 +268,35 @@ func TestRecoverOnTheCommandLine(t *testing.T) {
 		}
 	}
 }
+
+// TestRestoreReportsSales checks that restore says whether the cluster sells. A stop of all sales belongs to the
+// cluster, and is not part of a backup.
+func TestRestoreReportsSales(t *testing.T) {
+	run := func(args ...string) string {
+		t.Helper()
+		r := runArgs(t, args...)
+		r.want(t, exitOK)
+		return r.stdout
+	}
+	useNewCluster := func() {
+		t.Setenv("STOCKADE_OPS_URL", "http://"+startArgs(t, onFreePorts("dev", "--seed", "none", "--nodes", "1")...).addrs.Ops)
+	}
+	file := filepath.Join(t.TempDir(), "a.backup")
+	useNewCluster()
+	run("sku", "put", "shirt", "--on-hand", "10")
+	run("cluster", "stop-sales")
+	run("backup", file)
+	for _, stopped := range []bool{false, true} {
+		useNewCluster()
+		if stopped {
+			run("cluster", "stop-sales")
+		}
+		out := run("restore", file)
+		if strings.Contains(out, "ALL SALES ARE STOPPED") != stopped || strings.Contains(out, "Sales resumed") == stopped {
+			t.Errorf("stopped is %t, but restore prints:\n%s", stopped, out)
+		}
+		if out := run("sku", "availability", "shirt", "--strong"); strings.Contains(out, "the sale is paused") != stopped {
+			t.Errorf("stopped is %t, but the availability is:\n%s", stopped, out)
+		}
+	}
+}

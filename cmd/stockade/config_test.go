@@ -221,9 +221,9 @@ func TestStartFailsInJSON(t *testing.T) {
 	bad := writeFile(t, "node.yaml", "log-format: json\nshards: many\n")
 	for want, args := range map[string][]string{
 		"requires its own persistent data directory": {"node", "--log-format", "json"},
-		"shards":                 {"node", "--config", bad},
-		"does not exist":         {"node", "--config", bad + ".none", "--log-format", "json"},
-		"--id":                   {"node", "--log-format", "json", "--ids"},
+		"shards":         {"node", "--config", bad},
+		"does not exist": {"node", "--config", bad + ".none", "--log-format", "json"},
+		"--id":           {"node", "--log-format", "json", "--ids"},
 	} {
 		var line struct{ Level, Msg string }
 		r := runArgs(t, args...)

@@ -292,15 +292,15 @@ func checkErrors(t *testing.T) {
 			[]string{"nothing was changed", "would reset --max-per-buyer (now 4), --sale-ends-at (now 2040-01-01T00:00:00.000Z).", `"stockade sku set"`, "--replace"},
 		},
 		{[]string{"put", "shoes", "--on-hand", "1"}, "precondition-failed", []string{"SKU shoes already exists", `"stockade sku restock"`}},
-		{[]string{"put", "shoes", "--replace", "--if-match", "99"}, "precondition-failed", []string{"Not enough available units of SKU shoes changed"}},
-		{[]string{"set", "shoes", "--if-match", "99", "--watch"}, "precondition-failed", []string{"Not enough available units of SKU shoes changed"}},
-		{[]string{"set", "shoes", "--max-ttl-seconds", "60"}, "invalid-request", []string{"--default-ttl-seconds must not be more than --max-ttl-seconds, which is 60"}},
+		{[]string{"put", "shoes", "--replace", "--if-match", "99"}, "precondition-failed", []string{"SKU shoes has changed"}},
+		{[]string{"set", "shoes", "--if-match", "99", "--watch"}, "precondition-failed", []string{"SKU shoes has changed"}},
+		{[]string{"set", "shoes", "--max-ttl-seconds", "60"}, "invalid-request", []string{"--default-ttl-seconds must not exceed --max-ttl-seconds, which is 60"}},
 		{[]string{"set", "hats", "--watch"}, "sku-not-found", []string{"SKU hats does not exist."}},
 		{
 			[]string{"put", "hats", "--on-hand", "-1", "--max-per-buyer", "-2", "--late-confirm", "maybe"}, "invalid-request",
 			[]string{"--late-confirm must be", "; --max-per-buyer must be", "; --on-hand must be"},
 		},
-		{[]string{"put", "hats", "--on-hand", "1", "--safety-stock", "2"}, "invalid-request", []string{"--safety-stock must not be more than --on-hand"}},
+		{[]string{"put", "hats", "--on-hand", "1", "--safety-stock", "2"}, "invalid-request", []string{"--safety-stock must not exceed --on-hand"}},
 		{[]string{"put", "hats", "--on-hand", "1", "--metadata", `{"a":1,"a":2}`}, "invalid-request", []string{"--metadata at /a "}},
 	} {
 		args := append([]string{"sku"}, tc.args...)

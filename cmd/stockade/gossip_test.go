@@ -71,9 +71,9 @@ func TestKeyMistakes(t *testing.T) {
 	r.want(t, exitOK)
 	name, _, _ := strings.Cut(r.stdout, " ")
 	for says, args := range map[string]string{
-		"--gossip-key-file is required": "list",
-		"no key named \"nobody\"":       "use nobody --gossip-key-file " + file,
-		"the key is in use for encryption":     "remove " + name + " --gossip-key-file " + file,
+		"--gossip-key-file is required":    "list",
+		"no key named \"nobody\"":          "use nobody --gossip-key-file " + file,
+		"the key is in use for encryption": "remove " + name + " --gossip-key-file " + file,
 	} {
 		runArgs(t, append([]string{"cluster", "keys"}, strings.Fields(args)...)...).want(t, exitError, says)
 	}

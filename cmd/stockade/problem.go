@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"os"
 	"regexp"
 	"strings"
 
@@ -12,7 +13,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/settings"
 	"stockade/router/api"
+	"stockade/router/httpapi/problems"
 )
 
 // vocabulary translates the API's terms into those of one command: flags and
@@ -30,20 +33,18 @@ var flagHeaders = map[string]string{
 // arguments maps fields to the arguments in usage lines.
 var arguments = map[string]string{"sku": "SKU", "buyer": "BUYER", "quantity": "UNITS"}
 
-// retryAdvice is the API's advice for a request whose outcome is unknown.
-const retryAdvice = "Retry the same request, with the same Idempotency-Key if it had one"
-
 // line describes a problem in one line.
 func (v vocabulary) line(p *admin.Problem) string {
 	pairs := []string{
 		"the new ETag", "its new version",
 		"send the header Authorization: Bearer TOKEN", "set STOCKADE_TOKEN or --token",
 		"or components.", "or --components.",
+		problems.NewKeyAdvice, "", // "sku put" generates a new key for every run
 	}
 	if v.key != "" {
-		pairs = append(pairs, retryAdvice, "Run the command again with "+v.sameAgain()+" (without this key, the change may be applied twice)")
+		pairs = append(pairs, problems.RetryAdvice, "Run the command again with "+v.sameAgain()+" (without this key, the change may be applied twice)")
 	} else {
-		pairs = append(pairs, retryAdvice, "Run the same command again")
+		pairs = append(pairs, problems.RetryAdvice, "Run the same command again")
 	}
 	v.flags.VisitAll(func(f *pflag.Flag) {
 		if header, ok := flagHeaders[f.Name]; ok {
@@ -58,14 +59,18 @@ func (v vocabulary) line(p *admin.Problem) string {
 }
 
 var (
-	// shipPath matches the API's references to the endpoint that marks a SKU's sold units as shipped.
-	shipPath = regexp.MustCompile(`(?:POST )?/v1/skus/(\S+)/ship(?: on the admin port| with sold_before)`)
+	// shipPath matches the API's references to the endpoint that marks a SKU's sold units as shipped. Older nodes
+	// call the admin port "ops port".
+	shipPath = regexp.MustCompile(`(?:POST )?/v1/skus/(\S+)/ship(?: on the (?:admin|ops) port| with sold_before)`)
+	// encodedSKUPath matches that endpoint if the SKU is encoded for the URL. Commands do not accept the encoded form.
+	encodedSKUPath = regexp.MustCompile(`/v1/skus/~\S+/ship`)
 	// actionPath matches references to the endpoints that have a "stockade sku" command of the same name.
 	actionPath = regexp.MustCompile(`\b(use|with) /(restock|adjust|count|pause|resume)\b(?: on the admin port)?`)
 )
 
 // withCommands replaces the API paths in a message with the equivalent commands.
 func withCommands(text string) string {
+	text = encodedSKUPath.ReplaceAllString(text, "/v1/skus/SKU/ship")
 	text = shipPath.ReplaceAllString(text, `"stockade sku ship $1 --sold-before TIME"`)
 	text = strings.ReplaceAll(text, `Call "stockade `, `Run "stockade `)
 	return actionPath.ReplaceAllString(text, `$1 "stockade sku $2"`)
@@ -130,6 +135,11 @@ func translate(cmd *cobra.Command, key string, err error) error {
 	if isProblem && p.Status != http.StatusGatewayTimeout && p.Status != http.StatusInternalServerError {
 		key = ""
 	}
+	if isProblem && p.Status == http.StatusUnauthorized {
+		if mistake := tokenMistake(cmd); mistake != "" {
+			return translated{err: err, line: mistake + " (stockade explain " + p.Code + ")"}
+		}
+	}
 	switch {
 	case isProblem:
 		return translated{err, vocabulary{cmd.Flags(), key}.line(p), key}
@@ -137,6 +147,23 @@ func translate(cmd *cobra.Command, key string, err error) error {
 		return translated{err, err.Error() + "; to retry, run the command again with " + vocabulary{cmd.Flags(), key}.sameAgain() + " (without this key, the change may be applied twice)", key}
 	}
 	return err
+}
+
+// tokenMistake explains a failed authentication that the token setting caused. It returns "" if it finds no mistake.
+// An empty token file is not an error before the request, because "token create ... > FILE" starts with one.
+func tokenMistake(cmd *cobra.Command) string {
+	loaded, err := settings.Load(cmd.Flags(), settings.ForCommands)
+	if err != nil {
+		return ""
+	}
+	path, isFile := strings.CutPrefix(loaded.Text("token"), "@")
+	if token, err := loaded.Token(); isFile && err == nil && token == "" {
+		return "the request requires an API token, but the token file " + path + " is empty"
+	}
+	if _, err := os.Stat(path); !isFile && err == nil {
+		return "the API token is not valid: to read the token from a file, set STOCKADE_TOKEN or --token to @" + path
+	}
+	return ""
 }
 
 // failure is a problem document for an error that did not come from the API.

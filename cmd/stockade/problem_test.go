@@ -53,10 +53,34 @@ func TestUnknownOutcomeCanBeRepeated(t *testing.T) {
 	r.want(t, exitError, `"type":"about:blank"`, "--idempotency-key ")
 }
 
+// TestRetryAdviceIsStable protects the text that the CLI and nodes of different releases must agree on.
+func TestRetryAdviceIsStable(t *testing.T) {
+	const released = "Send the same request again, with the same Idempotency-Key if it had one"
+	if problems.RetryAdvice != released {
+		t.Errorf("the advice is %q, so a CLI of another release no longer prints the key for a retry", problems.RetryAdvice)
+	}
+}
+
+func TestTokenFileMistakes(t *testing.T) {
+	var key string
+	url := answering(t, *problems.New(problems.Unauthorized, "The API token is not valid."), &key)
+	empty, full := writeFile(t, "empty.token", ""), writeFile(t, "ops.token", "stk_ops_x")
+	for token, want := range map[string]string{
+		"@" + empty: "the token file " + empty + " is empty",
+		full:        "--token to @" + full,
+		"@" + full:  "The API token is not valid.",
+		"stk_ops_x": "The API token is not valid.",
+	} {
+		runArgs(t, "token", "list", "--ops-url", url, "--token", token).want(t, exitError, want, "(stockade explain unauthorized)")
+	}
+}
+
 func TestPathsBecomeCommands(t *testing.T) {
 	for text, want := range map[string]string{
 		"Call POST /v1/skus/mug/ship with sold_before (if nothing has shipped":  `Run "stockade sku ship mug --sold-before TIME" (if nothing has shipped`,
 		"for example with POST /v1/skus/mug/ship on the admin port.":            `for example with "stockade sku ship mug --sold-before TIME".`,
+		"Call POST /v1/skus/~c2hpcnQvcmVk/ship with sold_before (if":            `Run "stockade sku ship SKU --sold-before TIME" (if`,
+		"(/v1/skus/mug/ship on the ops port does that":                          `("stockade sku ship mug --sold-before TIME" does that`,
 		"To add units, use /restock. To record an inventory count, use /count.": `To add units, use "stockade sku restock". To record an inventory count, use "stockade sku count".`,
 		"resume the SKU with /resume on the admin port, or":                     `resume the SKU with "stockade sku resume", or`,
 	} {

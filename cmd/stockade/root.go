@@ -92,8 +92,21 @@ func newRootCommand() *cobra.Command {
 	root.SetHelpCommandGroupID("help")
 	root.SetCompletionCommandGroupID("help")
 	root.InitDefaultCompletionCmd()
+	root.InitDefaultHelpCmd()
+	if help, _, err := root.Find([]string{"help"}); err == nil {
+		help.Args = helpTopic
+	}
 	strictUsage(root)
 	return root
+}
+
+// helpTopic checks the arguments of "stockade help". For an unknown command, cobra would print the help of its parent.
+func helpTopic(help *cobra.Command, args []string) error {
+	cmd, rest, _ := help.Root().Find(args) // never fails, because every command has Args
+	if len(rest) > 0 && cmd.HasSubCommands() && cmd.Args(cmd, rest) != nil {
+		return usagef(cmd, "%s", unknownCommand(cmd, rest[0]))
+	}
+	return nil
 }
 
 // strictUsage makes every mistake on the command line a usageError, in a command
@@ -123,10 +136,11 @@ func strictUsage(cmd *cobra.Command) {
 		if takes == nil {
 			takes = cobra.NoArgs
 		}
-		if err := takes(c, args); err != nil {
-			return fail(c, argsReason(c, args))
+		err := takes(c, args)
+		if _, explained := errors.AsType[*usageError](err); err == nil || explained {
+			return err
 		}
-		return nil
+		return fail(c, argsReason(c, args))
 	}
 	for _, sub := range cmd.Commands() {
 		strictUsage(sub)
@@ -163,15 +177,27 @@ func flagReason(c *cobra.Command, err error) string {
 		return err.Error()
 	}
 	if n := unknown.GetSpecifiedShortnames(); n != "" && n[0] >= '0' && n[0] <= '9' {
-		if c.Name() != "restock" {
-			return fmt.Sprintf("invalid argument -%s: must not be negative", n)
-		}
-		return fmt.Sprintf(`invalid argument -%s: must not be negative; to remove units, run "stockade sku adjust SKU --delta -%s --reason TEXT"`, n, n)
+		return negativeArgument(c, "-"+n)
+	} else if n != "" { // perhaps a long flag with only one dash
+		name, _, _ := strings.Cut(n, "=")
+		return err.Error() + suggestFlag(c, name)
 	}
 	if len(unknown.GetSpecifiedName()) < 2 {
 		return err.Error()
 	}
-	return unknownFlag(c, unknown.GetSpecifiedName())
+	return "unknown flag --" + unknown.GetSpecifiedName() + suggestFlag(c, unknown.GetSpecifiedName())
+}
+
+// negativeArgument returns the error message for a negative number, which pflag has taken for a flag.
+func negativeArgument(c *cobra.Command, number string) string {
+	switch {
+	case c.Flags().Lookup("delta") != nil:
+		return fmt.Sprintf("invalid argument %[1]s: to remove units, pass --delta %[1]s", number)
+	case c.Name() == "restock":
+		return fmt.Sprintf(`invalid argument %[1]s: must not be negative; to remove units, run "stockade sku adjust SKU --delta %[1]s --reason TEXT"`, number)
+	default:
+		return fmt.Sprintf("invalid argument %s: must not be negative", number)
+	}
 }
 
 // usagef reports a command line that parses but is invalid.

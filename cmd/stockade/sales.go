@@ -39,7 +39,7 @@ stay paused.`,
 func showSales(w io.Writer, s *api.Sales) {
 	switch {
 	case s.BySKU != nil:
-		fmt.Fprintln(w, `The cluster upgrade is not finished, so each SKU was paused individually. SKUs that you create later will be on sale.`)
+		fmt.Fprintln(w, `The cluster upgrade is not finalized, so each SKU was paused individually. SKUs that you create later will be on sale.`)
 		showBulk(w, s.BySKU)
 	case s.Stopped && s.By != "unknown":
 		fmt.Fprintf(w, "ALL SALES ARE STOPPED (since %s, by %s). To resume, run: stockade cluster resume-sales\n", s.Since, s.By)

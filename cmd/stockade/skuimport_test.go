@@ -65,6 +65,9 @@ func TestImportInParts(t *testing.T) {
 // TestAsFlags: what a question proposes can be pasted.
 func TestAsFlags(t *testing.T) {
 	const want = `It has two: specify --columns 'on_hand=Ann'\''s stock' or --counted-at TIME. Then go on.`
+	if got := asFlags("It has two: choose with booked=now."); got != "It has two: specify --booked now." {
+		t.Errorf("the wording of an older node becomes %q", got)
+	}
 	if got := asFlags("It has two: specify columns=on_hand=Ann's stock or counted_at=TIME. Then go on."); got != want {
 		t.Error(got)
 	}

@@ -20,6 +20,7 @@ var (
 
 // asFlags turns the parameters of an import that a sentence names into flags.
 func asFlags(text string) string {
+	text = strings.ReplaceAll(text, "choose with ", "specify ") // the wording of older nodes
 	return importWords.Replace(importChoice.ReplaceAllStringFunc(withCommands(text), func(choice string) string {
 		rest := strings.TrimRight(choice, ". ")
 		answers := strings.Split(strings.TrimPrefix(rest, "specify "), " or ")

@@ -33,7 +33,12 @@ If the SKU already exists, the command changes nothing and lists the settings th
 setting that you omit returns to its default. To change individual settings, use
 "stockade sku set".`,
 		Example: "  stockade sku put demo --on-hand 1000 --max-per-buyer 2",
-		Args:    cobra.ExactArgs(1),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 2 && strings.Trim(args[1], "0123456789") == "" {
+				return usagef(cmd, "%s; to set the initial stock, pass --on-hand %s", argsReason(cmd, args), args[1])
+			}
+			return cobra.ExactArgs(1)(cmd, args)
+		},
 	})
 	cmd.Flags().Int64Var(&onHand, "on-hand", 0, "initial stock of a new SKU, in `UNITS`")
 	cmd.Flags().BoolVar(&replace, "replace", false, "replace the whole policy of an existing SKU")

@@ -126,7 +126,8 @@ func newTokenCreateCommand() *cobra.Command {
 it cannot be shown again.
 
 If you redirect the output to a file, the command makes the file readable only by
-its owner.`,
+its owner. Do not redirect to a file that contains a token that you still need. The
+shell empties the file even if the command fails.`,
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if want.Role == "" {

@@ -76,13 +76,13 @@ func unknownCommand(parent *cobra.Command, typed string) string {
 	return fmt.Sprintf("unknown command %q for %q%s", typed, parent.CommandPath(), didYouMean(typed, candidates))
 }
 
-// unknownFlag returns the error message for a flag that does not exist.
-func unknownFlag(cmd *cobra.Command, typed string) string {
+// suggestFlag returns a suggestion to append to the error message for an unknown flag, or "".
+func suggestFlag(cmd *cobra.Command, typed string) string {
 	candidates := make(map[string]candidate)
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if !f.Hidden {
 			candidates[f.Name] = candidate{"--" + f.Name, f.Annotations[destructiveAnnotation] != nil}
 		}
 	})
-	return "unknown flag --" + typed + didYouMean(typed, candidates)
+	return didYouMean(typed, candidates)
 }

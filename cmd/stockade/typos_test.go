@@ -42,6 +42,12 @@ func TestOnlyCloseMatchesAreSuggested(t *testing.T) {
 		"sku get demo --force":   "",
 		"sku bulk --metadat x":   "", // the flag is hidden
 		"cluster ad":             "",
+		"help restor":            "",
+		"help sku delet":         "",
+		"dev -insecure":          "",
+		"help skuu":              `"sku"`,
+		"help sku lsit":          `"list"`,
+		"dev -demo":              "--demo",
 		"helth":                  `"health"`,
 		"status":                 `"cluster"`,
 		"cluster stauts":         `"status"`,
@@ -54,6 +60,15 @@ func TestOnlyCloseMatchesAreSuggested(t *testing.T) {
 		if got := suggestionFor(t, args); got != want {
 			t.Errorf("stockade %s suggests %q, want %q", args, got, want)
 		}
+	}
+}
+
+func TestArgumentHints(t *testing.T) {
+	expectNoRequests(t)
+	runArgs(t, "sku", "put", "mug", "5").want(t, exitUsage, "pass --on-hand 5")
+	runArgs(t, "sku", "adjust", "mug", "-3").want(t, exitUsage, "pass --delta -3")
+	for _, topic := range []string{"", "sku", "sku get", "sku get mug", "backup file", "help"} {
+		runArgs(t, strings.Fields("help "+topic)...).want(t, exitOK)
 	}
 }
 

@@ -16,16 +16,16 @@ import (
 func newUpgradeCommand() *cobra.Command {
 	cmd := withAPI(&cobra.Command{
 		Use:   "upgrade",
-		Short: "Finish an upgrade (irreversible)",
-		Long: `Finish an upgrade by switching the cluster to the newest format version. All nodes
+		Short: "Finalize an upgrade (irreversible)",
+		Long: `Finalize an upgrade by switching the cluster to the newest format version. All nodes
 must already run the new release. Some features of a new release work only after
 this step. Sales continue during the switch.
 
-Until the upgrade is finished, you can roll any node back to the previous release.
+Until the upgrade is finalized, you can roll any node back to the previous release.
 Afterward, the previous release no longer starts. The only way to roll back is then
 to restore an earlier backup into a new cluster.
 
-If you do not run this command, the cluster finishes the upgrade automatically 24
+If you do not run this command, the cluster finalizes the upgrade automatically 24
 hours after the last node started with the new release.
 
 On a terminal, the command shows what will change and asks for confirmation.`,
@@ -44,7 +44,7 @@ On a terminal, the command shows what will change and asks for confirmation.`,
 		}
 		newest := findings.NewestFormat(&c)
 		if waits := findings.AwaitsFormat(&c); waits != "" {
-			return errors.New("cannot finish the upgrade: " + waits)
+			return errors.New("cannot finalize the upgrade: " + waits)
 		}
 		if newest > c.Format && !*yes && isTerminal(cmd.InOrStdin()) {
 			asked := cmd.ErrOrStderr()

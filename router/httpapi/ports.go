@@ -44,7 +44,10 @@ func New(c Config) (data, ops http.Handler) {
 	if c.Demo != nil {
 		all = append(all[:len(all):len(all)], route{method: "POST", path: "/v1/demo/{node}/{what}", op: "demo", role: admin, raw: func(c *call) { c.Demo.ServeHTTP(c.w, c.r) }})
 	}
-	return newApp(c, dataRoutes), newApp(c, all)
+	dataApp, adminApp := newApp(c, dataRoutes), newApp(c, all)
+	dataApp.port, dataApp.other = "data port", adminApp
+	adminApp.port, adminApp.other = "admin port", dataApp
+	return dataApp, adminApp
 }
 
 func newApp(c Config, routes []route) *app {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,9 @@ type app struct {
 	routes  *routeTable
 	ids     allocator.IDMark
 	origins *http.CrossOriginProtection
+
+	port  string // "data port" or "admin port", for error messages
+	other *app   // the handler of the other port; nil in some tests
 
 	strangers *strangers.Log // whose refused requests have been logged
 }
@@ -166,15 +170,20 @@ type deadline struct {
 func (d deadline) Deadline() (time.Time, bool) { return d.at, true }
 
 // whichPort helps who has asked the other port.
-const whichPort = " on this port. The data port serves reservations, and the admin port serves SKU and cluster management"
-
 // noRoute says why no route answers.
 func noRoute(c *call) error {
+	advice := ""
+	if c.other != nil {
+		if route, _, _ := c.other.routes.find(c.r.Method, c.r.URL.EscapedPath()); route != nil {
+			advice = ". Send this request to the " + c.other.port
+		}
+	}
 	if c.allow == "" {
-		return &problems.Error{Code: problems.NoPath, Detail: "there is no endpoint at " + strconv.Quote(c.r.URL.Path) + whichPort + ". GET / on the admin port lists its pages"}
+		advice = cmp.Or(advice, ". /openapi.json on the admin port describes every endpoint")
+		return &problems.Error{Code: problems.NoPath, Detail: "there is no endpoint at " + strconv.Quote(c.r.URL.Path) + " on the " + c.port + advice}
 	}
 	c.w.Header().Set("Allow", c.allow)
-	return &problems.Error{Code: problems.Method, Detail: "the path supports only " + c.allow + whichPort}
+	return &problems.Error{Code: problems.Method, Detail: "the path supports only " + c.allow + " on the " + c.port + advice}
 }
 
 // rescue answers a request whose handler panicked, if it has no answer yet.
@@ -205,7 +214,7 @@ func (q *request) op() string {
 
 // fail answers with a problem.
 func (c *call) fail(err error) {
-	p := problems.Describe(err, problems.Origin{IDs: c.ids, Op: c.op(), Keyed: c.repeatable()})
+	p := problems.Describe(err, problems.Origin{IDs: c.ids, Op: c.op(), Keyed: c.repeatable(), CreateOnly: c.ifNoneMatch})
 	if p.Code == problems.Internal {
 		c.Log.Error("internal error in request", "operation", c.op(), "request_id", c.id, "error", err)
 	}

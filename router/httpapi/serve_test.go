@@ -132,10 +132,30 @@ func TestHead(t *testing.T) {
 }
 
 // TestNoRoute covers unknown paths and methods.
+// TestWrongPort checks that an error names the other port only if that port serves the request.
+func TestWrongPort(t *testing.T) {
+	h := newHarness(t)
+	for _, tc := range []struct {
+		port               http.Handler
+		method, path, want string
+	}{
+		{h.data, "GET", "/v1/skus", "on the data port. Send this request to the admin port."},
+		{h.data, "GET", "/v1/reservations", "only POST on the data port. Send this request to the admin port."},
+		{h.ops, "POST", "/v1/waitlist", "on the admin port. Send this request to the data port."},
+		{h.data, "GET", "/v1/reservations/" + anID + "/confirm", "only POST on the data port."},
+	} {
+		rec := httptest.NewRecorder()
+		tc.port.ServeHTTP(rec, httptest.NewRequest(tc.method, tc.path, nil))
+		if !strings.Contains(rec.Body.String(), tc.want+`"`) {
+			t.Errorf("%s %s: got %s, want a detail that ends with %q", tc.method, tc.path, rec.Body, tc.want)
+		}
+	}
+}
+
 func TestNoRoute(t *testing.T) {
 	h := newHarness(t)
 	for _, path := range []string{"/v1", "/v1/nothing", "/v1/reservations/a/b", "/v2/reservations", "//v1/reservations", "/consoles/"} {
-		if p := h.do("GET", path, "").problem(http.StatusNotFound, problems.NoPath); !strings.Contains(p.Detail, "GET / on the admin port lists") {
+		if p := h.do("GET", path, "").problem(http.StatusNotFound, problems.NoPath); !strings.Contains(p.Detail, "/openapi.json on the admin port") {
 			t.Errorf("%s: it does not say where to look: %s", path, p.Detail)
 		}
 	}

@@ -63,8 +63,12 @@ func TestPutSKU(t *testing.T) {
 	h.do("PUT", "/v1/skus/none", `{}`, `If-Match: *`).problem(http.StatusNotFound, "sku-not-found")
 	h.do("PUT", "/v1/skus/none", `{"on_hand":1}`, `If-Match: *`).problem(http.StatusBadRequest, problems.Invalid)
 	h.do("PUT", "/v1/skus/demo", `{"on_hand":1}`).problem(http.StatusConflict, "sku-exists")
-	h.do("PUT", "/v1/skus/demo", `{}`, `If-Match: "7"`).problem(http.StatusPreconditionFailed, "precondition-failed")
-	h.do("PUT", "/v1/skus/demo", `{"on_hand":1}`, `If-None-Match: *`).problem(http.StatusPreconditionFailed, "precondition-failed")
+	if p := h.do("PUT", "/v1/skus/demo", `{}`, `If-Match: "7"`).problem(http.StatusPreconditionFailed, "precondition-failed"); !strings.Contains(p.Detail, "use a new key") {
+		t.Errorf("detail %q", p.Detail)
+	}
+	if p := h.do("PUT", "/v1/skus/demo", `{"on_hand":1}`, `If-None-Match: *`).problem(http.StatusPreconditionFailed, "precondition-failed"); !strings.HasPrefix(p.Detail, "SKU demo already exists") || p.SKU != "demo" {
+		t.Errorf("detail %q, SKU %q", p.Detail, p.SKU)
+	}
 	if p := h.do("PUT", "/v1/skus/none", `{}`).problem(http.StatusNotFound, "sku-not-found"); !strings.Contains(p.Detail, "set on_hand") {
 		t.Errorf("detail %q", p.Detail)
 	}

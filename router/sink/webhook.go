@@ -258,7 +258,7 @@ func (h *Webhook) post(ctx context.Context, l *lane) error {
 	return nil
 }
 
-// refusal is why webhook delivery failed; retrying.
+// refusal is the reason why a delivery failed.
 type refusal struct {
 	status int           // 0: there was no answer
 	pause  time.Duration // that the receiver asked for

@@ -14,7 +14,7 @@ type formatted struct {
 	format string
 }
 
-// calculated is a formula without a calculated value.
+// calculated is a formula without a stored value.
 type calculated string
 
 // sheets makes a workbook. A text begins a sheet of that name, which is hidden if it is "old"; all else are rows, or changes.

@@ -207,6 +207,8 @@ func (d *Document) value(kind jsontext.Kind, wanted string) jsontext.Value {
 	}
 	if raw.Kind() == jsontext.KindNull {
 		wanted += ", not null"
+	} else if raw.Kind() == jsontext.KindString {
+		wanted += ", not a string"
 	}
 	d.wrong("", "must be "+wanted)
 	return nil

@@ -35,12 +35,23 @@ type Unread struct {
 // Error implements error.
 func (e *Unread) Error() string { return e.Cause.Error() }
 
+// Advice that the CLI finds in a detail and replaces with advice for the command line.
+const (
+	// RetryAdvice is for a request whose outcome is unknown. Do not reword it: every release of the CLI replaces this
+	// exact text with the idempotency key that it generated, and a retry without that key applies a restock twice.
+	RetryAdvice = "Send the same request again, with the same Idempotency-Key if it had one"
+	// NewKeyAdvice is for a rejected PUT, because the rejection is stored under the request's idempotency key.
+	NewKeyAdvice = " If the request had an Idempotency-Key, use a new key."
+)
+
 // Origin is where an error comes from.
 type Origin struct {
 	IDs     allocator.IDMark // of the cluster
 	Op      string           // the operation, as the OpenAPI document names it
 	Pointer string           // the item in a batch, as a JSON Pointer; "" for all of the body
 	Keyed   bool             // the request can be repeated
+
+	CreateOnly bool // the request has If-None-Match: *
 }
 
 // Describe turns an error into the document that is answered. With the code Internal the error is a fault of the
@@ -173,6 +184,9 @@ func refused(r *router.Refusal, o Origin) *api.Problem {
 	p := New(row.Code, "")
 	if p.Detail = fill(row.on[o.Op], r, o.IDs, p); p.Detail == "" {
 		p.Detail = cmp.Or(fill(row.detail, r, o.IDs, p), row.fallback, row.What) + " " + row.adviceFor(o.Op)
+	}
+	if r.Code == allocator.CodePreconditionFailed && o.CreateOnly {
+		p.Detail = cmp.Or(fill(alreadyExists, r, o.IDs, p), p.Detail)
 	}
 	if r.Code == allocator.CodeReservationExpired && o.Op == "return" {
 		p.Status = http.StatusConflict
@@ -318,7 +332,7 @@ func Since(t time.Time) string {
 
 // unknown is the answer when nobody knows what became of the request.
 func unknown(u *router.UnknownOutcome, o Origin) *api.Problem {
-	next := "Retry the same request, with the same Idempotency-Key if it had one, until you get a different response."
+	next := RetryAdvice + ", until you get a different response."
 	if !o.Keyed {
 		next = "The request had no Idempotency-Key, so a retry may apply it twice."
 	}

@@ -14,14 +14,16 @@ const forgotten = "The reservation ID is valid, but the reservation ended and wa
 // freed ends it where nothing is left to do.
 const freed = forgotten + "It no longer reserves any units. Create a new reservation if the buyer still wants them."
 
-// Texts that several operations share.
+// Texts that are used in several places or outside the table.
 const (
-	overQuantity = "SKU {sku} has a limit of {limit} per reservation, but the request is for {requested}. Request fewer units."
-	kindStays    = "Cannot convert SKU {sku} to or from a bundle, because its stock records would become invalid. Create a SKU with a different name."
-	useNewKey    = "Use a new key for a new request. To retry the original request, send exactly the same body."
-	correctStock = useNewKey + " To correct the quantity of the original request, use /adjust for the difference."
-	lowerSafety  = "Set a lower safety_stock, or wait until more units are available and retry with a new Idempotency-Key."
-	restockLate  = "If the returned units can be sold again, add them with /restock on the admin port."
+	overQuantity  = "SKU {sku} has a limit of {limit} per reservation, but the request is for {requested}. Request fewer units."
+	kindStays     = "Cannot convert SKU {sku} to or from a bundle, because its stock records would become invalid. Create a SKU with a different name."
+	useNewKey     = "Use a new key for a new request. To retry the original request, send exactly the same body."
+	correctStock  = useNewKey + " To correct the quantity of the original request, use /adjust for the difference."
+	lowerSafety   = "Set a lower safety_stock, or retry when more units are available."
+	skuChanged    = "SKU {sku} has changed since you read it. Read it again, and retry with the new ETag."
+	alreadyExists = "SKU {sku} already exists and was not changed. Use PATCH to update its policy."
+	restockLate   = "If the returned units can be sold again, add them with /restock on the admin port."
 )
 
 // refusals are the outcomes of commands that may leave the cluster, except OK.
@@ -214,7 +216,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusGone,
 			Title:  "Reservation expired",
-			What:   "The reservation expired, and its units were released. A confirm request gets this error if the SKU's late_confirm policy is \"reject\", or if Stockade cannot reserve the units again, for example because they are sold out.",
+			What:   "The reservation expired, and its units were released. A confirm request gets this error if the SKU's late_confirm policy is \"reject\", or if Stockade cannot reserve the units again, for example because other buyers have taken them.",
 			Do:     "Create a new reservation if the buyer still wants the units. To avoid this error, extend reservations earlier or request a longer ttl_seconds.",
 		},
 	},
@@ -240,8 +242,9 @@ var refusals = []problem{
 		on: map[string]string{
 			"change":      "Reservation {reservation} has changed since you read it. Read it again, and retry with the new ETag and a new Idempotency-Key.",
 			"confirm":     "Reservation {reservation} has changed since you read it, and was not confirmed. Read it again and compare it with what the buyer paid for. Use /change if they differ.",
-			"patch_sku":   "SKU {sku} has changed since you read it. Read it again, and retry with the new ETag.",
-			"delete_sku":  "SKU {sku} has changed since you read it. Read it again, and retry with the new ETag.",
+			"put_sku":     skuChanged + NewKeyAdvice,
+			"patch_sku":   skuChanged,
+			"delete_sku":  skuChanged,
 			"import_skus": "SKU {sku} was changed by another request during the import. Import the file again.",
 		},
 		Explanation: api.Explanation{
@@ -449,7 +452,7 @@ var refusals = []problem{
 			anyOp:     "Use a smaller quantity, or pause the SKU and wait until its open reservations end.",
 			"adjust":  "Remove fewer units, or pause the SKU, wait until its open reservations end, and retry with the same Idempotency-Key.",
 			"move":    "Move fewer units, or wait until more are available and retry with a new Idempotency-Key.",
-			"put_sku": lowerSafety, "patch_sku": lowerSafety,
+			"put_sku": lowerSafety + NewKeyAdvice, "patch_sku": lowerSafety,
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
