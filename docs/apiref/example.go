@@ -13,30 +13,46 @@ const jsonType = "application/json"
 // addExample appends the example request as a curl command, followed by its response.
 func addExample(p *page, op operation) {
 	p.add("### Example")
+	p.add(op.Example.Note)
 	p.addCode("sh", curlCommand(op))
 	status, res := exampleResponse(op)
 	text := "HTTP/1.1 " + statusLine(status)
-	if media, example := firstExample(res.Content); example != nil {
-		text += "\nContent-Type: " + media + "\n\n" + formatBody(media, example)
-	} else if len(res.Content) > 0 {
-		text += "\nContent-Type: " + res.Content[0].name // a binary body
+	media, body := firstExample(res.Content)
+	if body == nil && len(res.Content) > 0 {
+		media = res.Content[0].name // a binary body
+	}
+	if media != "" && media != "*/*" { // instead of a wildcard, the example's headers give the actual type
+		text += "\nContent-Type: " + media
+	}
+	text += formatHeaders(op.Example.ResponseHeaders)
+	if body != nil {
+		text += "\n\n" + formatBody(media, body)
 	}
 	p.addCode("http", text)
+}
+
+// formatHeaders returns a line for each header. Every line starts with a line break.
+func formatHeaders(headers ordered[string]) string {
+	var text strings.Builder
+	for _, header := range headers {
+		text.WriteString("\n" + header.name + ": " + header.value)
+	}
+	return text.String()
 }
 
 // exampleResponse returns the success response that has an example, or else the first success response.
 func exampleResponse(op operation) (status string, res response) {
 	for _, candidate := range op.Responses {
-		_, example := firstExample(candidate.value.Content)
-		if isSuccess(candidate.name) && (status == "" || example != nil) {
+		_, body := firstExample(candidate.value.Content)
+		if isSuccess(candidate.name) && (status == "" || body != nil) {
 			status, res = candidate.name, candidate.value
 		}
 	}
 	return status, res
 }
 
-// firstExample returns the first media type that has an example. The example is nil if there is none.
-func firstExample(content ordered[mediaType]) (media string, example jsontext.Value) {
+// firstExample returns the first media type that has an example. The body is nil if there is none.
+func firstExample(content ordered[mediaType]) (media string, body jsontext.Value) {
 	for _, entry := range content {
 		if entry.value.Example != nil {
 			return entry.name, entry.value.Example
@@ -67,31 +83,31 @@ func curlBodyOptions(op operation) []string {
 		}
 		return nil
 	}
-	media, example := firstExample(op.RequestBody.Content)
+	media, body := firstExample(op.RequestBody.Content)
 	contentType := func(media string) string { return "-H " + shellQuote("Content-Type: "+media) }
 	switch {
 	case op.Example.File != "":
 		return []string{contentType(op.RequestBody.Content[0].name), "--data-binary @" + op.Example.File}
-	case example == nil:
+	case body == nil:
 		return nil
 	case media == jsonType:
-		return []string{"--json " + shellQuote(compactJSON(example))}
+		return []string{"--json " + shellQuote(compactJSON(body))}
 	}
-	return []string{contentType(media), "--data-binary " + shellQuote(formatBody(media, example))}
+	return []string{contentType(media), "--data-binary " + shellQuote(formatBody(media, body))}
 }
 
 func shellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 // formatBody returns an example as it is sent. The example of a text media type is a JSON string.
-func formatBody(media string, example jsontext.Value) string {
+func formatBody(media string, body jsontext.Value) string {
 	if media == jsonType {
-		return formatJSON(example)
+		return formatJSON(body)
 	}
 	var text string
-	if json.Unmarshal(example, &text) == nil {
+	if json.Unmarshal(body, &text) == nil {
 		return text
 	}
-	return compactJSON(example)
+	return compactJSON(body)
 }
 
 func compactJSON(value jsontext.Value) string {

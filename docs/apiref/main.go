@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 func main() {
@@ -19,7 +20,7 @@ func main() {
 	}
 }
 
-// generate writes the reference to dir and removes pages that are no longer part of it.
+// generate writes the reference to dir and removes generated pages that are no longer part of it.
 func generate(specPath, dir string) error {
 	spec, err := readSpec(specPath)
 	if err != nil {
@@ -41,6 +42,13 @@ func generate(specPath, dir string) error {
 	for _, path := range existing {
 		if _, current := pages[filepath.Base(path)]; current {
 			continue
+		}
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		if !strings.HasPrefix(string(text), generatedNotice) {
+			continue // someone wrote this page, so dir may be the wrong directory
 		}
 		if err := os.Remove(path); err != nil {
 			return err

@@ -29,20 +29,13 @@ func readPages(t *testing.T, dir string) map[string]string {
 	}
 	pages := make(map[string]string)
 	for _, path := range paths {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		pages[filepath.Base(path)] = string(text)
+		pages[filepath.Base(path)] = readText(t, path)
 	}
 	return pages
 }
 
 func TestReferenceIsCurrent(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "obsolete.md"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
 	if err := generate(specPath, dir); err != nil {
 		t.Fatal(err)
 	}
@@ -57,6 +50,60 @@ func TestReferenceIsCurrent(t *testing.T) {
 	}
 }
 
+func TestOnlyGeneratedPagesAreRemoved(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{"obsolete.md": generatedNotice, "guide.md": "# Guide"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := generate(specPath, dir); err != nil {
+		t.Fatal(err)
+	}
+	if pages := readPages(t, dir); pages["obsolete.md"] != "" || pages["guide.md"] == "" {
+		t.Errorf("obsolete.md contains %q and guide.md contains %q, want only guide.md", pages["obsolete.md"], pages["guide.md"])
+	}
+}
+
+// TestCommonPartsAppearOnce checks that the index page describes the common headers and errors,
+// and that an operation shows them only where it has its own rules.
+func TestCommonPartsAppearOnce(t *testing.T) {
+	pages := readPages(t, referenceDir)
+	for _, common := range []string{"| `Request-Id` | header", "[`rate-limited`]", "[`cross-origin-refused`]"} {
+		for name, text := range pages {
+			if got, want := strings.Contains(text, common), name == indexPage; got != want {
+				t.Errorf("%s contains %s: %v, want %v", name, common, got, want)
+			}
+		}
+	}
+	for _, specific := range []string{"| `X-Timeout-Ms` |", "[`events-compacted`]"} {
+		if !strings.Contains(pages["events.md"], specific) {
+			t.Errorf("events.md lacks %s", specific)
+		}
+	}
+}
+
+func TestDescribeAddsOnlyWhatIsMissing(t *testing.T) {
+	r := &renderer{spec: new(spec), links: strings.NewReplacer()}
+	low, high := int64(1), int64(1000)
+	for _, c := range []struct {
+		description string
+		schema      schema
+		added       string
+	}{
+		{"From 1 to 1,000.", schema{MinItems: &low, MaxItems: &high}, ""},
+		{"Up to 1,000,000 in total.", schema{Minimum: &low, Maximum: &high}, " Range: 1 to 1,000."},
+		{"Either `a` or `b`.", schema{Enum: []any{"a", "b"}}, ""},
+		{"Usually `a`.", schema{Enum: []any{"a", "b"}}, " Values: `a`, `b`."},
+		{"A code.", schema{Enum: []any{"a"}, EnumGuide: "errors.md"}, " See the [list of values](../errors.md)."},
+		{"A prefix.", schema{Default: []byte(`""`)}, ""},
+	} {
+		if got, want := r.describe(c.description, &c.schema), c.description+c.added; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestEveryOperationHasASection(t *testing.T) {
 	s, pages := loadSpec(t), readPages(t, referenceDir)
 	operations := s.operations(s.Paths)
@@ -64,7 +111,7 @@ func TestEveryOperationHasASection(t *testing.T) {
 		t.Fatalf("found %d operations, want %d", len(operations), want)
 	}
 	for _, op := range operations {
-		_, section, _ := strings.Cut(pages[resourcePageName(tag{Name: op.Tags[0]})], "\n## "+op.heading()+"\n")
+		_, section, _ := strings.Cut(pages[resourcePageName(op.Tags[0])], "\n## "+op.heading()+"\n")
 		section, _, _ = strings.Cut(section, "\n## ")
 		for _, want := range []string{"Port: ", "### Response", "```sh\ncurl ", "```http\nHTTP/1.1 2", "### Errors"} {
 			if !strings.Contains(section, want) {
@@ -100,7 +147,7 @@ func TestCurlCommandQuotesForTheShell(t *testing.T) {
 	op := operation{
 		method:      "POST",
 		Servers:     []server{{URL: "http://host"}},
-		Example:     &requestExample{Target: "/a?b=1&c=2", Headers: ordered[string]{{"If-None-Match", "*"}}},
+		Example:     &example{Target: "/a?b=1&c=2", Headers: ordered[string]{{"If-None-Match", "*"}}},
 		RequestBody: &requestBody{Content: ordered[mediaType]{{jsonType, mediaType{Example: []byte(`{ "reason": "it's broken" }`)}}}},
 	}
 	want := `curl -X POST 'http://host/a?b=1&c=2' \

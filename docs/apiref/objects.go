@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -27,9 +28,17 @@ func (r *renderer) objectsPage() string {
 	p := newPage("Objects")
 	p.addf("This page lists the objects that the operations in the [API reference](%s) accept and return. "+
 		"In a response, a required field is always present, and any other field can be absent.", indexPage)
-	for _, name := range slices.Sorted(maps.Keys(fields)) {
+	names := slices.SortedFunc(maps.Keys(fields), func(a, b string) int {
+		return strings.Compare(strings.ToLower(a), strings.ToLower(b))
+	})
+	var index []string
+	for _, name := range names {
+		index = append(index, fmt.Sprintf("[%s](#%s)", name, docs.Anchor(name)))
+	}
+	p.add(strings.Join(index, " ·\n"))
+	for _, name := range names {
 		p.addf("## %s", name)
-		p.add(r.Components.Schemas[name].Description)
+		p.add(r.links.Replace(r.Components.Schemas[name].Description))
 		p.addTable(fieldHeadings, fields[name])
 	}
 	return p.String()
@@ -102,39 +111,51 @@ func (r *renderer) typeName(sc *schema) string {
 // describe extends a description with sentences on the schema's allowed values, bounds and default.
 func (r *renderer) describe(description string, sc *schema) string {
 	sc = r.resolveSchema(sc)
-	text := description + describeValues(sc.Enum)
+	text := r.links.Replace(description) + describeValues(description, sc)
 	if sc.Items != nil {
-		text += describeValues(r.resolveSchema(sc.Items).Enum)
+		text += describeValues(description, r.resolveSchema(sc.Items))
 	}
 	text += describeBounds(description, "Range", sc.Minimum, sc.Maximum)
-	text += describeBounds(description, "Length", sc.MinLength, sc.MaxLength)
-	text += describeBounds(description, "Items", sc.MinItems, sc.MaxItems)
-	if sc.Default != nil {
-		text += fmt.Sprintf(" Default: `%s`.", strings.Trim(string(sc.Default), `"`))
+	text += describeBounds(description, "Length in bytes", sc.MinLength, sc.MaxLength)
+	text += describeBounds(description, "Number of items", sc.MinItems, sc.MaxItems)
+	if value := strings.Trim(string(sc.Default), `"`); value != "" {
+		text += fmt.Sprintf(" Default: `%s`.", value)
 	}
 	return text
 }
 
-func describeValues(enum []any) string {
+// describeValues lists the values of an enum, or links to them. It returns "" if the description names them all.
+func describeValues(description string, sc *schema) string {
+	if sc.EnumGuide != "" {
+		return fmt.Sprintf(" See the [list of values](../%s).", sc.EnumGuide)
+	}
 	var values []string
-	for _, value := range enum {
+	for _, value := range sc.Enum {
 		if value != "" && value != nil {
 			values = append(values, fmt.Sprintf("`%v`", value))
 		}
 	}
-	if len(values) == 0 {
+	if !slices.ContainsFunc(values, func(value string) bool { return !strings.Contains(description, value) }) {
 		return ""
 	}
 	return " Values: " + strings.Join(values, ", ") + "."
 }
 
+// statedMaximum matches the upper bound in phrases such as "up to 255 bytes" and "from 1 to 1,000".
+var statedMaximum = regexp.MustCompile(` to (\d+(?:,\d{3})*)`)
+
 // describeBounds returns "" if there is no upper bound, or if the description already states it.
 func describeBounds(description, label string, low, high *int64) string {
-	english := message.NewPrinter(language.English) // separates thousands
-	switch {
-	case high == nil, strings.Contains(description, english.Sprintf(" to %d ", *high)):
+	if high == nil {
 		return ""
-	case low == nil:
+	}
+	english := message.NewPrinter(language.English) // separates thousands
+	for _, match := range statedMaximum.FindAllStringSubmatch(description, -1) {
+		if match[1] == english.Sprint(*high) {
+			return ""
+		}
+	}
+	if low == nil {
 		return english.Sprintf(" %s: at most %d.", label, *high)
 	}
 	return english.Sprintf(" %s: %d to %d.", label, *low, *high)

@@ -3,9 +3,14 @@ package main
 import (
 	"fmt"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 )
+
+// commonParameters names the parameter components that the index page describes once.
+// An operation lists one of them only if it overrides the description.
+var commonParameters = []string{"RequestID", "Timeout", "IgnoredIdempotencyKey"}
 
 func (op operation) heading() string { return op.method + " " + op.path }
 
@@ -34,7 +39,7 @@ func (r *renderer) addOperation(p *page, op operation) {
 	p.addf("## %s", op.heading())
 	p.addf("**%s**", op.Summary)
 	p.addf("Port: %s. Minimum [role](../authentication.md): %s.", op.ports(), op.role())
-	p.add(op.Description)
+	p.add(r.links.Replace(op.Description))
 	r.addParameters(p, op)
 	r.addRequestBody(p, op.RequestBody)
 	r.addSuccessResponses(p, op)
@@ -43,11 +48,20 @@ func (r *renderer) addOperation(p *page, op operation) {
 }
 
 func (r *renderer) addParameters(p *page, op operation) {
-	if len(op.Parameters) == 0 {
-		return
+	if specific := slices.DeleteFunc(slices.Clone(op.Parameters), r.isCommonParameter); len(specific) > 0 {
+		p.add("### Parameters")
+		r.addParameterTable(p, specific)
 	}
+}
+
+func (r *renderer) isCommonParameter(param parameter) bool {
+	name := path.Base(param.Ref)
+	return slices.Contains(commonParameters, name) && param.Description == r.Components.Parameters[name].Description
+}
+
+func (r *renderer) addParameterTable(p *page, parameters []parameter) {
 	var rows [][]string
-	for _, param := range op.Parameters {
+	for _, param := range parameters {
 		rows = append(rows, []string{
 			"`" + param.Name + "`",
 			param.In,
@@ -55,7 +69,6 @@ func (r *renderer) addParameters(p *page, op operation) {
 			r.describe(param.Description, param.Schema),
 		})
 	}
-	p.add("### Parameters")
 	p.addTable([]string{"Name", "In", "Type", "Description"}, rows)
 }
 
@@ -78,7 +91,9 @@ func (r *renderer) addRequestBody(p *page, body *requestBody) {
 	}
 	p.addf("The body is %s. Content type: %s.", need, strings.Join(types, " or "))
 	p.add(body.Description)
-	p.add(r.resolveSchema(body.Content[0].value.Schema).Description)
+	// The first sentence of a schema's description names the request, which the section has done already.
+	_, rules, _ := strings.Cut(r.resolveSchema(body.Content[0].value.Schema).Description, ". ")
+	p.add(rules)
 	p.addTable(fieldHeadings, fields)
 }
 
@@ -92,10 +107,14 @@ func (r *renderer) addSuccessResponses(p *page, op operation) {
 		}
 		items = append(items, listItem(statusLine(res.name), res.value.Description))
 		for _, media := range res.value.Content {
-			items = append(items, fmt.Sprintf("  - Body (`%s`): %s", media.name, r.typeName(media.value.Schema)))
+			item := fmt.Sprintf("  - Body (`%s`): %s", media.name, r.typeName(media.value.Schema))
+			if body := r.resolveSchema(media.value.Schema); len(body.AnyOf) > 0 {
+				item += ". " + body.Description // says which alternative applies
+			}
+			items = append(items, item)
 		}
 		if headers := specificHeaders(res.value); len(headers) > 0 {
-			items = append(items, "  - Headers: "+strings.Join(headers, ", "))
+			items = append(items, "  - [Headers]("+indexPage+"#response-headers): "+strings.Join(headers, ", "))
 		}
 	}
 	p.add("### Response")
@@ -111,26 +130,4 @@ func specificHeaders(res response) []string {
 		}
 	}
 	return names
-}
-
-// addErrors describes the errors that have their own text for this operation, and links to the others.
-func (r *renderer) addErrors(p *page, op operation) {
-	var items, common []string
-	for _, res := range op.Responses {
-		switch {
-		case isSuccess(res.name):
-		case res.value.Description != "":
-			items = append(items, listItem(statusLine(res.name), res.value.Description))
-		default:
-			r.commonErrors[res.name] = res.value
-			common = append(common, res.name)
-		}
-	}
-	if len(common) > 0 {
-		items = append(items, listItem(strings.Join(common, ", "), "See [Common errors]("+indexPage+"#common-errors)."))
-	}
-	if len(items) > 0 {
-		p.add("### Errors")
-		p.add(strings.Join(items, "\n"))
-	}
 }

@@ -2,9 +2,7 @@ package main
 
 import (
 	"fmt"
-	"maps"
 	"net/http"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +16,15 @@ const (
 	webhooksPage = "webhooks.md"
 
 	generatedNotice = `<!-- Generated from router/httpapi/openapi.json by "go generate ./docs". Do not edit. -->`
+
+	createExampleSKUs = `curl http://127.0.0.1:8401/v1/skus/import -H 'Content-Type: text/csv' --data-binary 'sku,on_hand
+mug,500
+mug:outlet,0
+tee-m,120
+tee-l,80
+cap,50
+poster,0
+sticker,0'`
 )
 
 // page collects the blocks of a Markdown page.
@@ -67,27 +74,26 @@ func (p *page) String() string { return strings.Join(p.blocks, "\n\n") + "\n" }
 type renderer struct {
 	*spec
 
-	// These collect what the resource pages link to, so that the shared pages can describe it.
-	linkedObjects map[string]bool
-	commonErrors  map[string]response // by status
+	links         *strings.Replacer // turns the name of an operation, such as `GET /v1/skus`, into a link
+	linkedObjects map[string]bool   // the objects that the objects page must describe
 }
 
 // renderPages returns the text of every page by file name.
 func renderPages(s *spec) (map[string]string, error) {
-	r := &renderer{spec: s, linkedObjects: make(map[string]bool), commonErrors: make(map[string]response)}
 	byTag, err := s.operationsByTag()
 	if err != nil {
 		return nil, err
 	}
+	r := &renderer{spec: s, links: operationLinks(s.operations(s.Paths)), linkedObjects: make(map[string]bool)}
 	pages := make(map[string]string)
 	for _, t := range s.Tags {
 		if len(byTag[t.Name]) > 0 {
-			pages[resourcePageName(t)] = r.resourcePage(t, byTag[t.Name])
+			pages[resourcePageName(t.Name)] = r.resourcePage(t, byTag[t.Name])
 		}
 	}
 	pages[webhooksPage] = r.webhooksPage()
 	pages[indexPage] = r.indexPage(byTag)
-	pages[objectsPage] = r.objectsPage()
+	pages[objectsPage] = r.objectsPage() // last, because the other pages determine its contents
 	return pages, nil
 }
 
@@ -108,41 +114,61 @@ func (s *spec) operationsByTag() (map[string][]operation, error) {
 	return byTag, nil
 }
 
-func resourcePageName(t tag) string { return docs.Anchor(t.Name) + ".md" }
+func resourcePageName(tagName string) string { return docs.Anchor(tagName) + ".md" }
+
+func (op operation) link() string {
+	return fmt.Sprintf("[`%s`](%s#%s)", op.heading(), resourcePageName(op.Tags[0]), docs.Anchor(op.heading()))
+}
+
+func operationLinks(operations []operation) *strings.Replacer {
+	var pairs []string
+	for _, op := range operations {
+		pairs = append(pairs, "`"+op.heading()+"`", op.link())
+	}
+	return strings.NewReplacer(pairs...)
+}
 
 func (r *renderer) resourcePage(t tag, operations []operation) string {
 	p := newPage(t.Name)
 	p.add(t.Description)
-	p.addf("This page is part of the [API reference](%s).", indexPage)
-	addOperationList(p, "", operations)
+	var links []string
+	for _, guide := range t.Guides {
+		links = append(links, fmt.Sprintf("[%s](../%s)", guide.name, guide.value))
+	}
+	links = append(links, "[Common request headers]("+indexPage+"#common-request-headers)")
+	p.addf("See also: %s.", strings.Join(links, ", "))
+	if len(operations) > 1 {
+		addOperationList(p, operations)
+	}
 	for _, op := range operations {
 		r.addOperation(p, op)
 	}
 	return p.String()
 }
 
-// addOperationList appends a table of links to operations that are described on the named page.
-func addOperationList(p *page, pageName string, operations []operation) {
+func addOperationList(p *page, operations []operation) {
 	var rows [][]string
 	for _, op := range operations {
-		link := fmt.Sprintf("[`%s`](%s#%s)", op.heading(), pageName, docs.Anchor(op.heading()))
-		rows = append(rows, []string{link, op.Summary, op.ports()})
+		rows = append(rows, []string{op.link(), op.Summary, op.ports()})
 	}
 	p.addTable([]string{"Operation", "Purpose", "Port"}, rows)
 }
 
 func (r *renderer) webhooksPage() string {
 	p := newPage("Webhooks")
-	p.add("`stockade events` sends these requests to your server. See [Events](../events.md#webhooks) for the setup.")
+	p.add("`stockade events` sends these requests to your server. " +
+		"[Events](../events.md#webhooks) explains how to set it up and how to resend failed events.")
 	for _, op := range r.operations(r.Webhooks) {
 		p.addf("## %s to your webhook URL", op.method)
 		p.addf("**%s**", op.Summary)
-		p.add(op.Description)
+		p.add(r.links.Replace(op.Description))
 		r.addParameters(p, op)
-		r.addRequestBody(p, op.RequestBody)
-		if _, example := firstExample(op.RequestBody.Content); example != nil {
-			p.add("### Example body")
-			p.addCode("json", formatJSON(example))
+		p.add("### Request body")
+		p.addf("The body is one %s. %s", r.typeName(op.RequestBody.Content[0].value.Schema), op.RequestBody.Description)
+		if media, body := firstExample(op.RequestBody.Content); body != nil && op.Example != nil {
+			p.add("### Example")
+			requestLine := op.method + " " + op.Example.Target + " HTTP/1.1"
+			p.addCode("http", requestLine+formatHeaders(op.Example.Headers)+"\n\n"+formatBody(media, body))
 		}
 		p.add("### Your response")
 		var items []string
@@ -160,26 +186,44 @@ func (r *renderer) indexPage(byTag map[string][]operation) string {
 		"[API conventions](../api.md) and [Idempotency and retries](../idempotency.md).")
 	p.add("It is generated from the OpenAPI 3.1 document [openapi.json](../../router/httpapi/openapi.json). " +
 		"The admin port serves that document at `/openapi.json`, and this reference at `/#/docs/reference/README`.")
-	p.add("The examples use the addresses of `stockade dev`, which needs no token. " +
+	p.add("The examples were recorded with `stockade dev`, which needs no API token until you create one. " +
 		"They need curl 7.82 or later. Replace the IDs, names and times with your own.")
+	p.add("The examples on each page build on each other. This command creates the SKUs that they use. " +
+		"Leave out the `mug` row if you want to run the example that creates that SKU.")
+	p.addCode("sh", createExampleSKUs)
 	for _, t := range r.Tags {
 		if len(byTag[t.Name]) > 0 {
 			p.addf("## %s", t.Name)
-			addOperationList(p, resourcePageName(t), byTag[t.Name])
+			addOperationList(p, byTag[t.Name])
 		}
 	}
 	p.add("## Webhooks and objects")
 	p.addf("- [Webhooks](%s) describes the requests that Stockade sends to your server.\n"+
 		"- [Objects](%s) lists the fields of every response object and nested object.", webhooksPage, objectsPage)
-	p.add("## Common errors")
-	p.addf("Every error response is a %s. [Error codes](../errors.md) explains each `code`.", r.objectLink("Problem"))
-	var items []string
-	for _, status := range slices.Sorted(maps.Keys(r.commonErrors)) {
-		shared := r.Components.Responses[path.Base(r.commonErrors[status].Ref)]
-		items = append(items, listItem(statusLine(status), shared.Description))
-	}
-	p.add(strings.Join(items, "\n"))
+	r.addCommonSections(p)
 	return p.String()
+}
+
+// addCommonSections describes the headers and errors that the sections of the operations omit.
+func (r *renderer) addCommonSections(p *page) {
+	p.add("## Common request headers")
+	p.add("An operation lists one of these headers only if different rules apply to it.")
+	var parameters []parameter
+	for _, name := range commonParameters {
+		parameters = append(parameters, r.Components.Parameters[name])
+	}
+	r.addParameterTable(p, parameters)
+
+	p.add("## Response headers")
+	var rows [][]string
+	for _, header := range r.Components.Headers {
+		rows = append(rows, []string{"`" + header.name + "`", header.value.Description})
+	}
+	p.addTable([]string{"Name", "Description"}, rows)
+
+	p.add("## Common errors")
+	p.addf("Every error response is a %s. The following errors are not specific to an operation.", r.objectLink("Problem"))
+	r.addErrorTable(p, r.commonErrors())
 }
 
 // statusLine returns a status with its reason phrase, such as "404 Not Found".
@@ -194,17 +238,5 @@ func statusLine(status string) string {
 	return status + " " + http.StatusText(code)
 }
 
-// listItem returns a Markdown list item with a bold label. The text may have several blocks.
-func listItem(label, text string) string {
-	lines := strings.Split(text, "\n")
-	for i, line := range lines {
-		if i > 0 && line != "" {
-			lines[i] = "  " + line
-		}
-	}
-	separator := " "
-	if strings.HasPrefix(text, "- ") {
-		separator = "\n  "
-	}
-	return "- **" + label + ":**" + separator + strings.Join(lines, "\n")
-}
+// listItem returns a Markdown list item with a bold label.
+func listItem(label, text string) string { return "- **" + label + ":** " + text }

@@ -20,13 +20,17 @@ type spec struct {
 	Components struct {
 		Schemas    map[string]*schema
 		Parameters map[string]parameter
+		Headers    ordered[struct{ Description string }]
 		Responses  map[string]response
 	}
 }
 
 type server struct{ URL, Description string }
 
-type tag struct{ Name, Description string }
+type tag struct {
+	Name, Description string
+	Guides            ordered[string] `json:"x-guides"` // paths in the manual, by title
+}
 
 type pathItem struct {
 	Servers                       []server
@@ -42,17 +46,19 @@ type operation struct {
 	Parameters           []parameter
 	RequestBody          *requestBody
 	Responses            ordered[response]
-	Example              *requestExample `json:"x-example"`
+	Example              *example `json:"x-example"`
 
 	method, path string
 }
 
-// requestExample is the part of an example request for which OpenAPI has no field.
-// The example body is in the request body's media type.
-type requestExample struct {
-	Target  string // the path and query
-	Headers ordered[string]
-	File    string // the file that curl uploads or, if the request has no body, downloads to
+// example is the part of an operation's example for which OpenAPI has no field.
+// The example bodies are in the media types of the request body and the response.
+type example struct {
+	Note            string // what the reader must know to follow the example
+	Target          string // the path and query
+	Headers         ordered[string]
+	File            string // the file that curl uploads or, if the request has no body, downloads to
+	ResponseHeaders ordered[string]
 }
 
 type parameter struct {
@@ -89,6 +95,7 @@ type schema struct {
 	Items                *schema
 	AnyOf                []*schema
 	Enum                 []any
+	EnumGuide            string `json:"x-enum-guide"` // the path in the manual that explains a long enum
 	Default              jsontext.Value
 	Minimum, Maximum     *int64
 	MinLength, MaxLength *int64
@@ -105,6 +112,9 @@ type member[T any] struct {
 
 // UnmarshalJSONFrom implements json.UnmarshalerFrom.
 func (o *ordered[T]) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
+	if kind := decoder.PeekKind(); kind != '{' {
+		return fmt.Errorf("found %v, want an object", kind)
+	}
 	if _, err := decoder.ReadToken(); err != nil {
 		return err
 	}
@@ -165,13 +175,13 @@ func (s *spec) operations(items ordered[pathItem]) []operation {
 	return all
 }
 
-// resolveParameter follows a reference. A description beside the reference overrides the target's.
+// resolveParameter follows a reference, and keeps Ref. A description beside the reference overrides the target's.
 func (s *spec) resolveParameter(p parameter) parameter {
 	if p.Ref == "" {
 		return p
 	}
 	target := s.Components.Parameters[path.Base(p.Ref)]
-	target.Description = cmp.Or(p.Description, target.Description)
+	target.Ref, target.Description = p.Ref, cmp.Or(p.Description, target.Description)
 	return target
 }
 
