@@ -147,7 +147,6 @@ func TestColumns(t *testing.T) {
 		{"in other words", "sku,On hand,Qty reserved for orders,Sperrbestand,Reserve price\nA,40,15,2,9\n", "", "A=23"},
 		{"that are not among the available", "sku,Unrestricted,Blocked,Reserved\nA,40,15,2\n", "columns=on_hand=Unrestricted", "A=40"},
 		{"what was delivered, or ordered", "sku,Quantity,Delivered\nA,10,8\n", "delivery=1", "the file …; columns? [{on_hand=Quantity 10} {on_hand=Delivered 8}]"},
-		{"the labels of the console", "SKU,Units,Low-stock threshold,Max lifetime (seconds)\nA,9,2,60\n", "", `A=9,"low_at":2,"max_hold_seconds":60`},
 		{"the words of the page", "SKU,Units,Units per buyer,Kept back,Opens\nA,9,2,1,5.1.2031 20:00\n", "time_zone=Europe/Berlin", `A=9,"max_per_buyer":2,"safety_stock":1,"sale_starts_at":"2031-01-05T19:00:00.000Z"`},
 		{"flags", "sku,on_hand,watch\nA,1,WAHR\nB,1,no\nC,1,maybe\n", "", `A=1,"watch":true; B=1,"watch":false; C! is "maybe", but must be true or false`},
 	})

@@ -46,9 +46,8 @@ var words = map[string]string{
 	"place": "location locationname locationid source sourcecode warehouse warehousecode warehousename store storename branch " +
 		"lagerort lagername standort filiale entrepot emplacement almacen magazzino magazijn",
 	"sale_starts_at": "opens opensat", "sale_ends_at": "ends endsat", "max_per_buyer": "unitsperbuyer perbuyer limitperbuyer maxprokunde", "safety_stock": "keptback unitskeptback",
-	"max_per_reservation": "unitsperreservation perreservation", "default_ttl_seconds": "secondsheld",
-	"max_hold_seconds": "maxlifetimeseconds secondsheldatmost", "low_at": "lowstockthreshold runslowat",
-	"backorder_limit": "preorderlimit soldbeforeitisthere", "expected_at": "restockexpected moreexpected", "limit_group": "groupthatsharestheunitsperbuyer",
+	"max_per_reservation": "unitsperreservation perreservation", "default_ttl_seconds": "secondsheld", "max_hold_seconds": "secondsheldatmost", "low_at": "runslowat",
+	"backorder_limit": "preorderlimit soldbeforeitisthere", "expected_at": "moreexpected", "limit_group": "groupthatsharestheunitsperbuyer",
 }
 
 // kinds and meanings have the kind of each field, and the field of each heading.
