@@ -98,7 +98,7 @@ func (c *Cluster) tokenChanged(op Op, t Token) (*Cluster, error) {
 	admin := func(t Token) bool { return t.Role == RoleAdmin }
 	if (slices.ContainsFunc(c.Tokens, admin) || slices.ContainsFunc(tokens, admin)) &&
 		!slices.ContainsFunc(tokens, func(t Token) bool { return admin(t) && t.SKUPrefix == "" && t.Ends == 0 }) {
-		return nil, Refuse("this change would leave no unrestricted admin token: first create a token with the admin role, no SKU prefix and no expiry")
+		return nil, Refuse("the cluster needs at least one admin token without a SKU prefix or an expiry: create such a token first")
 	}
 	next := c.next(c.Members)
 	next.Tokens = tokens
