@@ -162,6 +162,16 @@ class Stockade extends Client {
   }
 
   /** @param {Given} request */
+  extend(...request) {
+    return this.send('POST', '/v1/reservations/{id}/extend', keyed(about('id', request)))
+  }
+
+  /** @param {Given} request */
+  change(...request) {
+    return this.send('POST', '/v1/reservations/{id}/change', keyed(about('id', request)))
+  }
+
+  /** @param {Given} request */
   confirm(...request) {
     return this.send('POST', '/v1/reservations/{id}/confirm', keyed(about('id', request)))
   }
@@ -177,16 +187,6 @@ class Stockade extends Client {
   }
 
   /** @param {Given} request */
-  extend(...request) {
-    return this.send('POST', '/v1/reservations/{id}/extend', keyed(about('id', request)))
-  }
-
-  /** @param {Given} request */
-  change(...request) {
-    return this.send('POST', '/v1/reservations/{id}/change', keyed(about('id', request)))
-  }
-
-  /** @param {Given} request */
   listReservations(...request) {
     return this.send('GET', '/v1/skus/{sku}/reservations', about('sku', request))
   }
@@ -197,13 +197,13 @@ class Stockade extends Client {
   }
 
   /** @param {Given} request */
-  ship(...request) {
-    return this.send('POST', '/v1/reservations/{id}/ship', keyed(about('id', request)))
+  exchange(...request) {
+    return this.send('POST', '/v1/reservations/{id}/exchange', keyed(about('id', request)))
   }
 
   /** @param {Given} request */
-  shipSku(...request) {
-    return this.send('POST', '/v1/skus/{sku}/ship', about('sku', request))
+  ship(...request) {
+    return this.send('POST', '/v1/reservations/{id}/ship', keyed(about('id', request)))
   }
 
   /** @param {Given} request */
@@ -212,8 +212,8 @@ class Stockade extends Client {
   }
 
   /** @param {Given} request */
-  exchange(...request) {
-    return this.send('POST', '/v1/reservations/{id}/exchange', keyed(about('id', request)))
+  shipSku(...request) {
+    return this.send('POST', '/v1/skus/{sku}/ship', about('sku', request))
   }
 
   /** @param {api.JoinWaitlistRequest} request */

@@ -5,8 +5,8 @@ export interface Admission {
   /** The name of the SKU. */
   sku: string
   /**
-   * The number of available units, or 0 if the SKU is not on sale. Subtract the visitors whom you have admitted and who
-   * have not reserved yet.
+   * The number of available units, or 0 if the SKU is not on sale. Subtract the visitors who are already in your shop
+   * but have not reserved yet.
    */
   admit: number
   /**
@@ -23,17 +23,20 @@ export interface Availability {
   /** The name of the SKU. */
   sku: string
   /**
-   * Whether the SKU can be reserved, or why it cannot. The value is the first of `paused`, `not_open`, `ended`,
-   * `sold_out` and `on_sale` that applies.
+   * The state of the sale: `paused`, `not_open`, `ended`, `sold_out` or `on_sale`. If several states apply, the
+   * earliest in this list is reported.
    */
   status: 'paused' | 'not_open' | 'ended' | 'sold_out' | 'on_sale'
-  /** The number of units that can be reserved now. It is 0 unless `status` is `on_sale`. */
+  /**
+   * The number of units that can be reserved now. Unlike the `available` field of a SKU, it is 0 unless `status` is
+   * `on_sale`.
+   */
   available: number
   /** The part of `available` that is physically in stock. The remaining units would be backordered. */
   in_stock: number
   /**
-   * Whether no unit is available in any shard or in transit between shards, regardless of `status`. With
-   * `consistency=strong`, it is `true` only if the wait queue is also empty.
+   * `true` if no units are available in any shard or in transit between shards, regardless of `status`. With
+   * `consistency=strong`, the wait queue must also be empty.
    */
   sold_out: boolean
   /** Whether the SKU is sold out but open reservations could still release units. */
@@ -114,7 +117,7 @@ export interface Bucket {
   shard: number
   /** The number of available units in the shard. */
   available: number
-  /** The number of units in the shard's open reservations. */
+  /** The number of units in the shard that are reserved and not yet confirmed. */
   reserved: number
   /** The number of units in the shard that are confirmed and not yet shipped. */
   committed: number
@@ -178,8 +181,9 @@ export interface CartLine {
   sku?: string
   /**
    * Alternative SKUs in order of preference, such as the locations of one product. Stockade takes the first SKU that
-   * has all units in stock, or else the first SKU that can backorder them. SKUs that do not exist, are paused or are
-   * outside their sale window are skipped. A SKU in this list must not appear in another line.
+   * has `quantity` units in stock. If there is none, it takes the first SKU that can backorder the units. SKUs that do
+   * not exist, are paused or are outside their sale window are skipped. A SKU in this list must not appear in another
+   * line.
    */
   any_of?: string[]
   /**
@@ -224,8 +228,8 @@ export interface ErasedBuyer {
  */
 export interface Event {
   /**
-   * The position in the stream after this event. Pass it as `after` to resume. In server-sent events, the cursor is the
-   * event's `id` field instead. Absent in webhooks.
+   * The position in the stream after this event. Pass it as `after` to resume. Absent in webhooks. Server-sent events
+   * carry the cursor on their `id:` line instead.
    */
   cursor?: string
   /**
@@ -247,8 +251,9 @@ export interface Event {
 /** The payload of an event. The event type determines which fields are present. */
 export interface EventData {
   /**
-   * The reservation after the change. For `reservation.returned_late`, only `id`, `status` and `lines` are present, and
-   * `lines` lists the returned units.
+   * The reservation after the change. The exception is `reservation.returned_late`, which reports a return after the
+   * retention period. For that event, read `receipt` instead, because this field contains only `id`, `status`, and the
+   * returned units in `lines`.
    */
   reservation?: Reservation | LateReturn
   /**
@@ -375,8 +380,8 @@ export interface ImportReading {
 }
 
 /**
- * A reduced form of a confirmed reservation. Stockade uses it after the retention period if the other fields are no
- * longer known.
+ * A reduced form of a confirmed reservation, without `created_at` and other timestamps. You receive it when Stockade no
+ * longer has a record of the order, for example for a shipment after the return window.
  */
 export interface LateReturn {
   /** The ID of the reservation. */
@@ -408,8 +413,8 @@ export interface Note {
   /** The object that was changed, identified by path parameters such as `sku` or `node`. */
   target: Record<string, unknown>
   /**
-   * The caller that made the change. The value is `token` followed by the API token's name, `certificate` followed by
-   * the certificate's name, or `unknown`.
+   * The caller that made the change: `token NAME` for an API token, or `certificate NAME` for a client certificate. The
+   * value is `unknown` if the request had neither, which is possible while authentication is off.
    */
   who: string
   /** The `Request-Id` of the request. */
@@ -421,8 +426,8 @@ export interface Note {
   /** Additional information about the change, such as the reason for an adjustment. */
   detail?: Record<string, unknown>
   /**
-   * Whether the request timed out, so that the change may not have been applied. Retries with the same idempotency key
-   * that also timed out are not listed separately.
+   * `true` if the request timed out, so its outcome is unknown. Repeated timeouts with the same idempotency key produce
+   * only one entry.
    */
   unknown?: boolean
 }
@@ -583,8 +588,8 @@ export interface Reservation {
   /** When the reservation was created. */
   created_at: string
   /**
-   * When the reservation or waitlist entry expires. A confirmed reservation does not expire. After the retention
-   * period, its `expires_at` is the time of the sale.
+   * When the reservation or waitlist entry expires. A confirmed reservation never expires. Once its retention period
+   * has passed, this field shows the time of the confirmation instead.
    */
   expires_at: string
   /** When the reservation was confirmed, was canceled or expired. Absent while the reservation is open. */
@@ -631,13 +636,15 @@ export interface SKU {
   /** Whether the sale of this SKU is paused. */
   paused: boolean
   /**
-   * The number of units in the warehouse. It equals `available + reserved + committed + in_transit + safety_stock -
-   * max(backorder_limit, backordered + short)`.
+   * The number of units in the warehouse. Normally, this is the sum of `available`, `reserved`, `committed`,
+   * `in_transit` and `safety_stock`. With backorders or a shortfall, some of those units do not physically exist, so
+   * `max(backorder_limit, backordered + short)` is subtracted.
    */
   on_hand: number
   /**
-   * The book inventory: all units received minus all units shipped, without corrections from inventory counts. You can
-   * send this value with an inventory count instead of a time.
+   * The book inventory: the net total of the initial stock and all reported stock movements, such as restocks,
+   * adjustments, moves and shipments. Inventory counts do not change it. You can send this value with an inventory
+   * count instead of a time.
    */
   booked: number
   /**
@@ -651,7 +658,7 @@ export interface SKU {
    * affect this number.
    */
   available: number
-  /** The number of units in open reservations. */
+  /** The number of units that are reserved and not yet confirmed. */
   reserved: number
   /** The number of units that are confirmed and not yet shipped. */
   committed: number
@@ -755,9 +762,9 @@ export interface SKUSale {
   sku: string
   /** The product name, taken from `name` in the SKU's `metadata`. */
   name?: string
-  /** The number of units that were reserved. */
+  /** The number of units that were reserved during the period. */
   held: number
-  /** The number of units that were confirmed. */
+  /** The number of units that were confirmed during the period, including units that have since shipped. */
   sold: number
   /** The number of units that were released by canceled or expired reservations. */
   freed: number
@@ -784,8 +791,9 @@ export interface SKUSummary {
   /** The number of units in the warehouse, including reserved units, committed units and safety stock. */
   on_hand: number
   /**
-   * The book inventory: all units received minus all units shipped, without corrections from inventory counts. You can
-   * send this value with an inventory count instead of a time.
+   * The book inventory: the net total of the initial stock and all reported stock movements, such as restocks,
+   * adjustments, moves and shipments. Inventory counts do not change it. You can send this value with an inventory
+   * count instead of a time.
    */
   booked: number
   /**
@@ -794,7 +802,10 @@ export interface SKUSummary {
    * first.
    */
   short: number
-  /** The number of available units in all shards. Present only with `with=available` or `top=rate`. */
+  /**
+   * The number of available units in all shards, stale by at most a few milliseconds. Present only with
+   * `with=available` or `top=rate`.
+   */
   available?: number
   /** The number of units requested per second. Present only with `top=rate`. */
   rate?: number
@@ -920,9 +931,9 @@ export interface ReserveRequest {
   /** Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged. */
   reference?: string | undefined
   /**
-   * How long to wait for units if too few are available, in milliseconds. By default, the request fails immediately.
-   * Without `X-Timeout-Ms`, the request times out 2 seconds after the wait ends. With `X-Timeout-Ms`, the wait ends
-   * shortly before that timeout at the latest. A retry with the same idempotency key can use a different `wait_ms`.
+   * How long to wait for units if too few are available, in milliseconds. By default, the request fails immediately. If
+   * you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting just before the timeout. A retry
+   * with the same idempotency key can use a different `wait_ms`.
    */
   wait_ms?: number | undefined
   /**
@@ -939,13 +950,16 @@ export interface ReserveRequest {
 
 export interface FindReservationsRequest {
   /**
-   * Returns only the reservations of this `buyer_id`. Together with `key`, this is the `buyer_id` of the request that
-   * created the reservation.
+   * Returns only the reservations of this `buyer_id`. When you search by `key`, set this to the `buyer_id` of the
+   * original request.
    */
   buyer?: string | undefined
   /** Returns only reservations with this `reference`. */
   reference?: string | undefined
-  /** The maximum number of reservations per page. Values above 249 are treated as 249. */
+  /**
+   * The maximum number of reservations per page, from 1 to 1,000. A page never has more than 249 reservations, even
+   * with a higher limit.
+   */
   limit?: number | undefined
   /** The `next_cursor` value from the previous page. Omit it for the first page. */
   cursor?: string | undefined
@@ -964,9 +978,9 @@ export interface FindReservationsRequest {
   /** Set to `1` to include reservations that expired or were canceled within the retention period. */
   ended?: '' | '0' | '1' | 'false' | 'true' | undefined
   /**
-   * Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`. `part` matches values that
-   * contain all of your words, ignoring case, accents and punctuation. After the retention period, only an exact
-   * `buyer` matches.
+   * Relaxes how `buyer` and `reference` are matched. With `any`, case and a leading `#` are ignored, so `ab12` finds
+   * `#AB12`. With `part`, the stored value only has to contain every word of the search term, ignoring case, accents
+   * and punctuation. After the retention period, only an exact `buyer` matches.
    */
   spelling?: 'any' | 'part' | undefined
 }
@@ -974,40 +988,6 @@ export interface FindReservationsRequest {
 export interface GetReservationRequest {
   /** The ID of the reservation. */
   id: string
-}
-
-export interface ConfirmRequest {
-  /** The ID of the reservation. */
-  id: string
-  /**
-   * The units to sell, if the buyer takes only part of the reservation. All other units are released. By default, all
-   * units are sold.
-   */
-  lines?: Line[] | undefined
-  /**
-   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
-   * one for its own retries.
-   */
-  key?: string | undefined
-  /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
-  if_match?: string | undefined
-}
-
-export interface CancelRequest {
-  /** The ID of the reservation. */
-  id: string
-  /**
-   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
-   * one for its own retries.
-   */
-  key?: string | undefined
-}
-
-export interface CancelKeyRequest {
-  /** The idempotency key of the request that created the reservation. */
-  idempotency_key: string
-  /** The `buyer_id` of the request that created the reservation. Omit it if that request had none. */
-  buyer_id?: string | undefined
 }
 
 export interface ExtendRequest {
@@ -1045,17 +1025,54 @@ export interface ChangeRequest {
   key?: string | undefined
 }
 
+export interface ConfirmRequest {
+  /** The ID of the reservation. */
+  id: string
+  /**
+   * The units to sell, if the buyer takes only part of the reservation. All other units are released. By default, all
+   * units are sold.
+   */
+  lines?: Line[] | undefined
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
+  /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
+  if_match?: string | undefined
+}
+
+export interface CancelRequest {
+  /** The ID of the reservation. */
+  id: string
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
+}
+
+export interface CancelKeyRequest {
+  /** The idempotency key of the request that created the reservation. */
+  idempotency_key: string
+  /** The `buyer_id` of the request that created the reservation. Omit it if that request had none. */
+  buyer_id?: string | undefined
+}
+
 export interface ListReservationsRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
   /** Returns only the reservations of this `buyer_id`. */
   buyer?: string | undefined
   /** Returns only reservations that were created at least this many seconds ago. */
   older_than?: number | undefined
-  /** The maximum number of reservations per page. Values above 249 are treated as 249. */
+  /**
+   * The maximum number of reservations per page, from 1 to 1,000. A page never has more than 249 reservations, even
+   * with a higher limit.
+   */
   limit?: number | undefined
   /** The `next_cursor` value from the previous page. Omit it for the first page. */
   cursor?: string | undefined
@@ -1069,13 +1086,27 @@ export interface ListReservationsRequest {
 export interface ReleaseRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
   /** The ID of the reservation. */
   id: string
   /** Why the reservation is released, up to 255 bytes. The reason is recorded in the audit log. */
   reason: string
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
+}
+
+export interface ExchangeRequest {
+  /** The ID of the reservation. */
+  id: string
+  /** The units to add to the order. */
+  lines?: CartLine[] | undefined
+  /** The unshipped units to remove from the order. They count as returned. For a bundle, list its components. */
+  instead_of?: Line[] | undefined
   /**
    * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
    * one for its own retries.
@@ -1097,21 +1128,6 @@ export interface ShipRequest {
   happened_at?: string | undefined
 }
 
-export interface ShipSkuRequest {
-  /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
-   */
-  sku: string
-  /**
-   * Units that were sold before this time are marked as shipped. Units that were sold at or after this time stay on
-   * hand.
-   */
-  sold_before: string
-  /** When the units left the warehouse. The default is now. */
-  happened_at?: string | undefined
-}
-
 export interface ReturnRequest {
   /** The ID of the reservation. */
   id: string
@@ -1121,13 +1137,14 @@ export interface ReturnRequest {
    */
   lines?: Line[] | undefined
   /**
-   * The `buyer_id` of the reservation. You can normally omit it, because Stockade records which buyer's limit the units
-   * count toward.
+   * The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because Stockade already knows the
+   * buyer.
    */
   buyer_id?: string | undefined
   /**
    * Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped` cancels units
-   * that never left the warehouse. Required only if a partial shipment makes both possible.
+   * that never left the warehouse. Required only if the order is partially shipped and the returned units could be of
+   * either kind.
    */
   from?: 'unshipped' | 'shipped' | undefined
   /**
@@ -1144,18 +1161,19 @@ export interface ReturnRequest {
   happened_at?: string | undefined
 }
 
-export interface ExchangeRequest {
-  /** The ID of the reservation. */
-  id: string
-  /** The units to add to the order. */
-  lines?: CartLine[] | undefined
-  /** The unshipped units to remove from the order. They count as returned. For a bundle, list its components. */
-  instead_of?: Line[] | undefined
+export interface ShipSkuRequest {
   /**
-   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
-   * one for its own retries.
+   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+   * name in base64url. Padding is optional.
    */
-  key?: string | undefined
+  sku: string
+  /**
+   * Units that were sold before this time are marked as shipped. Units that were sold at or after this time stay on
+   * hand.
+   */
+  sold_before: string
+  /** When the units left the warehouse. The default is now. */
+  happened_at?: string | undefined
 }
 
 export interface JoinWaitlistRequest {
@@ -1179,7 +1197,7 @@ export interface JoinWaitlistRequest {
 export interface AvailabilityRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
   /**
@@ -1206,7 +1224,7 @@ export interface AvailabilitiesRequest {
 export interface AdmissionRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
 }
@@ -1266,7 +1284,7 @@ export interface ListSkusRequest {
 export interface GetSkuRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
   /**
@@ -1279,7 +1297,7 @@ export interface GetSkuRequest {
 export interface PutSkuRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
   /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
@@ -1308,7 +1326,10 @@ export interface PutSkuRequest {
    * `max_ttl_seconds` if that is lower.
    */
   default_ttl_seconds?: number | undefined
-  /** The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30 days). */
+  /**
+   * The highest `ttl_seconds` that a request can set. It must not be less than `default_ttl_seconds`. The default is
+   * 2,592,000 (30 days).
+   */
   max_ttl_seconds?: number | undefined
   /**
    * What happens when an expired reservation is confirmed. `retake` sells the units if they are still available.
@@ -1332,13 +1353,13 @@ export interface PutSkuRequest {
    */
   buyer_required?: boolean | undefined
   /**
-   * The SKUs that make up one unit of this SKU, which makes it a bundle. A bundle has no stock of its own, and
-   * reserving it reserves its components. The components' per-buyer limits, TTLs and `late_confirm` policies apply.
+   * Defines this SKU as a bundle, and lists the SKUs and quantities in one bundle. A bundle has no stock of its own,
+   * and reserving it reserves its components. The components' per-buyer limits, TTLs and `late_confirm` policies apply.
    */
   components?: Component[] | undefined
   /**
-   * A JSON object for your own data. It can be up to 4,096 bytes as canonical JSON (RFC 8785, with numbers kept as
-   * written). Its `name` field is used as the product name.
+   * A JSON object for your own data. The limit is 4,096 bytes, measured without insignificant whitespace. Its `name`
+   * field is used as the product name.
    */
   metadata?: Record<string, unknown> | undefined
   /**
@@ -1363,7 +1384,7 @@ export interface PutSkuRequest {
 export interface PatchSkuRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
   /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
@@ -1388,7 +1409,10 @@ export interface PatchSkuRequest {
    * `max_ttl_seconds` if that is lower.
    */
   default_ttl_seconds?: number | null | undefined
-  /** The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30 days). */
+  /**
+   * The highest `ttl_seconds` that a request can set. It must not be less than `default_ttl_seconds`. The default is
+   * 2,592,000 (30 days).
+   */
   max_ttl_seconds?: number | null | undefined
   /**
    * What happens when an expired reservation is confirmed. `retake` sells the units if they are still available.
@@ -1438,7 +1462,7 @@ export interface PatchSkuRequest {
 export interface DeleteSkuRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
   /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
@@ -1453,7 +1477,7 @@ export interface GetSkusRequest {
 export interface PauseRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
   /**
@@ -1466,7 +1490,7 @@ export interface PauseRequest {
 export interface ResumeRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
   /**
@@ -1479,7 +1503,7 @@ export interface ResumeRequest {
 export interface RestockRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
   /** The number of units received. */
@@ -1498,7 +1522,7 @@ export interface RestockRequest {
 export interface AdjustRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
   /** The number of units to add, or a negative number to remove units. It must not be 0. */
@@ -1517,7 +1541,7 @@ export interface AdjustRequest {
 export interface CountRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
   /** The number of units in the warehouse, including units that are reserved, or sold and not yet shipped. */
@@ -1538,7 +1562,7 @@ export interface CountRequest {
 export interface MoveRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
   /** The SKU that receives the units. It must exist and differ from the source SKU. */
@@ -1617,20 +1641,24 @@ export interface UndoChangeRequest {
 export interface GetBuyerRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
-  /** The buyer's `buyer_id`, as sent with reservations. */
+  /**
+   * The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a slash as `%2F`.
+   */
   buyer: string
 }
 
 export interface ResetBuyerRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
-  /** The buyer's `buyer_id`, as sent with reservations. */
+  /**
+   * The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a slash as `%2F`.
+   */
   buyer: string
 }
 
@@ -1653,7 +1681,7 @@ export interface ListSalesRequest {
 export interface GetHistoryRequest {
   /**
    * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url.
+   * name in base64url. Padding is optional.
    */
   sku: string
   /** The start of the period. The default is 24 hours before `until`. */
@@ -1673,8 +1701,8 @@ export interface ListNotesRequest {
   /** The end of the period. The default is now. */
   until?: string | undefined
   /**
-   * Returns only entries that affect this SKU. An entry for more than 100 SKUs does not name them all, so such entries
-   * are also returned.
+   * Returns only entries that affect this SKU. The result also includes every change to more than 100 SKUs, even if
+   * that change did not affect this SKU.
    */
   sku?: string | undefined
   /** The maximum number of entries per page. */
@@ -1740,9 +1768,9 @@ export class Stockade {
    * the wait queue for units instead.
    *
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second reservation. Keys are
-   * scoped to `buyer_id`, so send the same `buyer_id` in every attempt. A replay returns status 201 with the original
-   * `status`, and reports the current state in `status_now`. Rejections are not stored, so you can try again with the
-   * same key.
+   * scoped to `buyer_id`, so send the same `buyer_id` in every attempt. A replay returns 201 again. Its `status` field
+   * is still `reserved`, so read `status_now` for the current state. If the request is rejected, you can try again with
+   * the same key.
    *
    * For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
    */
@@ -1754,10 +1782,10 @@ export class Stockade {
    * Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
    * `preorders`.
    *
-   * A confirmed reservation can be found by `buyer` or `key` for the return window (60 days by default). It can be
-   * found by `reference` only during the retention period (15 minutes by default).
+   * A confirmed reservation can be found by `buyer` or `key` for the return window (60 days by default). A search by
+   * `reference` stops finding it some time after the retention period (15 minutes by default).
    *
-   * If your API token has a SKU prefix, the result omits reservations that contain other SKUs.
+   * An API token with a SKU prefix cannot use this operation.
    */
   findReservations(request?: FindReservationsRequest): Promise<ReservationPage>
 
@@ -1768,8 +1796,8 @@ export class Stockade {
    * request.
    *
    * A confirmed reservation stays readable for the return window (60 days by default). After the retention period (15
-   * minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation is purged after
-   * the retention period.
+   * minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation stays readable
+   * for at least the retention period, and is then purged.
    *
    * The `ETag` header contains the reservation's revision. Send it as `If-Match` when you confirm or change the
    * reservation.
@@ -1782,13 +1810,89 @@ export class Stockade {
    * request.
    *
    * A confirmed reservation stays readable for the return window (60 days by default). After the retention period (15
-   * minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation is purged after
-   * the retention period.
+   * minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation stays readable
+   * for at least the retention period, and is then purged.
    *
    * The `ETag` header contains the reservation's revision. Send it as `If-Match` when you confirm or change the
    * reservation.
    */
   getReservation(request: GetReservationRequest): Promise<Reservation>
+
+  /**
+   * Extend a reservation.
+   *
+   * Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it does
+   * not change.
+   *
+   * If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
+   * request still succeeds, so read `expires_at` in the response.
+   *
+   * **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
+   */
+  extend(id: string, request: Omit<ExtendRequest, 'id'>): Promise<Reservation>
+  /**
+   * Extend a reservation.
+   *
+   * Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it does
+   * not change.
+   *
+   * If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
+   * request still succeeds, so read `expires_at` in the response.
+   *
+   * **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
+   */
+  extend(request: ExtendRequest): Promise<Reservation>
+
+  /**
+   * Change a reservation.
+   *
+   * Changes the cart, buyer, reference or TTL of a reservation in the `reserved` state. The reservation keeps its ID,
+   * and its `revision` increases by one. The change is atomic: if any part is rejected, the reservation stays as it
+   * was.
+   *
+   * `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the cart
+   * are never released, so no other buyer can take them. Only new lines and increased quantities need available stock
+   * and are checked against the SKU's policy. You can therefore reduce a quantity even while the SKU is paused.
+   *
+   * Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
+   * toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
+   * `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
+   *
+   * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys are
+   * kept for the retention period (15 minutes by default).
+   *
+   * If the request is rejected because of the current state, for example with status 409, the same key returns the same
+   * error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no response,
+   * retry with the **same** key.
+   */
+  change(id: string, request?: Omit<ChangeRequest, 'id'>): Promise<Reservation>
+  /**
+   * Change a reservation.
+   *
+   * Changes the cart, buyer, reference or TTL of a reservation in the `reserved` state. The reservation keeps its ID,
+   * and its `revision` increases by one. The change is atomic: if any part is rejected, the reservation stays as it
+   * was.
+   *
+   * `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the cart
+   * are never released, so no other buyer can take them. Only new lines and increased quantities need available stock
+   * and are checked against the SKU's policy. You can therefore reduce a quantity even while the SKU is paused.
+   *
+   * Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
+   * toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
+   * `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
+   *
+   * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys are
+   * kept for the retention period (15 minutes by default).
+   *
+   * If the request is rejected because of the current state, for example with status 409, the same key returns the same
+   * error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no response,
+   * retry with the **same** key.
+   */
+  change(request: ChangeRequest): Promise<Reservation>
 
   /**
    * Confirm a reservation.
@@ -1805,9 +1909,9 @@ export class Stockade {
    *   per-buyer limit. Otherwise it returns `reservation-expired`.
    * - With `reject` on any of the SKUs, Stockade returns `reservation-expired`.
    *
-   * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. After
-   * `reservation-expired`, the reservation can never be confirmed, even if units become available. After `sku-paused`,
-   * you can retry when the sale resumes.
+   * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. Once a confirmation has
+   * failed with `reservation-expired`, all later attempts fail too, even if units become available. If a late
+   * confirmation fails because the SKU is paused, you can retry when the sale resumes.
    */
   confirm(id: string, request?: Omit<ConfirmRequest, 'id'>): Promise<Reservation>
   /**
@@ -1825,9 +1929,9 @@ export class Stockade {
    *   per-buyer limit. Otherwise it returns `reservation-expired`.
    * - With `reject` on any of the SKUs, Stockade returns `reservation-expired`.
    *
-   * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. After
-   * `reservation-expired`, the reservation can never be confirmed, even if units become available. After `sku-paused`,
-   * you can retry when the sale resumes.
+   * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. Once a confirmation has
+   * failed with `reservation-expired`, all later attempts fail too, even if units become available. If a late
+   * confirmation fails because the SKU is paused, you can retry when the sale resumes.
    */
   confirm(request: ConfirmRequest): Promise<Reservation>
 
@@ -1864,82 +1968,12 @@ export class Stockade {
    *
    * Send the same `buyer_id` as the original request. Omit `buyer_id` if the original request had none.
    *
-   * If the original request is still in progress, this operation can return 404 before the reservation is created. That
-   * reservation then expires at the end of its TTL.
+   * If the original request is still in progress, this operation can return 404, and the original request can still
+   * succeed afterward. Cancel again later, or let the reservation expire.
    *
    * **Idempotency.** Retries are safe. Canceling a canceled reservation returns 200 again.
    */
   cancelKey(request: CancelKeyRequest): Promise<Reservation>
-
-  /**
-   * Extend a reservation.
-   *
-   * Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it does
-   * not change.
-   *
-   * If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
-   * request still succeeds, so read `expires_at` in the response.
-   *
-   * **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
-   */
-  extend(id: string, request: Omit<ExtendRequest, 'id'>): Promise<Reservation>
-  /**
-   * Extend a reservation.
-   *
-   * Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it does
-   * not change.
-   *
-   * If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
-   * request still succeeds, so read `expires_at` in the response.
-   *
-   * **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
-   */
-  extend(request: ExtendRequest): Promise<Reservation>
-
-  /**
-   * Change a reservation.
-   *
-   * Changes the cart, buyer, reference or TTL of a reservation in the `reserved` state. The reservation keeps its ID,
-   * and its `revision` increases by one. The change is atomic: if any part is rejected, the reservation stays as it
-   * was.
-   *
-   * `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the cart
-   * are never released, so no other buyer can take them. Only new lines and increased quantities need available stock
-   * and are checked against the SKU's policy.
-   *
-   * Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
-   * toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
-   * `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
-   *
-   * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
-   *
-   * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys are
-   * kept for the retention period (15 minutes by default). A rejection can be stored under its key, so use a new key to
-   * try again.
-   */
-  change(id: string, request?: Omit<ChangeRequest, 'id'>): Promise<Reservation>
-  /**
-   * Change a reservation.
-   *
-   * Changes the cart, buyer, reference or TTL of a reservation in the `reserved` state. The reservation keeps its ID,
-   * and its `revision` increases by one. The change is atomic: if any part is rejected, the reservation stays as it
-   * was.
-   *
-   * `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the cart
-   * are never released, so no other buyer can take them. Only new lines and increased quantities need available stock
-   * and are checked against the SKU's policy.
-   *
-   * Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
-   * toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
-   * `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
-   *
-   * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
-   *
-   * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys are
-   * kept for the retention period (15 minutes by default). A rejection can be stored under its key, so use a new key to
-   * try again.
-   */
-  change(request: ChangeRequest): Promise<Reservation>
 
   /**
    * List the open reservations of a SKU.
@@ -1982,6 +2016,47 @@ export class Stockade {
   release(request: ReleaseRequest): Promise<Reservation>
 
   /**
+   * Exchange units of a confirmed reservation.
+   *
+   * Replaces unshipped units of a confirmed reservation with other units, for example with another size. In one atomic
+   * step, Stockade adds `lines` to the order and puts the `instead_of` units back in stock. If the exchange is
+   * rejected, the reservation stays as it was.
+   *
+   * Send only `lines` to add units to the order, or only `instead_of` to remove units. An exchange is no longer
+   * possible once all units have been shipped or returned.
+   *
+   * Exchanges are accepted during the return window (60 days by default). The new units need available stock and are
+   * checked against their SKU's policy. The replaced units are listed in the reservation's `returned`.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation.
+   *
+   * If the request is rejected because of the current state, for example with status 409, the same key returns the same
+   * error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no response,
+   * retry with the **same** key.
+   */
+  exchange(id: string, request?: Omit<ExchangeRequest, 'id'>): Promise<Reservation>
+  /**
+   * Exchange units of a confirmed reservation.
+   *
+   * Replaces unshipped units of a confirmed reservation with other units, for example with another size. In one atomic
+   * step, Stockade adds `lines` to the order and puts the `instead_of` units back in stock. If the exchange is
+   * rejected, the reservation stays as it was.
+   *
+   * Send only `lines` to add units to the order, or only `instead_of` to remove units. An exchange is no longer
+   * possible once all units have been shipped or returned.
+   *
+   * Exchanges are accepted during the return window (60 days by default). The new units need available stock and are
+   * checked against their SKU's policy. The replaced units are listed in the reservation's `returned`.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation.
+   *
+   * If the request is rejected because of the current state, for example with status 409, the same key returns the same
+   * error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no response,
+   * retry with the **same** key.
+   */
+  exchange(request: ExchangeRequest): Promise<Reservation>
+
+  /**
    * Record a shipment.
    *
    * Records that units of a confirmed reservation have left the warehouse. The units are subtracted from the SKU's
@@ -1992,12 +2067,14 @@ export class Stockade {
    *
    * `lines` is required in two cases:
    *
-   * - The reservation still has backordered units. If you ship units that Stockade considers backordered, the SKU has a
-   *   shortfall until you record the restock.
-   * - The return window has ended and Stockade has purged the reservation's lines.
+   * - The reservation still has backordered units.
+   * - The return window has ended, so Stockade no longer knows what the order contained.
+   *
+   * When backordered units arrive, record the restock before the shipment. If you record the shipment first, the SKU
+   * shows a shortfall until you record the restock.
    *
    * **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without `lines`,
-   * retries are safe without a key. Rejections are not stored, so you can fix the cause and retry with the same key.
+   * retries are safe without a key. After a rejection, you can fix the cause and retry with the same key.
    */
   ship(id: string, request?: Omit<ShipRequest, 'id'>): Promise<Reservation | LateReturn>
   /**
@@ -2011,43 +2088,16 @@ export class Stockade {
    *
    * `lines` is required in two cases:
    *
-   * - The reservation still has backordered units. If you ship units that Stockade considers backordered, the SKU has a
-   *   shortfall until you record the restock.
-   * - The return window has ended and Stockade has purged the reservation's lines.
+   * - The reservation still has backordered units.
+   * - The return window has ended, so Stockade no longer knows what the order contained.
+   *
+   * When backordered units arrive, record the restock before the shipment. If you record the shipment first, the SKU
+   * shows a shortfall until you record the restock.
    *
    * **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without `lines`,
-   * retries are safe without a key. Rejections are not stored, so you can fix the cause and retry with the same key.
+   * retries are safe without a key. After a rejection, you can fix the cause and retry with the same key.
    */
   ship(request: ShipRequest): Promise<Reservation | LateReturn>
-
-  /**
-   * Mark earlier sales of a SKU as shipped.
-   *
-   * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not report
-   * individual shipments. For example, call it once a day with the time of the last carrier pickup.
-   *
-   * An order with backordered units counts as sold when its last unit arrives, at the order's `ready_at`.
-   *
-   * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
-   *
-   * **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time is
-   * in the past.
-   */
-  shipSku(sku: string, request: Omit<ShipSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
-  /**
-   * Mark earlier sales of a SKU as shipped.
-   *
-   * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not report
-   * individual shipments. For example, call it once a day with the time of the last carrier pickup.
-   *
-   * An order with backordered units counts as sold when its last unit arrives, at the order's `ready_at`.
-   *
-   * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
-   *
-   * **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time is
-   * in the past.
-   */
-  shipSku(request: ShipSkuRequest): Promise<SKU | SKUVersion>
 
   /**
    * Record a return.
@@ -2064,8 +2114,8 @@ export class Stockade {
    * arrives. After the window ends, add returned units with a restock.
    *
    * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
-   * second time. The refund number is a good key. Rejections are not stored, so you can fix the cause and retry with
-   * the same key.
+   * second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and changes
+   * nothing. After a rejection, you can fix the cause and retry with the same key.
    */
   return(id: string, request?: Omit<ReturnRequest, 'id'>): Promise<Reservation | LateReturn>
   /**
@@ -2083,45 +2133,41 @@ export class Stockade {
    * arrives. After the window ends, add returned units with a restock.
    *
    * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
-   * second time. The refund number is a good key. Rejections are not stored, so you can fix the cause and retry with
-   * the same key.
+   * second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and changes
+   * nothing. After a rejection, you can fix the cause and retry with the same key.
    */
   return(request: ReturnRequest): Promise<Reservation | LateReturn>
 
   /**
-   * Exchange units of a confirmed reservation.
+   * Mark earlier sales of a SKU as shipped.
    *
-   * Replaces unshipped units of a confirmed reservation with other units, for example with another size. Stockade sells
-   * the units in `lines` and returns the units in `instead_of` atomically. If the exchange is rejected, the reservation
-   * stays as it was.
+   * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not report
+   * individual shipments. For example, call it once a day with the time of the last carrier pickup.
    *
-   * Send only `lines` to add units to the order, or only `instead_of` to remove units. The reservation must still have
-   * at least one unshipped unit.
+   * For a backorder, Stockade compares `sold_before` with the time when the last unit arrived (`ready_at`), not with
+   * the time of the confirmation.
    *
-   * The new units need available stock and are checked against their SKU's policy. The replaced units are listed in the
-   * reservation's `returned`.
+   * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
    *
-   * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation. A
-   * rejection can be stored under its key, so use a new key to try again.
+   * **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time is
+   * in the past.
    */
-  exchange(id: string, request?: Omit<ExchangeRequest, 'id'>): Promise<Reservation>
+  shipSku(sku: string, request: Omit<ShipSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
-   * Exchange units of a confirmed reservation.
+   * Mark earlier sales of a SKU as shipped.
    *
-   * Replaces unshipped units of a confirmed reservation with other units, for example with another size. Stockade sells
-   * the units in `lines` and returns the units in `instead_of` atomically. If the exchange is rejected, the reservation
-   * stays as it was.
+   * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not report
+   * individual shipments. For example, call it once a day with the time of the last carrier pickup.
    *
-   * Send only `lines` to add units to the order, or only `instead_of` to remove units. The reservation must still have
-   * at least one unshipped unit.
+   * For a backorder, Stockade compares `sold_before` with the time when the last unit arrived (`ready_at`), not with
+   * the time of the confirmation.
    *
-   * The new units need available stock and are checked against their SKU's policy. The replaced units are listed in the
-   * reservation's `returned`.
+   * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
    *
-   * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation. A
-   * rejection can be stored under its key, so use a new key to try again.
+   * **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time is
+   * in the past.
    */
-  exchange(request: ExchangeRequest): Promise<Reservation>
+  shipSku(request: ShipSkuRequest): Promise<SKU | SKUVersion>
 
   /**
    * Join the waitlist of a SKU.
@@ -2135,15 +2181,17 @@ export class Stockade {
    * 2. Stockade emits a `reservation.offered` event. Use it to notify the buyer.
    * 3. You confirm the reservation as usual. If the offer expires first, the units go to the next entry.
    *
-   * If too few units arrive for the first entry, Stockade sets them aside for that entry. If no more arrive within an
-   * hour, they go to later entries. Units are not set aside for an entry of more than 20 units. No offers are made
-   * while the sale is paused or after it has ended.
+   * The first entry has priority even if too few units arrive for it. For example, if it needs 5 units and only 3
+   * arrive, Stockade keeps those 3 for up to an hour. If the entry still lacks units then, Stockade offers the 3 units
+   * to later entries. An entry for more than 20 units does not get this priority.
+   *
+   * No offers are made while the sale is paused or after it has ended.
    *
    * A waitlist has room for 10,000 entries, and an entry waits for up to 30 days. To leave the waitlist, cancel the
    * reservation.
    *
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are scoped
-   * to `buyer_id`. Rejections are not stored, so you can try again with the same key.
+   * to `buyer_id`. If the request is rejected, you can try again with the same key.
    */
   joinWaitlist(request: JoinWaitlistRequest): Promise<Reservation>
 
@@ -2197,8 +2245,10 @@ export class Stockade {
    *
    * Returns how many visitors your waiting room can admit for a SKU, assuming one unit per visitor.
    *
-   * Stockade does not track admitted visitors. From `admit`, subtract the visitors whom you have admitted and who have
-   * not reserved yet. If `more_later` is `false`, the sale has ended or all units are sold, so the remaining visitors
+   * The number is in the response field `admit`. It does not account for visitors who are already in your shop but have
+   * not reserved yet, so subtract those visitors yourself.
+   *
+   * If the response field `more_later` is `false`, the sale has ended or all units are sold, so the remaining visitors
    * can stop waiting.
    *
    * The result can be stale by up to 50 ms.
@@ -2209,8 +2259,10 @@ export class Stockade {
    *
    * Returns how many visitors your waiting room can admit for a SKU, assuming one unit per visitor.
    *
-   * Stockade does not track admitted visitors. From `admit`, subtract the visitors whom you have admitted and who have
-   * not reserved yet. If `more_later` is `false`, the sale has ended or all units are sold, so the remaining visitors
+   * The number is in the response field `admit`. It does not account for visitors who are already in your shop but have
+   * not reserved yet, so subtract those visitors yourself.
+   *
+   * If the response field `more_later` is `false`, the sale has ended or all units are sold, so the remaining visitors
    * can stop waiting.
    *
    * The result can be stale by up to 50 ms.
@@ -2226,8 +2278,8 @@ export class Stockade {
    * The token is valid for one reservation that contains only this SKU. The reservation must have the same `buyer_id`
    * as the token. A token without `buyer_id` is valid only for a reservation without `buyer_id`.
    *
-   * The token expires after two thirds of the retention period (after 10 minutes by default). It does not set units
-   * aside.
+   * The token is valid for 10 minutes by default. If you change the retention period, the token is valid for two thirds
+   * of that period. A token does not set units aside.
    *
    * **Idempotency.** This operation does not use an idempotency key. Every call creates a new token that is valid for
    * another reservation, so give each visitor only one token.
@@ -2244,8 +2296,9 @@ export class Stockade {
   /**
    * List SKUs.
    *
-   * Lists SKUs with their policies, sorted by name. Use `prefix`, `search` and `filter` to narrow the list. A SKU must
-   * match all that you set.
+   * Lists SKUs with their policies, sorted by name. Use `prefix`, `search` and `filter` to narrow the list. If you set
+   * more than one, a SKU must match all of them. If your API token has a SKU prefix, `prefix` must start with it, even
+   * when you use `search` or `filter`.
    *
    * `search`, `filter` and `with=total` may have to scan all SKUs. Listing by `prefix` reads only the requested page.
    *
@@ -2283,16 +2336,20 @@ export class Stockade {
    * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU stays
    *   paused. To change only some fields, use `PATCH`.
    *
-   * Omitting a future `sale_starts_at` would open the sale immediately. Stockade rejects such a request with
-   * `sale-start-dropped` unless it has an `If-Match` header.
+   * Omitting a future `sale_starts_at` would open the sale immediately. To prevent accidents, Stockade rejects such a
+   * request with `sale-start-dropped`. To open the sale on purpose, send an `If-Match` header, which shows that you
+   * have read the current policy.
    *
    * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
    * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
    * and reaches that shard when it is reachable again.
    *
    * **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
-   * `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`. A rejection can be stored under its key,
-   * so use a new key to try again.
+   * `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`.
+   *
+   * If the request is rejected because of the current state, for example with status 409, the same key returns the same
+   * error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no response,
+   * retry with the **same** key.
    */
   putSku(sku: string, request?: Omit<PutSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -2305,16 +2362,20 @@ export class Stockade {
    * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU stays
    *   paused. To change only some fields, use `PATCH`.
    *
-   * Omitting a future `sale_starts_at` would open the sale immediately. Stockade rejects such a request with
-   * `sale-start-dropped` unless it has an `If-Match` header.
+   * Omitting a future `sale_starts_at` would open the sale immediately. To prevent accidents, Stockade rejects such a
+   * request with `sale-start-dropped`. To open the sale on purpose, send an `If-Match` header, which shows that you
+   * have read the current policy.
    *
    * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
    * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
    * and reaches that shard when it is reachable again.
    *
    * **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
-   * `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`. A rejection can be stored under its key,
-   * so use a new key to try again.
+   * `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`.
+   *
+   * If the request is rejected because of the current state, for example with status 409, the same key returns the same
+   * error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no response,
+   * retry with the **same** key.
    */
   putSku(request: PutSkuRequest): Promise<SKU | SKUVersion>
 
@@ -2354,8 +2415,9 @@ export class Stockade {
   /**
    * Delete a SKU.
    *
-   * Deletes a SKU and discards its remaining stock. Units from a temporary allocation return to their source SKU. A SKU
-   * that you later create with the same name is unrelated to the deleted one.
+   * Deletes a SKU and discards its remaining stock. If the SKU received units through a temporary allocation (a move
+   * with `back_at`), the unsold units go back to the source SKU. A SKU that you later create with the same name is
+   * unrelated to the deleted one.
    *
    * All of these conditions must hold:
    *
@@ -2371,8 +2433,9 @@ export class Stockade {
   /**
    * Delete a SKU.
    *
-   * Deletes a SKU and discards its remaining stock. Units from a temporary allocation return to their source SKU. A SKU
-   * that you later create with the same name is unrelated to the deleted one.
+   * Deletes a SKU and discards its remaining stock. If the SKU received units through a temporary allocation (a move
+   * with `back_at`), the unsold units go back to the source SKU. A SKU that you later create with the same name is
+   * unrelated to the deleted one.
    *
    * All of these conditions must hold:
    *
@@ -2458,12 +2521,12 @@ export class Stockade {
    * Adds received units to the SKU's stock. The units first cover any shortfall and backorders, and are then offered to
    * the waitlist and the wait queue. The remaining units become available.
    *
-   * If you report the restock late, set `happened_at`. If a later inventory count already included the units, the
-   * restock changes `booked` but not `on_hand`.
+   * If you report the restock late, set `happened_at`. If the SKU was counted after `happened_at`, that count includes
+   * the units. The restock then changes only the book inventory (`booked`), and not `on_hand`.
    *
    * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
-   * and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the cause and
-   * retry with the same key.
+   * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
+   * the same key.
    */
   restock(sku: string, request: Omit<RestockRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -2472,12 +2535,12 @@ export class Stockade {
    * Adds received units to the SKU's stock. The units first cover any shortfall and backorders, and are then offered to
    * the waitlist and the wait queue. The remaining units become available.
    *
-   * If you report the restock late, set `happened_at`. If a later inventory count already included the units, the
-   * restock changes `booked` but not `on_hand`.
+   * If you report the restock late, set `happened_at`. If the SKU was counted after `happened_at`, that count includes
+   * the units. The restock then changes only the book inventory (`booked`), and not `on_hand`.
    *
    * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
-   * and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the cause and
-   * retry with the same key.
+   * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
+   * the same key.
    */
   restock(request: RestockRequest): Promise<SKU | SKUVersion>
 
@@ -2485,34 +2548,34 @@ export class Stockade {
    * Adjust the stock of a SKU.
    *
    * Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove only
-   * available units that are in stock. It never takes units that are reserved or committed.
+   * units that are physically on hand. It never removes reserved units, committed units or safety stock.
    *
-   * Do not use an adjustment to record a shipment or the result of an inventory count. Those have their own operations,
-   * which stay correct while orders continue.
+   * Do not use an adjustment to record a shipment or the result of an inventory count. Use the ship and count
+   * operations instead, which account for concurrent sales.
    *
-   * If you report the adjustment late, set `happened_at`. If a later inventory count already included the difference,
-   * the adjustment changes `booked` but not `on_hand`.
+   * If you report the adjustment late, set `happened_at`. If the SKU was counted after `happened_at`, that count
+   * includes the difference. The adjustment then changes only the book inventory (`booked`), and not `on_hand`.
    *
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
-   * Keys are scoped to the SKU, and are kept for the return window (60 days by default). Rejections are not stored, so
-   * you can fix the cause and retry with the same key.
+   * Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can fix
+   * the cause and retry with the same key.
    */
   adjust(sku: string, request: Omit<AdjustRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
    * Adjust the stock of a SKU.
    *
    * Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove only
-   * available units that are in stock. It never takes units that are reserved or committed.
+   * units that are physically on hand. It never removes reserved units, committed units or safety stock.
    *
-   * Do not use an adjustment to record a shipment or the result of an inventory count. Those have their own operations,
-   * which stay correct while orders continue.
+   * Do not use an adjustment to record a shipment or the result of an inventory count. Use the ship and count
+   * operations instead, which account for concurrent sales.
    *
-   * If you report the adjustment late, set `happened_at`. If a later inventory count already included the difference,
-   * the adjustment changes `booked` but not `on_hand`.
+   * If you report the adjustment late, set `happened_at`. If the SKU was counted after `happened_at`, that count
+   * includes the difference. The adjustment then changes only the book inventory (`booked`), and not `on_hand`.
    *
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
-   * Keys are scoped to the SKU, and are kept for the return window (60 days by default). Rejections are not stored, so
-   * you can fix the cause and retry with the same key.
+   * Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can fix
+   * the cause and retry with the same key.
    */
   adjust(request: AdjustRequest): Promise<SKU | SKUVersion>
 
@@ -2523,22 +2586,25 @@ export class Stockade {
    * reserved, or sold and not yet shipped.
    *
    * Sales and shipments can continue during the count. Stockade sets `on_hand` to `counted`, plus the units received
-   * since the count, minus the units shipped since the count. Identify the moment of the count with one of these
-   * fields:
+   * since the count, minus the units shipped since the count. So that Stockade can identify the movements after the
+   * count, send one of these fields:
    *
-   * - `counted_at` is the time of the count, up to three days ago. A count that is older than the SKU's latest count
+   * - `counted_at`: Send the time of the count, up to three days ago. A count that is older than the SKU's latest count
    *   changes nothing.
-   * - `booked` is the SKU's book inventory, which you read at the time of the count. Report all earlier stock movements
-   *   before you read it.
+   * - `booked`: When you count, read the SKU's `booked` value from `GET /v1/skus/{sku}`, and send that value. Stockade
+   *   compares it with the current value to find the movements since the count. Report all earlier movements before you
+   *   read it.
    *
-   * Use the same field for all counts of a SKU.
+   * Use the same field for all counts of a SKU. A count with `booked` has no timestamp, so Stockade cannot determine
+   * whether it is older or newer than a count with `counted_at`.
    *
-   * If the count finds fewer units than are reserved and committed, no units remain available and `short` reports the
-   * shortfall. Existing reservations are not canceled. Incoming and released units cover the shortfall first.
+   * If the count finds too few units to cover the reserved units, the committed units and the safety stock, no units
+   * remain available and `short` reports the shortfall. Existing reservations are not canceled. Incoming and released
+   * units cover the shortfall first.
    *
    * **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the SKU,
-   * and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the cause and
-   * retry with the same key.
+   * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
+   * the same key.
    */
   count(sku: string, request: Omit<CountRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -2548,22 +2614,25 @@ export class Stockade {
    * reserved, or sold and not yet shipped.
    *
    * Sales and shipments can continue during the count. Stockade sets `on_hand` to `counted`, plus the units received
-   * since the count, minus the units shipped since the count. Identify the moment of the count with one of these
-   * fields:
+   * since the count, minus the units shipped since the count. So that Stockade can identify the movements after the
+   * count, send one of these fields:
    *
-   * - `counted_at` is the time of the count, up to three days ago. A count that is older than the SKU's latest count
+   * - `counted_at`: Send the time of the count, up to three days ago. A count that is older than the SKU's latest count
    *   changes nothing.
-   * - `booked` is the SKU's book inventory, which you read at the time of the count. Report all earlier stock movements
-   *   before you read it.
+   * - `booked`: When you count, read the SKU's `booked` value from `GET /v1/skus/{sku}`, and send that value. Stockade
+   *   compares it with the current value to find the movements since the count. Report all earlier movements before you
+   *   read it.
    *
-   * Use the same field for all counts of a SKU.
+   * Use the same field for all counts of a SKU. A count with `booked` has no timestamp, so Stockade cannot determine
+   * whether it is older or newer than a count with `counted_at`.
    *
-   * If the count finds fewer units than are reserved and committed, no units remain available and `short` reports the
-   * shortfall. Existing reservations are not canceled. Incoming and released units cover the shortfall first.
+   * If the count finds too few units to cover the reserved units, the committed units and the safety stock, no units
+   * remain available and `short` reports the shortfall. Existing reservations are not canceled. Incoming and released
+   * units cover the shortfall first.
    *
    * **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the SKU,
-   * and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the cause and
-   * retry with the same key.
+   * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
+   * the same key.
    */
   count(request: CountRequest): Promise<SKU | SKUVersion>
 
@@ -2573,14 +2642,23 @@ export class Stockade {
    * Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs must
    * exist.
    *
-   * Set `back_at` to make the move a temporary allocation. At that time, the target SKU's available units return to the
-   * source SKU, up to the quantity moved. Units that are reserved at that time return when they are released, unless
-   * the target SKU has received other units in between. Sold units do not return.
+   * Set `back_at` to make the move a temporary allocation. At `back_at`, up to the moved quantity goes back to the
+   * source SKU:
    *
-   * The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them.
+   * - Available units go back immediately.
+   * - Reserved units go back if their reservation is canceled or expires. If the target SKU receives new stock before
+   *   that happens, they stay with the target SKU.
+   * - Sold units do not go back.
+   *
+   * The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them. A further move with
+   * `back_at` fails with `invalid-request`.
    *
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys are
-   * scoped to the source SKU. A rejection can be stored under its key, so use a new key to try again.
+   * scoped to the source SKU.
+   *
+   * If the request is rejected because of the current state, for example with status 409, the same key returns the same
+   * error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no response,
+   * retry with the **same** key.
    */
   move(sku: string, request: Omit<MoveRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -2589,14 +2667,23 @@ export class Stockade {
    * Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs must
    * exist.
    *
-   * Set `back_at` to make the move a temporary allocation. At that time, the target SKU's available units return to the
-   * source SKU, up to the quantity moved. Units that are reserved at that time return when they are released, unless
-   * the target SKU has received other units in between. Sold units do not return.
+   * Set `back_at` to make the move a temporary allocation. At `back_at`, up to the moved quantity goes back to the
+   * source SKU:
    *
-   * The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them.
+   * - Available units go back immediately.
+   * - Reserved units go back if their reservation is canceled or expires. If the target SKU receives new stock before
+   *   that happens, they stay with the target SKU.
+   * - Sold units do not go back.
+   *
+   * The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them. A further move with
+   * `back_at` fails with `invalid-request`.
    *
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys are
-   * scoped to the source SKU. A rejection can be stored under its key, so use a new key to try again.
+   * scoped to the source SKU.
+   *
+   * If the request is rejected because of the current state, for example with status 409, the same key returns the same
+   * error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no response,
+   * retry with the **same** key.
    */
   move(request: MoveRequest): Promise<SKU | SKUVersion>
 
@@ -2618,11 +2705,15 @@ export class Stockade {
    *
    * `sold_before` requires the `stock` role. The other actions require the `admin` role.
    *
-   * To check the selection first, send the request with `dry_run=1`. Then pass the returned `total` as `expect`.
+   * To check the selection first, send the request with `dry_run=1`. The response gives the number of selected SKUs in
+   * `total`. Send that number in the `expect` field of the real request, so that the request fails if the number has
+   * changed.
    *
    * A bulk change is not a transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons` in
    * the response. The node completes the change even if the client disconnects. The audit log records the change as one
-   * entry. You can undo the change with its `id`, except for `sold_before`.
+   * entry.
+   *
+   * To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` cannot be undone.
    *
    * **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id` of
    * the change. If the node fails partway through, send the same request with the same key to change the remaining
@@ -2644,7 +2735,7 @@ export class Stockade {
    * - The bulk change added or removed units, and the SKU has been counted since.
    * - The SKU was deleted and created again.
    *
-   * Backups do not include the data that an undo needs.
+   * After you restore a backup, you cannot undo bulk changes from before the restore.
    *
    * **Idempotency.** No key is needed. A retry reverts only the SKUs that have not been reverted yet.
    */
@@ -2707,17 +2798,22 @@ export class Stockade {
    * directories until the data there is compacted or overwritten.
    *
    * **Idempotency.** No key is needed, and retries are safe. Retry after a 503 or 504 error, because some shards may
-   * not have been reached. If `silent` lists any nodes, retry when those nodes are reachable again.
+   * not have been reached. The response field `silent` lists nodes that did not respond. If it lists any, retry when
+   * they are reachable again.
    */
   eraseBuyer(request: EraseBuyerRequest): Promise<ErasedBuyer>
 
   /**
    * List sales totals by SKU.
    *
-   * Returns each SKU's totals for a period: units reserved, sold and released, and rejected requests. The result
-   * includes only SKUs with reservation activity in the period. The default period is the last 24 hours.
+   * Returns how many units of each SKU were reserved, sold and released in a period. It also reports how many requests
+   * were rejected. The result includes only SKUs with reservation activity in the period. The default period is the
+   * last 24 hours.
    *
    * A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
+   *
+   * The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that a
+   * change adds to a cart can count as sold without having counted as reserved.
    */
   listSales(request?: ListSalesRequest): Promise<SalesPage>
 
@@ -2728,6 +2824,12 @@ export class Stockade {
    * The default period is the last 24 hours.
    *
    * Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
+   *
+   * The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that a
+   * change adds to a cart can count as sold without having counted as reserved.
+   *
+   * The stock levels in a row can miss a shipment, return or other stock movement that happened late in the interval.
+   * For exact levels, use `GET /v1/skus/{sku}`.
    */
   getHistory(sku: string, request?: Omit<GetHistoryRequest, 'sku'>): Promise<History>
   /**
@@ -2737,6 +2839,12 @@ export class Stockade {
    * The default period is the last 24 hours.
    *
    * Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
+   *
+   * The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that a
+   * change adds to a cart can count as sold without having counted as reserved.
+   *
+   * The stock levels in a row can miss a shipment, return or other stock movement that happened late in the interval.
+   * For exact levels, use `GET /v1/skus/{sku}`.
    */
   getHistory(request: GetHistoryRequest): Promise<History>
 

@@ -81,9 +81,9 @@ class Stockade extends Client
      * the wait queue for units instead.
      *
      * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second reservation. Keys are
-     * scoped to `buyer_id`, so send the same `buyer_id` in every attempt. A replay returns status 201 with the original
-     * `status`, and reports the current state in `status_now`. Rejections are not stored, so you can try again with the
-     * same key.
+     * scoped to `buyer_id`, so send the same `buyer_id` in every attempt. A replay returns 201 again. Its `status`
+     * field is still `reserved`, so read `status_now` for the current state. If the request is rejected, you can try
+     * again with the same key.
      *
      * For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
      *
@@ -99,9 +99,8 @@ class Stockade extends Client
      * @param string|null $reference Your own reference, such as an order number, up to 255 bytes. Stockade returns it
      *     unchanged.
      * @param int|null $wait_ms How long to wait for units if too few are available, in milliseconds. By default, the
-     *     request fails immediately. Without `X-Timeout-Ms`, the request times out 2 seconds after the wait ends. With
-     *     `X-Timeout-Ms`, the wait ends shortly before that timeout at the latest. A retry with the same idempotency
-     *     key can use a different `wait_ms`.
+     *     request fails immediately. If you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting
+     *     just before the timeout. A retry with the same idempotency key can use a different `wait_ms`.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
      * @param int|null $at_least The minimum number of units to accept if fewer than `quantity` are available. Stockade
@@ -129,15 +128,16 @@ class Stockade extends Client
      * Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
      * `preorders`.
      *
-     * A confirmed reservation can be found by `buyer` or `key` for the return window (60 days by default). It can be
-     * found by `reference` only during the retention period (15 minutes by default).
+     * A confirmed reservation can be found by `buyer` or `key` for the return window (60 days by default). A search by
+     * `reference` stops finding it some time after the retention period (15 minutes by default).
      *
-     * If your API token has a SKU prefix, the result omits reservations that contain other SKUs.
+     * An API token with a SKU prefix cannot use this operation.
      *
-     * @param string|null $buyer Returns only the reservations of this `buyer_id`. Together with `key`, this is the
-     *     `buyer_id` of the request that created the reservation.
+     * @param string|null $buyer Returns only the reservations of this `buyer_id`. When you search by `key`, set this to
+     *     the `buyer_id` of the original request.
      * @param string|null $reference Returns only reservations with this `reference`.
-     * @param int|null $limit The maximum number of reservations per page. Values above 249 are treated as 249.
+     * @param int|null $limit The maximum number of reservations per page, from 1 to 1,000. A page never has more than
+     *     249 reservations, even with a higher limit.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @param string|null $key Returns only the reservation that was created with this idempotency key. If that request
      *     had a `buyer_id`, also set `buyer`.
@@ -147,9 +147,10 @@ class Stockade extends Client
      * @param string|null $sku Returns only reservations that contain this SKU.
      * @param '' | '0' | '1' | 'false' | 'true'|null $ended Set to `1` to include reservations that expired or were
      *     canceled within the retention period.
-     * @param 'any' | 'part'|null $spelling Relaxes how `buyer` and `reference` are matched. `any` ignores case and a
-     *     leading `#`. `part` matches values that contain all of your words, ignoring case, accents and punctuation.
-     *     After the retention period, only an exact `buyer` matches.
+     * @param 'any' | 'part'|null $spelling Relaxes how `buyer` and `reference` are matched. With `any`, case and a
+     *     leading `#` are ignored, so `ab12` finds `#AB12`. With `part`, the stored value only has to contain every
+     *     word of the search term, ignoring case, accents and punctuation. After the retention period, only an exact
+     *     `buyer` matches.
      * @return ReservationPage
      */
     public function findReservations(
@@ -173,8 +174,8 @@ class Stockade extends Client
      * request.
      *
      * A confirmed reservation stays readable for the return window (60 days by default). After the retention period (15
-     * minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation is purged
-     * after the retention period.
+     * minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation stays
+     * readable for at least the retention period, and is then purged.
      *
      * The `ETag` header contains the reservation's revision. Send it as `If-Match` when you confirm or change the
      * reservation.
@@ -186,6 +187,82 @@ class Stockade extends Client
         string $id,
     ): array {
         return $this->send('GET', '/v1/reservations/{id}', get_defined_vars());
+    }
+
+    /**
+     * Extend a reservation.
+     *
+     * Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it
+     * does not change.
+     *
+     * If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
+     * request still succeeds, so read `expires_at` in the response.
+     *
+     * **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
+     *
+     * @param string $id The ID of the reservation.
+     * @param int $ttl_seconds The new lifetime of the reservation, in seconds from now. It must not exceed the
+     *     `max_ttl_seconds` of any SKU in the reservation.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @return Reservation
+     */
+    public function extend(
+        string $id,
+        int $ttl_seconds,
+        ?string $key = null,
+    ): array {
+        $key ??= self::newKey();
+        return $this->send('POST', '/v1/reservations/{id}/extend', get_defined_vars());
+    }
+
+    /**
+     * Change a reservation.
+     *
+     * Changes the cart, buyer, reference or TTL of a reservation in the `reserved` state. The reservation keeps its ID,
+     * and its `revision` increases by one. The change is atomic: if any part is rejected, the reservation stays as it
+     * was.
+     *
+     * `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the cart
+     * are never released, so no other buyer can take them. Only new lines and increased quantities need available stock
+     * and are checked against the SKU's policy. You can therefore reduce a quantity even while the SKU is paused.
+     *
+     * Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
+     * toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
+     * `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
+     *
+     * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
+     *
+     * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys
+     * are kept for the retention period (15 minutes by default).
+     *
+     * If the request is rejected because of the current state, for example with status 409, the same key returns the
+     * same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
+     * response, retry with the **same** key.
+     *
+     * @param string $id The ID of the reservation.
+     * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
+     *     matches any version.
+     * @param list<CartLine>|null $lines The complete new cart. Lines that are omitted or have quantity 0 are released.
+     * @param string|null $buyer_id The new buyer, for example after a guest logs in. Up to 128 bytes.
+     * @param string|null $reference The new reference, up to 255 bytes.
+     * @param int|null $ttl_seconds The new lifetime of the reservation, in seconds from now. It never shortens the
+     *     reservation.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @return Reservation
+     */
+    public function change(
+        string $id,
+        ?string $if_match = null,
+        ?array $lines = null,
+        ?string $buyer_id = null,
+        ?string $reference = null,
+        ?int $ttl_seconds = null,
+        ?string $key = null,
+    ): array {
+        $key ??= self::newKey();
+        return $this->send('POST', '/v1/reservations/{id}/change', get_defined_vars());
     }
 
     /**
@@ -203,9 +280,9 @@ class Stockade extends Client
      *   per-buyer limit. Otherwise it returns `reservation-expired`.
      * - With `reject` on any of the SKUs, Stockade returns `reservation-expired`.
      *
-     * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. After
-     * `reservation-expired`, the reservation can never be confirmed, even if units become available. After
-     * `sku-paused`, you can retry when the sale resumes.
+     * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. Once a confirmation has
+     * failed with `reservation-expired`, all later attempts fail too, even if units become available. If a late
+     * confirmation fails because the SKU is paused, you can retry when the sale resumes.
      *
      * @param string $id The ID of the reservation.
      * @param list<Line>|null $lines The units to sell, if the buyer takes only part of the reservation. All other units
@@ -258,8 +335,8 @@ class Stockade extends Client
      *
      * Send the same `buyer_id` as the original request. Omit `buyer_id` if the original request had none.
      *
-     * If the original request is still in progress, this operation can return 404 before the reservation is created.
-     * That reservation then expires at the end of its TTL.
+     * If the original request is still in progress, this operation can return 404, and the original request can still
+     * succeed afterward. Cancel again later, or let the reservation expire.
      *
      * **Idempotency.** Retries are safe. Canceling a canceled reservation returns 200 again.
      *
@@ -276,79 +353,6 @@ class Stockade extends Client
     }
 
     /**
-     * Extend a reservation.
-     *
-     * Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it
-     * does not change.
-     *
-     * If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
-     * request still succeeds, so read `expires_at` in the response.
-     *
-     * **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
-     *
-     * @param string $id The ID of the reservation.
-     * @param int $ttl_seconds The new lifetime of the reservation, in seconds from now. It must not exceed the
-     *     `max_ttl_seconds` of any SKU in the reservation.
-     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
-     *     key, the client generates one for its own retries.
-     * @return Reservation
-     */
-    public function extend(
-        string $id,
-        int $ttl_seconds,
-        ?string $key = null,
-    ): array {
-        $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/extend', get_defined_vars());
-    }
-
-    /**
-     * Change a reservation.
-     *
-     * Changes the cart, buyer, reference or TTL of a reservation in the `reserved` state. The reservation keeps its ID,
-     * and its `revision` increases by one. The change is atomic: if any part is rejected, the reservation stays as it
-     * was.
-     *
-     * `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the cart
-     * are never released, so no other buyer can take them. Only new lines and increased quantities need available stock
-     * and are checked against the SKU's policy.
-     *
-     * Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
-     * toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
-     * `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
-     *
-     * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
-     *
-     * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys
-     * are kept for the retention period (15 minutes by default). A rejection can be stored under its key, so use a new
-     * key to try again.
-     *
-     * @param string $id The ID of the reservation.
-     * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
-     *     matches any version.
-     * @param list<CartLine>|null $lines The complete new cart. Lines that are omitted or have quantity 0 are released.
-     * @param string|null $buyer_id The new buyer, for example after a guest logs in. Up to 128 bytes.
-     * @param string|null $reference The new reference, up to 255 bytes.
-     * @param int|null $ttl_seconds The new lifetime of the reservation, in seconds from now. It never shortens the
-     *     reservation.
-     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
-     *     key, the client generates one for its own retries.
-     * @return Reservation
-     */
-    public function change(
-        string $id,
-        ?string $if_match = null,
-        ?array $lines = null,
-        ?string $buyer_id = null,
-        ?string $reference = null,
-        ?int $ttl_seconds = null,
-        ?string $key = null,
-    ): array {
-        $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/change', get_defined_vars());
-    }
-
-    /**
      * List the open reservations of a SKU.
      *
      * Lists the open reservations that contain the SKU, oldest first. A reservation is open if its state is `reserved`
@@ -358,10 +362,11 @@ class Stockade extends Client
      * To find confirmed reservations, use `GET /v1/reservations`.
      *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
+     *     `~` followed by the name in base64url. Padding is optional.
      * @param string|null $buyer Returns only the reservations of this `buyer_id`.
      * @param int|null $older_than Returns only reservations that were created at least this many seconds ago.
-     * @param int|null $limit The maximum number of reservations per page. Values above 249 are treated as 249.
+     * @param int|null $limit The maximum number of reservations per page, from 1 to 1,000. A page never has more than
+     *     249 reservations, even with a higher limit.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @param string|null $key Returns only the reservation that was created with this idempotency key. If that request
      *     had a `buyer_id`, also set `buyer`.
@@ -387,7 +392,7 @@ class Stockade extends Client
      * **Idempotency.** No key is needed. Releasing a canceled or expired reservation returns 200.
      *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
+     *     `~` followed by the name in base64url. Padding is optional.
      * @param string $id The ID of the reservation.
      * @param string $reason Why the reservation is released, up to 255 bytes. The reason is recorded in the audit log.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
@@ -405,6 +410,43 @@ class Stockade extends Client
     }
 
     /**
+     * Exchange units of a confirmed reservation.
+     *
+     * Replaces unshipped units of a confirmed reservation with other units, for example with another size. In one
+     * atomic step, Stockade adds `lines` to the order and puts the `instead_of` units back in stock. If the exchange is
+     * rejected, the reservation stays as it was.
+     *
+     * Send only `lines` to add units to the order, or only `instead_of` to remove units. An exchange is no longer
+     * possible once all units have been shipped or returned.
+     *
+     * Exchanges are accepted during the return window (60 days by default). The new units need available stock and are
+     * checked against their SKU's policy. The replaced units are listed in the reservation's `returned`.
+     *
+     * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation.
+     *
+     * If the request is rejected because of the current state, for example with status 409, the same key returns the
+     * same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
+     * response, retry with the **same** key.
+     *
+     * @param string $id The ID of the reservation.
+     * @param list<CartLine>|null $lines The units to add to the order.
+     * @param list<Line>|null $instead_of The unshipped units to remove from the order. They count as returned. For a
+     *     bundle, list its components.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @return Reservation
+     */
+    public function exchange(
+        string $id,
+        ?array $lines = null,
+        ?array $instead_of = null,
+        ?string $key = null,
+    ): array {
+        $key ??= self::newKey();
+        return $this->send('POST', '/v1/reservations/{id}/exchange', get_defined_vars());
+    }
+
+    /**
      * Record a shipment.
      *
      * Records that units of a confirmed reservation have left the warehouse. The units are subtracted from the SKU's
@@ -415,13 +457,14 @@ class Stockade extends Client
      *
      * `lines` is required in two cases:
      *
-     * - The reservation still has backordered units. If you ship units that Stockade considers backordered, the SKU has
-     *   a shortfall until you record the restock.
-     * - The return window has ended and Stockade has purged the reservation's lines.
+     * - The reservation still has backordered units.
+     * - The return window has ended, so Stockade no longer knows what the order contained.
+     *
+     * When backordered units arrive, record the restock before the shipment. If you record the shipment first, the SKU
+     * shows a shortfall until you record the restock.
      *
      * **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without
-     * `lines`, retries are safe without a key. Rejections are not stored, so you can fix the cause and retry with the
-     * same key.
+     * `lines`, retries are safe without a key. After a rejection, you can fix the cause and retry with the same key.
      *
      * @param string $id The ID of the reservation.
      * @param list<Line>|null $lines The units that were shipped. By default, all units that have not shipped yet.
@@ -442,34 +485,6 @@ class Stockade extends Client
     }
 
     /**
-     * Mark earlier sales of a SKU as shipped.
-     *
-     * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not
-     * report individual shipments. For example, call it once a day with the time of the last carrier pickup.
-     *
-     * An order with backordered units counts as sold when its last unit arrives, at the order's `ready_at`.
-     *
-     * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
-     *
-     * **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time is
-     * in the past.
-     *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
-     * @param string $sold_before Units that were sold before this time are marked as shipped. Units that were sold at
-     *     or after this time stay on hand.
-     * @param string|null $happened_at When the units left the warehouse. The default is now.
-     * @return SKU | SKUVersion
-     */
-    public function shipSku(
-        string $sku,
-        string $sold_before,
-        ?string $happened_at = null,
-    ): array {
-        return $this->send('POST', '/v1/skus/{sku}/ship', get_defined_vars());
-    }
-
-    /**
      * Record a return.
      *
      * Takes back units of a confirmed reservation. The units become available again and no longer count toward the
@@ -484,17 +499,17 @@ class Stockade extends Client
      * arrives. After the window ends, add returned units with a restock.
      *
      * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
-     * second time. The refund number is a good key. Rejections are not stored, so you can fix the cause and retry with
-     * the same key.
+     * second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and changes
+     * nothing. After a rejection, you can fix the cause and retry with the same key.
      *
      * @param string $id The ID of the reservation.
      * @param list<Line>|null $lines The units to return. By default, all units that have not been returned yet. Send an
      *     `Idempotency-Key` with this field.
-     * @param string|null $buyer_id The `buyer_id` of the reservation. You can normally omit it, because Stockade
-     *     records which buyer's limit the units count toward.
+     * @param string|null $buyer_id The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because
+     *     Stockade already knows the buyer.
      * @param 'unshipped' | 'shipped'|null $from Whether the returned units had shipped. `shipped` is for units that the
-     *     buyer sent back. `unshipped` cancels units that never left the warehouse. Required only if a partial shipment
-     *     makes both possible.
+     *     buyer sent back. `unshipped` cancels units that never left the warehouse. Required only if the order is
+     *     partially shipped and the returned units could be of either kind.
      * @param 'resell' | 'write_off'|null $disposition What happens to the returned units. `resell` (the default) makes
      *     them available again. `write_off` removes them from stock, for example because they are damaged.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
@@ -516,37 +531,32 @@ class Stockade extends Client
     }
 
     /**
-     * Exchange units of a confirmed reservation.
+     * Mark earlier sales of a SKU as shipped.
      *
-     * Replaces unshipped units of a confirmed reservation with other units, for example with another size. Stockade
-     * sells the units in `lines` and returns the units in `instead_of` atomically. If the exchange is rejected, the
-     * reservation stays as it was.
+     * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not
+     * report individual shipments. For example, call it once a day with the time of the last carrier pickup.
      *
-     * Send only `lines` to add units to the order, or only `instead_of` to remove units. The reservation must still
-     * have at least one unshipped unit.
+     * For a backorder, Stockade compares `sold_before` with the time when the last unit arrived (`ready_at`), not with
+     * the time of the confirmation.
      *
-     * The new units need available stock and are checked against their SKU's policy. The replaced units are listed in
-     * the reservation's `returned`.
+     * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
      *
-     * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation. A
-     * rejection can be stored under its key, so use a new key to try again.
+     * **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time is
+     * in the past.
      *
-     * @param string $id The ID of the reservation.
-     * @param list<CartLine>|null $lines The units to add to the order.
-     * @param list<Line>|null $instead_of The unshipped units to remove from the order. They count as returned. For a
-     *     bundle, list its components.
-     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
-     *     key, the client generates one for its own retries.
-     * @return Reservation
+     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
+     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sold_before Units that were sold before this time are marked as shipped. Units that were sold at
+     *     or after this time stay on hand.
+     * @param string|null $happened_at When the units left the warehouse. The default is now.
+     * @return SKU | SKUVersion
      */
-    public function exchange(
-        string $id,
-        ?array $lines = null,
-        ?array $instead_of = null,
-        ?string $key = null,
+    public function shipSku(
+        string $sku,
+        string $sold_before,
+        ?string $happened_at = null,
     ): array {
-        $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/exchange', get_defined_vars());
+        return $this->send('POST', '/v1/skus/{sku}/ship', get_defined_vars());
     }
 
     /**
@@ -561,15 +571,17 @@ class Stockade extends Client
      * 2. Stockade emits a `reservation.offered` event. Use it to notify the buyer.
      * 3. You confirm the reservation as usual. If the offer expires first, the units go to the next entry.
      *
-     * If too few units arrive for the first entry, Stockade sets them aside for that entry. If no more arrive within an
-     * hour, they go to later entries. Units are not set aside for an entry of more than 20 units. No offers are made
-     * while the sale is paused or after it has ended.
+     * The first entry has priority even if too few units arrive for it. For example, if it needs 5 units and only 3
+     * arrive, Stockade keeps those 3 for up to an hour. If the entry still lacks units then, Stockade offers the 3
+     * units to later entries. An entry for more than 20 units does not get this priority.
+     *
+     * No offers are made while the sale is paused or after it has ended.
      *
      * A waitlist has room for 10,000 entries, and an entry waits for up to 30 days. To leave the waitlist, cancel the
      * reservation.
      *
      * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are
-     * scoped to `buyer_id`. Rejections are not stored, so you can try again with the same key.
+     * scoped to `buyer_id`. If the request is rejected, you can try again with the same key.
      *
      * @param string $sku The SKU to wait for.
      * @param int $quantity The number of units to wait for. They count toward the SKU's `max_per_buyer` while the buyer
@@ -607,7 +619,7 @@ class Stockade extends Client
      * Another buyer can reserve the units right after you read them. Only a reservation guarantees units.
      *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
+     *     `~` followed by the name in base64url. Padding is optional.
      * @param 'strong'|null $consistency Set to `strong` to include every change that was acknowledged before the
      *     request. By default, the result can be slightly stale.
      * @return Availability
@@ -662,14 +674,16 @@ class Stockade extends Client
      *
      * Returns how many visitors your waiting room can admit for a SKU, assuming one unit per visitor.
      *
-     * Stockade does not track admitted visitors. From `admit`, subtract the visitors whom you have admitted and who
-     * have not reserved yet. If `more_later` is `false`, the sale has ended or all units are sold, so the remaining
+     * The number is in the response field `admit`. It does not account for visitors who are already in your shop but
+     * have not reserved yet, so subtract those visitors yourself.
+     *
+     * If the response field `more_later` is `false`, the sale has ended or all units are sold, so the remaining
      * visitors can stop waiting.
      *
      * The result can be stale by up to 50 ms.
      *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
+     *     `~` followed by the name in base64url. Padding is optional.
      * @return Admission
      */
     public function admission(
@@ -688,8 +702,8 @@ class Stockade extends Client
      * The token is valid for one reservation that contains only this SKU. The reservation must have the same `buyer_id`
      * as the token. A token without `buyer_id` is valid only for a reservation without `buyer_id`.
      *
-     * The token expires after two thirds of the retention period (after 10 minutes by default). It does not set units
-     * aside.
+     * The token is valid for 10 minutes by default. If you change the retention period, the token is valid for two
+     * thirds of that period. A token does not set units aside.
      *
      * **Idempotency.** This operation does not use an idempotency key. Every call creates a new token that is valid for
      * another reservation, so give each visitor only one token.
@@ -727,8 +741,9 @@ class Stockade extends Client
     /**
      * List SKUs.
      *
-     * Lists SKUs with their policies, sorted by name. Use `prefix`, `search` and `filter` to narrow the list. A SKU
-     * must match all that you set.
+     * Lists SKUs with their policies, sorted by name. Use `prefix`, `search` and `filter` to narrow the list. If you
+     * set more than one, a SKU must match all of them. If your API token has a SKU prefix, `prefix` must start with it,
+     * even when you use `search` or `filter`.
      *
      * `search`, `filter` and `with=total` may have to scan all SKUs. Listing by `prefix` reads only the requested page.
      *
@@ -774,7 +789,7 @@ class Stockade extends Client
      * its policy has not changed. Sales do not change the version.
      *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
+     *     `~` followed by the name in base64url. Padding is optional.
      * @param 'strong'|null $consistency Set to `strong` to include every change that was acknowledged before the
      *     request. By default, the result can be slightly stale.
      * @return SKU
@@ -796,19 +811,23 @@ class Stockade extends Client
      * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU
      *   stays paused. To change only some fields, use `PATCH`.
      *
-     * Omitting a future `sale_starts_at` would open the sale immediately. Stockade rejects such a request with
-     * `sale-start-dropped` unless it has an `If-Match` header.
+     * Omitting a future `sale_starts_at` would open the sale immediately. To prevent accidents, Stockade rejects such a
+     * request with `sale-start-dropped`. To open the sale on purpose, send an `If-Match` header, which shows that you
+     * have read the current policy.
      *
      * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
      * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
      * durable and reaches that shard when it is reachable again.
      *
      * **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
-     * `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`. A rejection can be stored under its key,
-     * so use a new key to try again.
+     * `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`.
+     *
+     * If the request is rejected because of the current state, for example with status 409, the same key returns the
+     * same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
+     * response, retry with the **same** key.
      *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
+     *     `~` followed by the name in base64url. Padding is optional.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
      *     matches any version.
      * @param '*'|null $if_none_match Set to `*` to create the resource only if it does not exist.
@@ -825,8 +844,8 @@ class Stockade extends Client
      *     0 means no limit. The limit does not apply to requests without a `buyer_id`.
      * @param int|null $default_ttl_seconds The TTL of reservations that do not set `ttl_seconds`. It must not exceed
      *     `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
-     * @param int|null $max_ttl_seconds The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30
-     *     days).
+     * @param int|null $max_ttl_seconds The highest `ttl_seconds` that a request can set. It must not be less than
+     *     `default_ttl_seconds`. The default is 2,592,000 (30 days).
      * @param 'retake' | 'reject'|null $late_confirm What happens when an expired reservation is confirmed. `retake`
      *     sells the units if they are still available. `reject` always rejects the confirmation.
      * @param string|null $sale_starts_at When the sale opens. Earlier reservation requests are rejected. If not set,
@@ -838,11 +857,11 @@ class Stockade extends Client
      * @param bool|null $require_token Whether reservations require a purchase token from `POST /v1/tokens`.
      * @param bool|null $buyer_required Whether reservations require a `buyer_id`. Set this to prevent requests without
      *     a buyer from bypassing `max_per_buyer`.
-     * @param list<Component>|null $components The SKUs that make up one unit of this SKU, which makes it a bundle. A
-     *     bundle has no stock of its own, and reserving it reserves its components. The components' per-buyer limits,
-     *     TTLs and `late_confirm` policies apply.
-     * @param array<string, mixed>|null $metadata A JSON object for your own data. It can be up to 4,096 bytes as
-     *     canonical JSON (RFC 8785, with numbers kept as written). Its `name` field is used as the product name.
+     * @param list<Component>|null $components Defines this SKU as a bundle, and lists the SKUs and quantities in one
+     *     bundle. A bundle has no stock of its own, and reserving it reserves its components. The components' per-buyer
+     *     limits, TTLs and `late_confirm` policies apply.
+     * @param array<string, mixed>|null $metadata A JSON object for your own data. The limit is 4,096 bytes, measured
+     *     without insignificant whitespace. Its `name` field is used as the product name.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
      * @param string|null $expected_at When more stock is expected. The time is informational and appears in the SKU's
@@ -899,7 +918,7 @@ class Stockade extends Client
      * 412 because the version has changed.
      *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
+     *     `~` followed by the name in base64url. Padding is optional.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
      *     matches any version.
      * @param mixed ...$changes The policy fields to change, named as in putSku. Null resets a field to its default.
@@ -916,8 +935,9 @@ class Stockade extends Client
     /**
      * Delete a SKU.
      *
-     * Deletes a SKU and discards its remaining stock. Units from a temporary allocation return to their source SKU. A
-     * SKU that you later create with the same name is unrelated to the deleted one.
+     * Deletes a SKU and discards its remaining stock. If the SKU received units through a temporary allocation (a move
+     * with `back_at`), the unsold units go back to the source SKU. A SKU that you later create with the same name is
+     * unrelated to the deleted one.
      *
      * All of these conditions must hold:
      *
@@ -930,7 +950,7 @@ class Stockade extends Client
      * **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
      *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
+     *     `~` followed by the name in base64url. Padding is optional.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
      *     matches any version.
      * @return void
@@ -974,7 +994,7 @@ class Stockade extends Client
      * **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
      *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
+     *     `~` followed by the name in base64url. Padding is optional.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
      * @return SKU | SKUVersion
@@ -1000,7 +1020,7 @@ class Stockade extends Client
      * **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
      *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
+     *     `~` followed by the name in base64url. Padding is optional.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
      * @return SKU | SKUVersion
@@ -1019,15 +1039,15 @@ class Stockade extends Client
      * Adds received units to the SKU's stock. The units first cover any shortfall and backorders, and are then offered
      * to the waitlist and the wait queue. The remaining units become available.
      *
-     * If you report the restock late, set `happened_at`. If a later inventory count already included the units, the
-     * restock changes `booked` but not `on_hand`.
+     * If you report the restock late, set `happened_at`. If the SKU was counted after `happened_at`, that count
+     * includes the units. The restock then changes only the book inventory (`booked`), and not `on_hand`.
      *
      * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
-     * and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the cause and
-     * retry with the same key.
+     * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
+     * the same key.
      *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
+     *     `~` followed by the name in base64url. Padding is optional.
      * @param int $quantity The number of units received.
      * @param string|null $reference Your reference for the restock, such as a delivery number. Up to 255 bytes.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
@@ -1050,20 +1070,20 @@ class Stockade extends Client
      * Adjust the stock of a SKU.
      *
      * Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove
-     * only available units that are in stock. It never takes units that are reserved or committed.
+     * only units that are physically on hand. It never removes reserved units, committed units or safety stock.
      *
-     * Do not use an adjustment to record a shipment or the result of an inventory count. Those have their own
-     * operations, which stay correct while orders continue.
+     * Do not use an adjustment to record a shipment or the result of an inventory count. Use the ship and count
+     * operations instead, which account for concurrent sales.
      *
-     * If you report the adjustment late, set `happened_at`. If a later inventory count already included the difference,
-     * the adjustment changes `booked` but not `on_hand`.
+     * If you report the adjustment late, set `happened_at`. If the SKU was counted after `happened_at`, that count
+     * includes the difference. The adjustment then changes only the book inventory (`booked`), and not `on_hand`.
      *
      * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
-     * Keys are scoped to the SKU, and are kept for the return window (60 days by default). Rejections are not stored,
-     * so you can fix the cause and retry with the same key.
+     * Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can
+     * fix the cause and retry with the same key.
      *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
+     *     `~` followed by the name in base64url. Padding is optional.
      * @param int $delta The number of units to add, or a negative number to remove units. It must not be 0.
      * @param string $reason Why the stock is adjusted, up to 255 bytes. The reason appears in events and the audit log.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
@@ -1089,25 +1109,28 @@ class Stockade extends Client
      * reserved, or sold and not yet shipped.
      *
      * Sales and shipments can continue during the count. Stockade sets `on_hand` to `counted`, plus the units received
-     * since the count, minus the units shipped since the count. Identify the moment of the count with one of these
-     * fields:
+     * since the count, minus the units shipped since the count. So that Stockade can identify the movements after the
+     * count, send one of these fields:
      *
-     * - `counted_at` is the time of the count, up to three days ago. A count that is older than the SKU's latest count
-     *   changes nothing.
-     * - `booked` is the SKU's book inventory, which you read at the time of the count. Report all earlier stock
-     *   movements before you read it.
+     * - `counted_at`: Send the time of the count, up to three days ago. A count that is older than the SKU's latest
+     *   count changes nothing.
+     * - `booked`: When you count, read the SKU's `booked` value from `GET /v1/skus/{sku}`, and send that value.
+     *   Stockade compares it with the current value to find the movements since the count. Report all earlier movements
+     *   before you read it.
      *
-     * Use the same field for all counts of a SKU.
+     * Use the same field for all counts of a SKU. A count with `booked` has no timestamp, so Stockade cannot determine
+     * whether it is older or newer than a count with `counted_at`.
      *
-     * If the count finds fewer units than are reserved and committed, no units remain available and `short` reports the
-     * shortfall. Existing reservations are not canceled. Incoming and released units cover the shortfall first.
+     * If the count finds too few units to cover the reserved units, the committed units and the safety stock, no units
+     * remain available and `short` reports the shortfall. Existing reservations are not canceled. Incoming and released
+     * units cover the shortfall first.
      *
      * **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the
-     * SKU, and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the cause
-     * and retry with the same key.
+     * SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
+     * with the same key.
      *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
+     *     `~` followed by the name in base64url. Padding is optional.
      * @param int $counted The number of units in the warehouse, including units that are reserved, or sold and not yet
      *     shipped.
      * @param int|null $booked The SKU's `booked` value, read at the time of the count. Use it instead of `counted_at`.
@@ -1136,17 +1159,26 @@ class Stockade extends Client
      * Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs
      * must exist.
      *
-     * Set `back_at` to make the move a temporary allocation. At that time, the target SKU's available units return to
-     * the source SKU, up to the quantity moved. Units that are reserved at that time return when they are released,
-     * unless the target SKU has received other units in between. Sold units do not return.
+     * Set `back_at` to make the move a temporary allocation. At `back_at`, up to the moved quantity goes back to the
+     * source SKU:
      *
-     * The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them.
+     * - Available units go back immediately.
+     * - Reserved units go back if their reservation is canceled or expires. If the target SKU receives new stock before
+     *   that happens, they stay with the target SKU.
+     * - Sold units do not go back.
+     *
+     * The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them. A further move with
+     * `back_at` fails with `invalid-request`.
      *
      * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys
-     * are scoped to the source SKU. A rejection can be stored under its key, so use a new key to try again.
+     * are scoped to the source SKU.
+     *
+     * If the request is rejected because of the current state, for example with status 409, the same key returns the
+     * same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
+     * response, retry with the **same** key.
      *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
+     *     `~` followed by the name in base64url. Padding is optional.
      * @param string $to_sku The SKU that receives the units. It must exist and differ from the source SKU.
      * @param int $quantity The number of units to move.
      * @param string|null $back_at When unsold units return to the source SKU. The time must be in the future, and is
@@ -1184,11 +1216,15 @@ class Stockade extends Client
      *
      * `sold_before` requires the `stock` role. The other actions require the `admin` role.
      *
-     * To check the selection first, send the request with `dry_run=1`. Then pass the returned `total` as `expect`.
+     * To check the selection first, send the request with `dry_run=1`. The response gives the number of selected SKUs
+     * in `total`. Send that number in the `expect` field of the real request, so that the request fails if the number
+     * has changed.
      *
      * A bulk change is not a transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons`
      * in the response. The node completes the change even if the client disconnects. The audit log records the change
-     * as one entry. You can undo the change with its `id`, except for `sold_before`.
+     * as one entry.
+     *
+     * To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` cannot be undone.
      *
      * **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id`
      * of the change. If the node fails partway through, send the same request with the same key to change the remaining
@@ -1254,7 +1290,7 @@ class Stockade extends Client
      * - The bulk change added or removed units, and the SKU has been counted since.
      * - The SKU was deleted and created again.
      *
-     * Backups do not include the data that an undo needs.
+     * After you restore a backup, you cannot undo bulk changes from before the restore.
      *
      * **Idempotency.** No key is needed. A retry reverts only the SKUs that have not been reverted yet.
      *
@@ -1281,8 +1317,9 @@ class Stockade extends Client
      * The read is strongly consistent.
      *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
-     * @param string $buyer The buyer's `buyer_id`, as sent with reservations.
+     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $buyer The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for
+     *     example a slash as `%2F`.
      * @return Buyer
      */
     public function getBuyer(
@@ -1303,8 +1340,9 @@ class Stockade extends Client
      * units that the buyer reserved in between.
      *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
-     * @param string $buyer The buyer's `buyer_id`, as sent with reservations.
+     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $buyer The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for
+     *     example a slash as `%2F`.
      * @return void
      */
     public function resetBuyer(
@@ -1327,7 +1365,8 @@ class Stockade extends Client
      * directories until the data there is compacted or overwritten.
      *
      * **Idempotency.** No key is needed, and retries are safe. Retry after a 503 or 504 error, because some shards may
-     * not have been reached. If `silent` lists any nodes, retry when those nodes are reachable again.
+     * not have been reached. The response field `silent` lists nodes that did not respond. If it lists any, retry when
+     * they are reachable again.
      *
      * @param string $buyer_id The `buyer_id` to erase, exactly as you sent it with reservations.
      * @return ErasedBuyer
@@ -1341,10 +1380,14 @@ class Stockade extends Client
     /**
      * List sales totals by SKU.
      *
-     * Returns each SKU's totals for a period: units reserved, sold and released, and rejected requests. The result
-     * includes only SKUs with reservation activity in the period. The default period is the last 24 hours.
+     * Returns how many units of each SKU were reserved, sold and released in a period. It also reports how many
+     * requests were rejected. The result includes only SKUs with reservation activity in the period. The default period
+     * is the last 24 hours.
      *
      * A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
+     *
+     * The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that
+     * a change adds to a cart can count as sold without having counted as reserved.
      *
      * @param string|null $since The start of the period. The default is 24 hours before `until`.
      * @param string|null $until The end of the period. The default is now.
@@ -1369,8 +1412,14 @@ class Stockade extends Client
      *
      * Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
      *
+     * The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that
+     * a change adds to a cart can count as sold without having counted as reserved.
+     *
+     * The stock levels in a row can miss a shipment, return or other stock movement that happened late in the interval.
+     * For exact levels, use `GET /v1/skus/{sku}`.
+     *
      * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url.
+     *     `~` followed by the name in base64url. Padding is optional.
      * @param string|null $since The start of the period. The default is 24 hours before `until`.
      * @param string|null $until The end of the period. The default is now.
      * @param int|null $step The length of each interval, in seconds. The period can contain at most 100,000 intervals.
@@ -1397,8 +1446,8 @@ class Stockade extends Client
      *
      * @param string|null $since The start of the period. The default is 60 days before `until`.
      * @param string|null $until The end of the period. The default is now.
-     * @param string|null $sku Returns only entries that affect this SKU. An entry for more than 100 SKUs does not name
-     *     them all, so such entries are also returned.
+     * @param string|null $sku Returns only entries that affect this SKU. The result also includes every change to more
+     *     than 100 SKUs, even if that change did not affect this SKU.
      * @param int|null $limit The maximum number of entries per page.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @return Notes

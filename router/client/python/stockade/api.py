@@ -90,8 +90,8 @@ class Admission(TypedDict):
     sku: str
     """The name of the SKU."""
     admit: int
-    """The number of available units, or 0 if the SKU is not on sale. Subtract the visitors whom you have admitted and
-    who have not reserved yet.
+    """The number of available units, or 0 if the SKU is not on sale. Subtract the visitors who are already in your shop
+    but have not reserved yet.
     """
     more_later: bool
     """Whether other visitors should keep waiting. It is `true` if the sale has not ended and units are either available
@@ -107,16 +107,18 @@ class Availability(TypedDict):
     sku: str
     """The name of the SKU."""
     status: Literal["paused", "not_open", "ended", "sold_out", "on_sale"]
-    """Whether the SKU can be reserved, or why it cannot. The value is the first of `paused`, `not_open`, `ended`,
-    `sold_out` and `on_sale` that applies.
+    """The state of the sale: `paused`, `not_open`, `ended`, `sold_out` or `on_sale`. If several states apply, the
+    earliest in this list is reported.
     """
     available: int
-    """The number of units that can be reserved now. It is 0 unless `status` is `on_sale`."""
+    """The number of units that can be reserved now. Unlike the `available` field of a SKU, it is 0 unless `status` is
+    `on_sale`.
+    """
     in_stock: int
     """The part of `available` that is physically in stock. The remaining units would be backordered."""
     sold_out: bool
-    """Whether no unit is available in any shard or in transit between shards, regardless of `status`. With
-    `consistency=strong`, it is `true` only if the wait queue is also empty.
+    """`true` if no units are available in any shard or in transit between shards, regardless of `status`. With
+    `consistency=strong`, the wait queue must also be empty.
     """
     may_return: bool
     """Whether the SKU is sold out but open reservations could still release units."""
@@ -194,7 +196,7 @@ class Bucket(TypedDict):
     available: int
     """The number of available units in the shard."""
     reserved: int
-    """The number of units in the shard's open reservations."""
+    """The number of units in the shard that are reserved and not yet confirmed."""
     committed: int
     """The number of units in the shard that are confirmed and not yet shipped."""
 
@@ -259,8 +261,9 @@ class CartLine(TypedDict):
     """The SKU to reserve. Cannot be combined with `any_of`."""
     any_of: NotRequired[list[str]]
     """Alternative SKUs in order of preference, such as the locations of one product. Stockade takes the first SKU that
-    has all units in stock, or else the first SKU that can backorder them. SKUs that do not exist, are paused or are
-    outside their sale window are skipped. A SKU in this list must not appear in another line.
+    has `quantity` units in stock. If there is none, it takes the first SKU that can backorder the units. SKUs that do
+    not exist, are paused or are outside their sale window are skipped. A SKU in this list must not appear in another
+    line.
     """
     quantity: int
     """The number of units to reserve. A line with quantity 0 is ignored, but at least one line must have a positive
@@ -302,8 +305,8 @@ class Event(TypedDict):
     """
 
     cursor: NotRequired[str]
-    """The position in the stream after this event. Pass it as `after` to resume. In server-sent events, the cursor is
-    the event's `id` field instead. Absent in webhooks.
+    """The position in the stream after this event. Pass it as `after` to resume. Absent in webhooks. Server-sent events
+    carry the cursor on their `id:` line instead.
     """
     id: NotRequired[str]
     """The unique ID of the event. It is the same for every reader and on every node, and is never reused, even after a
@@ -323,8 +326,9 @@ class EventData(TypedDict):
     """The payload of an event. The event type determines which fields are present."""
 
     reservation: NotRequired[Reservation | LateReturn]
-    """The reservation after the change. For `reservation.returned_late`, only `id`, `status` and `lines` are present,
-    and `lines` lists the returned units.
+    """The reservation after the change. The exception is `reservation.returned_late`, which reports a return after the
+    retention period. For that event, read `receipt` instead, because this field contains only `id`, `status`, and the
+    returned units in `lines`.
     """
     receipt: NotRequired[dict[str, Any]]
     """A summary of a confirmed order. Present for `reservation.ready`, `reservation.exchanged`,
@@ -456,8 +460,8 @@ class ImportReading(TypedDict):
 
 
 class LateReturn(TypedDict):
-    """A reduced form of a confirmed reservation. Stockade uses it after the retention period if the other fields are no
-    longer known.
+    """A reduced form of a confirmed reservation, without `created_at` and other timestamps. You receive it when
+    Stockade no longer has a record of the order, for example for a shipment after the return window.
     """
 
     id: str
@@ -491,8 +495,8 @@ class Note(TypedDict):
     target: dict[str, Any]
     """The object that was changed, identified by path parameters such as `sku` or `node`."""
     who: str
-    """The caller that made the change. The value is `token` followed by the API token's name, `certificate` followed by
-    the certificate's name, or `unknown`.
+    """The caller that made the change: `token NAME` for an API token, or `certificate NAME` for a client certificate.
+    The value is `unknown` if the request had neither, which is possible while authentication is off.
     """
     request_id: str
     """The `Request-Id` of the request."""
@@ -503,8 +507,8 @@ class Note(TypedDict):
     detail: NotRequired[dict[str, Any]]
     """Additional information about the change, such as the reason for an adjustment."""
     unknown: NotRequired[bool]
-    """Whether the request timed out, so that the change may not have been applied. Retries with the same idempotency
-    key that also timed out are not listed separately.
+    """`true` if the request timed out, so its outcome is unknown. Repeated timeouts with the same idempotency key
+    produce only one entry.
     """
 
 
@@ -599,8 +603,8 @@ class Reservation(TypedDict):
     created_at: str
     """When the reservation was created."""
     expires_at: str
-    """When the reservation or waitlist entry expires. A confirmed reservation does not expire. After the retention
-    period, its `expires_at` is the time of the sale.
+    """When the reservation or waitlist entry expires. A confirmed reservation never expires. Once its retention period
+    has passed, this field shows the time of the confirmation instead.
     """
     ended_at: NotRequired[str]
     """When the reservation was confirmed, was canceled or expired. Absent while the reservation is open."""
@@ -645,12 +649,14 @@ class SKU(TypedDict):
     paused: bool
     """Whether the sale of this SKU is paused."""
     on_hand: int
-    """The number of units in the warehouse. It equals `available + reserved + committed + in_transit + safety_stock -
-    max(backorder_limit, backordered + short)`.
+    """The number of units in the warehouse. Normally, this is the sum of `available`, `reserved`, `committed`,
+    `in_transit` and `safety_stock`. With backorders or a shortfall, some of those units do not physically exist, so
+    `max(backorder_limit, backordered + short)` is subtracted.
     """
     booked: int
-    """The book inventory: all units received minus all units shipped, without corrections from inventory counts. You
-    can send this value with an inventory count instead of a time.
+    """The book inventory: the net total of the initial stock and all reported stock movements, such as restocks,
+    adjustments, moves and shipments. Inventory counts do not change it. You can send this value with an inventory count
+    instead of a time.
     """
     short: int
     """The shortfall: units that should be in stock but are missing. A shortfall arises when an inventory count finds
@@ -662,7 +668,7 @@ class SKU(TypedDict):
     not affect this number.
     """
     reserved: int
-    """The number of units in open reservations."""
+    """The number of units that are reserved and not yet confirmed."""
     committed: int
     """The number of units that are confirmed and not yet shipped."""
     in_transit: int
@@ -763,9 +769,9 @@ class SKUSale(TypedDict):
     name: NotRequired[str]
     """The product name, taken from `name` in the SKU's `metadata`."""
     held: int
-    """The number of units that were reserved."""
+    """The number of units that were reserved during the period."""
     sold: int
-    """The number of units that were confirmed."""
+    """The number of units that were confirmed during the period, including units that have since shipped."""
     freed: int
     """The number of units that were released by canceled or expired reservations."""
     refused_gone: int
@@ -792,8 +798,9 @@ class SKUSummary(TypedDict):
     on_hand: int
     """The number of units in the warehouse, including reserved units, committed units and safety stock."""
     booked: int
-    """The book inventory: all units received minus all units shipped, without corrections from inventory counts. You
-    can send this value with an inventory count instead of a time.
+    """The book inventory: the net total of the initial stock and all reported stock movements, such as restocks,
+    adjustments, moves and shipments. Inventory counts do not change it. You can send this value with an inventory count
+    instead of a time.
     """
     short: int
     """The shortfall: units that should be in stock but are missing. A shortfall arises when an inventory count finds
@@ -801,7 +808,9 @@ class SKUSummary(TypedDict):
     first.
     """
     available: NotRequired[int]
-    """The number of available units in all shards. Present only with `with=available` or `top=rate`."""
+    """The number of available units in all shards, stale by at most a few milliseconds. Present only with
+    `with=available` or `top=rate`.
+    """
     rate: NotRequired[float]
     """The number of units requested per second. Present only with `top=rate`."""
     safety_stock: int
@@ -937,8 +946,8 @@ class ReserveRequest(TypedDict):
     """Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged."""
     wait_ms: NotRequired[int]
     """How long to wait for units if too few are available, in milliseconds. By default, the request fails immediately.
-    Without `X-Timeout-Ms`, the request times out 2 seconds after the wait ends. With `X-Timeout-Ms`, the wait ends
-    shortly before that timeout at the latest. A retry with the same idempotency key can use a different `wait_ms`.
+    If you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting just before the timeout. A retry
+    with the same idempotency key can use a different `wait_ms`.
     """
     key: NotRequired[str]
     """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
@@ -952,13 +961,15 @@ class ReserveRequest(TypedDict):
 
 class FindReservationsRequest(TypedDict):
     buyer: NotRequired[str]
-    """Returns only the reservations of this `buyer_id`. Together with `key`, this is the `buyer_id` of the request that
-    created the reservation.
+    """Returns only the reservations of this `buyer_id`. When you search by `key`, set this to the `buyer_id` of the
+    original request.
     """
     reference: NotRequired[str]
     """Returns only reservations with this `reference`."""
     limit: NotRequired[int]
-    """The maximum number of reservations per page. Values above 249 are treated as 249."""
+    """The maximum number of reservations per page, from 1 to 1,000. A page never has more than 249 reservations, even
+    with a higher limit.
+    """
     cursor: NotRequired[str]
     """The `next_cursor` value from the previous page. Omit it for the first page."""
     key: NotRequired[str]
@@ -974,9 +985,9 @@ class FindReservationsRequest(TypedDict):
     ended: NotRequired[Literal["", "0", "1", "false", "true"]]
     """Set to `1` to include reservations that expired or were canceled within the retention period."""
     spelling: NotRequired[Literal["any", "part"]]
-    """Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`. `part` matches values that
-    contain all of your words, ignoring case, accents and punctuation. After the retention period, only an exact `buyer`
-    matches.
+    """Relaxes how `buyer` and `reference` are matched. With `any`, case and a leading `#` are ignored, so `ab12` finds
+    `#AB12`. With `part`, the stored value only has to contain every word of the search term, ignoring case, accents and
+    punctuation. After the retention period, only an exact `buyer` matches.
     """
 
 
@@ -985,6 +996,44 @@ class GetReservationOptions(TypedDict):
 
 
 class GetReservationRequest(GetReservationOptions):
+    id: str
+    """The ID of the reservation."""
+
+
+class ExtendOptions(TypedDict):
+    ttl_seconds: int
+    """The new lifetime of the reservation, in seconds from now. It must not exceed the `max_ttl_seconds` of any SKU in
+    the reservation.
+    """
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
+
+
+class ExtendRequest(ExtendOptions):
+    id: str
+    """The ID of the reservation."""
+
+
+class ChangeOptions(TypedDict):
+    if_match: NotRequired[str]
+    """Applies the request only if the current version matches this `ETag` value. `*` matches any version."""
+    lines: NotRequired[list[CartLine]]
+    """The complete new cart. Lines that are omitted or have quantity 0 are released."""
+    buyer_id: NotRequired[str]
+    """The new buyer, for example after a guest logs in. Up to 128 bytes."""
+    reference: NotRequired[str]
+    """The new reference, up to 255 bytes."""
+    ttl_seconds: NotRequired[int]
+    """The new lifetime of the reservation, in seconds from now. It never shortens the reservation."""
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
+
+
+class ChangeRequest(ChangeOptions):
     id: str
     """The ID of the reservation."""
 
@@ -1026,51 +1075,15 @@ class CancelKeyRequest(TypedDict):
     """The `buyer_id` of the request that created the reservation. Omit it if that request had none."""
 
 
-class ExtendOptions(TypedDict):
-    ttl_seconds: int
-    """The new lifetime of the reservation, in seconds from now. It must not exceed the `max_ttl_seconds` of any SKU in
-    the reservation.
-    """
-    key: NotRequired[str]
-    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
-    generates one for its own retries.
-    """
-
-
-class ExtendRequest(ExtendOptions):
-    id: str
-    """The ID of the reservation."""
-
-
-class ChangeOptions(TypedDict):
-    if_match: NotRequired[str]
-    """Applies the request only if the current version matches this `ETag` value. `*` matches any version."""
-    lines: NotRequired[list[CartLine]]
-    """The complete new cart. Lines that are omitted or have quantity 0 are released."""
-    buyer_id: NotRequired[str]
-    """The new buyer, for example after a guest logs in. Up to 128 bytes."""
-    reference: NotRequired[str]
-    """The new reference, up to 255 bytes."""
-    ttl_seconds: NotRequired[int]
-    """The new lifetime of the reservation, in seconds from now. It never shortens the reservation."""
-    key: NotRequired[str]
-    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
-    generates one for its own retries.
-    """
-
-
-class ChangeRequest(ChangeOptions):
-    id: str
-    """The ID of the reservation."""
-
-
 class ListReservationsOptions(TypedDict):
     buyer: NotRequired[str]
     """Returns only the reservations of this `buyer_id`."""
     older_than: NotRequired[int]
     """Returns only reservations that were created at least this many seconds ago."""
     limit: NotRequired[int]
-    """The maximum number of reservations per page. Values above 249 are treated as 249."""
+    """The maximum number of reservations per page, from 1 to 1,000. A page never has more than 249 reservations, even
+    with a higher limit.
+    """
     cursor: NotRequired[str]
     """The `next_cursor` value from the previous page. Omit it for the first page."""
     key: NotRequired[str]
@@ -1082,7 +1095,7 @@ class ListReservationsOptions(TypedDict):
 class ListReservationsRequest(ListReservationsOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
 
 
@@ -1100,8 +1113,24 @@ class ReleaseOptions(TypedDict):
 class ReleaseRequest(ReleaseOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
+
+
+class ExchangeOptions(TypedDict):
+    lines: NotRequired[list[CartLine]]
+    """The units to add to the order."""
+    instead_of: NotRequired[list[Line]]
+    """The unshipped units to remove from the order. They count as returned. For a bundle, list its components."""
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
+
+
+class ExchangeRequest(ExchangeOptions):
+    id: str
+    """The ID of the reservation."""
 
 
 class ShipOptions(TypedDict):
@@ -1120,34 +1149,19 @@ class ShipRequest(ShipOptions):
     """The ID of the reservation."""
 
 
-class ShipSkuOptions(TypedDict):
-    sold_before: str
-    """Units that were sold before this time are marked as shipped. Units that were sold at or after this time stay on
-    hand.
-    """
-    happened_at: NotRequired[str]
-    """When the units left the warehouse. The default is now."""
-
-
-class ShipSkuRequest(ShipSkuOptions):
-    sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
-    """
-
-
 class ReturnOptions(TypedDict):
     lines: NotRequired[list[Line]]
     """The units to return. By default, all units that have not been returned yet. Send an `Idempotency-Key` with this
     field.
     """
     buyer_id: NotRequired[str]
-    """The `buyer_id` of the reservation. You can normally omit it, because Stockade records which buyer's limit the
-    units count toward.
+    """The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because Stockade already knows the
+    buyer.
     """
     from_: NotRequired[Literal["unshipped", "shipped"]]
     """Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped` cancels
-    units that never left the warehouse. Required only if a partial shipment makes both possible.
+    units that never left the warehouse. Required only if the order is partially shipped and the returned units could be
+    of either kind.
     """
     disposition: NotRequired[Literal["resell", "write_off"]]
     """What happens to the returned units. `resell` (the default) makes them available again. `write_off` removes them
@@ -1166,20 +1180,20 @@ class ReturnRequest(ReturnOptions):
     """The ID of the reservation."""
 
 
-class ExchangeOptions(TypedDict):
-    lines: NotRequired[list[CartLine]]
-    """The units to add to the order."""
-    instead_of: NotRequired[list[Line]]
-    """The unshipped units to remove from the order. They count as returned. For a bundle, list its components."""
-    key: NotRequired[str]
-    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
-    generates one for its own retries.
+class ShipSkuOptions(TypedDict):
+    sold_before: str
+    """Units that were sold before this time are marked as shipped. Units that were sold at or after this time stay on
+    hand.
     """
+    happened_at: NotRequired[str]
+    """When the units left the warehouse. The default is now."""
 
 
-class ExchangeRequest(ExchangeOptions):
-    id: str
-    """The ID of the reservation."""
+class ShipSkuRequest(ShipSkuOptions):
+    sku: str
+    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
+    name in base64url. Padding is optional.
+    """
 
 
 class JoinWaitlistRequest(TypedDict):
@@ -1209,7 +1223,7 @@ class AvailabilityOptions(TypedDict):
 class AvailabilityRequest(AvailabilityOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
 
 
@@ -1234,7 +1248,7 @@ class AdmissionOptions(TypedDict):
 class AdmissionRequest(AdmissionOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
 
 
@@ -1294,7 +1308,7 @@ class GetSkuOptions(TypedDict):
 class GetSkuRequest(GetSkuOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
 
 
@@ -1324,7 +1338,9 @@ class PutSkuOptions(TypedDict):
     or `max_ttl_seconds` if that is lower.
     """
     max_ttl_seconds: NotRequired[int]
-    """The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30 days)."""
+    """The highest `ttl_seconds` that a request can set. It must not be less than `default_ttl_seconds`. The default is
+    2,592,000 (30 days).
+    """
     late_confirm: NotRequired[Literal["retake", "reject"]]
     """What happens when an expired reservation is confirmed. `retake` sells the units if they are still available.
     `reject` always rejects the confirmation.
@@ -1344,12 +1360,12 @@ class PutSkuOptions(TypedDict):
     `max_per_buyer`.
     """
     components: NotRequired[list[Component]]
-    """The SKUs that make up one unit of this SKU, which makes it a bundle. A bundle has no stock of its own, and
-    reserving it reserves its components. The components' per-buyer limits, TTLs and `late_confirm` policies apply.
+    """Defines this SKU as a bundle, and lists the SKUs and quantities in one bundle. A bundle has no stock of its own,
+    and reserving it reserves its components. The components' per-buyer limits, TTLs and `late_confirm` policies apply.
     """
     metadata: NotRequired[dict[str, Any]]
-    """A JSON object for your own data. It can be up to 4,096 bytes as canonical JSON (RFC 8785, with numbers kept as
-    written). Its `name` field is used as the product name.
+    """A JSON object for your own data. The limit is 4,096 bytes, measured without insignificant whitespace. Its `name`
+    field is used as the product name.
     """
     key: NotRequired[str]
     """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
@@ -1370,7 +1386,7 @@ class PutSkuOptions(TypedDict):
 class PutSkuRequest(PutSkuOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
 
 
@@ -1396,7 +1412,9 @@ class PatchSkuOptions(TypedDict):
     or `max_ttl_seconds` if that is lower.
     """
     max_ttl_seconds: NotRequired[int | None]
-    """The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30 days)."""
+    """The highest `ttl_seconds` that a request can set. It must not be less than `default_ttl_seconds`. The default is
+    2,592,000 (30 days).
+    """
     late_confirm: NotRequired[Literal["retake", "reject"] | None]
     """What happens when an expired reservation is confirmed. `retake` sells the units if they are still available.
     `reject` always rejects the confirmation.
@@ -1438,7 +1456,7 @@ class PatchSkuOptions(TypedDict):
 class PatchSkuRequest(PatchSkuOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
 
 
@@ -1450,7 +1468,7 @@ class DeleteSkuOptions(TypedDict):
 class DeleteSkuRequest(DeleteSkuOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
 
 
@@ -1469,7 +1487,7 @@ class PauseOptions(TypedDict):
 class PauseRequest(PauseOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
 
 
@@ -1483,7 +1501,7 @@ class ResumeOptions(TypedDict):
 class ResumeRequest(ResumeOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
 
 
@@ -1503,7 +1521,7 @@ class RestockOptions(TypedDict):
 class RestockRequest(RestockOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
 
 
@@ -1523,7 +1541,7 @@ class AdjustOptions(TypedDict):
 class AdjustRequest(AdjustOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
 
 
@@ -1545,7 +1563,7 @@ class CountOptions(TypedDict):
 class CountRequest(CountOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
 
 
@@ -1567,7 +1585,7 @@ class MoveOptions(TypedDict):
 class MoveRequest(MoveOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
 
 
@@ -1624,25 +1642,29 @@ class UndoChangeRequest(TypedDict):
 
 class GetBuyerOptions(TypedDict):
     buyer: str
-    """The buyer's `buyer_id`, as sent with reservations."""
+    """The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a slash as
+    `%2F`.
+    """
 
 
 class GetBuyerRequest(GetBuyerOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
 
 
 class ResetBuyerOptions(TypedDict):
     buyer: str
-    """The buyer's `buyer_id`, as sent with reservations."""
+    """The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a slash as
+    `%2F`.
+    """
 
 
 class ResetBuyerRequest(ResetBuyerOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
 
 
@@ -1676,7 +1698,7 @@ class GetHistoryOptions(TypedDict):
 class GetHistoryRequest(GetHistoryOptions):
     sku: str
     """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url.
+    name in base64url. Padding is optional.
     """
 
 
@@ -1686,8 +1708,8 @@ class ListNotesRequest(TypedDict):
     until: NotRequired[str]
     """The end of the period. The default is now."""
     sku: NotRequired[str]
-    """Returns only entries that affect this SKU. An entry for more than 100 SKUs does not name them all, so such
-    entries are also returned.
+    """Returns only entries that affect this SKU. The result also includes every change to more than 100 SKUs, even if
+    that change did not affect this SKU.
     """
     limit: NotRequired[int]
     """The maximum number of entries per page."""
@@ -1724,8 +1746,8 @@ class Stockade(Client):
         in the wait queue for units instead.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second reservation. Keys
-        are scoped to `buyer_id`, so send the same `buyer_id` in every attempt. A replay returns status 201 with the
-        original `status`, and reports the current state in `status_now`. Rejections are not stored, so you can try
+        are scoped to `buyer_id`, so send the same `buyer_id` in every attempt. A replay returns 201 again. Its `status`
+        field is still `reserved`, so read `status_now` for the current state. If the request is rejected, you can try
         again with the same key.
 
         For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
@@ -1742,9 +1764,8 @@ class Stockade(Client):
                 to it.
             reference: Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged.
             wait_ms: How long to wait for units if too few are available, in milliseconds. By default, the request fails
-                immediately. Without `X-Timeout-Ms`, the request times out 2 seconds after the wait ends. With
-                `X-Timeout-Ms`, the wait ends shortly before that timeout at the latest. A retry with the same
-                idempotency key can use a different `wait_ms`.
+                immediately. If you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting just
+                before the timeout. A retry with the same idempotency key can use a different `wait_ms`.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
             at_least: The minimum number of units to accept if fewer than `quantity` are available. Stockade then
@@ -1758,16 +1779,17 @@ class Stockade(Client):
         Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
         `preorders`.
 
-        A confirmed reservation can be found by `buyer` or `key` for the return window (60 days by default). It can be
-        found by `reference` only during the retention period (15 minutes by default).
+        A confirmed reservation can be found by `buyer` or `key` for the return window (60 days by default). A search by
+        `reference` stops finding it some time after the retention period (15 minutes by default).
 
-        If your API token has a SKU prefix, the result omits reservations that contain other SKUs.
+        An API token with a SKU prefix cannot use this operation.
 
         Args:
-            buyer: Returns only the reservations of this `buyer_id`. Together with `key`, this is the `buyer_id` of the
-                request that created the reservation.
+            buyer: Returns only the reservations of this `buyer_id`. When you search by `key`, set this to the
+                `buyer_id` of the original request.
             reference: Returns only reservations with this `reference`.
-            limit: The maximum number of reservations per page. Values above 249 are treated as 249.
+            limit: The maximum number of reservations per page, from 1 to 1,000. A page never has more than 249
+                reservations, even with a higher limit.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
@@ -1775,9 +1797,9 @@ class Stockade(Client):
                 still lack units. `ready` selects orders that have received all units and have not shipped.
             sku: Returns only reservations that contain this SKU.
             ended: Set to `1` to include reservations that expired or were canceled within the retention period.
-            spelling: Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`. `part`
-                matches values that contain all of your words, ignoring case, accents and punctuation. After the
-                retention period, only an exact `buyer` matches.
+            spelling: Relaxes how `buyer` and `reference` are matched. With `any`, case and a leading `#` are ignored,
+                so `ab12` finds `#AB12`. With `part`, the stored value only has to contain every word of the search
+                term, ignoring case, accents and punctuation. After the retention period, only an exact `buyer` matches.
         """
         return self._send("GET", "/v1/reservations", {**request})
 
@@ -1788,8 +1810,8 @@ class Stockade(Client):
         the request.
 
         A confirmed reservation stays readable for the return window (60 days by default). After the retention period
-        (15 minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation is
-        purged after the retention period.
+        (15 minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation stays
+        readable for at least the retention period, and is then purged.
 
         The `ETag` header contains the reservation's revision. Send it as `If-Match` when you confirm or change the
         reservation.
@@ -1798,6 +1820,64 @@ class Stockade(Client):
             id: The ID of the reservation.
         """
         return self._send("GET", "/v1/reservations/{id}", {**request, "id": id})
+
+    def extend(self, id: str, **request: Unpack[ExtendOptions]) -> Reservation:
+        """Extend a reservation.
+
+        Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it
+        does not change.
+
+        If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
+        request still succeeds, so read `expires_at` in the response.
+
+        **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
+
+        Args:
+            id: The ID of the reservation.
+            ttl_seconds: The new lifetime of the reservation, in seconds from now. It must not exceed the
+                `max_ttl_seconds` of any SKU in the reservation.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return self._send("POST", "/v1/reservations/{id}/extend", {**request, "id": id}, keyed=True)
+
+    def change(self, id: str, **request: Unpack[ChangeOptions]) -> Reservation:
+        """Change a reservation.
+
+        Changes the cart, buyer, reference or TTL of a reservation in the `reserved` state. The reservation keeps its
+        ID, and its `revision` increases by one. The change is atomic: if any part is rejected, the reservation stays as
+        it was.
+
+        `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the
+        cart are never released, so no other buyer can take them. Only new lines and increased quantities need available
+        stock and are checked against the SKU's policy. You can therefore reduce a quantity even while the SKU is
+        paused.
+
+        Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
+        toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
+        `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
+
+        To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
+
+        **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys
+        are kept for the retention period (15 minutes by default).
+
+        If the request is rejected because of the current state, for example with status 409, the same key returns the
+        same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
+        response, retry with the **same** key.
+
+        Args:
+            id: The ID of the reservation.
+            if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
+                version.
+            lines: The complete new cart. Lines that are omitted or have quantity 0 are released.
+            buyer_id: The new buyer, for example after a guest logs in. Up to 128 bytes.
+            reference: The new reference, up to 255 bytes.
+            ttl_seconds: The new lifetime of the reservation, in seconds from now. It never shortens the reservation.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return self._send("POST", "/v1/reservations/{id}/change", {**request, "id": id}, keyed=True)
 
     def confirm(self, id: str, **request: Unpack[ConfirmOptions]) -> Reservation:
         """Confirm a reservation.
@@ -1814,9 +1894,9 @@ class Stockade(Client):
           per-buyer limit. Otherwise it returns `reservation-expired`.
         - With `reject` on any of the SKUs, Stockade returns `reservation-expired`.
 
-        **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. After
-        `reservation-expired`, the reservation can never be confirmed, even if units become available. After
-        `sku-paused`, you can retry when the sale resumes.
+        **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. Once a confirmation has
+        failed with `reservation-expired`, all later attempts fail too, even if units become available. If a late
+        confirmation fails because the SKU is paused, you can retry when the sale resumes.
 
         Args:
             id: The ID of the reservation.
@@ -1855,8 +1935,8 @@ class Stockade(Client):
 
         Send the same `buyer_id` as the original request. Omit `buyer_id` if the original request had none.
 
-        If the original request is still in progress, this operation can return 404 before the reservation is created.
-        That reservation then expires at the end of its TTL.
+        If the original request is still in progress, this operation can return 404, and the original request can still
+        succeed afterward. Cancel again later, or let the reservation expire.
 
         **Idempotency.** Retries are safe. Canceling a canceled reservation returns 200 again.
 
@@ -1865,60 +1945,6 @@ class Stockade(Client):
             buyer_id: The `buyer_id` of the request that created the reservation. Omit it if that request had none.
         """
         return self._send("POST", "/v1/reservations/cancel", {**request})
-
-    def extend(self, id: str, **request: Unpack[ExtendOptions]) -> Reservation:
-        """Extend a reservation.
-
-        Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it
-        does not change.
-
-        If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
-        request still succeeds, so read `expires_at` in the response.
-
-        **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
-
-        Args:
-            id: The ID of the reservation.
-            ttl_seconds: The new lifetime of the reservation, in seconds from now. It must not exceed the
-                `max_ttl_seconds` of any SKU in the reservation.
-            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
-                client generates one for its own retries.
-        """
-        return self._send("POST", "/v1/reservations/{id}/extend", {**request, "id": id}, keyed=True)
-
-    def change(self, id: str, **request: Unpack[ChangeOptions]) -> Reservation:
-        """Change a reservation.
-
-        Changes the cart, buyer, reference or TTL of a reservation in the `reserved` state. The reservation keeps its
-        ID, and its `revision` increases by one. The change is atomic: if any part is rejected, the reservation stays as
-        it was.
-
-        `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the
-        cart are never released, so no other buyer can take them. Only new lines and increased quantities need available
-        stock and are checked against the SKU's policy.
-
-        Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
-        toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
-        `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
-
-        To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
-
-        **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys
-        are kept for the retention period (15 minutes by default). A rejection can be stored under its key, so use a new
-        key to try again.
-
-        Args:
-            id: The ID of the reservation.
-            if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
-                version.
-            lines: The complete new cart. Lines that are omitted or have quantity 0 are released.
-            buyer_id: The new buyer, for example after a guest logs in. Up to 128 bytes.
-            reference: The new reference, up to 255 bytes.
-            ttl_seconds: The new lifetime of the reservation, in seconds from now. It never shortens the reservation.
-            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
-                client generates one for its own retries.
-        """
-        return self._send("POST", "/v1/reservations/{id}/change", {**request, "id": id}, keyed=True)
 
     def list_reservations(self, sku: str, **request: Unpack[ListReservationsOptions]) -> ReservationPage:
         """List the open reservations of a SKU.
@@ -1931,10 +1957,11 @@ class Stockade(Client):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             buyer: Returns only the reservations of this `buyer_id`.
             older_than: Returns only reservations that were created at least this many seconds ago.
-            limit: The maximum number of reservations per page. Values above 249 are treated as 249.
+            limit: The maximum number of reservations per page, from 1 to 1,000. A page never has more than 249
+                reservations, even with a higher limit.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
@@ -1951,13 +1978,42 @@ class Stockade(Client):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             id: The ID of the reservation.
             reason: Why the reservation is released, up to 255 bytes. The reason is recorded in the audit log.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
         return self._send("POST", "/v1/skus/{sku}/reservations/{id}/release", {**request, "sku": sku}, keyed=True)
+
+    def exchange(self, id: str, **request: Unpack[ExchangeOptions]) -> Reservation:
+        """Exchange units of a confirmed reservation.
+
+        Replaces unshipped units of a confirmed reservation with other units, for example with another size. In one
+        atomic step, Stockade adds `lines` to the order and puts the `instead_of` units back in stock. If the exchange
+        is rejected, the reservation stays as it was.
+
+        Send only `lines` to add units to the order, or only `instead_of` to remove units. An exchange is no longer
+        possible once all units have been shipped or returned.
+
+        Exchanges are accepted during the return window (60 days by default). The new units need available stock and are
+        checked against their SKU's policy. The replaced units are listed in the reservation's `returned`.
+
+        **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation.
+
+        If the request is rejected because of the current state, for example with status 409, the same key returns the
+        same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
+        response, retry with the **same** key.
+
+        Args:
+            id: The ID of the reservation.
+            lines: The units to add to the order.
+            instead_of: The unshipped units to remove from the order. They count as returned. For a bundle, list its
+                components.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return self._send("POST", "/v1/reservations/{id}/exchange", {**request, "id": id}, keyed=True)
 
     def ship(self, id: str, **request: Unpack[ShipOptions]) -> Reservation | LateReturn:
         """Record a shipment.
@@ -1970,13 +2026,14 @@ class Stockade(Client):
 
         `lines` is required in two cases:
 
-        - The reservation still has backordered units. If you ship units that Stockade considers backordered, the SKU
-          has a shortfall until you record the restock.
-        - The return window has ended and Stockade has purged the reservation's lines.
+        - The reservation still has backordered units.
+        - The return window has ended, so Stockade no longer knows what the order contained.
+
+        When backordered units arrive, record the restock before the shipment. If you record the shipment first, the SKU
+        shows a shortfall until you record the restock.
 
         **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without
-        `lines`, retries are safe without a key. Rejections are not stored, so you can fix the cause and retry with the
-        same key.
+        `lines`, retries are safe without a key. After a rejection, you can fix the cause and retry with the same key.
 
         Args:
             id: The ID of the reservation.
@@ -1987,28 +2044,6 @@ class Stockade(Client):
             happened_at: When the units left the warehouse. The default is now.
         """
         return self._send("POST", "/v1/reservations/{id}/ship", {**request, "id": id}, keyed=True)
-
-    def ship_sku(self, sku: str, **request: Unpack[ShipSkuOptions]) -> SKU | SKUVersion:
-        """Mark earlier sales of a SKU as shipped.
-
-        Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not
-        report individual shipments. For example, call it once a day with the time of the last carrier pickup.
-
-        An order with backordered units counts as sold when its last unit arrives, at the order's `ready_at`.
-
-        The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
-
-        **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time
-        is in the past.
-
-        Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
-            sold_before: Units that were sold before this time are marked as shipped. Units that were sold at or after
-                this time stay on hand.
-            happened_at: When the units left the warehouse. The default is now.
-        """
-        return self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku})
 
     def return_(self, id: str, **request: Unpack[ReturnOptions]) -> Reservation | LateReturn:
         """Record a return.
@@ -2025,17 +2060,18 @@ class Stockade(Client):
         unit arrives. After the window ends, add returned units with a restock.
 
         **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units
-        a second time. The refund number is a good key. Rejections are not stored, so you can fix the cause and retry
-        with the same key.
+        a second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and
+        changes nothing. After a rejection, you can fix the cause and retry with the same key.
 
         Args:
             id: The ID of the reservation.
             lines: The units to return. By default, all units that have not been returned yet. Send an `Idempotency-Key`
                 with this field.
-            buyer_id: The `buyer_id` of the reservation. You can normally omit it, because Stockade records which
-                buyer's limit the units count toward.
+            buyer_id: The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because Stockade
+                already knows the buyer.
             from_: Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped`
-                cancels units that never left the warehouse. Required only if a partial shipment makes both possible.
+                cancels units that never left the warehouse. Required only if the order is partially shipped and the
+                returned units could be of either kind.
             disposition: What happens to the returned units. `resell` (the default) makes them available again.
                 `write_off` removes them from stock, for example because they are damaged.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -2044,31 +2080,28 @@ class Stockade(Client):
         """
         return self._send("POST", "/v1/reservations/{id}/return", {**request, "id": id}, keyed=True)
 
-    def exchange(self, id: str, **request: Unpack[ExchangeOptions]) -> Reservation:
-        """Exchange units of a confirmed reservation.
+    def ship_sku(self, sku: str, **request: Unpack[ShipSkuOptions]) -> SKU | SKUVersion:
+        """Mark earlier sales of a SKU as shipped.
 
-        Replaces unshipped units of a confirmed reservation with other units, for example with another size. Stockade
-        sells the units in `lines` and returns the units in `instead_of` atomically. If the exchange is rejected, the
-        reservation stays as it was.
+        Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not
+        report individual shipments. For example, call it once a day with the time of the last carrier pickup.
 
-        Send only `lines` to add units to the order, or only `instead_of` to remove units. The reservation must still
-        have at least one unshipped unit.
+        For a backorder, Stockade compares `sold_before` with the time when the last unit arrived (`ready_at`), not with
+        the time of the confirmation.
 
-        The new units need available stock and are checked against their SKU's policy. The replaced units are listed in
-        the reservation's `returned`.
+        The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
 
-        **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation. A
-        rejection can be stored under its key, so use a new key to try again.
+        **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time
+        is in the past.
 
         Args:
-            id: The ID of the reservation.
-            lines: The units to add to the order.
-            instead_of: The unshipped units to remove from the order. They count as returned. For a bundle, list its
-                components.
-            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
-                client generates one for its own retries.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url. Padding is optional.
+            sold_before: Units that were sold before this time are marked as shipped. Units that were sold at or after
+                this time stay on hand.
+            happened_at: When the units left the warehouse. The default is now.
         """
-        return self._send("POST", "/v1/reservations/{id}/exchange", {**request, "id": id}, keyed=True)
+        return self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku})
 
     def join_waitlist(self, **request: Unpack[JoinWaitlistRequest]) -> Reservation:
         """Join the waitlist of a SKU.
@@ -2082,15 +2115,17 @@ class Stockade(Client):
         2. Stockade emits a `reservation.offered` event. Use it to notify the buyer.
         3. You confirm the reservation as usual. If the offer expires first, the units go to the next entry.
 
-        If too few units arrive for the first entry, Stockade sets them aside for that entry. If no more arrive within
-        an hour, they go to later entries. Units are not set aside for an entry of more than 20 units. No offers are
-        made while the sale is paused or after it has ended.
+        The first entry has priority even if too few units arrive for it. For example, if it needs 5 units and only 3
+        arrive, Stockade keeps those 3 for up to an hour. If the entry still lacks units then, Stockade offers the 3
+        units to later entries. An entry for more than 20 units does not get this priority.
+
+        No offers are made while the sale is paused or after it has ended.
 
         A waitlist has room for 10,000 entries, and an entry waits for up to 30 days. To leave the waitlist, cancel the
         reservation.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are
-        scoped to `buyer_id`. Rejections are not stored, so you can try again with the same key.
+        scoped to `buyer_id`. If the request is rejected, you can try again with the same key.
 
         Args:
             sku: The SKU to wait for.
@@ -2118,7 +2153,7 @@ class Stockade(Client):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
@@ -2157,15 +2192,17 @@ class Stockade(Client):
 
         Returns how many visitors your waiting room can admit for a SKU, assuming one unit per visitor.
 
-        Stockade does not track admitted visitors. From `admit`, subtract the visitors whom you have admitted and who
-        have not reserved yet. If `more_later` is `false`, the sale has ended or all units are sold, so the remaining
+        The number is in the response field `admit`. It does not account for visitors who are already in your shop but
+        have not reserved yet, so subtract those visitors yourself.
+
+        If the response field `more_later` is `false`, the sale has ended or all units are sold, so the remaining
         visitors can stop waiting.
 
         The result can be stale by up to 50 ms.
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
         """
         return self._send("GET", "/v1/skus/{sku}/admission", {**request, "sku": sku})
 
@@ -2179,8 +2216,8 @@ class Stockade(Client):
         The token is valid for one reservation that contains only this SKU. The reservation must have the same
         `buyer_id` as the token. A token without `buyer_id` is valid only for a reservation without `buyer_id`.
 
-        The token expires after two thirds of the retention period (after 10 minutes by default). It does not set units
-        aside.
+        The token is valid for 10 minutes by default. If you change the retention period, the token is valid for two
+        thirds of that period. A token does not set units aside.
 
         **Idempotency.** This operation does not use an idempotency key. Every call creates a new token that is valid
         for another reservation, so give each visitor only one token.
@@ -2208,8 +2245,9 @@ class Stockade(Client):
     def list_skus(self, **request: Unpack[ListSkusRequest]) -> SKUPage:
         """List SKUs.
 
-        Lists SKUs with their policies, sorted by name. Use `prefix`, `search` and `filter` to narrow the list. A SKU
-        must match all that you set.
+        Lists SKUs with their policies, sorted by name. Use `prefix`, `search` and `filter` to narrow the list. If you
+        set more than one, a SKU must match all of them. If your API token has a SKU prefix, `prefix` must start with
+        it, even when you use `search` or `filter`.
 
         `search`, `filter` and `with=total` may have to scan all SKUs. Listing by `prefix` reads only the requested
         page.
@@ -2244,7 +2282,7 @@ class Stockade(Client):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
@@ -2260,20 +2298,24 @@ class Stockade(Client):
         - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU
           stays paused. To change only some fields, use `PATCH`.
 
-        Omitting a future `sale_starts_at` would open the sale immediately. Stockade rejects such a request with
-        `sale-start-dropped` unless it has an `If-Match` header.
+        Omitting a future `sale_starts_at` would open the sale immediately. To prevent accidents, Stockade rejects such
+        a request with `sale-start-dropped`. To open the sale on purpose, send an `If-Match` header, which shows that
+        you have read the current policy.
 
         Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
         does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
         durable and reaches that shard when it is reachable again.
 
         **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
-        `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`. A rejection can be stored under its
-        key, so use a new key to try again.
+        `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`.
+
+        If the request is rejected because of the current state, for example with status 409, the same key returns the
+        same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
+        response, retry with the **same** key.
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
             if_none_match: Set to `*` to create the resource only if it does not exist.
@@ -2288,7 +2330,8 @@ class Stockade(Client):
                 limit. The limit does not apply to requests without a `buyer_id`.
             default_ttl_seconds: The TTL of reservations that do not set `ttl_seconds`. It must not exceed
                 `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
-            max_ttl_seconds: The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30 days).
+            max_ttl_seconds: The highest `ttl_seconds` that a request can set. It must not be less than
+                `default_ttl_seconds`. The default is 2,592,000 (30 days).
             late_confirm: What happens when an expired reservation is confirmed. `retake` sells the units if they are
                 still available. `reject` always rejects the confirmation.
             sale_starts_at: When the sale opens. Earlier reservation requests are rejected. If not set, the sale is open
@@ -2300,11 +2343,11 @@ class Stockade(Client):
             require_token: Whether reservations require a purchase token from `POST /v1/tokens`.
             buyer_required: Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from
                 bypassing `max_per_buyer`.
-            components: The SKUs that make up one unit of this SKU, which makes it a bundle. A bundle has no stock of
-                its own, and reserving it reserves its components. The components' per-buyer limits, TTLs and
+            components: Defines this SKU as a bundle, and lists the SKUs and quantities in one bundle. A bundle has no
+                stock of its own, and reserving it reserves its components. The components' per-buyer limits, TTLs and
                 `late_confirm` policies apply.
-            metadata: A JSON object for your own data. It can be up to 4,096 bytes as canonical JSON (RFC 8785, with
-                numbers kept as written). Its `name` field is used as the product name.
+            metadata: A JSON object for your own data. The limit is 4,096 bytes, measured without insignificant
+                whitespace. Its `name` field is used as the product name.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
             expected_at: When more stock is expected. The time is informational and appears in the SKU's availability.
@@ -2333,7 +2376,7 @@ class Stockade(Client):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
             safety_stock: The number of units that are withheld from sale.
@@ -2346,7 +2389,8 @@ class Stockade(Client):
                 limit. The limit does not apply to requests without a `buyer_id`.
             default_ttl_seconds: The TTL of reservations that do not set `ttl_seconds`. It must not exceed
                 `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
-            max_ttl_seconds: The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30 days).
+            max_ttl_seconds: The highest `ttl_seconds` that a request can set. It must not be less than
+                `default_ttl_seconds`. The default is 2,592,000 (30 days).
             late_confirm: What happens when an expired reservation is confirmed. `retake` sells the units if they are
                 still available. `reject` always rejects the confirmation.
             sale_starts_at: When the sale opens. Earlier reservation requests are rejected. If not set, the sale is open
@@ -2373,8 +2417,9 @@ class Stockade(Client):
     def delete_sku(self, sku: str, **request: Unpack[DeleteSkuOptions]) -> None:
         """Delete a SKU.
 
-        Deletes a SKU and discards its remaining stock. Units from a temporary allocation return to their source SKU. A
-        SKU that you later create with the same name is unrelated to the deleted one.
+        Deletes a SKU and discards its remaining stock. If the SKU received units through a temporary allocation (a move
+        with `back_at`), the unsold units go back to the source SKU. A SKU that you later create with the same name is
+        unrelated to the deleted one.
 
         All of these conditions must hold:
 
@@ -2388,7 +2433,7 @@ class Stockade(Client):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
         """
@@ -2423,7 +2468,7 @@ class Stockade(Client):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
@@ -2443,7 +2488,7 @@ class Stockade(Client):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
@@ -2455,16 +2500,16 @@ class Stockade(Client):
         Adds received units to the SKU's stock. The units first cover any shortfall and backorders, and are then offered
         to the waitlist and the wait queue. The remaining units become available.
 
-        If you report the restock late, set `happened_at`. If a later inventory count already included the units, the
-        restock changes `booked` but not `on_hand`.
+        If you report the restock late, set `happened_at`. If the SKU was counted after `happened_at`, that count
+        includes the units. The restock then changes only the book inventory (`booked`), and not `on_hand`.
 
         **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the
-        SKU, and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the
-        cause and retry with the same key.
+        SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
+        with the same key.
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             quantity: The number of units received.
             reference: Your reference for the restock, such as a delivery number. Up to 255 bytes.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -2477,21 +2522,21 @@ class Stockade(Client):
         """Adjust the stock of a SKU.
 
         Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove
-        only available units that are in stock. It never takes units that are reserved or committed.
+        only units that are physically on hand. It never removes reserved units, committed units or safety stock.
 
-        Do not use an adjustment to record a shipment or the result of an inventory count. Those have their own
-        operations, which stay correct while orders continue.
+        Do not use an adjustment to record a shipment or the result of an inventory count. Use the ship and count
+        operations instead, which account for concurrent sales.
 
-        If you report the adjustment late, set `happened_at`. If a later inventory count already included the
-        difference, the adjustment changes `booked` but not `on_hand`.
+        If you report the adjustment late, set `happened_at`. If the SKU was counted after `happened_at`, that count
+        includes the difference. The adjustment then changes only the book inventory (`booked`), and not `on_hand`.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
-        Keys are scoped to the SKU, and are kept for the return window (60 days by default). Rejections are not stored,
-        so you can fix the cause and retry with the same key.
+        Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can
+        fix the cause and retry with the same key.
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             delta: The number of units to add, or a negative number to remove units. It must not be 0.
             reason: Why the stock is adjusted, up to 255 bytes. The reason appears in events and the audit log.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -2507,26 +2552,29 @@ class Stockade(Client):
         reserved, or sold and not yet shipped.
 
         Sales and shipments can continue during the count. Stockade sets `on_hand` to `counted`, plus the units received
-        since the count, minus the units shipped since the count. Identify the moment of the count with one of these
-        fields:
+        since the count, minus the units shipped since the count. So that Stockade can identify the movements after the
+        count, send one of these fields:
 
-        - `counted_at` is the time of the count, up to three days ago. A count that is older than the SKU's latest count
-          changes nothing.
-        - `booked` is the SKU's book inventory, which you read at the time of the count. Report all earlier stock
+        - `counted_at`: Send the time of the count, up to three days ago. A count that is older than the SKU's latest
+          count changes nothing.
+        - `booked`: When you count, read the SKU's `booked` value from `GET /v1/skus/{sku}`, and send that value.
+          Stockade compares it with the current value to find the movements since the count. Report all earlier
           movements before you read it.
 
-        Use the same field for all counts of a SKU.
+        Use the same field for all counts of a SKU. A count with `booked` has no timestamp, so Stockade cannot determine
+        whether it is older or newer than a count with `counted_at`.
 
-        If the count finds fewer units than are reserved and committed, no units remain available and `short` reports
-        the shortfall. Existing reservations are not canceled. Incoming and released units cover the shortfall first.
+        If the count finds too few units to cover the reserved units, the committed units and the safety stock, no units
+        remain available and `short` reports the shortfall. Existing reservations are not canceled. Incoming and
+        released units cover the shortfall first.
 
         **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the
-        SKU, and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the
-        cause and retry with the same key.
+        SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
+        with the same key.
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             counted: The number of units in the warehouse, including units that are reserved, or sold and not yet
                 shipped.
             booked: The SKU's `booked` value, read at the time of the count. Use it instead of `counted_at`.
@@ -2543,18 +2591,27 @@ class Stockade(Client):
         Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs
         must exist.
 
-        Set `back_at` to make the move a temporary allocation. At that time, the target SKU's available units return to
-        the source SKU, up to the quantity moved. Units that are reserved at that time return when they are released,
-        unless the target SKU has received other units in between. Sold units do not return.
+        Set `back_at` to make the move a temporary allocation. At `back_at`, up to the moved quantity goes back to the
+        source SKU:
 
-        The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them.
+        - Available units go back immediately.
+        - Reserved units go back if their reservation is canceled or expires. If the target SKU receives new stock
+          before that happens, they stay with the target SKU.
+        - Sold units do not go back.
+
+        The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them. A further move with
+        `back_at` fails with `invalid-request`.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys
-        are scoped to the source SKU. A rejection can be stored under its key, so use a new key to try again.
+        are scoped to the source SKU.
+
+        If the request is rejected because of the current state, for example with status 409, the same key returns the
+        same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
+        response, retry with the **same** key.
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             to_sku: The SKU that receives the units. It must exist and differ from the source SKU.
             quantity: The number of units to move.
             back_at: When unsold units return to the source SKU. The time must be in the future, and is rounded up to a
@@ -2582,11 +2639,15 @@ class Stockade(Client):
 
         `sold_before` requires the `stock` role. The other actions require the `admin` role.
 
-        To check the selection first, send the request with `dry_run=1`. Then pass the returned `total` as `expect`.
+        To check the selection first, send the request with `dry_run=1`. The response gives the number of selected SKUs
+        in `total`. Send that number in the `expect` field of the real request, so that the request fails if the number
+        has changed.
 
         A bulk change is not a transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons`
         in the response. The node completes the change even if the client disconnects. The audit log records the change
-        as one entry. You can undo the change with its `id`, except for `sold_before`.
+        as one entry.
+
+        To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` cannot be undone.
 
         **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id`
         of the change. If the node fails partway through, send the same request with the same key to change the
@@ -2631,7 +2692,7 @@ class Stockade(Client):
         - The bulk change added or removed units, and the SKU has been counted since.
         - The SKU was deleted and created again.
 
-        Backups do not include the data that an undo needs.
+        After you restore a backup, you cannot undo bulk changes from before the restore.
 
         **Idempotency.** No key is needed. A retry reverts only the SKUs that have not been reverted yet.
 
@@ -2653,8 +2714,9 @@ class Stockade(Client):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
-            buyer: The buyer's `buyer_id`, as sent with reservations.
+                followed by the name in base64url. Padding is optional.
+            buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
+                slash as `%2F`.
         """
         return self._send("GET", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku})
 
@@ -2670,8 +2732,9 @@ class Stockade(Client):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
-            buyer: The buyer's `buyer_id`, as sent with reservations.
+                followed by the name in base64url. Padding is optional.
+            buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
+                slash as `%2F`.
         """
         return self._send("DELETE", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku})
 
@@ -2688,7 +2751,8 @@ class Stockade(Client):
         directories until the data there is compacted or overwritten.
 
         **Idempotency.** No key is needed, and retries are safe. Retry after a 503 or 504 error, because some shards may
-        not have been reached. If `silent` lists any nodes, retry when those nodes are reachable again.
+        not have been reached. The response field `silent` lists nodes that did not respond. If it lists any, retry when
+        they are reachable again.
 
         Args:
             buyer_id: The `buyer_id` to erase, exactly as you sent it with reservations.
@@ -2698,10 +2762,14 @@ class Stockade(Client):
     def list_sales(self, **request: Unpack[ListSalesRequest]) -> SalesPage:
         """List sales totals by SKU.
 
-        Returns each SKU's totals for a period: units reserved, sold and released, and rejected requests. The result
-        includes only SKUs with reservation activity in the period. The default period is the last 24 hours.
+        Returns how many units of each SKU were reserved, sold and released in a period. It also reports how many
+        requests were rejected. The result includes only SKUs with reservation activity in the period. The default
+        period is the last 24 hours.
 
         A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
+
+        The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that
+        a change adds to a cart can count as sold without having counted as reserved.
 
         Args:
             since: The start of the period. The default is 24 hours before `until`.
@@ -2719,9 +2787,15 @@ class Stockade(Client):
 
         Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
 
+        The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that
+        a change adds to a cart can count as sold without having counted as reserved.
+
+        The stock levels in a row can miss a shipment, return or other stock movement that happened late in the
+        interval. For exact levels, use `GET /v1/skus/{sku}`.
+
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             since: The start of the period. The default is 24 hours before `until`.
             until: The end of the period. The default is now.
             step: The length of each interval, in seconds. The period can contain at most 100,000 intervals. By default,
@@ -2741,8 +2815,8 @@ class Stockade(Client):
         Args:
             since: The start of the period. The default is 60 days before `until`.
             until: The end of the period. The default is now.
-            sku: Returns only entries that affect this SKU. An entry for more than 100 SKUs does not name them all, so
-                such entries are also returned.
+            sku: Returns only entries that affect this SKU. The result also includes every change to more than 100 SKUs,
+                even if that change did not affect this SKU.
             limit: The maximum number of entries per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
         """
@@ -2776,8 +2850,8 @@ class AsyncStockade(AsyncClient):
         in the wait queue for units instead.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second reservation. Keys
-        are scoped to `buyer_id`, so send the same `buyer_id` in every attempt. A replay returns status 201 with the
-        original `status`, and reports the current state in `status_now`. Rejections are not stored, so you can try
+        are scoped to `buyer_id`, so send the same `buyer_id` in every attempt. A replay returns 201 again. Its `status`
+        field is still `reserved`, so read `status_now` for the current state. If the request is rejected, you can try
         again with the same key.
 
         For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
@@ -2794,9 +2868,8 @@ class AsyncStockade(AsyncClient):
                 to it.
             reference: Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged.
             wait_ms: How long to wait for units if too few are available, in milliseconds. By default, the request fails
-                immediately. Without `X-Timeout-Ms`, the request times out 2 seconds after the wait ends. With
-                `X-Timeout-Ms`, the wait ends shortly before that timeout at the latest. A retry with the same
-                idempotency key can use a different `wait_ms`.
+                immediately. If you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting just
+                before the timeout. A retry with the same idempotency key can use a different `wait_ms`.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
             at_least: The minimum number of units to accept if fewer than `quantity` are available. Stockade then
@@ -2810,16 +2883,17 @@ class AsyncStockade(AsyncClient):
         Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
         `preorders`.
 
-        A confirmed reservation can be found by `buyer` or `key` for the return window (60 days by default). It can be
-        found by `reference` only during the retention period (15 minutes by default).
+        A confirmed reservation can be found by `buyer` or `key` for the return window (60 days by default). A search by
+        `reference` stops finding it some time after the retention period (15 minutes by default).
 
-        If your API token has a SKU prefix, the result omits reservations that contain other SKUs.
+        An API token with a SKU prefix cannot use this operation.
 
         Args:
-            buyer: Returns only the reservations of this `buyer_id`. Together with `key`, this is the `buyer_id` of the
-                request that created the reservation.
+            buyer: Returns only the reservations of this `buyer_id`. When you search by `key`, set this to the
+                `buyer_id` of the original request.
             reference: Returns only reservations with this `reference`.
-            limit: The maximum number of reservations per page. Values above 249 are treated as 249.
+            limit: The maximum number of reservations per page, from 1 to 1,000. A page never has more than 249
+                reservations, even with a higher limit.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
@@ -2827,9 +2901,9 @@ class AsyncStockade(AsyncClient):
                 still lack units. `ready` selects orders that have received all units and have not shipped.
             sku: Returns only reservations that contain this SKU.
             ended: Set to `1` to include reservations that expired or were canceled within the retention period.
-            spelling: Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`. `part`
-                matches values that contain all of your words, ignoring case, accents and punctuation. After the
-                retention period, only an exact `buyer` matches.
+            spelling: Relaxes how `buyer` and `reference` are matched. With `any`, case and a leading `#` are ignored,
+                so `ab12` finds `#AB12`. With `part`, the stored value only has to contain every word of the search
+                term, ignoring case, accents and punctuation. After the retention period, only an exact `buyer` matches.
         """
         return await self._send("GET", "/v1/reservations", {**request})
 
@@ -2840,8 +2914,8 @@ class AsyncStockade(AsyncClient):
         the request.
 
         A confirmed reservation stays readable for the return window (60 days by default). After the retention period
-        (15 minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation is
-        purged after the retention period.
+        (15 minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation stays
+        readable for at least the retention period, and is then purged.
 
         The `ETag` header contains the reservation's revision. Send it as `If-Match` when you confirm or change the
         reservation.
@@ -2850,6 +2924,64 @@ class AsyncStockade(AsyncClient):
             id: The ID of the reservation.
         """
         return await self._send("GET", "/v1/reservations/{id}", {**request, "id": id})
+
+    async def extend(self, id: str, **request: Unpack[ExtendOptions]) -> Reservation:
+        """Extend a reservation.
+
+        Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it
+        does not change.
+
+        If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
+        request still succeeds, so read `expires_at` in the response.
+
+        **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
+
+        Args:
+            id: The ID of the reservation.
+            ttl_seconds: The new lifetime of the reservation, in seconds from now. It must not exceed the
+                `max_ttl_seconds` of any SKU in the reservation.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return await self._send("POST", "/v1/reservations/{id}/extend", {**request, "id": id}, keyed=True)
+
+    async def change(self, id: str, **request: Unpack[ChangeOptions]) -> Reservation:
+        """Change a reservation.
+
+        Changes the cart, buyer, reference or TTL of a reservation in the `reserved` state. The reservation keeps its
+        ID, and its `revision` increases by one. The change is atomic: if any part is rejected, the reservation stays as
+        it was.
+
+        `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the
+        cart are never released, so no other buyer can take them. Only new lines and increased quantities need available
+        stock and are checked against the SKU's policy. You can therefore reduce a quantity even while the SKU is
+        paused.
+
+        Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
+        toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
+        `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
+
+        To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
+
+        **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys
+        are kept for the retention period (15 minutes by default).
+
+        If the request is rejected because of the current state, for example with status 409, the same key returns the
+        same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
+        response, retry with the **same** key.
+
+        Args:
+            id: The ID of the reservation.
+            if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
+                version.
+            lines: The complete new cart. Lines that are omitted or have quantity 0 are released.
+            buyer_id: The new buyer, for example after a guest logs in. Up to 128 bytes.
+            reference: The new reference, up to 255 bytes.
+            ttl_seconds: The new lifetime of the reservation, in seconds from now. It never shortens the reservation.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return await self._send("POST", "/v1/reservations/{id}/change", {**request, "id": id}, keyed=True)
 
     async def confirm(self, id: str, **request: Unpack[ConfirmOptions]) -> Reservation:
         """Confirm a reservation.
@@ -2866,9 +2998,9 @@ class AsyncStockade(AsyncClient):
           per-buyer limit. Otherwise it returns `reservation-expired`.
         - With `reject` on any of the SKUs, Stockade returns `reservation-expired`.
 
-        **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. After
-        `reservation-expired`, the reservation can never be confirmed, even if units become available. After
-        `sku-paused`, you can retry when the sale resumes.
+        **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. Once a confirmation has
+        failed with `reservation-expired`, all later attempts fail too, even if units become available. If a late
+        confirmation fails because the SKU is paused, you can retry when the sale resumes.
 
         Args:
             id: The ID of the reservation.
@@ -2907,8 +3039,8 @@ class AsyncStockade(AsyncClient):
 
         Send the same `buyer_id` as the original request. Omit `buyer_id` if the original request had none.
 
-        If the original request is still in progress, this operation can return 404 before the reservation is created.
-        That reservation then expires at the end of its TTL.
+        If the original request is still in progress, this operation can return 404, and the original request can still
+        succeed afterward. Cancel again later, or let the reservation expire.
 
         **Idempotency.** Retries are safe. Canceling a canceled reservation returns 200 again.
 
@@ -2917,60 +3049,6 @@ class AsyncStockade(AsyncClient):
             buyer_id: The `buyer_id` of the request that created the reservation. Omit it if that request had none.
         """
         return await self._send("POST", "/v1/reservations/cancel", {**request})
-
-    async def extend(self, id: str, **request: Unpack[ExtendOptions]) -> Reservation:
-        """Extend a reservation.
-
-        Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it
-        does not change.
-
-        If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
-        request still succeeds, so read `expires_at` in the response.
-
-        **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
-
-        Args:
-            id: The ID of the reservation.
-            ttl_seconds: The new lifetime of the reservation, in seconds from now. It must not exceed the
-                `max_ttl_seconds` of any SKU in the reservation.
-            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
-                client generates one for its own retries.
-        """
-        return await self._send("POST", "/v1/reservations/{id}/extend", {**request, "id": id}, keyed=True)
-
-    async def change(self, id: str, **request: Unpack[ChangeOptions]) -> Reservation:
-        """Change a reservation.
-
-        Changes the cart, buyer, reference or TTL of a reservation in the `reserved` state. The reservation keeps its
-        ID, and its `revision` increases by one. The change is atomic: if any part is rejected, the reservation stays as
-        it was.
-
-        `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the
-        cart are never released, so no other buyer can take them. Only new lines and increased quantities need available
-        stock and are checked against the SKU's policy.
-
-        Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
-        toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
-        `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
-
-        To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
-
-        **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys
-        are kept for the retention period (15 minutes by default). A rejection can be stored under its key, so use a new
-        key to try again.
-
-        Args:
-            id: The ID of the reservation.
-            if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
-                version.
-            lines: The complete new cart. Lines that are omitted or have quantity 0 are released.
-            buyer_id: The new buyer, for example after a guest logs in. Up to 128 bytes.
-            reference: The new reference, up to 255 bytes.
-            ttl_seconds: The new lifetime of the reservation, in seconds from now. It never shortens the reservation.
-            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
-                client generates one for its own retries.
-        """
-        return await self._send("POST", "/v1/reservations/{id}/change", {**request, "id": id}, keyed=True)
 
     async def list_reservations(self, sku: str, **request: Unpack[ListReservationsOptions]) -> ReservationPage:
         """List the open reservations of a SKU.
@@ -2983,10 +3061,11 @@ class AsyncStockade(AsyncClient):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             buyer: Returns only the reservations of this `buyer_id`.
             older_than: Returns only reservations that were created at least this many seconds ago.
-            limit: The maximum number of reservations per page. Values above 249 are treated as 249.
+            limit: The maximum number of reservations per page, from 1 to 1,000. A page never has more than 249
+                reservations, even with a higher limit.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
@@ -3003,13 +3082,42 @@ class AsyncStockade(AsyncClient):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             id: The ID of the reservation.
             reason: Why the reservation is released, up to 255 bytes. The reason is recorded in the audit log.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
         return await self._send("POST", "/v1/skus/{sku}/reservations/{id}/release", {**request, "sku": sku}, keyed=True)
+
+    async def exchange(self, id: str, **request: Unpack[ExchangeOptions]) -> Reservation:
+        """Exchange units of a confirmed reservation.
+
+        Replaces unshipped units of a confirmed reservation with other units, for example with another size. In one
+        atomic step, Stockade adds `lines` to the order and puts the `instead_of` units back in stock. If the exchange
+        is rejected, the reservation stays as it was.
+
+        Send only `lines` to add units to the order, or only `instead_of` to remove units. An exchange is no longer
+        possible once all units have been shipped or returned.
+
+        Exchanges are accepted during the return window (60 days by default). The new units need available stock and are
+        checked against their SKU's policy. The replaced units are listed in the reservation's `returned`.
+
+        **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation.
+
+        If the request is rejected because of the current state, for example with status 409, the same key returns the
+        same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
+        response, retry with the **same** key.
+
+        Args:
+            id: The ID of the reservation.
+            lines: The units to add to the order.
+            instead_of: The unshipped units to remove from the order. They count as returned. For a bundle, list its
+                components.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return await self._send("POST", "/v1/reservations/{id}/exchange", {**request, "id": id}, keyed=True)
 
     async def ship(self, id: str, **request: Unpack[ShipOptions]) -> Reservation | LateReturn:
         """Record a shipment.
@@ -3022,13 +3130,14 @@ class AsyncStockade(AsyncClient):
 
         `lines` is required in two cases:
 
-        - The reservation still has backordered units. If you ship units that Stockade considers backordered, the SKU
-          has a shortfall until you record the restock.
-        - The return window has ended and Stockade has purged the reservation's lines.
+        - The reservation still has backordered units.
+        - The return window has ended, so Stockade no longer knows what the order contained.
+
+        When backordered units arrive, record the restock before the shipment. If you record the shipment first, the SKU
+        shows a shortfall until you record the restock.
 
         **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without
-        `lines`, retries are safe without a key. Rejections are not stored, so you can fix the cause and retry with the
-        same key.
+        `lines`, retries are safe without a key. After a rejection, you can fix the cause and retry with the same key.
 
         Args:
             id: The ID of the reservation.
@@ -3039,28 +3148,6 @@ class AsyncStockade(AsyncClient):
             happened_at: When the units left the warehouse. The default is now.
         """
         return await self._send("POST", "/v1/reservations/{id}/ship", {**request, "id": id}, keyed=True)
-
-    async def ship_sku(self, sku: str, **request: Unpack[ShipSkuOptions]) -> SKU | SKUVersion:
-        """Mark earlier sales of a SKU as shipped.
-
-        Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not
-        report individual shipments. For example, call it once a day with the time of the last carrier pickup.
-
-        An order with backordered units counts as sold when its last unit arrives, at the order's `ready_at`.
-
-        The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
-
-        **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time
-        is in the past.
-
-        Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
-            sold_before: Units that were sold before this time are marked as shipped. Units that were sold at or after
-                this time stay on hand.
-            happened_at: When the units left the warehouse. The default is now.
-        """
-        return await self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku})
 
     async def return_(self, id: str, **request: Unpack[ReturnOptions]) -> Reservation | LateReturn:
         """Record a return.
@@ -3077,17 +3164,18 @@ class AsyncStockade(AsyncClient):
         unit arrives. After the window ends, add returned units with a restock.
 
         **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units
-        a second time. The refund number is a good key. Rejections are not stored, so you can fix the cause and retry
-        with the same key.
+        a second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and
+        changes nothing. After a rejection, you can fix the cause and retry with the same key.
 
         Args:
             id: The ID of the reservation.
             lines: The units to return. By default, all units that have not been returned yet. Send an `Idempotency-Key`
                 with this field.
-            buyer_id: The `buyer_id` of the reservation. You can normally omit it, because Stockade records which
-                buyer's limit the units count toward.
+            buyer_id: The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because Stockade
+                already knows the buyer.
             from_: Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped`
-                cancels units that never left the warehouse. Required only if a partial shipment makes both possible.
+                cancels units that never left the warehouse. Required only if the order is partially shipped and the
+                returned units could be of either kind.
             disposition: What happens to the returned units. `resell` (the default) makes them available again.
                 `write_off` removes them from stock, for example because they are damaged.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -3096,31 +3184,28 @@ class AsyncStockade(AsyncClient):
         """
         return await self._send("POST", "/v1/reservations/{id}/return", {**request, "id": id}, keyed=True)
 
-    async def exchange(self, id: str, **request: Unpack[ExchangeOptions]) -> Reservation:
-        """Exchange units of a confirmed reservation.
+    async def ship_sku(self, sku: str, **request: Unpack[ShipSkuOptions]) -> SKU | SKUVersion:
+        """Mark earlier sales of a SKU as shipped.
 
-        Replaces unshipped units of a confirmed reservation with other units, for example with another size. Stockade
-        sells the units in `lines` and returns the units in `instead_of` atomically. If the exchange is rejected, the
-        reservation stays as it was.
+        Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not
+        report individual shipments. For example, call it once a day with the time of the last carrier pickup.
 
-        Send only `lines` to add units to the order, or only `instead_of` to remove units. The reservation must still
-        have at least one unshipped unit.
+        For a backorder, Stockade compares `sold_before` with the time when the last unit arrived (`ready_at`), not with
+        the time of the confirmation.
 
-        The new units need available stock and are checked against their SKU's policy. The replaced units are listed in
-        the reservation's `returned`.
+        The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
 
-        **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation. A
-        rejection can be stored under its key, so use a new key to try again.
+        **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time
+        is in the past.
 
         Args:
-            id: The ID of the reservation.
-            lines: The units to add to the order.
-            instead_of: The unshipped units to remove from the order. They count as returned. For a bundle, list its
-                components.
-            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
-                client generates one for its own retries.
+            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
+                followed by the name in base64url. Padding is optional.
+            sold_before: Units that were sold before this time are marked as shipped. Units that were sold at or after
+                this time stay on hand.
+            happened_at: When the units left the warehouse. The default is now.
         """
-        return await self._send("POST", "/v1/reservations/{id}/exchange", {**request, "id": id}, keyed=True)
+        return await self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku})
 
     async def join_waitlist(self, **request: Unpack[JoinWaitlistRequest]) -> Reservation:
         """Join the waitlist of a SKU.
@@ -3134,15 +3219,17 @@ class AsyncStockade(AsyncClient):
         2. Stockade emits a `reservation.offered` event. Use it to notify the buyer.
         3. You confirm the reservation as usual. If the offer expires first, the units go to the next entry.
 
-        If too few units arrive for the first entry, Stockade sets them aside for that entry. If no more arrive within
-        an hour, they go to later entries. Units are not set aside for an entry of more than 20 units. No offers are
-        made while the sale is paused or after it has ended.
+        The first entry has priority even if too few units arrive for it. For example, if it needs 5 units and only 3
+        arrive, Stockade keeps those 3 for up to an hour. If the entry still lacks units then, Stockade offers the 3
+        units to later entries. An entry for more than 20 units does not get this priority.
+
+        No offers are made while the sale is paused or after it has ended.
 
         A waitlist has room for 10,000 entries, and an entry waits for up to 30 days. To leave the waitlist, cancel the
         reservation.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are
-        scoped to `buyer_id`. Rejections are not stored, so you can try again with the same key.
+        scoped to `buyer_id`. If the request is rejected, you can try again with the same key.
 
         Args:
             sku: The SKU to wait for.
@@ -3170,7 +3257,7 @@ class AsyncStockade(AsyncClient):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
@@ -3209,15 +3296,17 @@ class AsyncStockade(AsyncClient):
 
         Returns how many visitors your waiting room can admit for a SKU, assuming one unit per visitor.
 
-        Stockade does not track admitted visitors. From `admit`, subtract the visitors whom you have admitted and who
-        have not reserved yet. If `more_later` is `false`, the sale has ended or all units are sold, so the remaining
+        The number is in the response field `admit`. It does not account for visitors who are already in your shop but
+        have not reserved yet, so subtract those visitors yourself.
+
+        If the response field `more_later` is `false`, the sale has ended or all units are sold, so the remaining
         visitors can stop waiting.
 
         The result can be stale by up to 50 ms.
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
         """
         return await self._send("GET", "/v1/skus/{sku}/admission", {**request, "sku": sku})
 
@@ -3231,8 +3320,8 @@ class AsyncStockade(AsyncClient):
         The token is valid for one reservation that contains only this SKU. The reservation must have the same
         `buyer_id` as the token. A token without `buyer_id` is valid only for a reservation without `buyer_id`.
 
-        The token expires after two thirds of the retention period (after 10 minutes by default). It does not set units
-        aside.
+        The token is valid for 10 minutes by default. If you change the retention period, the token is valid for two
+        thirds of that period. A token does not set units aside.
 
         **Idempotency.** This operation does not use an idempotency key. Every call creates a new token that is valid
         for another reservation, so give each visitor only one token.
@@ -3260,8 +3349,9 @@ class AsyncStockade(AsyncClient):
     async def list_skus(self, **request: Unpack[ListSkusRequest]) -> SKUPage:
         """List SKUs.
 
-        Lists SKUs with their policies, sorted by name. Use `prefix`, `search` and `filter` to narrow the list. A SKU
-        must match all that you set.
+        Lists SKUs with their policies, sorted by name. Use `prefix`, `search` and `filter` to narrow the list. If you
+        set more than one, a SKU must match all of them. If your API token has a SKU prefix, `prefix` must start with
+        it, even when you use `search` or `filter`.
 
         `search`, `filter` and `with=total` may have to scan all SKUs. Listing by `prefix` reads only the requested
         page.
@@ -3296,7 +3386,7 @@ class AsyncStockade(AsyncClient):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
@@ -3312,20 +3402,24 @@ class AsyncStockade(AsyncClient):
         - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU
           stays paused. To change only some fields, use `PATCH`.
 
-        Omitting a future `sale_starts_at` would open the sale immediately. Stockade rejects such a request with
-        `sale-start-dropped` unless it has an `If-Match` header.
+        Omitting a future `sale_starts_at` would open the sale immediately. To prevent accidents, Stockade rejects such
+        a request with `sale-start-dropped`. To open the sale on purpose, send an `If-Match` header, which shows that
+        you have read the current policy.
 
         Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
         does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
         durable and reaches that shard when it is reachable again.
 
         **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
-        `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`. A rejection can be stored under its
-        key, so use a new key to try again.
+        `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`.
+
+        If the request is rejected because of the current state, for example with status 409, the same key returns the
+        same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
+        response, retry with the **same** key.
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
             if_none_match: Set to `*` to create the resource only if it does not exist.
@@ -3340,7 +3434,8 @@ class AsyncStockade(AsyncClient):
                 limit. The limit does not apply to requests without a `buyer_id`.
             default_ttl_seconds: The TTL of reservations that do not set `ttl_seconds`. It must not exceed
                 `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
-            max_ttl_seconds: The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30 days).
+            max_ttl_seconds: The highest `ttl_seconds` that a request can set. It must not be less than
+                `default_ttl_seconds`. The default is 2,592,000 (30 days).
             late_confirm: What happens when an expired reservation is confirmed. `retake` sells the units if they are
                 still available. `reject` always rejects the confirmation.
             sale_starts_at: When the sale opens. Earlier reservation requests are rejected. If not set, the sale is open
@@ -3352,11 +3447,11 @@ class AsyncStockade(AsyncClient):
             require_token: Whether reservations require a purchase token from `POST /v1/tokens`.
             buyer_required: Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from
                 bypassing `max_per_buyer`.
-            components: The SKUs that make up one unit of this SKU, which makes it a bundle. A bundle has no stock of
-                its own, and reserving it reserves its components. The components' per-buyer limits, TTLs and
+            components: Defines this SKU as a bundle, and lists the SKUs and quantities in one bundle. A bundle has no
+                stock of its own, and reserving it reserves its components. The components' per-buyer limits, TTLs and
                 `late_confirm` policies apply.
-            metadata: A JSON object for your own data. It can be up to 4,096 bytes as canonical JSON (RFC 8785, with
-                numbers kept as written). Its `name` field is used as the product name.
+            metadata: A JSON object for your own data. The limit is 4,096 bytes, measured without insignificant
+                whitespace. Its `name` field is used as the product name.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
             expected_at: When more stock is expected. The time is informational and appears in the SKU's availability.
@@ -3385,7 +3480,7 @@ class AsyncStockade(AsyncClient):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
             safety_stock: The number of units that are withheld from sale.
@@ -3398,7 +3493,8 @@ class AsyncStockade(AsyncClient):
                 limit. The limit does not apply to requests without a `buyer_id`.
             default_ttl_seconds: The TTL of reservations that do not set `ttl_seconds`. It must not exceed
                 `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
-            max_ttl_seconds: The highest `ttl_seconds` that a request can set. The default is 2,592,000 (30 days).
+            max_ttl_seconds: The highest `ttl_seconds` that a request can set. It must not be less than
+                `default_ttl_seconds`. The default is 2,592,000 (30 days).
             late_confirm: What happens when an expired reservation is confirmed. `retake` sells the units if they are
                 still available. `reject` always rejects the confirmation.
             sale_starts_at: When the sale opens. Earlier reservation requests are rejected. If not set, the sale is open
@@ -3425,8 +3521,9 @@ class AsyncStockade(AsyncClient):
     async def delete_sku(self, sku: str, **request: Unpack[DeleteSkuOptions]) -> None:
         """Delete a SKU.
 
-        Deletes a SKU and discards its remaining stock. Units from a temporary allocation return to their source SKU. A
-        SKU that you later create with the same name is unrelated to the deleted one.
+        Deletes a SKU and discards its remaining stock. If the SKU received units through a temporary allocation (a move
+        with `back_at`), the unsold units go back to the source SKU. A SKU that you later create with the same name is
+        unrelated to the deleted one.
 
         All of these conditions must hold:
 
@@ -3440,7 +3537,7 @@ class AsyncStockade(AsyncClient):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
         """
@@ -3475,7 +3572,7 @@ class AsyncStockade(AsyncClient):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
@@ -3495,7 +3592,7 @@ class AsyncStockade(AsyncClient):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
@@ -3507,16 +3604,16 @@ class AsyncStockade(AsyncClient):
         Adds received units to the SKU's stock. The units first cover any shortfall and backorders, and are then offered
         to the waitlist and the wait queue. The remaining units become available.
 
-        If you report the restock late, set `happened_at`. If a later inventory count already included the units, the
-        restock changes `booked` but not `on_hand`.
+        If you report the restock late, set `happened_at`. If the SKU was counted after `happened_at`, that count
+        includes the units. The restock then changes only the book inventory (`booked`), and not `on_hand`.
 
         **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the
-        SKU, and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the
-        cause and retry with the same key.
+        SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
+        with the same key.
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             quantity: The number of units received.
             reference: Your reference for the restock, such as a delivery number. Up to 255 bytes.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -3529,21 +3626,21 @@ class AsyncStockade(AsyncClient):
         """Adjust the stock of a SKU.
 
         Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove
-        only available units that are in stock. It never takes units that are reserved or committed.
+        only units that are physically on hand. It never removes reserved units, committed units or safety stock.
 
-        Do not use an adjustment to record a shipment or the result of an inventory count. Those have their own
-        operations, which stay correct while orders continue.
+        Do not use an adjustment to record a shipment or the result of an inventory count. Use the ship and count
+        operations instead, which account for concurrent sales.
 
-        If you report the adjustment late, set `happened_at`. If a later inventory count already included the
-        difference, the adjustment changes `booked` but not `on_hand`.
+        If you report the adjustment late, set `happened_at`. If the SKU was counted after `happened_at`, that count
+        includes the difference. The adjustment then changes only the book inventory (`booked`), and not `on_hand`.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
-        Keys are scoped to the SKU, and are kept for the return window (60 days by default). Rejections are not stored,
-        so you can fix the cause and retry with the same key.
+        Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can
+        fix the cause and retry with the same key.
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             delta: The number of units to add, or a negative number to remove units. It must not be 0.
             reason: Why the stock is adjusted, up to 255 bytes. The reason appears in events and the audit log.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -3559,26 +3656,29 @@ class AsyncStockade(AsyncClient):
         reserved, or sold and not yet shipped.
 
         Sales and shipments can continue during the count. Stockade sets `on_hand` to `counted`, plus the units received
-        since the count, minus the units shipped since the count. Identify the moment of the count with one of these
-        fields:
+        since the count, minus the units shipped since the count. So that Stockade can identify the movements after the
+        count, send one of these fields:
 
-        - `counted_at` is the time of the count, up to three days ago. A count that is older than the SKU's latest count
-          changes nothing.
-        - `booked` is the SKU's book inventory, which you read at the time of the count. Report all earlier stock
+        - `counted_at`: Send the time of the count, up to three days ago. A count that is older than the SKU's latest
+          count changes nothing.
+        - `booked`: When you count, read the SKU's `booked` value from `GET /v1/skus/{sku}`, and send that value.
+          Stockade compares it with the current value to find the movements since the count. Report all earlier
           movements before you read it.
 
-        Use the same field for all counts of a SKU.
+        Use the same field for all counts of a SKU. A count with `booked` has no timestamp, so Stockade cannot determine
+        whether it is older or newer than a count with `counted_at`.
 
-        If the count finds fewer units than are reserved and committed, no units remain available and `short` reports
-        the shortfall. Existing reservations are not canceled. Incoming and released units cover the shortfall first.
+        If the count finds too few units to cover the reserved units, the committed units and the safety stock, no units
+        remain available and `short` reports the shortfall. Existing reservations are not canceled. Incoming and
+        released units cover the shortfall first.
 
         **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the
-        SKU, and are kept for the return window (60 days by default). Rejections are not stored, so you can fix the
-        cause and retry with the same key.
+        SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
+        with the same key.
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             counted: The number of units in the warehouse, including units that are reserved, or sold and not yet
                 shipped.
             booked: The SKU's `booked` value, read at the time of the count. Use it instead of `counted_at`.
@@ -3595,18 +3695,27 @@ class AsyncStockade(AsyncClient):
         Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs
         must exist.
 
-        Set `back_at` to make the move a temporary allocation. At that time, the target SKU's available units return to
-        the source SKU, up to the quantity moved. Units that are reserved at that time return when they are released,
-        unless the target SKU has received other units in between. Sold units do not return.
+        Set `back_at` to make the move a temporary allocation. At `back_at`, up to the moved quantity goes back to the
+        source SKU:
 
-        The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them.
+        - Available units go back immediately.
+        - Reserved units go back if their reservation is canceled or expires. If the target SKU receives new stock
+          before that happens, they stay with the target SKU.
+        - Sold units do not go back.
+
+        The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them. A further move with
+        `back_at` fails with `invalid-request`.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys
-        are scoped to the source SKU. A rejection can be stored under its key, so use a new key to try again.
+        are scoped to the source SKU.
+
+        If the request is rejected because of the current state, for example with status 409, the same key returns the
+        same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
+        response, retry with the **same** key.
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             to_sku: The SKU that receives the units. It must exist and differ from the source SKU.
             quantity: The number of units to move.
             back_at: When unsold units return to the source SKU. The time must be in the future, and is rounded up to a
@@ -3634,11 +3743,15 @@ class AsyncStockade(AsyncClient):
 
         `sold_before` requires the `stock` role. The other actions require the `admin` role.
 
-        To check the selection first, send the request with `dry_run=1`. Then pass the returned `total` as `expect`.
+        To check the selection first, send the request with `dry_run=1`. The response gives the number of selected SKUs
+        in `total`. Send that number in the `expect` field of the real request, so that the request fails if the number
+        has changed.
 
         A bulk change is not a transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons`
         in the response. The node completes the change even if the client disconnects. The audit log records the change
-        as one entry. You can undo the change with its `id`, except for `sold_before`.
+        as one entry.
+
+        To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` cannot be undone.
 
         **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id`
         of the change. If the node fails partway through, send the same request with the same key to change the
@@ -3683,7 +3796,7 @@ class AsyncStockade(AsyncClient):
         - The bulk change added or removed units, and the SKU has been counted since.
         - The SKU was deleted and created again.
 
-        Backups do not include the data that an undo needs.
+        After you restore a backup, you cannot undo bulk changes from before the restore.
 
         **Idempotency.** No key is needed. A retry reverts only the SKUs that have not been reverted yet.
 
@@ -3705,8 +3818,9 @@ class AsyncStockade(AsyncClient):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
-            buyer: The buyer's `buyer_id`, as sent with reservations.
+                followed by the name in base64url. Padding is optional.
+            buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
+                slash as `%2F`.
         """
         return await self._send("GET", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku})
 
@@ -3722,8 +3836,9 @@ class AsyncStockade(AsyncClient):
 
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
-            buyer: The buyer's `buyer_id`, as sent with reservations.
+                followed by the name in base64url. Padding is optional.
+            buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
+                slash as `%2F`.
         """
         return await self._send("DELETE", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku})
 
@@ -3740,7 +3855,8 @@ class AsyncStockade(AsyncClient):
         directories until the data there is compacted or overwritten.
 
         **Idempotency.** No key is needed, and retries are safe. Retry after a 503 or 504 error, because some shards may
-        not have been reached. If `silent` lists any nodes, retry when those nodes are reachable again.
+        not have been reached. The response field `silent` lists nodes that did not respond. If it lists any, retry when
+        they are reachable again.
 
         Args:
             buyer_id: The `buyer_id` to erase, exactly as you sent it with reservations.
@@ -3750,10 +3866,14 @@ class AsyncStockade(AsyncClient):
     async def list_sales(self, **request: Unpack[ListSalesRequest]) -> SalesPage:
         """List sales totals by SKU.
 
-        Returns each SKU's totals for a period: units reserved, sold and released, and rejected requests. The result
-        includes only SKUs with reservation activity in the period. The default period is the last 24 hours.
+        Returns how many units of each SKU were reserved, sold and released in a period. It also reports how many
+        requests were rejected. The result includes only SKUs with reservation activity in the period. The default
+        period is the last 24 hours.
 
         A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
+
+        The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that
+        a change adds to a cart can count as sold without having counted as reserved.
 
         Args:
             since: The start of the period. The default is 24 hours before `until`.
@@ -3771,9 +3891,15 @@ class AsyncStockade(AsyncClient):
 
         Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
 
+        The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that
+        a change adds to a cart can count as sold without having counted as reserved.
+
+        The stock levels in a row can miss a shipment, return or other stock movement that happened late in the
+        interval. For exact levels, use `GET /v1/skus/{sku}`.
+
         Args:
             sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url.
+                followed by the name in base64url. Padding is optional.
             since: The start of the period. The default is 24 hours before `until`.
             until: The end of the period. The default is now.
             step: The length of each interval, in seconds. The period can contain at most 100,000 intervals. By default,
@@ -3793,8 +3919,8 @@ class AsyncStockade(AsyncClient):
         Args:
             since: The start of the period. The default is 60 days before `until`.
             until: The end of the period. The default is now.
-            sku: Returns only entries that affect this SKU. An entry for more than 100 SKUs does not name them all, so
-                such entries are also returned.
+            sku: Returns only entries that affect this SKU. The result also includes every change to more than 100 SKUs,
+                even if that change did not affect this SKU.
             limit: The maximum number of entries per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
         """
@@ -3854,17 +3980,17 @@ __all__ = [
     "ReserveRequest",
     "FindReservationsRequest",
     "GetReservationRequest",
+    "ExtendRequest",
+    "ChangeRequest",
     "ConfirmRequest",
     "CancelRequest",
     "CancelKeyRequest",
-    "ExtendRequest",
-    "ChangeRequest",
     "ListReservationsRequest",
     "ReleaseRequest",
-    "ShipRequest",
-    "ShipSkuRequest",
-    "ReturnRequest",
     "ExchangeRequest",
+    "ShipRequest",
+    "ReturnRequest",
+    "ShipSkuRequest",
     "JoinWaitlistRequest",
     "AvailabilityRequest",
     "ListAvailabilityRequest",
