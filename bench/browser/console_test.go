@@ -55,6 +55,7 @@ var pages = []struct{ name, path, ready string }{
 	{"runbook", "/#/docs/runbooks/StockadeDown", `document.querySelector('.docs pre')?.textContent.includes('--ops-url http://127.0.0.1:') && document.querySelector('.docs a[href^="#/docs/operations/recovery"]')`},
 	{"manual", "/#/docs/README", `document.querySelector('.docs a[href="#/docs/console"]')`},
 	{"help", "/#/docs/console", `document.querySelector('.docs table')`},
+	{"reference", "/#/docs/reference/README", `document.querySelector('.docs a[href^="#/docs/reference/reservations?"]')`},
 	{"wall", "/#/wall/" + demoSKU + "/demo", `document.querySelectorAll('.tiles .number:not(:empty)').length === 2`},
 }
 
@@ -77,7 +78,7 @@ func TestConsole(t *testing.T) {
 	for _, use := range []struct {
 		name string
 		do   func()
-	}{{"numbers", b.numbers}, {"after", b.after}, {"find", b.find}, {"pre-orders", b.preorders}, {"keyboard", b.keyboard}, {"files", b.files}, {"imports", b.imports}, {"handoff", b.handoff}, {"changes", b.changes}, {"kill", b.kill}, {"token", b.token}} {
+	}{{"numbers", b.numbers}, {"after", b.after}, {"find", b.find}, {"pre-orders", b.preorders}, {"keyboard", b.keyboard}, {"files", b.files}, {"imports", b.imports}, {"handoff", b.handoff}, {"changes", b.changes}, {"reference", b.reference}, {"kill", b.kill}, {"token", b.token}, {"public manual", b.publicManual}} {
 		t.Run(use.name, func(t *testing.T) { b.t = t; use.do() })
 	}
 	b.t = t
@@ -202,14 +203,16 @@ func (b *browser) changes() {
 	// The answer is lost: the page sends the request again, and the units come in once.
 	eval[any](b, `(() => { const send = fetch; window.fetch = async (path, how) => {
 		const answer = await send(path, how);
-		if (!path.includes('/restock')) return answer;
+		if (path !== 'v1/bulk') return answer;
+		await answer.text();
+		window.lostResponse = true;
 		window.fetch = send;
 		return new Response('{"code":"outcome-unknown"}', {status: 504});
 	} })()`)
 	b.press("Restock")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=quantity]`), "7\r"))
 	b.wait(`document.querySelector('.hero .number').textContent === '12'`)
-	b.wait(`!document.querySelector('dialog[open]')`) // the page has its answer too
+	b.wait(`window.lostResponse && !document.querySelector('dialog[open]')`) // the page has its answer too
 	b.press("Restock")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=quantity]`), "-2\r")) // they broke
 	b.wait(`document.querySelector('.hero .number').textContent === '10'`)
@@ -287,6 +290,37 @@ func (b *browser) token() {
 	b.wait(`document.querySelector('.how').textContent.startsWith('Paused')`)
 	b.press("Sign out")
 	b.do(chromedp.WaitVisible(chromedp.CSS(`#token[open]`)))
+}
+
+// reference follows links from the index of the API reference to an operation, and from there to
+// another operation on the same page. Each link must scroll its heading to the top of the window.
+func (b *browser) reference() {
+	b.visit("/#/docs/reference/README", `document.querySelector('.docs table')`)
+	for _, operation := range []string{"POST /v1/reservations/{id}/confirm", "POST /v1/reservations/{id}/extend"} {
+		b.do(chromedp.Click(chromedp.Search(`//article//td/a[.="` + operation + `"]`)))
+		b.wait(fmt.Sprintf(`[...document.querySelectorAll('.docs :is(h2, h3)')].some((h) => h.textContent === %q && Math.abs(h.getBoundingClientRect().top) < 40)`, operation))
+	}
+	b.glance("light-operation")
+	b.accessible("operation")
+}
+
+// publicManual checks that the manual needs no token on a cluster with authentication, and that
+// leaving the manual asks for one.
+func (b *browser) publicManual() {
+	b.visit("/#/docs/README", `document.querySelector('.docs table') && !document.querySelector('#sign-in').hidden`)
+	b.shows("You are not signed in")
+	b.do(chromedp.Click(chromedp.CSS(`.docs a[href="#/docs/concepts"]`)))
+	b.wait(`document.querySelector('.docs h1').textContent === 'Concepts'`)
+	if eval[bool](b, `document.querySelector('#token').open`) {
+		b.t.Error("the sign-in dialog covers the manual")
+	}
+	b.glance("light-signed-out")
+	b.do(chromedp.Click(chromedp.CSS(`nav a[href="#/cluster"]`)))
+	b.wait(`document.querySelector('#token').open`)
+	// This page has a heading "Token", whose anchor must not replace the dialog's ID.
+	b.visit("/#/docs/reference/objects", `document.querySelector('.docs table') && !document.querySelector('#sign-in').hidden`)
+	b.do(chromedp.Click(chromedp.CSS(`#sign-in`)))
+	b.wait(`document.querySelector('dialog#token').open`)
 }
 
 // TestPictures makes those of the README: a sale in which a node was killed and came back.

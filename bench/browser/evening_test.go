@@ -29,7 +29,7 @@ func (b *browser) find() {
 	b.order(`{"sku":"scarf","quantity":2,"reference":"order-4711"}`)
 	for _, c := range [][2]string{
 		{"#w-10023", "Expired without confirmation"}, {"w-10024", "Shipped: 2 × scarf"}, {strings.ToUpper(paid), "Confirmed"}, {"Mueller, Anna", "W-10024"}, {"w 10023", "Expired"},
-		{"W-99", "The order may be too old to find here"}, {"order-4711", "2 units reserved"},
+		{"W-99", "The order may still be valid. Try the exact buyer ID"}, {"order-4711", "2 units reserved"},
 	} {
 		b.visit("/#/find/"+url.PathEscape(c[0]), fmt.Sprintf(`document.querySelector('main').innerText.includes(%q)`, c[1]))
 	}

@@ -56,7 +56,7 @@ function show(event) {
     if (here) link.setAttribute('aria-current', 'page'); else link.removeAttribute('aria-current');
   }
   if (event) { main.focus({preventScroll: true}); scrollTo(0, 0); }
-  if (!event || page.sku !== live.sku) watch(page.sku);
+  if (!event || page.sku !== live.sku || live.needsToken) watch(page.sku);
   news();
 }
 
@@ -69,7 +69,8 @@ function news() {
   const old = stale();
   document.body.classList.toggle('stale', old);
   if (!m) {
-    if (live.refused) sentence('severe', {what: live.refused, do: ''});
+    if (live.needsToken) sentence('', {what: 'You are not signed in.', do: 'Sign in to see live data.'});
+    else if (live.refused) sentence('severe', {what: live.refused, do: ''});
     return;
   }
   showStop(m.cluster.sales_stopped);

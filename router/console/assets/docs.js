@@ -3,6 +3,18 @@ import {el, request, text} from './ui.js';
 import {live} from './live.js';
 
 const SHOWN = /^((operations|reference|runbooks)\/)?[\w-]+$/;
+// ANCHOR_PREFIX keeps a heading such as "Token" from taking the ID of one of the console's own elements.
+const ANCHOR_PREFIX = 'docs-';
+
+// labelCells gives each cell of a wide table its column heading, so that phones can show a row as a list.
+function labelCells(/** @type {HTMLTableElement} */ table) {
+  const headings = [...table.rows[0].cells].map((cell) => cell.textContent);
+  if (headings.length < 3) return;
+  table.classList.add('wide');
+  for (const cell of table.querySelectorAll('td')) {
+    if (headings[cell.cellIndex]) cell.dataset.label = headings[cell.cellIndex];
+  }
+}
 
 export function docs(/** @type {string} */ name, /** @type {string} */ section = '') {
   const page = el('article.docs', {}, el('h1', {}, 'Loading…'));
@@ -23,10 +35,12 @@ export function docs(/** @type {string} */ name, /** @type {string} */ section =
     }
     for (const image of page.querySelectorAll('img')) image.remove(); // not served, and the text has the same content
     for (const diagram of page.querySelectorAll('.language-mermaid')) diagram.parentElement.remove();
+    for (const heading of page.querySelectorAll('[id]')) heading.id = ANCHOR_PREFIX + heading.id;
+    for (const table of page.querySelectorAll('table')) labelCells(table);
     for (const wide of page.querySelectorAll('pre, table')) wide.tabIndex = 0;
     commands = name.startsWith('runbooks/') ? [...page.querySelectorAll('code')].map((code) => [code, code.textContent]) : [];
     address();
-    page.querySelector(`[id="${CSS.escape(section)}"]`)?.scrollIntoView();
+    document.getElementById(ANCHOR_PREFIX + section)?.scrollIntoView();
   };
   load().catch((e) => text(page.firstChild, e.message));
   const runbook = name.startsWith('runbooks/');

@@ -27,7 +27,7 @@ async function search(who) {
 
 export function find(/** @type {string} */ asked = '') {
   const [stories, people] = [el('div'), el('div')];
-  const found = el('p', {role: 'status'}, 'Search by order number, buyer ID, reservation ID or idempotency key.');
+  const found = el('p', {role: 'status'}, 'Search by order number, buyer ID or reservation ID.');
   const known = el('p.note');
   const button = el('button.main', {}, 'Search');
   const input = el('input', {type: 'search', name: 'who', value: asked, required: true, maxLength: 255, size: 28, ariaLabel: 'Search orders', placeholder: 'Order, buyer or reservation'});
@@ -41,7 +41,7 @@ export function find(/** @type {string} */ asked = '') {
     stories.replaceChildren(...list.map((r) => story(r, again)));
     const sum = (status) => units(list.filter((r) => r.status === status).reduce((n, r) => n + r.lines.reduce((m, l) => m + l.quantity, 0), 0));
     const cut = list.some((r) => r.cut) ? ` More than ${MOST} orders match. Only the oldest are shown.` : '';
-    text(found, !list.length ? `No orders found for “${who}”. The order may be too old to find here, so check your store’s order records too.`
+    text(found, !list.length ? `No orders found for “${who}”. The order may still be valid. Try the exact buyer ID or the reservation ID, and check your store’s records.`
       : partly ? `No exact match for “${who}”. Showing partial matches.${cut}` : `${units(list.length, 'order')} found: ${sum('reserved')} reserved, ${sum('confirmed')} sold.${cut}`);
     if (!partly) people.replaceChildren(...await buyers(list, again));
   };
@@ -50,7 +50,7 @@ export function find(/** @type {string} */ asked = '') {
   return {
     title: 'Orders', sku: live.sku,
     update(m) {
-      text(known, `You can search by order number until ${duration(1000 * m.cluster.retention_seconds)} after an order is confirmed, is canceled or expires. After that, only confirmed orders are kept, until their return window ends. Search for those by exact buyer ID, reservation ID or idempotency key. Rejected requests are not listed.`);
+      text(known, `You can search by order number until ${duration(1000 * m.cluster.retention_seconds)} after an order is confirmed, is canceled or expires. After that, only confirmed orders are kept, until their return window ends. Search for those by exact buyer ID or reservation ID. An order without a buyer ID can also be found by its idempotency key. Rejected requests are not listed.`);
     },
     element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Orders')), el('form.search', {onsubmit(event) { event.preventDefault(); again(); }}, input, button), found, known, people, stories, preorders()),
   };

@@ -13,6 +13,7 @@ export const live = {
   heard: 0, // when it came
   sku: '', // the one asked for; '': the one that sells most
   refused: '', // why there is no stream, if the node says so
+  needsToken: false, // the stream was rejected with 401
 };
 
 let stream; // aborts the open stream
@@ -50,6 +51,8 @@ async function read(sku, signal) {
       }
     } catch (error) { // it is tried again; that the data are old is said
       live.refused = error instanceof Refusal ? error.message : '';
+      live.needsToken = error.problem?.status === 401;
+      if (live.needsToken) { changed(); return; } // signing in or opening another page starts a new stream
     }
     changed();
     if (!signal.aborted) await new Promise((done) => setTimeout(done, pause));
@@ -71,6 +74,7 @@ function take(moment) {
   if (last && sku) last.stock ??= sku;
   if (!live.moment) setTimeout(remember);
   live.moment = moment;
+  live.needsToken = false;
   live.name = moment.name;
   live.heard = Date.now();
   changed();

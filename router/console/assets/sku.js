@@ -141,7 +141,7 @@ function rules(name, sku) {
   return {
     title: `Edit policy for ${name}`, send: 'Save', text: 'Leave a field empty to remove its limit or date.',
     fields: [el('div.pairs', {}, number('Max per reservation', 'max_per_reservation'), number('Max per buyer', 'max_per_buyer'),
-      number('Default TTL (seconds)', 'default_ttl_seconds', 'Time until a reservation expires. Default: 600.'), number('Safety stock', 'safety_stock', 'Units on hand that are not offered for sale.'),
+      number('Default TTL (seconds)', 'default_ttl_seconds', 'Time until a reservation expires. Default: 600 (10 minutes).'), number('Safety stock', 'safety_stock', 'Units on hand that are not offered for sale.'),
       number('Pre-order limit', 'backorder_limit', 'Units that can be sold before they are in stock.'), moment('Restock expected', 'expected_at'), moment('Sale starts at', 'sale_starts_at'), moment('Sale ends at', 'sale_ends_at'),
       number('Low-stock threshold', 'low_at', 'Emits a low-stock event at this level.'), number('Max lifetime (seconds)', 'max_hold_seconds', 'Longest a reservation can last, with extensions.'),
       field('Product name', {name: 'name', maxLength: 200, value: named}),

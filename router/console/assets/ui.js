@@ -176,6 +176,10 @@ let asking;
 let declined = false;
 export function askToken(why = '', wanted = false) {
   if (declined && !wanted) return false;
+  if (!wanted && location.hash.startsWith('#/docs/')) { // the manual is public, so offer the button instead of the dialog
+    document.getElementById('sign-in').hidden = false;
+    return false;
+  }
   return asking ??= new Promise((done) => {
     const dialog = document.getElementById('token');
     text(document.getElementById('token-refused'), why);
