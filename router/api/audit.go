@@ -71,7 +71,7 @@ type AuditShard struct {
 
 	// Applied is the number of commands that the shard had applied at the time of the read.
 	Applied uint64 `json:"applied"`
-	// Hash is the rolling hash of the shard's state after Applied commands.
+	// Hash is the rolling hash of the shard's first Applied commands and their results, in hexadecimal.
 	Hash string `json:"hash"`
 	// AsOf is the shard's clock at the time of the read, as recorded in its replicated log.
 	AsOf Time `json:"as_of"`

@@ -144,7 +144,7 @@ type NodeAddress struct {
 	ID string `json:"id"`
 	// HTTP is the address of the node's data port.
 	HTTP string `json:"http"`
-	// Alive reports whether the node is responding.
+	// Alive reports whether the node responded within the last two seconds.
 	Alive bool `json:"alive"`
 }
 
@@ -184,7 +184,8 @@ type Replica struct {
 	Rebuilding bool `json:"rebuilding,omitzero"`
 	// Applied is the total number of commands that the replica has applied.
 	Applied uint64 `json:"applied"`
-	// Hash is the rolling hash of the replica's state after Applied commands.
+	// Hash is the rolling hash of the replica's first Applied commands and their results, as 16 hexadecimal
+	// digits.
 	Hash string `json:"hash"`
 }
 

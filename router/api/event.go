@@ -51,7 +51,8 @@ const (
 	EventAdjusted EventType = "sku.adjusted"
 	// EventSKUShipped reports that sold units left the warehouse, or that shipped units came back.
 	EventSKUShipped EventType = "sku.shipped"
-	// EventCounted reports an inventory count.
+	// EventCounted reports an inventory count. Without a Reference, it can also reverse a stock movement that
+	// was reported late and that a count had already included.
 	EventCounted EventType = "sku.counted"
 	// EventSKUDeleted reports that a SKU was deleted.
 	EventSKUDeleted EventType = "sku.deleted"
@@ -113,9 +114,9 @@ type Receipt struct {
 	// Lines lists the units of this shipment or return. For [EventReady] and [EventExchanged], it lists all sold
 	// units.
 	Lines []Line `json:"lines"`
-	// Shipped lists the total units that have been shipped.
+	// Shipped lists the total units that have been shipped, if they are still known.
 	Shipped []Line `json:"shipped,omitempty"`
-	// Returned lists the total units that have been returned.
+	// Returned lists the total units that have been returned, if they are still known.
 	Returned []Line `json:"returned,omitempty"`
 	// Backordered lists the units that have not arrived yet.
 	Backordered []Line `json:"backordered,omitempty"`

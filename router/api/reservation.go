@@ -156,7 +156,8 @@ type LateReturn struct {
 	ID string `json:"id"`
 	// Status is always [StatusConfirmed].
 	Status Status `json:"status"`
-	// Lines lists the units that remain sold.
+	// Lines lists the units that remain sold. It can be empty for sales from before an upgrade, as
+	// docs/operations/upgrades.md describes.
 	Lines []Line `json:"lines"`
 	// Shipped lists the units that have been shipped so far.
 	Shipped []Line `json:"shipped,omitempty"`
@@ -272,7 +273,7 @@ type ReturnRequest struct {
 	// with a partial return.
 	Lines []Line `json:"lines,omitempty"`
 	// BuyerID is the buyer of the reservation. You can normally omit it, because Stockade records which buyer's
-	// limit the units count toward.
+	// limit the units count toward. For the exception, see docs/operations/upgrades.md.
 	BuyerID string `json:"buyer_id,omitempty"`
 	// From specifies whether the returned units had shipped. It is required only if a partial shipment makes
 	// both values possible.

@@ -50,7 +50,7 @@ type Policy struct {
 	LimitGroup string `json:"limit_group,omitempty"`
 	// DefaultTTLSeconds is the TTL of reservations that do not set TTLSeconds.
 	DefaultTTLSeconds int64 `json:"default_ttl_seconds"`
-	// MaxTTLSeconds is the highest TTLSeconds that a request can set.
+	// MaxTTLSeconds is the highest TTLSeconds that a request can set. It is at most 2,592,000 (30 days).
 	MaxTTLSeconds int64 `json:"max_ttl_seconds"`
 	// MaxHoldSeconds is the maximum total lifetime of a reservation in seconds, including all extensions. It is
 	// zero if there is no limit.
@@ -59,7 +59,8 @@ type Policy struct {
 	LateConfirm LateConfirm `json:"late_confirm"`
 	// SaleStartsAt is the time when the sale opens. It is zero if the sale has no start time.
 	SaleStartsAt Time `json:"sale_starts_at,omitzero"`
-	// SaleEndsAt is the time when the sale ends. It is zero if the sale has no end.
+	// SaleEndsAt is the time when the sale ends. Reservation requests at or after this time are rejected. It is
+	// zero if the sale has no end.
 	SaleEndsAt Time `json:"sale_ends_at,omitzero"`
 	// Watch specifies whether the SKU has its own series in the "stockade_watched_units" metric. At most 50 SKUs
 	// get such series.
@@ -412,7 +413,7 @@ type CountRequest struct {
 	// CountedAt is the time when the units were counted, accurate to the second. The time can be up to three
 	// days ago.
 	CountedAt Time `json:"counted_at,omitzero"`
-	// Booked is the SKU's Booked value, read at the time of the count. Use it instead of CountedAt.
+	// Booked is the SKU's Booked value, read at the time of the count. It is used only if CountedAt is zero.
 	Booked int64 `json:"booked"`
 	// Reason is a note on the count for events and the audit log, up to 255 bytes.
 	Reason string `json:"reason,omitempty"`

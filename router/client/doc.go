@@ -8,7 +8,7 @@
 //	r, err := c.Reserve(ctx, "order-4711-checkout-1", api.ReserveRequest{SKU: "demo", Quantity: 1})
 //	switch {
 //	case errors.Is(err, client.InsufficientStock):
-//		// The SKU is sold out.
+//		// Too few units are available.
 //	case errors.Is(err, client.ErrUnknown):
 //		// The reservation may exist. Retry later with the same key.
 //	case err != nil:
