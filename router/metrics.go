@@ -26,15 +26,15 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}),
 		waiting: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "stockade_router_requests_waiting",
-			Help: "Requests in progress that set wait_ms, whether or not they are waiting for stock. They are not included in stockade_router_requests_in_flight.",
+			Help: "Requests in progress that are allowed to wait for stock (wait_ms). They are not included in stockade_router_requests_in_flight. For the requests that are actually waiting, see stockade_shard_parked_requests.",
 		}),
 		edge: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_edge_refusals_total",
-			Help: "Out-of-stock responses that the router served from its stock level cache. Only requests that have neither an idempotency key nor a buyer ID qualify.",
+			Help: "Out-of-stock responses that the router served from its stock level cache. The router does this only for requests that have no idempotency key and no buyer ID.",
 		}),
 		abandoned: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_abandoned_reservations_total",
-			Help: "Reservations that the router canceled because the client disconnected before the response. Reservations with an idempotency key are not canceled, because the client can retry.",
+			Help: "Reservations that the router canceled because the client disconnected before the response. The router does this only for requests without an idempotency key, because a client with a key can retry.",
 		}),
 		replays: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_replays_total",

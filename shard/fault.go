@@ -151,7 +151,7 @@ type faultCollector struct {
 
 func newFaultCollector(cfg *Config) *faultCollector {
 	return &faultCollector{cfg.DataDir, cfg.Shards, prometheus.NewDesc("stockade_invariant_violations_total",
-		"1 if this node failed an internal consistency check in an earlier run, and exited. The node records the failure in "+formation.FaultFile+" in its data directory. The value returns to 0 when you delete that file.",
+		"Despite its name, this metric is either 0 or 1. It is 1 if an earlier run of this node exited because an internal consistency check failed. The node records the failure in "+formation.FaultFile+" in its data directory. The value returns to 0 when you delete that file.",
 		[]string{"shard"}, nil)}
 }
 

@@ -21,7 +21,7 @@ func newRoom(cfg *Config) *room {
 	if cfg.Metrics != nil {
 		cfg.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "stockade_memory_used_ratio",
-			Help: "Live data in memory, divided by the maximum that the node allows. The maximum is 65% of the memory limit (GOMEMLIMIT). At 1 or above, new reservations are rejected.",
+			Help: "Size of the node's data in memory, divided by the maximum that the node allows. The maximum is 65% of the memory limit (GOMEMLIMIT). At 1 or above, new reservations are rejected.",
 		}, r.here))
 	}
 	return r

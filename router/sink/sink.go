@@ -76,7 +76,7 @@ func (w *Worker) Register(r prometheus.Registerer) {
 	})
 	w.refused = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "stockade_sink_refused_events_total",
-		Help: "Total number of events that `stockade events` stopped retrying because the webhook kept rejecting them. They are saved in the file STATE.refused.",
+		Help: "Total number of events that `stockade events` stopped retrying because the webhook kept rejecting them. They are saved next to the --state file, in a file with the suffix .refused.",
 	})
 	r.MustRegister(w.wrote, w.refused, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "stockade_sink_behind_seconds",

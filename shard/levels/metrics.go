@@ -23,11 +23,11 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	m := &metrics{
 		polls: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_levels_polls_total",
-			Help: "Requests that this process sent to nodes to refresh its stock level cache, by result.",
+			Help: "Requests that this process sent to nodes to refresh its stock level cache. The result label is answered or failed.",
 		}, []string{"result"}),
 		age: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:                        "stockade_levels_age_seconds",
-			Help:                        "Age of the stalest data in the stock level cache. Sampled every 10 ms while the cache tracks any SKU.",
+			Help:                        "Age of the oldest data in the stock level cache. Sampled every 10 ms while the cache tracks any SKU.",
 			Buckets:                     []float64{.005, .01, .015, .02, .03, .04, .05, .075, .1, .25, 1, 10},
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}),

@@ -46,7 +46,7 @@ func newMetrics(r prometheus.Registerer, view func() *View) *metrics {
 		}, []string{"reason"}),
 		joins: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_gossip_joins_total",
-			Help: "Attempts to contact a missing gossip member, by result.",
+			Help: "Attempts to contact a missing gossip member. The result label is ok or failed.",
 		}, []string{"result"}),
 	}
 	for _, reason := range refusals {

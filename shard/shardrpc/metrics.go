@@ -22,7 +22,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		connects: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_rpc_connects_total",
-			Help: "Connection events to other nodes, by result: opened, failed to open, or broken.",
+			Help: "Connections to other nodes that were opened, could not be opened, or broke. The result label distinguishes the three cases.",
 		}, []string{"result"}),
 		attempts: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_dispatch_attempts_total",

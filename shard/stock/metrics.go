@@ -33,20 +33,20 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}),
 		pulls: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "stockade_shard_pull_duration_seconds", Buckets: pulled,
-			Help:                        "Time that another shard took to respond to a request for units of a SKU. Includes requests to set up a SKU that this shard has not sold before.",
+			Help:                        "Time that another shard took to respond to a request for units of a SKU. Includes the first request that a shard sends for a SKU that is new to it.",
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_refusals_total",
-			Help: "Requests rejected, without writing a log entry, because all shards together had too few units.",
+			Help: "Requests that a leader rejected as out of stock without writing a log entry. The shards' combined stock was too low for these requests.",
 		}),
 		falseRefusals: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_false_refusals_total",
-			Help: "Reads across shards that undercounted a SKU's stock. Stockade discards such a read, so no request is rejected because of it. Any value above 0 indicates a bug.",
+			Help: "Number of times that Stockade added up a SKU's stock from all shards and got a total that was too low. Despite the metric's name, no request is rejected, because Stockade discards the wrong total. Any value above 0 indicates a bug.",
 		}),
 		homed: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_home_moves_total",
-			Help: "Transfers that returned a small remainder of units to the SKU's anchor shard.",
+			Help: "Transfers in which a shard returned its last few units of a slow-selling SKU to the anchor shard.",
 		}),
 	}
 	if reg != nil {
