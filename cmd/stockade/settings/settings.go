@@ -102,7 +102,7 @@ var All = []Setting{
 	{Name: "gossip-allow", Scope: ForNode | ForRouter, Kind: netList, list: true,
 		Unset: "all networks", Help: "networks from which gossip members are accepted"},
 	{Name: "certs", Scope: ForNode | ForRouter | ForCommands, Kind: anyText("DIR"),
-		Help: "certificate directory from stockade certs create. On a node or router, enables TLS and gossip encryption. For CLI commands, provides the CA and an optional client certificate"},
+		Help: "certificate directory from stockade certs create. A CLI command reads the CA certificate and an optional client certificate from it. A node or router uses it for TLS and gossip encryption"},
 	{Name: "accept-plain", Scope: ForNode | ForRouter, Kind: boolean, Default: "false",
 		Help: "with --certs, also accept connections without TLS. Use this only while you migrate a cluster to TLS"},
 	{Name: "zone", Scope: ForNode | ForRouter, Kind: identifier("ZONE"),
