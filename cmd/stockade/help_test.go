@@ -37,7 +37,7 @@ func fixedLines(c *cobra.Command) []string {
 
 func TestHelpIsWrapped(t *testing.T) {
 	eachCommand(newRootCommand(), func(c *cobra.Command) {
-		args := append(strings.Fields(c.CommandPath())[1:], "--help")
+		args := strings.Fields(c.CommandPath() + " --help")[1:]
 		words := strings.Fields(outputAt(t, maxWidth, args...))
 		fixed := fixedLines(c)
 		for _, width := range []int{60, 80, 100} {

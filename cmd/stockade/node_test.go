@@ -83,7 +83,7 @@ func TestTokens(t *testing.T) {
 		r.want(t, exitOK)
 		return r
 	}
-	runArgs(t, "token", "make", "shop", "--role", "admin", "--sku-prefix", "shop", "--ops-url", "http://"+router.Ops).want(t, exitError, "no SKU prefix")
+	runArgs(t, "token", "make", "shop", "--role", "admin", "--sku-prefix", "shop", "--ops-url", "http://"+router.Ops).want(t, exitError, "without a SKU prefix")
 	file := writeFile(t, "token", token("make", "boss", "--role", "admin", "--ops-url", "http://"+dev.Ops).stdout)
 	status := func(at, secret string, want int) {
 		t.Helper()

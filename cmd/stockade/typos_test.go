@@ -53,7 +53,7 @@ func TestOnlyCloseMatchesAreSuggested(t *testing.T) {
 		"cluster stauts":         `"status"`,
 		"sku avail demo":         `"availability"`,
 		"sku bet demo":           `"get" or "set"`,
-		"token mkae shop":        `"create"`,
+		"token maek shop":        `"create"`,
 		"sku get demo --stronk":  "--strong",
 		"sku delete x --dry-rnu": "--dry-run",
 	} {
