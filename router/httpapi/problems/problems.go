@@ -221,7 +221,7 @@ var failures = []problem{
 		Code: BackupIncomplete, Status: http.StatusServiceUnavailable,
 		Title: "Backup or restore incomplete",
 		What:  "A node failed or was unreachable. The detail field names the node. A restore requires all nodes.",
-		Done:  "A backup changes nothing. Once a restore has started, the cluster accepts no sales until a restore succeeds. The detail field says whether it has started.",
+		Done:  "A failed backup changes nothing. For a failed restore, the detail field says whether the restore had begun. If it had, sales stay blocked until you complete the restore.",
 		Retry: "Yes, once the nodes are back. A restore resumes where it stopped.",
 		Do:    "Find the missing nodes with /readyz?verbose=1 and GET /v1/cluster on the admin port. Bring them back, and then retry.",
 	}},
@@ -258,7 +258,7 @@ var failures = []problem{
 	{Explanation: api.Explanation{
 		Code: NotReady, Status: http.StatusServiceUnavailable,
 		Title: "Node not ready",
-		What:  "The node is not ready to serve requests. For a probe with strict=1, at least one shard or replica is unhealthy. An operation also returns this code if it requires a cluster upgrade that has not been finalized.",
+		What:  "The node is not ready to serve requests. From /readyz?strict=1, this code means that at least one shard or replica is unhealthy. You also get this code if you use a feature of a new version before you have finalized the upgrade with stockade cluster upgrade.",
 		Retry: "Yes, after a short wait. If the operation requires a finalized upgrade, finalize it first.",
 		Do:    "Wait, and send requests to other nodes in the meantime. If the error persists, check /readyz?verbose=1, which shows what is missing and since when. To finalize an upgrade, run stockade cluster upgrade.",
 	}},

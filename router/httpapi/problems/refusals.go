@@ -55,7 +55,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusUnprocessableEntity,
 			Title:  "Idempotency key expired",
-			What:   "The key is a UUIDv7 or ULID, and its timestamp is too old for Stockade to know whether the key was already used. For /change, this applies to keys older than the retention period. For operations on reservations and for counts, the error also occurs for keys that were generated before the last restore from a backup.",
+			What:   "The key is a UUIDv7 or ULID, and its timestamp is too old for Stockade to know whether the key was already used. A /change request gets this error if its key is older than the retention period. After a restore from a backup, reservation requests and counts get this error if their keys were generated before the restore.",
 			Done:   "This request changed nothing. An earlier request with the same key may have been applied.",
 			Do:     "Look up the original request in your own records, by reservation ID or reference. If you still need to send this request, use a new key. GET /v1/cluster reports the retention period as retention_seconds.",
 		},
@@ -156,8 +156,8 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
 			Title:  "Lines exceed the reservation",
-			What:   "A line in the request has more units than the reservation, or names a SKU that is not in the reservation.",
-			Do:     "Read the reservation and correct the lines, or omit them to apply the request to the whole reservation.",
+			What:   "A line in the request has more units than the reservation, or names a SKU that is not in the reservation. A return of shipped units also gets this error if their shipment has not been reported yet.",
+			Do:     "Read the reservation and correct the lines. If you are returning shipped units, report their shipment first, and then retry the return.",
 		},
 	},
 	{
@@ -178,7 +178,7 @@ var refusals = []problem{
 			Status: http.StatusConflict,
 			Title:  "Reservation has backordered units",
 			What:   "A shipment without lines covers the whole reservation, but some of its units are still on backorder. The reservation's backordered field lists them.",
-			Do:     "If the units have arrived, record them with /restock on the admin port and retry. To ship part of the order, or to ship it before older pre-orders, send the shipped lines and an Idempotency-Key.",
+			Do:     "If the units have arrived, record them with /restock on the admin port and retry. To report a shipment anyway, list its units in the lines field and send an Idempotency-Key.",
 		},
 	},
 	{
@@ -261,8 +261,8 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
 			Title:  "Book inventory too high",
-			What:   "In an inventory count, the booked field must be the SKU's book inventory at the time of the count. The value in the request is higher than any book inventory that this SKU has had.",
-			Do:     "Send counted_at (the time of the count) instead of the booked field. Alternatively, read the current book inventory and count again.",
+			What:   "In an inventory count, the booked field must be the SKU's book inventory at the time of the count. This SKU's book inventory has never been as high as the value in the request.",
+			Do:     "Read the SKU's current book inventory, and count again. If this is the SKU's most recent count, you can instead replace the booked field with counted_at (the time of the count).",
 		},
 	},
 	{
@@ -271,7 +271,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Inventory count too old",
-			What:   "counted_at is more than three days ago, or earlier than the cluster's first record of stock movement times. Stockade does not have the exact times of the stock movements since then, so it cannot apply the count.",
+			What:   "To apply a count, Stockade needs the times of all stock movements since counted_at. It keeps those times for three days, and counted_at is too long ago. A cluster that was just upgraded from an older version may have less than three days of them.",
 			Do:     "Count the units again, and submit the count within three days.",
 		},
 	},
@@ -375,8 +375,8 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
 			Title:  "TTL limit exceeded",
-			What:   "ttl_seconds exceeds the SKU's max_ttl_seconds or max_hold_seconds. The error states both durations in seconds.",
-			Do:     "Request a shorter TTL, and extend the reservation while the buyer is still active.",
+			What:   "ttl_seconds exceeds the SKU's max_ttl_seconds or max_hold_seconds. The error gives the requested TTL and the limit in seconds.",
+			Do:     "Request a shorter TTL. You can extend the reservation later, but not beyond the SKU's max_hold_seconds.",
 		},
 	},
 	{
@@ -458,7 +458,7 @@ var refusals = []problem{
 			Status: http.StatusConflict,
 			Title:  "Units are reserved or committed",
 			What:   "The SKU has too few available units for this adjustment, move or safety stock increase. Deleting a SKU returns this code while the SKU has reserved units. If you report shipments, committed units also prevent the deletion.",
-			Do:     "Use a smaller quantity, or pause the SKU and wait until its open reservations end. Retry an adjustment with the same Idempotency-Key, and any other request with a new key.",
+			Do:     "Use a smaller quantity, or pause the SKU and wait until its open reservations end. A rejected adjustment does not use up its Idempotency-Key, so you can send that key again. For a move or a PUT request, use a new key.",
 		},
 	},
 	{
@@ -466,7 +466,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Buyer has open reservations",
-			What:   "A buyer's personal data cannot be erased while the buyer has open reservations or waitlist entries.",
+			What:   "A buyer's personal data cannot be erased while the buyer has open reservations, including waitlist entries.",
 			Do:     "List them with GET /v1/reservations?buyer=BUYER_ID on the admin port. Confirm or cancel them, or wait until they expire.",
 		},
 	},
