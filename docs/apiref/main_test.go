@@ -104,6 +104,23 @@ func TestDescribeAddsOnlyWhatIsMissing(t *testing.T) {
 	}
 }
 
+func TestBodyRulesAppearOnce(t *testing.T) {
+	const rule = "Omit the body to confirm all units."
+	for _, description := range []string{"Sells the units.", "Sells the units. " + rule} {
+		r := &renderer{spec: new(spec), links: strings.NewReplacer()}
+		body := &schema{Description: "A request. " + rule}
+		p := newPage("Title")
+		p.add(description)
+		r.addRequestBody(p, operation{
+			Description: description,
+			RequestBody: &requestBody{Required: true, Content: ordered[mediaType]{{jsonType, mediaType{Schema: body}}}},
+		})
+		if got := strings.Count(p.String(), rule); got != 1 {
+			t.Errorf("with the description %q, the rule appears %d times, want 1", description, got)
+		}
+	}
+}
+
 func TestEveryOperationHasASection(t *testing.T) {
 	s, pages := loadSpec(t), readPages(t, referenceDir)
 	operations := s.operations(s.Paths)

@@ -27,6 +27,7 @@ func (r *renderer) objectsPage() string {
 	}
 	p := newPage("Objects")
 	p.addf("This page lists the objects that the operations in the [API reference](%s) accept and return. "+
+		"In a request, you must send every field that is marked as required. "+
 		"In a response, a required field is always present, and any other field can be absent.", indexPage)
 	names := slices.SortedFunc(maps.Keys(fields), func(a, b string) int {
 		return strings.Compare(strings.ToLower(a), strings.ToLower(b))

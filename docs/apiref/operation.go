@@ -41,7 +41,7 @@ func (r *renderer) addOperation(p *page, op operation) {
 	p.addf("Port: %s. Minimum [role](../authentication.md): %s.", op.ports(), op.role())
 	p.add(r.links.Replace(op.Description))
 	r.addParameters(p, op)
-	r.addRequestBody(p, op.RequestBody)
+	r.addRequestBody(p, op)
 	r.addSuccessResponses(p, op)
 	addExample(p, op)
 	r.addErrors(p, op)
@@ -72,7 +72,8 @@ func (r *renderer) addParameterTable(p *page, parameters []parameter) {
 	p.addTable([]string{"Name", "In", "Type", "Description"}, rows)
 }
 
-func (r *renderer) addRequestBody(p *page, body *requestBody) {
+func (r *renderer) addRequestBody(p *page, op operation) {
+	body := op.RequestBody
 	if body == nil {
 		return
 	}
@@ -93,7 +94,9 @@ func (r *renderer) addRequestBody(p *page, body *requestBody) {
 	p.add(body.Description)
 	// The first sentence of a schema's description names the request, which the section has done already.
 	_, rules, _ := strings.Cut(r.resolveSchema(body.Content[0].value.Schema).Description, ". ")
-	p.add(rules)
+	if !strings.Contains(op.Description, rules) {
+		p.add(rules)
+	}
 	p.addTable(fieldHeadings, fields)
 }
 

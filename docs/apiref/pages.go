@@ -167,6 +167,7 @@ func (r *renderer) webhooksPage() string {
 		p.addf("The body is one %s. %s", r.typeName(op.RequestBody.Content[0].value.Schema), op.RequestBody.Description)
 		if media, body := firstExample(op.RequestBody.Content); body != nil && op.Example != nil {
 			p.add("### Example")
+			p.add(op.Example.Note)
 			requestLine := op.method + " " + op.Example.Target + " HTTP/1.1"
 			p.addCode("http", requestLine+formatHeaders(op.Example.Headers)+"\n\n"+formatBody(media, body))
 		}
@@ -185,11 +186,17 @@ func (r *renderer) indexPage(byTag map[string][]operation) string {
 	p.add("This reference describes every HTTP operation. If you are new to the API, start with " +
 		"[API conventions](../api.md) and [Idempotency and retries](../idempotency.md).")
 	p.add("It is generated from the OpenAPI 3.1 document [openapi.json](../../router/httpapi/openapi.json). " +
-		"The admin port serves that document at `/openapi.json`, and this reference at `/#/docs/reference/README`.")
-	p.add("The examples were recorded with `stockade dev`, which needs no API token until you create one. " +
-		"They need curl 7.82 or later. Replace the IDs, names and times with your own.")
-	p.add("The examples on each page build on each other. This command creates the SKUs that they use. " +
-		"Leave out the `mug` row if you want to run the example that creates that SKU.")
+		"The admin port serves that document at `/openapi.json`. " +
+		"To read this reference in the web console, open `/#/docs/reference/README` on the admin port.")
+	p.add("## About the examples")
+	p.add("Each example shows a real request and response, recorded with `stockade dev`. " +
+		"The examples are illustrations, and you cannot run them in sequence. " +
+		"Many assume some state that is not shown, such as an existing reservation or an earlier restock.")
+	p.add("To try an example, use curl 7.82 or later, and replace the IDs and times with your own. " +
+		"`stockade dev` needs no API token until you create one. " +
+		"If [authentication](../authentication.md) is on, add `-H 'Authorization: Bearer TOKEN'`.")
+	p.add("The following command creates the SKUs that most examples use. " +
+		"To try `PUT /v1/skus/mug`, which creates `mug`, leave out that row.")
 	p.addCode("sh", createExampleSKUs)
 	for _, t := range r.Tags {
 		if len(byTag[t.Name]) > 0 {
@@ -207,7 +214,8 @@ func (r *renderer) indexPage(byTag map[string][]operation) string {
 // addCommonSections describes the headers and errors that the sections of the operations omit.
 func (r *renderer) addCommonSections(p *page) {
 	p.add("## Common request headers")
-	p.add("An operation lists one of these headers only if different rules apply to it.")
+	p.add("The following headers apply to all operations, so they are described only once. " +
+		"If an operation has its own rules for a header, its parameter table lists that header again.")
 	var parameters []parameter
 	for _, name := range commonParameters {
 		parameters = append(parameters, r.Components.Parameters[name])
@@ -222,7 +230,8 @@ func (r *renderer) addCommonSections(p *page) {
 	p.addTable([]string{"Name", "Description"}, rows)
 
 	p.add("## Common errors")
-	p.addf("Every error response is a %s. The following errors are not specific to an operation.", r.objectLink("Problem"))
+	p.addf("Every error response is a %s. The following errors are not specific to an operation. "+
+		"The errors about API tokens do not apply to operations that need no token.", r.objectLink("Problem"))
 	r.addErrorTable(p, r.commonErrors())
 }
 

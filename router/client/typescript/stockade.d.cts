@@ -39,7 +39,10 @@ export interface Availability {
    * `consistency=strong`, the wait queue must also be empty.
    */
   sold_out: boolean
-  /** Whether the SKU is sold out but open reservations could still release units. */
+  /**
+   * `true` if the SKU is sold out, but units could become available again when open reservations are canceled or
+   * expire.
+   */
   may_return: boolean
   /** When the sale opens. Present only while that time is in the future. */
   opens_at?: string
@@ -251,23 +254,26 @@ export interface Event {
 /** The payload of an event. The event type determines which fields are present. */
 export interface EventData {
   /**
-   * The reservation after the change. The exception is `reservation.returned_late`, which reports a return after the
-   * retention period. For that event, read `receipt` instead, because this field contains only `id`, `status`, and the
-   * returned units in `lines`.
+   * The reservation after the change. For `reservation.returned_late`, this field is incomplete, so read `receipt`
+   * instead.
    */
   reservation?: Reservation | LateReturn
   /**
    * A summary of a confirmed order. Present for `reservation.ready`, `reservation.exchanged`,
-   * `reservation.shipped_late` and `reservation.returned_late`.
+   * `reservation.shipped_late` and `reservation.returned_late`. The `_late` events report a shipment or return after
+   * the order's retention period.
    */
   receipt?: Record<string, unknown>
   /** The SKU after the change. Present for events whose type starts with `sku.`. */
   sku?: SKUSummary
   /** For `buyer.erased`, the buyer to erase from your own systems. One erasure can emit several events. */
   buyer_id?: string
-  /** The number of units that were added, or a negative number for units that were removed. */
+  /**
+   * The number of units that were added to the SKU's stock. It is negative if units were removed. Used by
+   * `sku.restocked`, `sku.adjusted`, `sku.counted`, `sku.moved` and `sku.shipped`.
+   */
   change?: number
-  /** For `sku.low` and `sku.back`, the number of unsold units. Reserved units count as unsold. */
+  /** For `sku.low` and `sku.back`, the number of units that are available or reserved. */
   left?: number
   /** The `reference` of a restock, the `reason` of an adjustment or inventory count, or the other SKU of a move. */
   reference?: string
@@ -321,7 +327,7 @@ export interface History {
 export interface HistoryRow {
   /** The start of the interval. */
   at: string
-  /** The number of units that were reserved during the interval. */
+  /** The number of units that were newly reserved during the interval. */
   held: number
   /** The number of units that were confirmed during the interval. */
   sold: number
@@ -380,15 +386,16 @@ export interface ImportReading {
 }
 
 /**
- * A reduced form of a confirmed reservation, without `created_at` and other timestamps. You receive it when Stockade no
- * longer has a record of the order, for example for a shipment after the return window.
+ * A short form of a confirmed reservation, without timestamps. Despite its name, it is mainly the response to a
+ * shipment that you report after the return window, when the reservation has been purged. It also appears in
+ * `reservation.returned_late` events.
  */
 export interface LateReturn {
   /** The ID of the reservation. */
   id: string
   /** Always `confirmed`. */
   status: 'confirmed'
-  /** The units that are sold and have not been returned. */
+  /** Empty if the reservation has been purged. In a `reservation.returned_late` event, the units of that return. */
   lines: HeldLine[]
   /** The units that have been shipped so far. */
   shipped?: HeldLine[]
@@ -588,8 +595,8 @@ export interface Reservation {
   /** When the reservation was created. */
   created_at: string
   /**
-   * When the reservation or waitlist entry expires. A confirmed reservation never expires. Once its retention period
-   * has passed, this field shows the time of the confirmation instead.
+   * When an open reservation or waitlist entry expires. Ignore this field for a confirmed reservation, which never
+   * expires. Stockade sets it to the time of the confirmation after the retention period.
    */
   expires_at: string
   /** When the reservation was confirmed, was canceled or expired. Absent while the reservation is open. */
@@ -597,8 +604,8 @@ export interface Reservation {
   /** The position on the waitlist, where 1 is next. Present only when you create or get a single waitlist entry. */
   place?: number
   /**
-   * The revision of the reservation, which increases with every change. It is 2 after the first change. If absent, the
-   * revision is 1.
+   * The revision of the reservation. It starts at 1, and each successful `/change` request increases it by one. The
+   * field is absent while the revision is 1.
    */
   revision?: number
   /** The units that have been shipped so far. */
@@ -636,9 +643,9 @@ export interface SKU {
   /** Whether the sale of this SKU is paused. */
   paused: boolean
   /**
-   * The number of units in the warehouse. Normally, this is the sum of `available`, `reserved`, `committed`,
-   * `in_transit` and `safety_stock`. With backorders or a shortfall, some of those units do not physically exist, so
-   * `max(backorder_limit, backordered + short)` is subtracted.
+   * The number of units in the warehouse. It equals `available + reserved + committed + in_transit + safety_stock -
+   * max(backorder_limit, backordered + short)`. The last term removes units that do not physically exist, and is 0 for
+   * most SKUs.
    */
   on_hand: number
   /**
@@ -682,14 +689,15 @@ export interface SKU {
   /** When more stock is expected. The time is informational and appears in the SKU's availability. */
   expected_at?: string
   /**
-   * The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0 disables the event.
+   * The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to this number. 0 disables the
+   * event.
    */
   low_at: number
   /** The maximum number of units of this SKU in one reservation. 0 means no limit. */
   max_per_reservation: number
   /**
-   * The maximum number of units that one buyer can have reserved and bought in total. 0 means no limit. The limit does
-   * not apply to requests without a `buyer_id`.
+   * The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases all count toward it. 0
+   * means no limit. The limit does not apply to requests without a `buyer_id`.
    */
   max_per_buyer: number
   /** The TTL of reservations that do not set `ttl_seconds`. */
@@ -709,7 +717,10 @@ export interface SKU {
   sale_starts_at?: string
   /** When the sale ends. Absent if the sale has no end. */
   sale_ends_at?: string
-  /** Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such series. */
+  /**
+   * Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are watched, only
+   * the first 50 by name get a series.
+   */
   watch: boolean
   /** Whether reservations require a purchase token from `POST /v1/tokens`. */
   require_token: boolean
@@ -816,14 +827,15 @@ export interface SKUSummary {
   /** When more stock is expected. The time is informational and appears in the SKU's availability. */
   expected_at?: string
   /**
-   * The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0 disables the event.
+   * The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to this number. 0 disables the
+   * event.
    */
   low_at: number
   /** The maximum number of units of this SKU in one reservation. 0 means no limit. */
   max_per_reservation: number
   /**
-   * The maximum number of units that one buyer can have reserved and bought in total. 0 means no limit. The limit does
-   * not apply to requests without a `buyer_id`.
+   * The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases all count toward it. 0
+   * means no limit. The limit does not apply to requests without a `buyer_id`.
    */
   max_per_buyer: number
   /** The TTL of reservations that do not set `ttl_seconds`. */
@@ -843,7 +855,10 @@ export interface SKUSummary {
   sale_starts_at?: string
   /** When the sale ends. Absent if the sale has no end. */
   sale_ends_at?: string
-  /** Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such series. */
+  /**
+   * Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are watched, only
+   * the first 50 by name get a series.
+   */
   watch: boolean
   /** Whether reservations require a purchase token from `POST /v1/tokens`. */
   require_token: boolean
@@ -856,8 +871,8 @@ export interface SKUSummary {
 }
 
 /**
- * The reduced response to a successful change. Stockade sends it if it cannot read the SKU back in time, for example
- * because a shard is unreachable.
+ * The name and version of a SKU. Stockade returns this object if a change succeeded but the updated SKU could not be
+ * read, for example because a shard is unreachable.
  */
 export interface SKUVersion {
   /** The name of the SKU. */
@@ -956,10 +971,7 @@ export interface FindReservationsRequest {
   buyer?: string | undefined
   /** Returns only reservations with this `reference`. */
   reference?: string | undefined
-  /**
-   * The maximum number of reservations per page, from 1 to 1,000. A page never has more than 249 reservations, even
-   * with a higher limit.
-   */
+  /** The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations. */
   limit?: number | undefined
   /** The `next_cursor` value from the previous page. Omit it for the first page. */
   cursor?: string | undefined
@@ -978,9 +990,9 @@ export interface FindReservationsRequest {
   /** Set to `1` to include reservations that expired or were canceled within the retention period. */
   ended?: '' | '0' | '1' | 'false' | 'true' | undefined
   /**
-   * Relaxes how `buyer` and `reference` are matched. With `any`, case and a leading `#` are ignored, so `ab12` finds
-   * `#AB12`. With `part`, the stored value only has to contain every word of the search term, ignoring case, accents
-   * and punctuation. After the retention period, only an exact `buyer` matches.
+   * Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`, so `ab12` finds `#AB12`.
+   * `part` finds values that contain all the words of your search, ignoring case, accents and punctuation. This
+   * parameter has no effect on reservations that are past the retention period.
    */
   spelling?: 'any' | 'part' | undefined
 }
@@ -1061,18 +1073,15 @@ export interface CancelKeyRequest {
 
 export interface ListReservationsRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /** Returns only the reservations of this `buyer_id`. */
   buyer?: string | undefined
   /** Returns only reservations that were created at least this many seconds ago. */
   older_than?: number | undefined
-  /**
-   * The maximum number of reservations per page, from 1 to 1,000. A page never has more than 249 reservations, even
-   * with a higher limit.
-   */
+  /** The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations. */
   limit?: number | undefined
   /** The `next_cursor` value from the previous page. Omit it for the first page. */
   cursor?: string | undefined
@@ -1085,8 +1094,8 @@ export interface ListReservationsRequest {
 
 export interface ReleaseRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /** The ID of the reservation. */
@@ -1137,14 +1146,14 @@ export interface ReturnRequest {
    */
   lines?: Line[] | undefined
   /**
-   * The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because Stockade already knows the
-   * buyer.
+   * The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because Stockade finds the buyer from
+   * the reservation.
    */
   buyer_id?: string | undefined
   /**
    * Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped` cancels units
-   * that never left the warehouse. Required only if the order is partially shipped and the returned units could be of
-   * either kind.
+   * that never left the warehouse. Required if the order has both shipped and unshipped units of a SKU, and you return
+   * only some of that SKU's units.
    */
   from?: 'unshipped' | 'shipped' | undefined
   /**
@@ -1163,8 +1172,8 @@ export interface ReturnRequest {
 
 export interface ShipSkuRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /**
@@ -1196,8 +1205,8 @@ export interface JoinWaitlistRequest {
 
 export interface AvailabilityRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /**
@@ -1223,8 +1232,8 @@ export interface AvailabilitiesRequest {
 
 export interface AdmissionRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
 }
@@ -1283,8 +1292,8 @@ export interface ListSkusRequest {
 
 export interface GetSkuRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /**
@@ -1296,8 +1305,8 @@ export interface GetSkuRequest {
 
 export interface PutSkuRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
@@ -1311,14 +1320,15 @@ export interface PutSkuRequest {
   /** The maximum number of units that can be reserved or sold beyond the stock on hand. 0 disables backorders. */
   backorder_limit?: number | undefined
   /**
-   * The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0 disables the event.
+   * The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to this number. 0 disables the
+   * event.
    */
   low_at?: number | undefined
   /** The maximum number of units of this SKU in one reservation. 0 means no limit. */
   max_per_reservation?: number | undefined
   /**
-   * The maximum number of units that one buyer can have reserved and bought in total. 0 means no limit. The limit does
-   * not apply to requests without a `buyer_id`.
+   * The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases all count toward it. 0
+   * means no limit. The limit does not apply to requests without a `buyer_id`.
    */
   max_per_buyer?: number | undefined
   /**
@@ -1343,7 +1353,10 @@ export interface PutSkuRequest {
    * `sale_starts_at`. If not set, the sale never ends.
    */
   sale_ends_at?: string | undefined
-  /** Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such series. */
+  /**
+   * Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are watched, only
+   * the first 50 by name get a series.
+   */
   watch?: boolean | undefined
   /** Whether reservations require a purchase token from `POST /v1/tokens`. */
   require_token?: boolean | undefined
@@ -1383,8 +1396,8 @@ export interface PutSkuRequest {
 
 export interface PatchSkuRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
@@ -1394,14 +1407,15 @@ export interface PatchSkuRequest {
   /** The maximum number of units that can be reserved or sold beyond the stock on hand. 0 disables backorders. */
   backorder_limit?: number | null | undefined
   /**
-   * The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0 disables the event.
+   * The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to this number. 0 disables the
+   * event.
    */
   low_at?: number | null | undefined
   /** The maximum number of units of this SKU in one reservation. 0 means no limit. */
   max_per_reservation?: number | null | undefined
   /**
-   * The maximum number of units that one buyer can have reserved and bought in total. 0 means no limit. The limit does
-   * not apply to requests without a `buyer_id`.
+   * The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases all count toward it. 0
+   * means no limit. The limit does not apply to requests without a `buyer_id`.
    */
   max_per_buyer?: number | null | undefined
   /**
@@ -1426,7 +1440,10 @@ export interface PatchSkuRequest {
    * `sale_starts_at`. If not set, the sale never ends.
    */
   sale_ends_at?: string | null | undefined
-  /** Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such series. */
+  /**
+   * Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are watched, only
+   * the first 50 by name get a series.
+   */
   watch?: boolean | null | undefined
   /** Whether reservations require a purchase token from `POST /v1/tokens`. */
   require_token?: boolean | null | undefined
@@ -1461,8 +1478,8 @@ export interface PatchSkuRequest {
 
 export interface DeleteSkuRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
@@ -1476,8 +1493,8 @@ export interface GetSkusRequest {
 
 export interface PauseRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /**
@@ -1489,8 +1506,8 @@ export interface PauseRequest {
 
 export interface ResumeRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /**
@@ -1502,8 +1519,8 @@ export interface ResumeRequest {
 
 export interface RestockRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /** The number of units received. */
@@ -1521,8 +1538,8 @@ export interface RestockRequest {
 
 export interface AdjustRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /** The number of units to add, or a negative number to remove units. It must not be 0. */
@@ -1540,8 +1557,8 @@ export interface AdjustRequest {
 
 export interface CountRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /** The number of units in the warehouse, including units that are reserved, or sold and not yet shipped. */
@@ -1561,8 +1578,8 @@ export interface CountRequest {
 
 export interface MoveRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /** The SKU that receives the units. It must exist and differ from the source SKU. */
@@ -1640,8 +1657,8 @@ export interface UndoChangeRequest {
 
 export interface GetBuyerRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /**
@@ -1652,8 +1669,8 @@ export interface GetBuyerRequest {
 
 export interface ResetBuyerRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /**
@@ -1680,8 +1697,8 @@ export interface ListSalesRequest {
 
 export interface GetHistoryRequest {
   /**
-   * The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-   * name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
    */
   sku: string
   /** The start of the period. The default is 24 hours before `until`. */
@@ -1701,8 +1718,8 @@ export interface ListNotesRequest {
   /** The end of the period. The default is now. */
   until?: string | undefined
   /**
-   * Returns only entries that affect this SKU. The result also includes every change to more than 100 SKUs, even if
-   * that change did not affect this SKU.
+   * Returns only entries that affect this SKU. Entries that affect more than 100 SKUs, such as large imports, are
+   * always included, even if this SKU is not among them.
    */
   sku?: string | undefined
   /** The maximum number of entries per page. */
@@ -1754,23 +1771,24 @@ export class Stockade {
    * Sets units aside for a buyer until the reservation's TTL runs out. Confirm the reservation to sell the units. If
    * you cancel the reservation or it expires, the units become available again.
    *
-   * Send `sku` and `quantity` for one SKU, or `lines` for a cart of up to 32 lines. A cart is reserved atomically: if
-   * one line is rejected, nothing is reserved.
+   * Send `sku` and `quantity` for one SKU, or `lines` for a cart of up to 32 lines. The reservation can contain at most
+   * 32 SKUs, counting each component of a bundle. A cart is reserved atomically: if one line is rejected, nothing is
+   * reserved.
    *
    * Read `lines` in the response to see what was reserved. It can differ from the request in these cases:
    *
-   * - A line with `any_of` is replaced by the SKU that Stockade chose. With `split`, it can be replaced by several
-   *   SKUs.
-   * - A line with `at_least` can get fewer units than `quantity`.
-   * - A bundle is replaced by its components.
+   * - A line can list alternative SKUs in `any_of`. The response shows the SKU that Stockade chose. If the line also
+   *   sets `split`, Stockade can choose several of the alternatives.
+   * - A line can set a minimum quantity in `at_least`. The response can then show fewer units than `quantity`.
+   * - A line can name a bundle, which is a SKU that consists of other SKUs. The response shows those component SKUs.
    *
-   * If too few units are available, the request fails immediately with `insufficient-stock`. Set `wait_ms` to wait in
-   * the wait queue for units instead.
+   * If too few units are available, the request fails immediately with `insufficient-stock`. To wait for units instead,
+   * set `wait_ms`.
    *
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second reservation. Keys are
-   * scoped to `buyer_id`, so send the same `buyer_id` in every attempt. A replay returns 201 again. Its `status` field
-   * is still `reserved`, so read `status_now` for the current state. If the request is rejected, you can try again with
-   * the same key.
+   * scoped to `buyer_id`, so send the same `buyer_id` in every attempt. Retrying a successful request returns 201
+   * again. This replay always has `"status": "reserved"`, so read `status_now` for the current state. If the request is
+   * rejected, you can try again with the same key.
    *
    * For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
    */
@@ -1782,8 +1800,9 @@ export class Stockade {
    * Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
    * `preorders`.
    *
-   * A confirmed reservation can be found by `buyer` or `key` for the return window (60 days by default). A search by
-   * `reference` stops finding it some time after the retention period (15 minutes by default).
+   * A search by `buyer` or `key` finds a confirmed reservation throughout the return window (60 days by default). A
+   * search by `reference` is reliable only during the retention period (by default, the 15 minutes after the
+   * confirmation).
    *
    * An API token with a SKU prefix cannot use this operation.
    */
@@ -1795,9 +1814,11 @@ export class Stockade {
    * Returns a reservation. The read is strongly consistent: it reflects every change that was acknowledged before the
    * request.
    *
-   * A confirmed reservation stays readable for the return window (60 days by default). After the retention period (15
-   * minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation stays readable
-   * for at least the retention period, and is then purged.
+   * A confirmed reservation stays readable for the return window (60 days by default). One retention period after the
+   * confirmation (15 minutes by default), Stockade discards its `buyer_id` and `reference`. Stockade keeps a hash of
+   * the buyer ID, so you can still search by buyer.
+   *
+   * A canceled or expired reservation stays readable for at least the retention period, and is then purged.
    *
    * The `ETag` header contains the reservation's revision. Send it as `If-Match` when you confirm or change the
    * reservation.
@@ -1809,9 +1830,11 @@ export class Stockade {
    * Returns a reservation. The read is strongly consistent: it reflects every change that was acknowledged before the
    * request.
    *
-   * A confirmed reservation stays readable for the return window (60 days by default). After the retention period (15
-   * minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation stays readable
-   * for at least the retention period, and is then purged.
+   * A confirmed reservation stays readable for the return window (60 days by default). One retention period after the
+   * confirmation (15 minutes by default), Stockade discards its `buyer_id` and `reference`. Stockade keeps a hash of
+   * the buyer ID, so you can still search by buyer.
+   *
+   * A canceled or expired reservation stays readable for at least the retention period, and is then purged.
    *
    * The `ETag` header contains the reservation's revision. Send it as `If-Match` when you confirm or change the
    * reservation.
@@ -1855,17 +1878,20 @@ export class Stockade {
    * and are checked against the SKU's policy. You can therefore reduce a quantity even while the SKU is paused.
    *
    * Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
-   * toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
-   * `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
+   * toward the new buyer's per-buyer limits.
+   *
+   * In a cluster with several active shards, each buyer's limits are tracked in one shard, and a reservation cannot
+   * move between shards. If the cart has a SKU with `max_per_buyer`, changing the buyer in such a cluster can therefore
+   * fail with `buyer-counted-elsewhere`.
    *
    * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
    *
    * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys are
    * kept for the retention period (15 minutes by default).
    *
-   * If the request is rejected because of the current state, for example with status 409, the same key returns the same
-   * error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no response,
-   * retry with the **same** key.
+   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+   * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
+   * response, keep the **same** key.
    */
   change(id: string, request?: Omit<ChangeRequest, 'id'>): Promise<Reservation>
   /**
@@ -1880,17 +1906,20 @@ export class Stockade {
    * and are checked against the SKU's policy. You can therefore reduce a quantity even while the SKU is paused.
    *
    * Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
-   * toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
-   * `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
+   * toward the new buyer's per-buyer limits.
+   *
+   * In a cluster with several active shards, each buyer's limits are tracked in one shard, and a reservation cannot
+   * move between shards. If the cart has a SKU with `max_per_buyer`, changing the buyer in such a cluster can therefore
+   * fail with `buyer-counted-elsewhere`.
    *
    * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
    *
    * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys are
    * kept for the retention period (15 minutes by default).
    *
-   * If the request is rejected because of the current state, for example with status 409, the same key returns the same
-   * error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no response,
-   * retry with the **same** key.
+   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+   * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
+   * response, keep the **same** key.
    */
   change(request: ChangeRequest): Promise<Reservation>
 
@@ -1903,7 +1932,8 @@ export class Stockade {
    * Omit the body to confirm all units. Send `lines` to confirm only some units and release the rest. If the cart can
    * change while the buyer pays, send the revision that the buyer saw as `If-Match`.
    *
-   * If the reservation has expired, the `late_confirm` policy of its SKUs decides the result:
+   * Confirming a reservation that has expired is called a late confirmation. The `late_confirm` policy of the
+   * reservation's SKUs decides the result:
    *
    * - With `retake` (the default), Stockade sells the units if they are still available and the buyer is within the
    *   per-buyer limit. Otherwise it returns `reservation-expired`.
@@ -1923,7 +1953,8 @@ export class Stockade {
    * Omit the body to confirm all units. Send `lines` to confirm only some units and release the rest. If the cart can
    * change while the buyer pays, send the revision that the buyer saw as `If-Match`.
    *
-   * If the reservation has expired, the `late_confirm` policy of its SKUs decides the result:
+   * Confirming a reservation that has expired is called a late confirmation. The `late_confirm` policy of the
+   * reservation's SKUs decides the result:
    *
    * - With `retake` (the default), Stockade sells the units if they are still available and the buyer is within the
    *   per-buyer limit. Otherwise it returns `reservation-expired`.
@@ -1968,8 +1999,8 @@ export class Stockade {
    *
    * Send the same `buyer_id` as the original request. Omit `buyer_id` if the original request had none.
    *
-   * If the original request is still in progress, this operation can return 404, and the original request can still
-   * succeed afterward. Cancel again later, or let the reservation expire.
+   * A 404 does not prove that the original request failed. That request may still be in progress and succeed afterward.
+   * Cancel again later, or let the reservation expire.
    *
    * **Idempotency.** Retries are safe. Canceling a canceled reservation returns 200 again.
    */
@@ -1982,7 +2013,8 @@ export class Stockade {
    * `waiting`, so the list includes waitlist entries. Use this operation to see which buyers have the SKU's units
    * reserved.
    *
-   * To find confirmed reservations, use `GET /v1/reservations`.
+   * The list omits confirmed reservations. You can search for those by buyer, key or reference with `GET
+   * /v1/reservations`.
    */
   listReservations(sku: string, request?: Omit<ListReservationsRequest, 'sku'>): Promise<ReservationPage>
   /**
@@ -1992,7 +2024,8 @@ export class Stockade {
    * `waiting`, so the list includes waitlist entries. Use this operation to see which buyers have the SKU's units
    * reserved.
    *
-   * To find confirmed reservations, use `GET /v1/reservations`.
+   * The list omits confirmed reservations. You can search for those by buyer, key or reference with `GET
+   * /v1/reservations`.
    */
   listReservations(request: ListReservationsRequest): Promise<ReservationPage>
 
@@ -2026,13 +2059,13 @@ export class Stockade {
    * possible once all units have been shipped or returned.
    *
    * Exchanges are accepted during the return window (60 days by default). The new units need available stock and are
-   * checked against their SKU's policy. The replaced units are listed in the reservation's `returned`.
+   * checked against their SKU's policy. The reservation's `returned` field lists the replaced units.
    *
    * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation.
    *
-   * If the request is rejected because of the current state, for example with status 409, the same key returns the same
-   * error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no response,
-   * retry with the **same** key.
+   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+   * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
+   * response, keep the **same** key.
    */
   exchange(id: string, request?: Omit<ExchangeRequest, 'id'>): Promise<Reservation>
   /**
@@ -2046,13 +2079,13 @@ export class Stockade {
    * possible once all units have been shipped or returned.
    *
    * Exchanges are accepted during the return window (60 days by default). The new units need available stock and are
-   * checked against their SKU's policy. The replaced units are listed in the reservation's `returned`.
+   * checked against their SKU's policy. The reservation's `returned` field lists the replaced units.
    *
    * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation.
    *
-   * If the request is rejected because of the current state, for example with status 409, the same key returns the same
-   * error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no response,
-   * retry with the **same** key.
+   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+   * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
+   * response, keep the **same** key.
    */
   exchange(request: ExchangeRequest): Promise<Reservation>
 
@@ -2062,13 +2095,15 @@ export class Stockade {
    * Records that units of a confirmed reservation have left the warehouse. The units are subtracted from the SKU's
    * `committed` and `on_hand`.
    *
-   * Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you report the
-   * shipment late, set `happened_at` so that an inventory count taken in the meantime stays correct.
+   * Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you record a
+   * shipment some time after it left, set `happened_at`. Without it, Stockade could subtract units that a recent
+   * inventory count has already removed from `on_hand`.
    *
    * `lines` is required in two cases:
    *
    * - The reservation still has backordered units.
-   * - The return window has ended, so Stockade no longer knows what the order contained.
+   * - The return window has ended. Stockade has then purged the reservation, but still accepts the shipment if you list
+   *   its units.
    *
    * When backordered units arrive, record the restock before the shipment. If you record the shipment first, the SKU
    * shows a shortfall until you record the restock.
@@ -2083,13 +2118,15 @@ export class Stockade {
    * Records that units of a confirmed reservation have left the warehouse. The units are subtracted from the SKU's
    * `committed` and `on_hand`.
    *
-   * Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you report the
-   * shipment late, set `happened_at` so that an inventory count taken in the meantime stays correct.
+   * Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you record a
+   * shipment some time after it left, set `happened_at`. Without it, Stockade could subtract units that a recent
+   * inventory count has already removed from `on_hand`.
    *
    * `lines` is required in two cases:
    *
    * - The reservation still has backordered units.
-   * - The return window has ended, so Stockade no longer knows what the order contained.
+   * - The return window has ended. Stockade has then purged the reservation, but still accepts the shipment if you list
+   *   its units.
    *
    * When backordered units arrive, record the restock before the shipment. If you record the shipment first, the SKU
    * shows a shortfall until you record the restock.
@@ -2109,9 +2146,9 @@ export class Stockade {
    * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from` to
    * say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
    *
-   * Returns are accepted during the return window (60 days by default). The window starts at the last shipment, or at
-   * the confirmation if no shipment was reported. For a pre-order that has not shipped, it starts when the last unit
-   * arrives. After the window ends, add returned units with a restock.
+   * Returns are accepted during the return window (60 days by default). The window starts at the last shipment. If no
+   * shipment was reported, it starts at the confirmation or, for a pre-order, when the last backordered unit arrives.
+   * After the window ends, record returned units as a restock instead.
    *
    * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
    * second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and changes
@@ -2128,9 +2165,9 @@ export class Stockade {
    * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from` to
    * say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
    *
-   * Returns are accepted during the return window (60 days by default). The window starts at the last shipment, or at
-   * the confirmation if no shipment was reported. For a pre-order that has not shipped, it starts when the last unit
-   * arrives. After the window ends, add returned units with a restock.
+   * Returns are accepted during the return window (60 days by default). The window starts at the last shipment. If no
+   * shipment was reported, it starts at the confirmation or, for a pre-order, when the last backordered unit arrives.
+   * After the window ends, record returned units as a restock instead.
    *
    * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
    * second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and changes
@@ -2144,13 +2181,12 @@ export class Stockade {
    * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not report
    * individual shipments. For example, call it once a day with the time of the last carrier pickup.
    *
-   * For a backorder, Stockade compares `sold_before` with the time when the last unit arrived (`ready_at`), not with
-   * the time of the confirmation.
+   * Backordered units cannot have shipped before they arrived. They are therefore marked as shipped only if the last of
+   * them arrived before `sold_before`.
    *
    * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
    *
-   * **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time is
-   * in the past.
+   * **Idempotency.** No key is needed. If `sold_before` is in the past, a retry with the same value changes nothing.
    */
   shipSku(sku: string, request: Omit<ShipSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -2159,13 +2195,12 @@ export class Stockade {
    * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not report
    * individual shipments. For example, call it once a day with the time of the last carrier pickup.
    *
-   * For a backorder, Stockade compares `sold_before` with the time when the last unit arrived (`ready_at`), not with
-   * the time of the confirmation.
+   * Backordered units cannot have shipped before they arrived. They are therefore marked as shipped only if the last of
+   * them arrived before `sold_before`.
    *
    * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
    *
-   * **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time is
-   * in the past.
+   * **Idempotency.** No key is needed. If `sold_before` is in the past, a retry with the same value changes nothing.
    */
   shipSku(request: ShipSkuRequest): Promise<SKU | SKUVersion>
 
@@ -2181,9 +2216,10 @@ export class Stockade {
    * 2. Stockade emits a `reservation.offered` event. Use it to notify the buyer.
    * 3. You confirm the reservation as usual. If the offer expires first, the units go to the next entry.
    *
-   * The first entry has priority even if too few units arrive for it. For example, if it needs 5 units and only 3
-   * arrive, Stockade keeps those 3 for up to an hour. If the entry still lacks units then, Stockade offers the 3 units
-   * to later entries. An entry for more than 20 units does not get this priority.
+   * If too few units arrive for the first entry, Stockade sets them aside for that entry for up to an hour. For
+   * example, the entry needs 5 units and only 3 arrive. If 2 more arrive within the hour, the entry gets all 5.
+   * Otherwise, Stockade offers the 3 units to later entries. Units are never set aside for an entry that needs more
+   * than 20.
    *
    * No offers are made while the sale is paused or after it has ended.
    *
@@ -2278,8 +2314,8 @@ export class Stockade {
    * The token is valid for one reservation that contains only this SKU. The reservation must have the same `buyer_id`
    * as the token. A token without `buyer_id` is valid only for a reservation without `buyer_id`.
    *
-   * The token is valid for 10 minutes by default. If you change the retention period, the token is valid for two thirds
-   * of that period. A token does not set units aside.
+   * The token expires after 10 minutes by default. This lifetime is two thirds of the cluster's retention period
+   * (`--retention`). A token does not set units aside.
    *
    * **Idempotency.** This operation does not use an idempotency key. Every call creates a new token that is valid for
    * another reservation, so give each visitor only one token.
@@ -2297,8 +2333,8 @@ export class Stockade {
    * List SKUs.
    *
    * Lists SKUs with their policies, sorted by name. Use `prefix`, `search` and `filter` to narrow the list. If you set
-   * more than one, a SKU must match all of them. If your API token has a SKU prefix, `prefix` must start with it, even
-   * when you use `search` or `filter`.
+   * more than one, a SKU must match all of them. If your API token is restricted to a SKU prefix, you must always set
+   * `prefix`, and its value must start with the token's prefix.
    *
    * `search`, `filter` and `with=total` may have to scan all SKUs. Listing by `prefix` reads only the requested page.
    *
@@ -2336,20 +2372,20 @@ export class Stockade {
    * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU stays
    *   paused. To change only some fields, use `PATCH`.
    *
-   * Omitting a future `sale_starts_at` would open the sale immediately. To prevent accidents, Stockade rejects such a
-   * request with `sale-start-dropped`. To open the sale on purpose, send an `If-Match` header, which shows that you
-   * have read the current policy.
+   * If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately. To
+   * prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale on purpose, add an
+   * `If-Match` header.
    *
-   * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-   * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
-   * and reaches that shard when it is reachable again.
+   * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+   * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+   * lists the remaining shards. Those shards apply the change as soon as they are reachable.
    *
    * **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
    * `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`.
    *
-   * If the request is rejected because of the current state, for example with status 409, the same key returns the same
-   * error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no response,
-   * retry with the **same** key.
+   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+   * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
+   * response, keep the **same** key.
    */
   putSku(sku: string, request?: Omit<PutSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -2362,20 +2398,20 @@ export class Stockade {
    * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU stays
    *   paused. To change only some fields, use `PATCH`.
    *
-   * Omitting a future `sale_starts_at` would open the sale immediately. To prevent accidents, Stockade rejects such a
-   * request with `sale-start-dropped`. To open the sale on purpose, send an `If-Match` header, which shows that you
-   * have read the current policy.
+   * If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately. To
+   * prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale on purpose, add an
+   * `If-Match` header.
    *
-   * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-   * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
-   * and reaches that shard when it is reachable again.
+   * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+   * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+   * lists the remaining shards. Those shards apply the change as soon as they are reachable.
    *
    * **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
    * `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`.
    *
-   * If the request is rejected because of the current state, for example with status 409, the same key returns the same
-   * error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no response,
-   * retry with the **same** key.
+   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+   * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
+   * response, keep the **same** key.
    */
   putSku(request: PutSkuRequest): Promise<SKU | SKUVersion>
 
@@ -2387,9 +2423,9 @@ export class Stockade {
    *
    * Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not lost.
    *
-   * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-   * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
-   * and reaches that shard when it is reachable again.
+   * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+   * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+   * lists the remaining shards. Those shards apply the change as soon as they are reachable.
    *
    * **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns 412
    * because the version has changed.
@@ -2403,9 +2439,9 @@ export class Stockade {
    *
    * Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not lost.
    *
-   * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-   * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
-   * and reaches that shard when it is reachable again.
+   * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+   * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+   * lists the remaining shards. Those shards apply the change as soon as they are reachable.
    *
    * **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns 412
    * because the version has changed.
@@ -2415,9 +2451,9 @@ export class Stockade {
   /**
    * Delete a SKU.
    *
-   * Deletes a SKU and discards its remaining stock. If the SKU received units through a temporary allocation (a move
-   * with `back_at`), the unsold units go back to the source SKU. A SKU that you later create with the same name is
-   * unrelated to the deleted one.
+   * Deletes a SKU and discards its remaining stock. If another SKU lent units to this SKU through a move with
+   * `back_at`, the unsold units go back to that SKU. A SKU that you later create with the same name is unrelated to the
+   * deleted one.
    *
    * All of these conditions must hold:
    *
@@ -2433,9 +2469,9 @@ export class Stockade {
   /**
    * Delete a SKU.
    *
-   * Deletes a SKU and discards its remaining stock. If the SKU received units through a temporary allocation (a move
-   * with `back_at`), the unsold units go back to the source SKU. A SKU that you later create with the same name is
-   * unrelated to the deleted one.
+   * Deletes a SKU and discards its remaining stock. If another SKU lent units to this SKU through a move with
+   * `back_at`, the unsold units go back to that SKU. A SKU that you later create with the same name is unrelated to the
+   * deleted one.
    *
    * All of these conditions must hold:
    *
@@ -2455,7 +2491,7 @@ export class Stockade {
    * Returns the policies and stock levels of up to 1,000 SKUs. SKUs that do not exist are omitted.
    *
    * The shards are not read at the same instant, so the stock levels can miss units that are transferred between shards
-   * during the request. For exact figures, use `GET /v1/skus/{sku}`.
+   * during the request. For exact figures, use `GET /v1/skus/{sku}` with `consistency=strong`.
    *
    * This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
    */
@@ -2467,9 +2503,9 @@ export class Stockade {
    * Stops new reservations of the SKU, which then fail with `sku-paused`. Open reservations can still be confirmed,
    * extended and canceled. The waitlist makes no offers during the pause.
    *
-   * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-   * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
-   * and reaches that shard when it is reachable again.
+   * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+   * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+   * lists the remaining shards. Those shards apply the change as soon as they are reachable.
    *
    * **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
    */
@@ -2480,9 +2516,9 @@ export class Stockade {
    * Stops new reservations of the SKU, which then fail with `sku-paused`. Open reservations can still be confirmed,
    * extended and canceled. The waitlist makes no offers during the pause.
    *
-   * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-   * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
-   * and reaches that shard when it is reachable again.
+   * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+   * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+   * lists the remaining shards. Those shards apply the change as soon as they are reachable.
    *
    * **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
    */
@@ -2494,9 +2530,9 @@ export class Stockade {
    * Allows new reservations of a paused SKU. The SKU's sale window still applies. This operation does not end a
    * cluster-wide stop of all sales.
    *
-   * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-   * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
-   * and reaches that shard when it is reachable again.
+   * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+   * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+   * lists the remaining shards. Those shards apply the change as soon as they are reachable.
    *
    * **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
    */
@@ -2507,9 +2543,9 @@ export class Stockade {
    * Allows new reservations of a paused SKU. The SKU's sale window still applies. This operation does not end a
    * cluster-wide stop of all sales.
    *
-   * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-   * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is durable
-   * and reaches that shard when it is reachable again.
+   * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+   * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+   * lists the remaining shards. Those shards apply the change as soon as they are reachable.
    *
    * **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
    */
@@ -2521,8 +2557,10 @@ export class Stockade {
    * Adds received units to the SKU's stock. The units first cover any shortfall and backorders, and are then offered to
    * the waitlist and the wait queue. The remaining units become available.
    *
-   * If you report the restock late, set `happened_at`. If the SKU was counted after `happened_at`, that count includes
-   * the units. The restock then changes only the book inventory (`booked`), and not `on_hand`.
+   * If you record a restock some time after it arrived, set `happened_at` to the time of arrival. If you have counted
+   * the SKU since then, Stockade assumes that the count already included the units, and does not add them to `on_hand`
+   * again. They are still added to the book inventory (`booked`), which is the running total of all reported stock
+   * movements.
    *
    * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
    * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
@@ -2535,8 +2573,10 @@ export class Stockade {
    * Adds received units to the SKU's stock. The units first cover any shortfall and backorders, and are then offered to
    * the waitlist and the wait queue. The remaining units become available.
    *
-   * If you report the restock late, set `happened_at`. If the SKU was counted after `happened_at`, that count includes
-   * the units. The restock then changes only the book inventory (`booked`), and not `on_hand`.
+   * If you record a restock some time after it arrived, set `happened_at` to the time of arrival. If you have counted
+   * the SKU since then, Stockade assumes that the count already included the units, and does not add them to `on_hand`
+   * again. They are still added to the book inventory (`booked`), which is the running total of all reported stock
+   * movements.
    *
    * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
    * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
@@ -2548,13 +2588,15 @@ export class Stockade {
    * Adjust the stock of a SKU.
    *
    * Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove only
-   * units that are physically on hand. It never removes reserved units, committed units or safety stock.
+   * available units that are physically in the warehouse. It cannot remove reserved units, committed units or safety
+   * stock.
    *
-   * Do not use an adjustment to record a shipment or the result of an inventory count. Use the ship and count
-   * operations instead, which account for concurrent sales.
+   * Do not use an adjustment to record a shipment or the result of an inventory count. Use `POST
+   * /v1/reservations/{id}/ship` or `POST /v1/skus/{sku}/count` instead. Those operations account for concurrent sales.
    *
-   * If you report the adjustment late, set `happened_at`. If the SKU was counted after `happened_at`, that count
-   * includes the difference. The adjustment then changes only the book inventory (`booked`), and not `on_hand`.
+   * If you record an adjustment after the fact, set `happened_at` to the time when the stock changed. If you have
+   * counted the SKU since then, Stockade assumes that the count already included the difference. The adjustment then
+   * changes only the book inventory (`booked`), and leaves `on_hand` as it is.
    *
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
    * Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can fix
@@ -2565,13 +2607,15 @@ export class Stockade {
    * Adjust the stock of a SKU.
    *
    * Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove only
-   * units that are physically on hand. It never removes reserved units, committed units or safety stock.
+   * available units that are physically in the warehouse. It cannot remove reserved units, committed units or safety
+   * stock.
    *
-   * Do not use an adjustment to record a shipment or the result of an inventory count. Use the ship and count
-   * operations instead, which account for concurrent sales.
+   * Do not use an adjustment to record a shipment or the result of an inventory count. Use `POST
+   * /v1/reservations/{id}/ship` or `POST /v1/skus/{sku}/count` instead. Those operations account for concurrent sales.
    *
-   * If you report the adjustment late, set `happened_at`. If the SKU was counted after `happened_at`, that count
-   * includes the difference. The adjustment then changes only the book inventory (`booked`), and not `on_hand`.
+   * If you record an adjustment after the fact, set `happened_at` to the time when the stock changed. If you have
+   * counted the SKU since then, Stockade assumes that the count already included the difference. The adjustment then
+   * changes only the book inventory (`booked`), and leaves `on_hand` as it is.
    *
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
    * Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can fix
@@ -2586,21 +2630,24 @@ export class Stockade {
    * reserved, or sold and not yet shipped.
    *
    * Sales and shipments can continue during the count. Stockade sets `on_hand` to `counted`, plus the units received
-   * since the count, minus the units shipped since the count. So that Stockade can identify the movements after the
-   * count, send one of these fields:
+   * since the count, minus the units shipped since the count. Stockade must know which stock movements came after the
+   * count, so send one of these fields:
    *
-   * - `counted_at`: Send the time of the count, up to three days ago. A count that is older than the SKU's latest count
-   *   changes nothing.
-   * - `booked`: When you count, read the SKU's `booked` value from `GET /v1/skus/{sku}`, and send that value. Stockade
-   *   compares it with the current value to find the movements since the count. Report all earlier movements before you
-   *   read it.
+   * - `counted_at` is the time of the count, up to three days ago. If Stockade already has a more recent count of the
+   *   SKU, the request changes nothing.
+   * - `booked` is the SKU's book inventory at the time of the count. Just before you count, report all outstanding
+   *   restocks and shipments. Then read `booked` from `GET /v1/skus/{sku}`.
    *
-   * Use the same field for all counts of a SKU. A count with `booked` has no timestamp, so Stockade cannot determine
-   * whether it is older or newer than a count with `counted_at`.
+   * Before the first count of a SKU that has sold units, you must report a shipment, so that Stockade knows which sold
+   * units are still in the warehouse. If none have shipped yet, call `POST /v1/skus/{sku}/ship` with a `sold_before`
+   * that is earlier than the first sale.
    *
-   * If the count finds too few units to cover the reserved units, the committed units and the safety stock, no units
-   * remain available and `short` reports the shortfall. Existing reservations are not canceled. Incoming and released
-   * units cover the shortfall first.
+   * Do not alternate between `counted_at` and `booked` for the same SKU. A count with `booked` has no timestamp, so
+   * Stockade cannot determine whether it is older or newer than a count with `counted_at`.
+   *
+   * A count can find fewer units than `reserved + committed + safety_stock`. No units are then available, and `short`
+   * reports how many are missing. Existing reservations are not canceled. Units from later restocks and cancellations
+   * cover this shortfall before any become available.
    *
    * **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the SKU,
    * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
@@ -2614,21 +2661,24 @@ export class Stockade {
    * reserved, or sold and not yet shipped.
    *
    * Sales and shipments can continue during the count. Stockade sets `on_hand` to `counted`, plus the units received
-   * since the count, minus the units shipped since the count. So that Stockade can identify the movements after the
-   * count, send one of these fields:
+   * since the count, minus the units shipped since the count. Stockade must know which stock movements came after the
+   * count, so send one of these fields:
    *
-   * - `counted_at`: Send the time of the count, up to three days ago. A count that is older than the SKU's latest count
-   *   changes nothing.
-   * - `booked`: When you count, read the SKU's `booked` value from `GET /v1/skus/{sku}`, and send that value. Stockade
-   *   compares it with the current value to find the movements since the count. Report all earlier movements before you
-   *   read it.
+   * - `counted_at` is the time of the count, up to three days ago. If Stockade already has a more recent count of the
+   *   SKU, the request changes nothing.
+   * - `booked` is the SKU's book inventory at the time of the count. Just before you count, report all outstanding
+   *   restocks and shipments. Then read `booked` from `GET /v1/skus/{sku}`.
    *
-   * Use the same field for all counts of a SKU. A count with `booked` has no timestamp, so Stockade cannot determine
-   * whether it is older or newer than a count with `counted_at`.
+   * Before the first count of a SKU that has sold units, you must report a shipment, so that Stockade knows which sold
+   * units are still in the warehouse. If none have shipped yet, call `POST /v1/skus/{sku}/ship` with a `sold_before`
+   * that is earlier than the first sale.
    *
-   * If the count finds too few units to cover the reserved units, the committed units and the safety stock, no units
-   * remain available and `short` reports the shortfall. Existing reservations are not canceled. Incoming and released
-   * units cover the shortfall first.
+   * Do not alternate between `counted_at` and `booked` for the same SKU. A count with `booked` has no timestamp, so
+   * Stockade cannot determine whether it is older or newer than a count with `counted_at`.
+   *
+   * A count can find fewer units than `reserved + committed + safety_stock`. No units are then available, and `short`
+   * reports how many are missing. Existing reservations are not canceled. Units from later restocks and cancellations
+   * cover this shortfall before any become available.
    *
    * **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the SKU,
    * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
@@ -2642,23 +2692,23 @@ export class Stockade {
    * Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs must
    * exist.
    *
-   * Set `back_at` to make the move a temporary allocation. At `back_at`, up to the moved quantity goes back to the
-   * source SKU:
+   * Set `back_at` to make the move a temporary allocation. At `back_at`, the target SKU gives back its unsold units,
+   * but no more than `quantity`:
    *
    * - Available units go back immediately.
-   * - Reserved units go back if their reservation is canceled or expires. If the target SKU receives new stock before
-   *   that happens, they stay with the target SKU.
+   * - Reserved units go back if their reservation is canceled or expires. As an exception, the target SKU keeps these
+   *   units if it receives new stock while they are still reserved.
    * - Sold units do not go back.
    *
-   * The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them. A further move with
-   * `back_at` fails with `invalid-request`.
+   * The target SKU lists its temporary allocations in `borrowed`. A SKU can have up to 100 temporary allocations. A
+   * move that would exceed this limit fails with `invalid-request`.
    *
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys are
    * scoped to the source SKU.
    *
-   * If the request is rejected because of the current state, for example with status 409, the same key returns the same
-   * error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no response,
-   * retry with the **same** key.
+   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+   * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
+   * response, keep the **same** key.
    */
   move(sku: string, request: Omit<MoveRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -2667,23 +2717,23 @@ export class Stockade {
    * Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs must
    * exist.
    *
-   * Set `back_at` to make the move a temporary allocation. At `back_at`, up to the moved quantity goes back to the
-   * source SKU:
+   * Set `back_at` to make the move a temporary allocation. At `back_at`, the target SKU gives back its unsold units,
+   * but no more than `quantity`:
    *
    * - Available units go back immediately.
-   * - Reserved units go back if their reservation is canceled or expires. If the target SKU receives new stock before
-   *   that happens, they stay with the target SKU.
+   * - Reserved units go back if their reservation is canceled or expires. As an exception, the target SKU keeps these
+   *   units if it receives new stock while they are still reserved.
    * - Sold units do not go back.
    *
-   * The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them. A further move with
-   * `back_at` fails with `invalid-request`.
+   * The target SKU lists its temporary allocations in `borrowed`. A SKU can have up to 100 temporary allocations. A
+   * move that would exceed this limit fails with `invalid-request`.
    *
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys are
    * scoped to the source SKU.
    *
-   * If the request is rejected because of the current state, for example with status 409, the same key returns the same
-   * error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no response,
-   * retry with the **same** key.
+   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+   * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
+   * response, keep the **same** key.
    */
   move(request: MoveRequest): Promise<SKU | SKUVersion>
 
@@ -2703,7 +2753,7 @@ export class Stockade {
    * - `delta` adds units to each SKU or removes units from it.
    * - `sold_before` marks earlier sales as shipped.
    *
-   * `sold_before` requires the `stock` role. The other actions require the `admin` role.
+   * `paused`, `rules` and `delta` require the `admin` role. Only `sold_before` is allowed with the `stock` role.
    *
    * To check the selection first, send the request with `dry_run=1`. The response gives the number of selected SKUs in
    * `total`. Send that number in the `expect` field of the real request, so that the request fails if the number has
@@ -2717,7 +2767,7 @@ export class Stockade {
    *
    * **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id` of
    * the change. If the node fails partway through, send the same request with the same key to change the remaining
-   * SKUs. Use a new key for a different change, or to repeat a change that you have undone.
+   * SKUs. Use a new key for each new change. You also need a new key to apply a change again after you have undone it.
    */
   changeSkus(request: ChangeSkusRequest): Promise<BulkResult>
 
@@ -2729,7 +2779,7 @@ export class Stockade {
    *
    * An undo does not overwrite later activity. It leaves a SKU unchanged in these cases:
    *
-   * - The same policy fields were changed again.
+   * - The bulk change updated a policy field, and someone changed that field again afterward.
    * - The bulk change paused or resumed the SKU, and the SKU's policy was changed afterward.
    * - The bulk change added units that buyers have since reserved or bought.
    * - The bulk change added or removed units, and the SKU has been counted since.
@@ -2769,8 +2819,8 @@ export class Stockade {
    * SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the limit
    * again.
    *
-   * **Idempotency.** This operation does not use an idempotency key. A retry resets the usage again, including any
-   * units that the buyer reserved in between.
+   * **Idempotency.** This operation does not use an idempotency key. A retry resets the usage to zero again, so units
+   * that the buyer reserved after the first request also stop counting.
    */
   resetBuyer(sku: string, request: Omit<ResetBuyerRequest, 'sku'>): Promise<void>
   /**
@@ -2780,8 +2830,8 @@ export class Stockade {
    * SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the limit
    * again.
    *
-   * **Idempotency.** This operation does not use an idempotency key. A retry resets the usage again, including any
-   * units that the buyer reserved in between.
+   * **Idempotency.** This operation does not use an idempotency key. A retry resets the usage to zero again, so units
+   * that the buyer reserved after the first request also stop counting.
    */
   resetBuyer(request: ResetBuyerRequest): Promise<void>
 
@@ -2812,8 +2862,9 @@ export class Stockade {
    *
    * A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
    *
-   * The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that a
-   * change adds to a cart can count as sold without having counted as reserved.
+   * Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose that
+   * you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved (`held`)
+   * and two units sold (`sold`).
    */
   listSales(request?: ListSalesRequest): Promise<SalesPage>
 
@@ -2825,11 +2876,13 @@ export class Stockade {
    *
    * Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
    *
-   * The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that a
-   * change adds to a cart can count as sold without having counted as reserved.
+   * Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose that
+   * you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved (`held`)
+   * and two units sold (`sold`).
    *
-   * The stock levels in a row can miss a shipment, return or other stock movement that happened late in the interval.
-   * For exact levels, use `GET /v1/skus/{sku}`.
+   * The period is divided into intervals of `step` seconds. The stock levels of an interval may not reflect shipments,
+   * returns and other stock movements near its end. For the exact current levels, use `GET /v1/skus/{sku}` with
+   * `consistency=strong`.
    */
   getHistory(sku: string, request?: Omit<GetHistoryRequest, 'sku'>): Promise<History>
   /**
@@ -2840,11 +2893,13 @@ export class Stockade {
    *
    * Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
    *
-   * The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that a
-   * change adds to a cart can count as sold without having counted as reserved.
+   * Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose that
+   * you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved (`held`)
+   * and two units sold (`sold`).
    *
-   * The stock levels in a row can miss a shipment, return or other stock movement that happened late in the interval.
-   * For exact levels, use `GET /v1/skus/{sku}`.
+   * The period is divided into intervals of `step` seconds. The stock levels of an interval may not reflect shipments,
+   * returns and other stock movements near its end. For the exact current levels, use `GET /v1/skus/{sku}` with
+   * `consistency=strong`.
    */
   getHistory(request: GetHistoryRequest): Promise<History>
 

@@ -67,23 +67,24 @@ class Stockade extends Client
      * Sets units aside for a buyer until the reservation's TTL runs out. Confirm the reservation to sell the units. If
      * you cancel the reservation or it expires, the units become available again.
      *
-     * Send `sku` and `quantity` for one SKU, or `lines` for a cart of up to 32 lines. A cart is reserved atomically: if
-     * one line is rejected, nothing is reserved.
+     * Send `sku` and `quantity` for one SKU, or `lines` for a cart of up to 32 lines. The reservation can contain at
+     * most 32 SKUs, counting each component of a bundle. A cart is reserved atomically: if one line is rejected,
+     * nothing is reserved.
      *
      * Read `lines` in the response to see what was reserved. It can differ from the request in these cases:
      *
-     * - A line with `any_of` is replaced by the SKU that Stockade chose. With `split`, it can be replaced by several
-     *   SKUs.
-     * - A line with `at_least` can get fewer units than `quantity`.
-     * - A bundle is replaced by its components.
+     * - A line can list alternative SKUs in `any_of`. The response shows the SKU that Stockade chose. If the line also
+     *   sets `split`, Stockade can choose several of the alternatives.
+     * - A line can set a minimum quantity in `at_least`. The response can then show fewer units than `quantity`.
+     * - A line can name a bundle, which is a SKU that consists of other SKUs. The response shows those component SKUs.
      *
-     * If too few units are available, the request fails immediately with `insufficient-stock`. Set `wait_ms` to wait in
-     * the wait queue for units instead.
+     * If too few units are available, the request fails immediately with `insufficient-stock`. To wait for units
+     * instead, set `wait_ms`.
      *
      * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second reservation. Keys are
-     * scoped to `buyer_id`, so send the same `buyer_id` in every attempt. A replay returns 201 again. Its `status`
-     * field is still `reserved`, so read `status_now` for the current state. If the request is rejected, you can try
-     * again with the same key.
+     * scoped to `buyer_id`, so send the same `buyer_id` in every attempt. Retrying a successful request returns 201
+     * again. This replay always has `"status": "reserved"`, so read `status_now` for the current state. If the request
+     * is rejected, you can try again with the same key.
      *
      * For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
      *
@@ -128,16 +129,17 @@ class Stockade extends Client
      * Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
      * `preorders`.
      *
-     * A confirmed reservation can be found by `buyer` or `key` for the return window (60 days by default). A search by
-     * `reference` stops finding it some time after the retention period (15 minutes by default).
+     * A search by `buyer` or `key` finds a confirmed reservation throughout the return window (60 days by default). A
+     * search by `reference` is reliable only during the retention period (by default, the 15 minutes after the
+     * confirmation).
      *
      * An API token with a SKU prefix cannot use this operation.
      *
      * @param string|null $buyer Returns only the reservations of this `buyer_id`. When you search by `key`, set this to
      *     the `buyer_id` of the original request.
      * @param string|null $reference Returns only reservations with this `reference`.
-     * @param int|null $limit The maximum number of reservations per page, from 1 to 1,000. A page never has more than
-     *     249 reservations, even with a higher limit.
+     * @param int|null $limit The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249
+     *     reservations.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @param string|null $key Returns only the reservation that was created with this idempotency key. If that request
      *     had a `buyer_id`, also set `buyer`.
@@ -147,10 +149,10 @@ class Stockade extends Client
      * @param string|null $sku Returns only reservations that contain this SKU.
      * @param '' | '0' | '1' | 'false' | 'true'|null $ended Set to `1` to include reservations that expired or were
      *     canceled within the retention period.
-     * @param 'any' | 'part'|null $spelling Relaxes how `buyer` and `reference` are matched. With `any`, case and a
-     *     leading `#` are ignored, so `ab12` finds `#AB12`. With `part`, the stored value only has to contain every
-     *     word of the search term, ignoring case, accents and punctuation. After the retention period, only an exact
-     *     `buyer` matches.
+     * @param 'any' | 'part'|null $spelling Relaxes how `buyer` and `reference` are matched. `any` ignores case and a
+     *     leading `#`, so `ab12` finds `#AB12`. `part` finds values that contain all the words of your search, ignoring
+     *     case, accents and punctuation. This parameter has no effect on reservations that are past the retention
+     *     period.
      * @return ReservationPage
      */
     public function findReservations(
@@ -173,9 +175,11 @@ class Stockade extends Client
      * Returns a reservation. The read is strongly consistent: it reflects every change that was acknowledged before the
      * request.
      *
-     * A confirmed reservation stays readable for the return window (60 days by default). After the retention period (15
-     * minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation stays
-     * readable for at least the retention period, and is then purged.
+     * A confirmed reservation stays readable for the return window (60 days by default). One retention period after the
+     * confirmation (15 minutes by default), Stockade discards its `buyer_id` and `reference`. Stockade keeps a hash of
+     * the buyer ID, so you can still search by buyer.
+     *
+     * A canceled or expired reservation stays readable for at least the retention period, and is then purged.
      *
      * The `ETag` header contains the reservation's revision. Send it as `If-Match` when you confirm or change the
      * reservation.
@@ -228,17 +232,20 @@ class Stockade extends Client
      * and are checked against the SKU's policy. You can therefore reduce a quantity even while the SKU is paused.
      *
      * Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
-     * toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
-     * `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
+     * toward the new buyer's per-buyer limits.
+     *
+     * In a cluster with several active shards, each buyer's limits are tracked in one shard, and a reservation cannot
+     * move between shards. If the cart has a SKU with `max_per_buyer`, changing the buyer in such a cluster can
+     * therefore fail with `buyer-counted-elsewhere`.
      *
      * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
      *
      * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys
      * are kept for the retention period (15 minutes by default).
      *
-     * If the request is rejected because of the current state, for example with status 409, the same key returns the
-     * same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
-     * response, retry with the **same** key.
+     * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+     * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
+     * response, keep the **same** key.
      *
      * @param string $id The ID of the reservation.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
@@ -274,7 +281,8 @@ class Stockade extends Client
      * Omit the body to confirm all units. Send `lines` to confirm only some units and release the rest. If the cart can
      * change while the buyer pays, send the revision that the buyer saw as `If-Match`.
      *
-     * If the reservation has expired, the `late_confirm` policy of its SKUs decides the result:
+     * Confirming a reservation that has expired is called a late confirmation. The `late_confirm` policy of the
+     * reservation's SKUs decides the result:
      *
      * - With `retake` (the default), Stockade sells the units if they are still available and the buyer is within the
      *   per-buyer limit. Otherwise it returns `reservation-expired`.
@@ -335,8 +343,8 @@ class Stockade extends Client
      *
      * Send the same `buyer_id` as the original request. Omit `buyer_id` if the original request had none.
      *
-     * If the original request is still in progress, this operation can return 404, and the original request can still
-     * succeed afterward. Cancel again later, or let the reservation expire.
+     * A 404 does not prove that the original request failed. That request may still be in progress and succeed
+     * afterward. Cancel again later, or let the reservation expire.
      *
      * **Idempotency.** Retries are safe. Canceling a canceled reservation returns 200 again.
      *
@@ -359,14 +367,15 @@ class Stockade extends Client
      * or `waiting`, so the list includes waitlist entries. Use this operation to see which buyers have the SKU's units
      * reserved.
      *
-     * To find confirmed reservations, use `GET /v1/reservations`.
+     * The list omits confirmed reservations. You can search for those by buyer, key or reference with `GET
+     * /v1/reservations`.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param string|null $buyer Returns only the reservations of this `buyer_id`.
      * @param int|null $older_than Returns only reservations that were created at least this many seconds ago.
-     * @param int|null $limit The maximum number of reservations per page, from 1 to 1,000. A page never has more than
-     *     249 reservations, even with a higher limit.
+     * @param int|null $limit The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249
+     *     reservations.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @param string|null $key Returns only the reservation that was created with this idempotency key. If that request
      *     had a `buyer_id`, also set `buyer`.
@@ -391,8 +400,8 @@ class Stockade extends Client
      *
      * **Idempotency.** No key is needed. Releasing a canceled or expired reservation returns 200.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param string $id The ID of the reservation.
      * @param string $reason Why the reservation is released, up to 255 bytes. The reason is recorded in the audit log.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
@@ -420,13 +429,13 @@ class Stockade extends Client
      * possible once all units have been shipped or returned.
      *
      * Exchanges are accepted during the return window (60 days by default). The new units need available stock and are
-     * checked against their SKU's policy. The replaced units are listed in the reservation's `returned`.
+     * checked against their SKU's policy. The reservation's `returned` field lists the replaced units.
      *
      * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation.
      *
-     * If the request is rejected because of the current state, for example with status 409, the same key returns the
-     * same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
-     * response, retry with the **same** key.
+     * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+     * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
+     * response, keep the **same** key.
      *
      * @param string $id The ID of the reservation.
      * @param list<CartLine>|null $lines The units to add to the order.
@@ -452,13 +461,15 @@ class Stockade extends Client
      * Records that units of a confirmed reservation have left the warehouse. The units are subtracted from the SKU's
      * `committed` and `on_hand`.
      *
-     * Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you report the
-     * shipment late, set `happened_at` so that an inventory count taken in the meantime stays correct.
+     * Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you record a
+     * shipment some time after it left, set `happened_at`. Without it, Stockade could subtract units that a recent
+     * inventory count has already removed from `on_hand`.
      *
      * `lines` is required in two cases:
      *
      * - The reservation still has backordered units.
-     * - The return window has ended, so Stockade no longer knows what the order contained.
+     * - The return window has ended. Stockade has then purged the reservation, but still accepts the shipment if you
+     *   list its units.
      *
      * When backordered units arrive, record the restock before the shipment. If you record the shipment first, the SKU
      * shows a shortfall until you record the restock.
@@ -494,9 +505,9 @@ class Stockade extends Client
      * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
      * to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
      *
-     * Returns are accepted during the return window (60 days by default). The window starts at the last shipment, or at
-     * the confirmation if no shipment was reported. For a pre-order that has not shipped, it starts when the last unit
-     * arrives. After the window ends, add returned units with a restock.
+     * Returns are accepted during the return window (60 days by default). The window starts at the last shipment. If no
+     * shipment was reported, it starts at the confirmation or, for a pre-order, when the last backordered unit arrives.
+     * After the window ends, record returned units as a restock instead.
      *
      * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
      * second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and changes
@@ -506,10 +517,10 @@ class Stockade extends Client
      * @param list<Line>|null $lines The units to return. By default, all units that have not been returned yet. Send an
      *     `Idempotency-Key` with this field.
      * @param string|null $buyer_id The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because
-     *     Stockade already knows the buyer.
+     *     Stockade finds the buyer from the reservation.
      * @param 'unshipped' | 'shipped'|null $from Whether the returned units had shipped. `shipped` is for units that the
-     *     buyer sent back. `unshipped` cancels units that never left the warehouse. Required only if the order is
-     *     partially shipped and the returned units could be of either kind.
+     *     buyer sent back. `unshipped` cancels units that never left the warehouse. Required if the order has both
+     *     shipped and unshipped units of a SKU, and you return only some of that SKU's units.
      * @param 'resell' | 'write_off'|null $disposition What happens to the returned units. `resell` (the default) makes
      *     them available again. `write_off` removes them from stock, for example because they are damaged.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
@@ -536,16 +547,15 @@ class Stockade extends Client
      * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not
      * report individual shipments. For example, call it once a day with the time of the last carrier pickup.
      *
-     * For a backorder, Stockade compares `sold_before` with the time when the last unit arrived (`ready_at`), not with
-     * the time of the confirmation.
+     * Backordered units cannot have shipped before they arrived. They are therefore marked as shipped only if the last
+     * of them arrived before `sold_before`.
      *
      * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
      *
-     * **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time is
-     * in the past.
+     * **Idempotency.** No key is needed. If `sold_before` is in the past, a retry with the same value changes nothing.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param string $sold_before Units that were sold before this time are marked as shipped. Units that were sold at
      *     or after this time stay on hand.
      * @param string|null $happened_at When the units left the warehouse. The default is now.
@@ -571,9 +581,10 @@ class Stockade extends Client
      * 2. Stockade emits a `reservation.offered` event. Use it to notify the buyer.
      * 3. You confirm the reservation as usual. If the offer expires first, the units go to the next entry.
      *
-     * The first entry has priority even if too few units arrive for it. For example, if it needs 5 units and only 3
-     * arrive, Stockade keeps those 3 for up to an hour. If the entry still lacks units then, Stockade offers the 3
-     * units to later entries. An entry for more than 20 units does not get this priority.
+     * If too few units arrive for the first entry, Stockade sets them aside for that entry for up to an hour. For
+     * example, the entry needs 5 units and only 3 arrive. If 2 more arrive within the hour, the entry gets all 5.
+     * Otherwise, Stockade offers the 3 units to later entries. Units are never set aside for an entry that needs more
+     * than 20.
      *
      * No offers are made while the sale is paused or after it has ended.
      *
@@ -618,8 +629,8 @@ class Stockade extends Client
      *
      * Another buyer can reserve the units right after you read them. Only a reservation guarantees units.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param 'strong'|null $consistency Set to `strong` to include every change that was acknowledged before the
      *     request. By default, the result can be slightly stale.
      * @return Availability
@@ -682,8 +693,8 @@ class Stockade extends Client
      *
      * The result can be stale by up to 50 ms.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @return Admission
      */
     public function admission(
@@ -702,8 +713,8 @@ class Stockade extends Client
      * The token is valid for one reservation that contains only this SKU. The reservation must have the same `buyer_id`
      * as the token. A token without `buyer_id` is valid only for a reservation without `buyer_id`.
      *
-     * The token is valid for 10 minutes by default. If you change the retention period, the token is valid for two
-     * thirds of that period. A token does not set units aside.
+     * The token expires after 10 minutes by default. This lifetime is two thirds of the cluster's retention period
+     * (`--retention`). A token does not set units aside.
      *
      * **Idempotency.** This operation does not use an idempotency key. Every call creates a new token that is valid for
      * another reservation, so give each visitor only one token.
@@ -742,8 +753,8 @@ class Stockade extends Client
      * List SKUs.
      *
      * Lists SKUs with their policies, sorted by name. Use `prefix`, `search` and `filter` to narrow the list. If you
-     * set more than one, a SKU must match all of them. If your API token has a SKU prefix, `prefix` must start with it,
-     * even when you use `search` or `filter`.
+     * set more than one, a SKU must match all of them. If your API token is restricted to a SKU prefix, you must always
+     * set `prefix`, and its value must start with the token's prefix.
      *
      * `search`, `filter` and `with=total` may have to scan all SKUs. Listing by `prefix` reads only the requested page.
      *
@@ -788,8 +799,8 @@ class Stockade extends Client
      * The `ETag` header contains the version of the policy. Send it as `If-Match` to update or delete the SKU only if
      * its policy has not changed. Sales do not change the version.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param 'strong'|null $consistency Set to `strong` to include every change that was acknowledged before the
      *     request. By default, the result can be slightly stale.
      * @return SKU
@@ -811,23 +822,23 @@ class Stockade extends Client
      * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU
      *   stays paused. To change only some fields, use `PATCH`.
      *
-     * Omitting a future `sale_starts_at` would open the sale immediately. To prevent accidents, Stockade rejects such a
-     * request with `sale-start-dropped`. To open the sale on purpose, send an `If-Match` header, which shows that you
-     * have read the current policy.
+     * If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately.
+     * To prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale on purpose, add
+     * an `If-Match` header.
      *
-     * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-     * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
-     * durable and reaches that shard when it is reachable again.
+     * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+     * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+     * lists the remaining shards. Those shards apply the change as soon as they are reachable.
      *
      * **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
      * `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`.
      *
-     * If the request is rejected because of the current state, for example with status 409, the same key returns the
-     * same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
-     * response, retry with the **same** key.
+     * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+     * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
+     * response, keep the **same** key.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
      *     matches any version.
      * @param '*'|null $if_none_match Set to `*` to create the resource only if it does not exist.
@@ -836,12 +847,12 @@ class Stockade extends Client
      *     `on_hand`.
      * @param int|null $backorder_limit The maximum number of units that can be reserved or sold beyond the stock on
      *     hand. 0 disables backorders.
-     * @param int|null $low_at The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this
-     *     number. 0 disables the event.
+     * @param int|null $low_at The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to
+     *     this number. 0 disables the event.
      * @param int|null $max_per_reservation The maximum number of units of this SKU in one reservation. 0 means no
      *     limit.
-     * @param int|null $max_per_buyer The maximum number of units that one buyer can have reserved and bought in total.
-     *     0 means no limit. The limit does not apply to requests without a `buyer_id`.
+     * @param int|null $max_per_buyer The per-buyer limit, in units. A buyer's open reservations, waitlist entries and
+     *     purchases all count toward it. 0 means no limit. The limit does not apply to requests without a `buyer_id`.
      * @param int|null $default_ttl_seconds The TTL of reservations that do not set `ttl_seconds`. It must not exceed
      *     `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
      * @param int|null $max_ttl_seconds The highest `ttl_seconds` that a request can set. It must not be less than
@@ -852,8 +863,8 @@ class Stockade extends Client
      *     the sale is open immediately.
      * @param string|null $sale_ends_at When the sale ends. Reservation requests at or after this time are rejected. It
      *     must be later than `sale_starts_at`. If not set, the sale never ends.
-     * @param bool|null $watch Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50
-     *     SKUs get such series.
+     * @param bool|null $watch Whether the SKU has its own series in the `stockade_watched_units` metric. If more than
+     *     50 SKUs are watched, only the first 50 by name get a series.
      * @param bool|null $require_token Whether reservations require a purchase token from `POST /v1/tokens`.
      * @param bool|null $buyer_required Whether reservations require a `buyer_id`. Set this to prevent requests without
      *     a buyer from bypassing `max_per_buyer`.
@@ -910,15 +921,15 @@ class Stockade extends Client
      * Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not
      * lost.
      *
-     * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-     * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
-     * durable and reaches that shard when it is reachable again.
+     * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+     * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+     * lists the remaining shards. Those shards apply the change as soon as they are reachable.
      *
      * **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns
      * 412 because the version has changed.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
      *     matches any version.
      * @param mixed ...$changes The policy fields to change, named as in putSku. Null resets a field to its default.
@@ -935,9 +946,9 @@ class Stockade extends Client
     /**
      * Delete a SKU.
      *
-     * Deletes a SKU and discards its remaining stock. If the SKU received units through a temporary allocation (a move
-     * with `back_at`), the unsold units go back to the source SKU. A SKU that you later create with the same name is
-     * unrelated to the deleted one.
+     * Deletes a SKU and discards its remaining stock. If another SKU lent units to this SKU through a move with
+     * `back_at`, the unsold units go back to that SKU. A SKU that you later create with the same name is unrelated to
+     * the deleted one.
      *
      * All of these conditions must hold:
      *
@@ -949,8 +960,8 @@ class Stockade extends Client
      *
      * **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
      *     matches any version.
      * @return void
@@ -968,7 +979,7 @@ class Stockade extends Client
      * Returns the policies and stock levels of up to 1,000 SKUs. SKUs that do not exist are omitted.
      *
      * The shards are not read at the same instant, so the stock levels can miss units that are transferred between
-     * shards during the request. For exact figures, use `GET /v1/skus/{sku}`.
+     * shards during the request. For exact figures, use `GET /v1/skus/{sku}` with `consistency=strong`.
      *
      * This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
      *
@@ -987,14 +998,14 @@ class Stockade extends Client
      * Stops new reservations of the SKU, which then fail with `sku-paused`. Open reservations can still be confirmed,
      * extended and canceled. The waitlist makes no offers during the pause.
      *
-     * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-     * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
-     * durable and reaches that shard when it is reachable again.
+     * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+     * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+     * lists the remaining shards. Those shards apply the change as soon as they are reachable.
      *
      * **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
      * @return SKU | SKUVersion
@@ -1013,14 +1024,14 @@ class Stockade extends Client
      * Allows new reservations of a paused SKU. The SKU's sale window still applies. This operation does not end a
      * cluster-wide stop of all sales.
      *
-     * Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-     * does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
-     * durable and reaches that shard when it is reachable again.
+     * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+     * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+     * lists the remaining shards. Those shards apply the change as soon as they are reachable.
      *
      * **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
      * @return SKU | SKUVersion
@@ -1039,15 +1050,17 @@ class Stockade extends Client
      * Adds received units to the SKU's stock. The units first cover any shortfall and backorders, and are then offered
      * to the waitlist and the wait queue. The remaining units become available.
      *
-     * If you report the restock late, set `happened_at`. If the SKU was counted after `happened_at`, that count
-     * includes the units. The restock then changes only the book inventory (`booked`), and not `on_hand`.
+     * If you record a restock some time after it arrived, set `happened_at` to the time of arrival. If you have counted
+     * the SKU since then, Stockade assumes that the count already included the units, and does not add them to
+     * `on_hand` again. They are still added to the book inventory (`booked`), which is the running total of all
+     * reported stock movements.
      *
      * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
      * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
      * the same key.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param int $quantity The number of units received.
      * @param string|null $reference Your reference for the restock, such as a delivery number. Up to 255 bytes.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
@@ -1070,20 +1083,23 @@ class Stockade extends Client
      * Adjust the stock of a SKU.
      *
      * Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove
-     * only units that are physically on hand. It never removes reserved units, committed units or safety stock.
+     * only available units that are physically in the warehouse. It cannot remove reserved units, committed units or
+     * safety stock.
      *
-     * Do not use an adjustment to record a shipment or the result of an inventory count. Use the ship and count
-     * operations instead, which account for concurrent sales.
+     * Do not use an adjustment to record a shipment or the result of an inventory count. Use `POST
+     * /v1/reservations/{id}/ship` or `POST /v1/skus/{sku}/count` instead. Those operations account for concurrent
+     * sales.
      *
-     * If you report the adjustment late, set `happened_at`. If the SKU was counted after `happened_at`, that count
-     * includes the difference. The adjustment then changes only the book inventory (`booked`), and not `on_hand`.
+     * If you record an adjustment after the fact, set `happened_at` to the time when the stock changed. If you have
+     * counted the SKU since then, Stockade assumes that the count already included the difference. The adjustment then
+     * changes only the book inventory (`booked`), and leaves `on_hand` as it is.
      *
      * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
      * Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can
      * fix the cause and retry with the same key.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param int $delta The number of units to add, or a negative number to remove units. It must not be 0.
      * @param string $reason Why the stock is adjusted, up to 255 bytes. The reason appears in events and the audit log.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
@@ -1109,28 +1125,31 @@ class Stockade extends Client
      * reserved, or sold and not yet shipped.
      *
      * Sales and shipments can continue during the count. Stockade sets `on_hand` to `counted`, plus the units received
-     * since the count, minus the units shipped since the count. So that Stockade can identify the movements after the
-     * count, send one of these fields:
+     * since the count, minus the units shipped since the count. Stockade must know which stock movements came after the
+     * count, so send one of these fields:
      *
-     * - `counted_at`: Send the time of the count, up to three days ago. A count that is older than the SKU's latest
-     *   count changes nothing.
-     * - `booked`: When you count, read the SKU's `booked` value from `GET /v1/skus/{sku}`, and send that value.
-     *   Stockade compares it with the current value to find the movements since the count. Report all earlier movements
-     *   before you read it.
+     * - `counted_at` is the time of the count, up to three days ago. If Stockade already has a more recent count of the
+     *   SKU, the request changes nothing.
+     * - `booked` is the SKU's book inventory at the time of the count. Just before you count, report all outstanding
+     *   restocks and shipments. Then read `booked` from `GET /v1/skus/{sku}`.
      *
-     * Use the same field for all counts of a SKU. A count with `booked` has no timestamp, so Stockade cannot determine
-     * whether it is older or newer than a count with `counted_at`.
+     * Before the first count of a SKU that has sold units, you must report a shipment, so that Stockade knows which
+     * sold units are still in the warehouse. If none have shipped yet, call `POST /v1/skus/{sku}/ship` with a
+     * `sold_before` that is earlier than the first sale.
      *
-     * If the count finds too few units to cover the reserved units, the committed units and the safety stock, no units
-     * remain available and `short` reports the shortfall. Existing reservations are not canceled. Incoming and released
-     * units cover the shortfall first.
+     * Do not alternate between `counted_at` and `booked` for the same SKU. A count with `booked` has no timestamp, so
+     * Stockade cannot determine whether it is older or newer than a count with `counted_at`.
+     *
+     * A count can find fewer units than `reserved + committed + safety_stock`. No units are then available, and `short`
+     * reports how many are missing. Existing reservations are not canceled. Units from later restocks and cancellations
+     * cover this shortfall before any become available.
      *
      * **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the
      * SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
      * with the same key.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param int $counted The number of units in the warehouse, including units that are reserved, or sold and not yet
      *     shipped.
      * @param int|null $booked The SKU's `booked` value, read at the time of the count. Use it instead of `counted_at`.
@@ -1159,26 +1178,26 @@ class Stockade extends Client
      * Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs
      * must exist.
      *
-     * Set `back_at` to make the move a temporary allocation. At `back_at`, up to the moved quantity goes back to the
-     * source SKU:
+     * Set `back_at` to make the move a temporary allocation. At `back_at`, the target SKU gives back its unsold units,
+     * but no more than `quantity`:
      *
      * - Available units go back immediately.
-     * - Reserved units go back if their reservation is canceled or expires. If the target SKU receives new stock before
-     *   that happens, they stay with the target SKU.
+     * - Reserved units go back if their reservation is canceled or expires. As an exception, the target SKU keeps these
+     *   units if it receives new stock while they are still reserved.
      * - Sold units do not go back.
      *
-     * The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them. A further move with
-     * `back_at` fails with `invalid-request`.
+     * The target SKU lists its temporary allocations in `borrowed`. A SKU can have up to 100 temporary allocations. A
+     * move that would exceed this limit fails with `invalid-request`.
      *
      * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys
      * are scoped to the source SKU.
      *
-     * If the request is rejected because of the current state, for example with status 409, the same key returns the
-     * same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
-     * response, retry with the **same** key.
+     * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+     * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
+     * response, keep the **same** key.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param string $to_sku The SKU that receives the units. It must exist and differ from the source SKU.
      * @param int $quantity The number of units to move.
      * @param string|null $back_at When unsold units return to the source SKU. The time must be in the future, and is
@@ -1214,7 +1233,7 @@ class Stockade extends Client
      * - `delta` adds units to each SKU or removes units from it.
      * - `sold_before` marks earlier sales as shipped.
      *
-     * `sold_before` requires the `stock` role. The other actions require the `admin` role.
+     * `paused`, `rules` and `delta` require the `admin` role. Only `sold_before` is allowed with the `stock` role.
      *
      * To check the selection first, send the request with `dry_run=1`. The response gives the number of selected SKUs
      * in `total`. Send that number in the `expect` field of the real request, so that the request fails if the number
@@ -1228,7 +1247,8 @@ class Stockade extends Client
      *
      * **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id`
      * of the change. If the node fails partway through, send the same request with the same key to change the remaining
-     * SKUs. Use a new key for a different change, or to repeat a change that you have undone.
+     * SKUs. Use a new key for each new change. You also need a new key to apply a change again after you have undone
+     * it.
      *
      * @param '' | '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see how many SKUs are selected without
      *     changing them.
@@ -1284,7 +1304,7 @@ class Stockade extends Client
      *
      * An undo does not overwrite later activity. It leaves a SKU unchanged in these cases:
      *
-     * - The same policy fields were changed again.
+     * - The bulk change updated a policy field, and someone changed that field again afterward.
      * - The bulk change paused or resumed the SKU, and the SKU's policy was changed afterward.
      * - The bulk change added units that buyers have since reserved or bought.
      * - The bulk change added or removed units, and the SKU has been counted since.
@@ -1316,8 +1336,8 @@ class Stockade extends Client
      *
      * The read is strongly consistent.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param string $buyer The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for
      *     example a slash as `%2F`.
      * @return Buyer
@@ -1336,11 +1356,11 @@ class Stockade extends Client
      * all SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the
      * limit again.
      *
-     * **Idempotency.** This operation does not use an idempotency key. A retry resets the usage again, including any
-     * units that the buyer reserved in between.
+     * **Idempotency.** This operation does not use an idempotency key. A retry resets the usage to zero again, so units
+     * that the buyer reserved after the first request also stop counting.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param string $buyer The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for
      *     example a slash as `%2F`.
      * @return void
@@ -1386,8 +1406,9 @@ class Stockade extends Client
      *
      * A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
      *
-     * The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that
-     * a change adds to a cart can count as sold without having counted as reserved.
+     * Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose
+     * that you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved
+     * (`held`) and two units sold (`sold`).
      *
      * @param string|null $since The start of the period. The default is 24 hours before `until`.
      * @param string|null $until The end of the period. The default is now.
@@ -1412,14 +1433,16 @@ class Stockade extends Client
      *
      * Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
      *
-     * The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that
-     * a change adds to a cart can count as sold without having counted as reserved.
+     * Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose
+     * that you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved
+     * (`held`) and two units sold (`sold`).
      *
-     * The stock levels in a row can miss a shipment, return or other stock movement that happened late in the interval.
-     * For exact levels, use `GET /v1/skus/{sku}`.
+     * The period is divided into intervals of `step` seconds. The stock levels of an interval may not reflect
+     * shipments, returns and other stock movements near its end. For the exact current levels, use `GET /v1/skus/{sku}`
+     * with `consistency=strong`.
      *
-     * @param string $sku The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send
-     *     `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
+     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
      * @param string|null $since The start of the period. The default is 24 hours before `until`.
      * @param string|null $until The end of the period. The default is now.
      * @param int|null $step The length of each interval, in seconds. The period can contain at most 100,000 intervals.
@@ -1446,8 +1469,8 @@ class Stockade extends Client
      *
      * @param string|null $since The start of the period. The default is 60 days before `until`.
      * @param string|null $until The end of the period. The default is now.
-     * @param string|null $sku Returns only entries that affect this SKU. The result also includes every change to more
-     *     than 100 SKUs, even if that change did not affect this SKU.
+     * @param string|null $sku Returns only entries that affect this SKU. Entries that affect more than 100 SKUs, such
+     *     as large imports, are always included, even if this SKU is not among them.
      * @param int|null $limit The maximum number of entries per page.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @return Notes

@@ -121,7 +121,9 @@ class Availability(TypedDict):
     `consistency=strong`, the wait queue must also be empty.
     """
     may_return: bool
-    """Whether the SKU is sold out but open reservations could still release units."""
+    """`true` if the SKU is sold out, but units could become available again when open reservations are canceled or
+    expire.
+    """
     opens_at: NotRequired[str]
     """When the sale opens. Present only while that time is in the future."""
     ends_at: NotRequired[str]
@@ -326,22 +328,24 @@ class EventData(TypedDict):
     """The payload of an event. The event type determines which fields are present."""
 
     reservation: NotRequired[Reservation | LateReturn]
-    """The reservation after the change. The exception is `reservation.returned_late`, which reports a return after the
-    retention period. For that event, read `receipt` instead, because this field contains only `id`, `status`, and the
-    returned units in `lines`.
+    """The reservation after the change. For `reservation.returned_late`, this field is incomplete, so read `receipt`
+    instead.
     """
     receipt: NotRequired[dict[str, Any]]
     """A summary of a confirmed order. Present for `reservation.ready`, `reservation.exchanged`,
-    `reservation.shipped_late` and `reservation.returned_late`.
+    `reservation.shipped_late` and `reservation.returned_late`. The `_late` events report a shipment or return after the
+    order's retention period.
     """
     sku: NotRequired[SKUSummary]
     """The SKU after the change. Present for events whose type starts with `sku.`."""
     buyer_id: NotRequired[str]
     """For `buyer.erased`, the buyer to erase from your own systems. One erasure can emit several events."""
     change: NotRequired[int]
-    """The number of units that were added, or a negative number for units that were removed."""
+    """The number of units that were added to the SKU's stock. It is negative if units were removed. Used by
+    `sku.restocked`, `sku.adjusted`, `sku.counted`, `sku.moved` and `sku.shipped`.
+    """
     left: NotRequired[int]
-    """For `sku.low` and `sku.back`, the number of unsold units. Reserved units count as unsold."""
+    """For `sku.low` and `sku.back`, the number of units that are available or reserved."""
     reference: NotRequired[str]
     """The `reference` of a restock, the `reason` of an adjustment or inventory count, or the other SKU of a move."""
 
@@ -398,7 +402,7 @@ class HistoryRow(TypedDict):
     at: str
     """The start of the interval."""
     held: int
-    """The number of units that were reserved during the interval."""
+    """The number of units that were newly reserved during the interval."""
     sold: int
     """The number of units that were confirmed during the interval."""
     freed: int
@@ -460,8 +464,9 @@ class ImportReading(TypedDict):
 
 
 class LateReturn(TypedDict):
-    """A reduced form of a confirmed reservation, without `created_at` and other timestamps. You receive it when
-    Stockade no longer has a record of the order, for example for a shipment after the return window.
+    """A short form of a confirmed reservation, without timestamps. Despite its name, it is mainly the response to a
+    shipment that you report after the return window, when the reservation has been purged. It also appears in
+    `reservation.returned_late` events.
     """
 
     id: str
@@ -469,7 +474,7 @@ class LateReturn(TypedDict):
     status: Literal["confirmed"]
     """Always `confirmed`."""
     lines: list[HeldLine]
-    """The units that are sold and have not been returned."""
+    """Empty if the reservation has been purged. In a `reservation.returned_late` event, the units of that return."""
     shipped: NotRequired[list[HeldLine]]
     """The units that have been shipped so far."""
     returned: NotRequired[list[HeldLine]]
@@ -603,16 +608,16 @@ class Reservation(TypedDict):
     created_at: str
     """When the reservation was created."""
     expires_at: str
-    """When the reservation or waitlist entry expires. A confirmed reservation never expires. Once its retention period
-    has passed, this field shows the time of the confirmation instead.
+    """When an open reservation or waitlist entry expires. Ignore this field for a confirmed reservation, which never
+    expires. Stockade sets it to the time of the confirmation after the retention period.
     """
     ended_at: NotRequired[str]
     """When the reservation was confirmed, was canceled or expired. Absent while the reservation is open."""
     place: NotRequired[int]
     """The position on the waitlist, where 1 is next. Present only when you create or get a single waitlist entry."""
     revision: NotRequired[int]
-    """The revision of the reservation, which increases with every change. It is 2 after the first change. If absent,
-    the revision is 1.
+    """The revision of the reservation. It starts at 1, and each successful `/change` request increases it by one. The
+    field is absent while the revision is 1.
     """
     shipped: NotRequired[list[HeldLine]]
     """The units that have been shipped so far."""
@@ -649,9 +654,9 @@ class SKU(TypedDict):
     paused: bool
     """Whether the sale of this SKU is paused."""
     on_hand: int
-    """The number of units in the warehouse. Normally, this is the sum of `available`, `reserved`, `committed`,
-    `in_transit` and `safety_stock`. With backorders or a shortfall, some of those units do not physically exist, so
-    `max(backorder_limit, backordered + short)` is subtracted.
+    """The number of units in the warehouse. It equals `available + reserved + committed + in_transit + safety_stock -
+    max(backorder_limit, backordered + short)`. The last term removes units that do not physically exist, and is 0 for
+    most SKUs.
     """
     booked: int
     """The book inventory: the net total of the initial stock and all reported stock movements, such as restocks,
@@ -690,14 +695,14 @@ class SKU(TypedDict):
     expected_at: NotRequired[str]
     """When more stock is expected. The time is informational and appears in the SKU's availability."""
     low_at: int
-    """The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0 disables the
-    event.
+    """The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to this number. 0 disables
+    the event.
     """
     max_per_reservation: int
     """The maximum number of units of this SKU in one reservation. 0 means no limit."""
     max_per_buyer: int
-    """The maximum number of units that one buyer can have reserved and bought in total. 0 means no limit. The limit
-    does not apply to requests without a `buyer_id`.
+    """The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases all count toward it. 0
+    means no limit. The limit does not apply to requests without a `buyer_id`.
     """
     default_ttl_seconds: int
     """The TTL of reservations that do not set `ttl_seconds`."""
@@ -716,7 +721,9 @@ class SKU(TypedDict):
     sale_ends_at: NotRequired[str]
     """When the sale ends. Absent if the sale has no end."""
     watch: bool
-    """Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such series."""
+    """Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are watched, only
+    the first 50 by name get a series.
+    """
     require_token: bool
     """Whether reservations require a purchase token from `POST /v1/tokens`."""
     buyer_required: bool
@@ -820,14 +827,14 @@ class SKUSummary(TypedDict):
     expected_at: NotRequired[str]
     """When more stock is expected. The time is informational and appears in the SKU's availability."""
     low_at: int
-    """The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0 disables the
-    event.
+    """The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to this number. 0 disables
+    the event.
     """
     max_per_reservation: int
     """The maximum number of units of this SKU in one reservation. 0 means no limit."""
     max_per_buyer: int
-    """The maximum number of units that one buyer can have reserved and bought in total. 0 means no limit. The limit
-    does not apply to requests without a `buyer_id`.
+    """The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases all count toward it. 0
+    means no limit. The limit does not apply to requests without a `buyer_id`.
     """
     default_ttl_seconds: int
     """The TTL of reservations that do not set `ttl_seconds`."""
@@ -846,7 +853,9 @@ class SKUSummary(TypedDict):
     sale_ends_at: NotRequired[str]
     """When the sale ends. Absent if the sale has no end."""
     watch: bool
-    """Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such series."""
+    """Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are watched, only
+    the first 50 by name get a series.
+    """
     require_token: bool
     """Whether reservations require a purchase token from `POST /v1/tokens`."""
     buyer_required: bool
@@ -858,8 +867,8 @@ class SKUSummary(TypedDict):
 
 
 class SKUVersion(TypedDict):
-    """The reduced response to a successful change. Stockade sends it if it cannot read the SKU back in time, for
-    example because a shard is unreachable.
+    """The name and version of a SKU. Stockade returns this object if a change succeeded but the updated SKU could not
+    be read, for example because a shard is unreachable.
     """
 
     sku: str
@@ -967,9 +976,7 @@ class FindReservationsRequest(TypedDict):
     reference: NotRequired[str]
     """Returns only reservations with this `reference`."""
     limit: NotRequired[int]
-    """The maximum number of reservations per page, from 1 to 1,000. A page never has more than 249 reservations, even
-    with a higher limit.
-    """
+    """The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations."""
     cursor: NotRequired[str]
     """The `next_cursor` value from the previous page. Omit it for the first page."""
     key: NotRequired[str]
@@ -985,9 +992,9 @@ class FindReservationsRequest(TypedDict):
     ended: NotRequired[Literal["", "0", "1", "false", "true"]]
     """Set to `1` to include reservations that expired or were canceled within the retention period."""
     spelling: NotRequired[Literal["any", "part"]]
-    """Relaxes how `buyer` and `reference` are matched. With `any`, case and a leading `#` are ignored, so `ab12` finds
-    `#AB12`. With `part`, the stored value only has to contain every word of the search term, ignoring case, accents and
-    punctuation. After the retention period, only an exact `buyer` matches.
+    """Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`, so `ab12` finds `#AB12`.
+    `part` finds values that contain all the words of your search, ignoring case, accents and punctuation. This
+    parameter has no effect on reservations that are past the retention period.
     """
 
 
@@ -1081,9 +1088,7 @@ class ListReservationsOptions(TypedDict):
     older_than: NotRequired[int]
     """Returns only reservations that were created at least this many seconds ago."""
     limit: NotRequired[int]
-    """The maximum number of reservations per page, from 1 to 1,000. A page never has more than 249 reservations, even
-    with a higher limit.
-    """
+    """The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations."""
     cursor: NotRequired[str]
     """The `next_cursor` value from the previous page. Omit it for the first page."""
     key: NotRequired[str]
@@ -1094,8 +1099,8 @@ class ListReservationsOptions(TypedDict):
 
 class ListReservationsRequest(ListReservationsOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1112,8 +1117,8 @@ class ReleaseOptions(TypedDict):
 
 class ReleaseRequest(ReleaseOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1155,13 +1160,13 @@ class ReturnOptions(TypedDict):
     field.
     """
     buyer_id: NotRequired[str]
-    """The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because Stockade already knows the
-    buyer.
+    """The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because Stockade finds the buyer
+    from the reservation.
     """
     from_: NotRequired[Literal["unshipped", "shipped"]]
     """Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped` cancels
-    units that never left the warehouse. Required only if the order is partially shipped and the returned units could be
-    of either kind.
+    units that never left the warehouse. Required if the order has both shipped and unshipped units of a SKU, and you
+    return only some of that SKU's units.
     """
     disposition: NotRequired[Literal["resell", "write_off"]]
     """What happens to the returned units. `resell` (the default) makes them available again. `write_off` removes them
@@ -1191,8 +1196,8 @@ class ShipSkuOptions(TypedDict):
 
 class ShipSkuRequest(ShipSkuOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1222,8 +1227,8 @@ class AvailabilityOptions(TypedDict):
 
 class AvailabilityRequest(AvailabilityOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1247,8 +1252,8 @@ class AdmissionOptions(TypedDict):
 
 class AdmissionRequest(AdmissionOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1307,8 +1312,8 @@ class GetSkuOptions(TypedDict):
 
 class GetSkuRequest(GetSkuOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1324,14 +1329,14 @@ class PutSkuOptions(TypedDict):
     backorder_limit: NotRequired[int]
     """The maximum number of units that can be reserved or sold beyond the stock on hand. 0 disables backorders."""
     low_at: NotRequired[int]
-    """The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0 disables the
-    event.
+    """The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to this number. 0 disables
+    the event.
     """
     max_per_reservation: NotRequired[int]
     """The maximum number of units of this SKU in one reservation. 0 means no limit."""
     max_per_buyer: NotRequired[int]
-    """The maximum number of units that one buyer can have reserved and bought in total. 0 means no limit. The limit
-    does not apply to requests without a `buyer_id`.
+    """The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases all count toward it. 0
+    means no limit. The limit does not apply to requests without a `buyer_id`.
     """
     default_ttl_seconds: NotRequired[int]
     """The TTL of reservations that do not set `ttl_seconds`. It must not exceed `max_ttl_seconds`. The default is 600,
@@ -1352,7 +1357,9 @@ class PutSkuOptions(TypedDict):
     `sale_starts_at`. If not set, the sale never ends.
     """
     watch: NotRequired[bool]
-    """Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such series."""
+    """Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are watched, only
+    the first 50 by name get a series.
+    """
     require_token: NotRequired[bool]
     """Whether reservations require a purchase token from `POST /v1/tokens`."""
     buyer_required: NotRequired[bool]
@@ -1385,8 +1392,8 @@ class PutSkuOptions(TypedDict):
 
 class PutSkuRequest(PutSkuOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1398,14 +1405,14 @@ class PatchSkuOptions(TypedDict):
     backorder_limit: NotRequired[int | None]
     """The maximum number of units that can be reserved or sold beyond the stock on hand. 0 disables backorders."""
     low_at: NotRequired[int | None]
-    """The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0 disables the
-    event.
+    """The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to this number. 0 disables
+    the event.
     """
     max_per_reservation: NotRequired[int | None]
     """The maximum number of units of this SKU in one reservation. 0 means no limit."""
     max_per_buyer: NotRequired[int | None]
-    """The maximum number of units that one buyer can have reserved and bought in total. 0 means no limit. The limit
-    does not apply to requests without a `buyer_id`.
+    """The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases all count toward it. 0
+    means no limit. The limit does not apply to requests without a `buyer_id`.
     """
     default_ttl_seconds: NotRequired[int | None]
     """The TTL of reservations that do not set `ttl_seconds`. It must not exceed `max_ttl_seconds`. The default is 600,
@@ -1426,7 +1433,9 @@ class PatchSkuOptions(TypedDict):
     `sale_starts_at`. If not set, the sale never ends.
     """
     watch: NotRequired[bool | None]
-    """Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such series."""
+    """Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are watched, only
+    the first 50 by name get a series.
+    """
     require_token: NotRequired[bool | None]
     """Whether reservations require a purchase token from `POST /v1/tokens`."""
     buyer_required: NotRequired[bool | None]
@@ -1455,8 +1464,8 @@ class PatchSkuOptions(TypedDict):
 
 class PatchSkuRequest(PatchSkuOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1467,8 +1476,8 @@ class DeleteSkuOptions(TypedDict):
 
 class DeleteSkuRequest(DeleteSkuOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1486,8 +1495,8 @@ class PauseOptions(TypedDict):
 
 class PauseRequest(PauseOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1500,8 +1509,8 @@ class ResumeOptions(TypedDict):
 
 class ResumeRequest(ResumeOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1520,8 +1529,8 @@ class RestockOptions(TypedDict):
 
 class RestockRequest(RestockOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1540,8 +1549,8 @@ class AdjustOptions(TypedDict):
 
 class AdjustRequest(AdjustOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1562,8 +1571,8 @@ class CountOptions(TypedDict):
 
 class CountRequest(CountOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1584,8 +1593,8 @@ class MoveOptions(TypedDict):
 
 class MoveRequest(MoveOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1649,8 +1658,8 @@ class GetBuyerOptions(TypedDict):
 
 class GetBuyerRequest(GetBuyerOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1663,8 +1672,8 @@ class ResetBuyerOptions(TypedDict):
 
 class ResetBuyerRequest(ResetBuyerOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1697,8 +1706,8 @@ class GetHistoryOptions(TypedDict):
 
 class GetHistoryRequest(GetHistoryOptions):
     sku: str
-    """The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~` followed by the
-    name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
+    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
     """
 
 
@@ -1708,8 +1717,8 @@ class ListNotesRequest(TypedDict):
     until: NotRequired[str]
     """The end of the period. The default is now."""
     sku: NotRequired[str]
-    """Returns only entries that affect this SKU. The result also includes every change to more than 100 SKUs, even if
-    that change did not affect this SKU.
+    """Returns only entries that affect this SKU. Entries that affect more than 100 SKUs, such as large imports, are
+    always included, even if this SKU is not among them.
     """
     limit: NotRequired[int]
     """The maximum number of entries per page."""
@@ -1732,23 +1741,24 @@ class Stockade(Client):
         Sets units aside for a buyer until the reservation's TTL runs out. Confirm the reservation to sell the units. If
         you cancel the reservation or it expires, the units become available again.
 
-        Send `sku` and `quantity` for one SKU, or `lines` for a cart of up to 32 lines. A cart is reserved atomically:
-        if one line is rejected, nothing is reserved.
+        Send `sku` and `quantity` for one SKU, or `lines` for a cart of up to 32 lines. The reservation can contain at
+        most 32 SKUs, counting each component of a bundle. A cart is reserved atomically: if one line is rejected,
+        nothing is reserved.
 
         Read `lines` in the response to see what was reserved. It can differ from the request in these cases:
 
-        - A line with `any_of` is replaced by the SKU that Stockade chose. With `split`, it can be replaced by several
-          SKUs.
-        - A line with `at_least` can get fewer units than `quantity`.
-        - A bundle is replaced by its components.
+        - A line can list alternative SKUs in `any_of`. The response shows the SKU that Stockade chose. If the line also
+          sets `split`, Stockade can choose several of the alternatives.
+        - A line can set a minimum quantity in `at_least`. The response can then show fewer units than `quantity`.
+        - A line can name a bundle, which is a SKU that consists of other SKUs. The response shows those component SKUs.
 
-        If too few units are available, the request fails immediately with `insufficient-stock`. Set `wait_ms` to wait
-        in the wait queue for units instead.
+        If too few units are available, the request fails immediately with `insufficient-stock`. To wait for units
+        instead, set `wait_ms`.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second reservation. Keys
-        are scoped to `buyer_id`, so send the same `buyer_id` in every attempt. A replay returns 201 again. Its `status`
-        field is still `reserved`, so read `status_now` for the current state. If the request is rejected, you can try
-        again with the same key.
+        are scoped to `buyer_id`, so send the same `buyer_id` in every attempt. Retrying a successful request returns
+        201 again. This replay always has `"status": "reserved"`, so read `status_now` for the current state. If the
+        request is rejected, you can try again with the same key.
 
         For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
 
@@ -1779,8 +1789,9 @@ class Stockade(Client):
         Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
         `preorders`.
 
-        A confirmed reservation can be found by `buyer` or `key` for the return window (60 days by default). A search by
-        `reference` stops finding it some time after the retention period (15 minutes by default).
+        A search by `buyer` or `key` finds a confirmed reservation throughout the return window (60 days by default). A
+        search by `reference` is reliable only during the retention period (by default, the 15 minutes after the
+        confirmation).
 
         An API token with a SKU prefix cannot use this operation.
 
@@ -1788,8 +1799,7 @@ class Stockade(Client):
             buyer: Returns only the reservations of this `buyer_id`. When you search by `key`, set this to the
                 `buyer_id` of the original request.
             reference: Returns only reservations with this `reference`.
-            limit: The maximum number of reservations per page, from 1 to 1,000. A page never has more than 249
-                reservations, even with a higher limit.
+            limit: The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
@@ -1797,9 +1807,9 @@ class Stockade(Client):
                 still lack units. `ready` selects orders that have received all units and have not shipped.
             sku: Returns only reservations that contain this SKU.
             ended: Set to `1` to include reservations that expired or were canceled within the retention period.
-            spelling: Relaxes how `buyer` and `reference` are matched. With `any`, case and a leading `#` are ignored,
-                so `ab12` finds `#AB12`. With `part`, the stored value only has to contain every word of the search
-                term, ignoring case, accents and punctuation. After the retention period, only an exact `buyer` matches.
+            spelling: Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`, so `ab12`
+                finds `#AB12`. `part` finds values that contain all the words of your search, ignoring case, accents and
+                punctuation. This parameter has no effect on reservations that are past the retention period.
         """
         return self._send("GET", "/v1/reservations", {**request})
 
@@ -1809,9 +1819,11 @@ class Stockade(Client):
         Returns a reservation. The read is strongly consistent: it reflects every change that was acknowledged before
         the request.
 
-        A confirmed reservation stays readable for the return window (60 days by default). After the retention period
-        (15 minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation stays
-        readable for at least the retention period, and is then purged.
+        A confirmed reservation stays readable for the return window (60 days by default). One retention period after
+        the confirmation (15 minutes by default), Stockade discards its `buyer_id` and `reference`. Stockade keeps a
+        hash of the buyer ID, so you can still search by buyer.
+
+        A canceled or expired reservation stays readable for at least the retention period, and is then purged.
 
         The `ETag` header contains the reservation's revision. Send it as `If-Match` when you confirm or change the
         reservation.
@@ -1854,17 +1866,20 @@ class Stockade(Client):
         paused.
 
         Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
-        toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
-        `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
+        toward the new buyer's per-buyer limits.
+
+        In a cluster with several active shards, each buyer's limits are tracked in one shard, and a reservation cannot
+        move between shards. If the cart has a SKU with `max_per_buyer`, changing the buyer in such a cluster can
+        therefore fail with `buyer-counted-elsewhere`.
 
         To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
 
         **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys
         are kept for the retention period (15 minutes by default).
 
-        If the request is rejected because of the current state, for example with status 409, the same key returns the
-        same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
-        response, retry with the **same** key.
+        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+        rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get
+        no response, keep the **same** key.
 
         Args:
             id: The ID of the reservation.
@@ -1888,7 +1903,8 @@ class Stockade(Client):
         Omit the body to confirm all units. Send `lines` to confirm only some units and release the rest. If the cart
         can change while the buyer pays, send the revision that the buyer saw as `If-Match`.
 
-        If the reservation has expired, the `late_confirm` policy of its SKUs decides the result:
+        Confirming a reservation that has expired is called a late confirmation. The `late_confirm` policy of the
+        reservation's SKUs decides the result:
 
         - With `retake` (the default), Stockade sells the units if they are still available and the buyer is within the
           per-buyer limit. Otherwise it returns `reservation-expired`.
@@ -1935,8 +1951,8 @@ class Stockade(Client):
 
         Send the same `buyer_id` as the original request. Omit `buyer_id` if the original request had none.
 
-        If the original request is still in progress, this operation can return 404, and the original request can still
-        succeed afterward. Cancel again later, or let the reservation expire.
+        A 404 does not prove that the original request failed. That request may still be in progress and succeed
+        afterward. Cancel again later, or let the reservation expire.
 
         **Idempotency.** Retries are safe. Canceling a canceled reservation returns 200 again.
 
@@ -1953,15 +1969,15 @@ class Stockade(Client):
         or `waiting`, so the list includes waitlist entries. Use this operation to see which buyers have the SKU's units
         reserved.
 
-        To find confirmed reservations, use `GET /v1/reservations`.
+        The list omits confirmed reservations. You can search for those by buyer, key or reference with `GET
+        /v1/reservations`.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             buyer: Returns only the reservations of this `buyer_id`.
             older_than: Returns only reservations that were created at least this many seconds ago.
-            limit: The maximum number of reservations per page, from 1 to 1,000. A page never has more than 249
-                reservations, even with a higher limit.
+            limit: The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
@@ -1977,8 +1993,8 @@ class Stockade(Client):
         **Idempotency.** No key is needed. Releasing a canceled or expired reservation returns 200.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             id: The ID of the reservation.
             reason: Why the reservation is released, up to 255 bytes. The reason is recorded in the audit log.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -1997,13 +2013,13 @@ class Stockade(Client):
         possible once all units have been shipped or returned.
 
         Exchanges are accepted during the return window (60 days by default). The new units need available stock and are
-        checked against their SKU's policy. The replaced units are listed in the reservation's `returned`.
+        checked against their SKU's policy. The reservation's `returned` field lists the replaced units.
 
         **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation.
 
-        If the request is rejected because of the current state, for example with status 409, the same key returns the
-        same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
-        response, retry with the **same** key.
+        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+        rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get
+        no response, keep the **same** key.
 
         Args:
             id: The ID of the reservation.
@@ -2021,13 +2037,15 @@ class Stockade(Client):
         Records that units of a confirmed reservation have left the warehouse. The units are subtracted from the SKU's
         `committed` and `on_hand`.
 
-        Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you report the
-        shipment late, set `happened_at` so that an inventory count taken in the meantime stays correct.
+        Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you record a
+        shipment some time after it left, set `happened_at`. Without it, Stockade could subtract units that a recent
+        inventory count has already removed from `on_hand`.
 
         `lines` is required in two cases:
 
         - The reservation still has backordered units.
-        - The return window has ended, so Stockade no longer knows what the order contained.
+        - The return window has ended. Stockade has then purged the reservation, but still accepts the shipment if you
+          list its units.
 
         When backordered units arrive, record the restock before the shipment. If you record the shipment first, the SKU
         shows a shortfall until you record the restock.
@@ -2055,9 +2073,9 @@ class Stockade(Client):
         Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
         to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
 
-        Returns are accepted during the return window (60 days by default). The window starts at the last shipment, or
-        at the confirmation if no shipment was reported. For a pre-order that has not shipped, it starts when the last
-        unit arrives. After the window ends, add returned units with a restock.
+        Returns are accepted during the return window (60 days by default). The window starts at the last shipment. If
+        no shipment was reported, it starts at the confirmation or, for a pre-order, when the last backordered unit
+        arrives. After the window ends, record returned units as a restock instead.
 
         **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units
         a second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and
@@ -2068,10 +2086,10 @@ class Stockade(Client):
             lines: The units to return. By default, all units that have not been returned yet. Send an `Idempotency-Key`
                 with this field.
             buyer_id: The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because Stockade
-                already knows the buyer.
+                finds the buyer from the reservation.
             from_: Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped`
-                cancels units that never left the warehouse. Required only if the order is partially shipped and the
-                returned units could be of either kind.
+                cancels units that never left the warehouse. Required if the order has both shipped and unshipped units
+                of a SKU, and you return only some of that SKU's units.
             disposition: What happens to the returned units. `resell` (the default) makes them available again.
                 `write_off` removes them from stock, for example because they are damaged.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -2086,17 +2104,16 @@ class Stockade(Client):
         Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not
         report individual shipments. For example, call it once a day with the time of the last carrier pickup.
 
-        For a backorder, Stockade compares `sold_before` with the time when the last unit arrived (`ready_at`), not with
-        the time of the confirmation.
+        Backordered units cannot have shipped before they arrived. They are therefore marked as shipped only if the last
+        of them arrived before `sold_before`.
 
         The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
 
-        **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time
-        is in the past.
+        **Idempotency.** No key is needed. If `sold_before` is in the past, a retry with the same value changes nothing.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             sold_before: Units that were sold before this time are marked as shipped. Units that were sold at or after
                 this time stay on hand.
             happened_at: When the units left the warehouse. The default is now.
@@ -2115,9 +2132,10 @@ class Stockade(Client):
         2. Stockade emits a `reservation.offered` event. Use it to notify the buyer.
         3. You confirm the reservation as usual. If the offer expires first, the units go to the next entry.
 
-        The first entry has priority even if too few units arrive for it. For example, if it needs 5 units and only 3
-        arrive, Stockade keeps those 3 for up to an hour. If the entry still lacks units then, Stockade offers the 3
-        units to later entries. An entry for more than 20 units does not get this priority.
+        If too few units arrive for the first entry, Stockade sets them aside for that entry for up to an hour. For
+        example, the entry needs 5 units and only 3 arrive. If 2 more arrive within the hour, the entry gets all 5.
+        Otherwise, Stockade offers the 3 units to later entries. Units are never set aside for an entry that needs more
+        than 20.
 
         No offers are made while the sale is paused or after it has ended.
 
@@ -2152,8 +2170,8 @@ class Stockade(Client):
         Another buyer can reserve the units right after you read them. Only a reservation guarantees units.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
@@ -2201,8 +2219,8 @@ class Stockade(Client):
         The result can be stale by up to 50 ms.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
         """
         return self._send("GET", "/v1/skus/{sku}/admission", {**request, "sku": sku})
 
@@ -2216,8 +2234,8 @@ class Stockade(Client):
         The token is valid for one reservation that contains only this SKU. The reservation must have the same
         `buyer_id` as the token. A token without `buyer_id` is valid only for a reservation without `buyer_id`.
 
-        The token is valid for 10 minutes by default. If you change the retention period, the token is valid for two
-        thirds of that period. A token does not set units aside.
+        The token expires after 10 minutes by default. This lifetime is two thirds of the cluster's retention period
+        (`--retention`). A token does not set units aside.
 
         **Idempotency.** This operation does not use an idempotency key. Every call creates a new token that is valid
         for another reservation, so give each visitor only one token.
@@ -2246,8 +2264,8 @@ class Stockade(Client):
         """List SKUs.
 
         Lists SKUs with their policies, sorted by name. Use `prefix`, `search` and `filter` to narrow the list. If you
-        set more than one, a SKU must match all of them. If your API token has a SKU prefix, `prefix` must start with
-        it, even when you use `search` or `filter`.
+        set more than one, a SKU must match all of them. If your API token is restricted to a SKU prefix, you must
+        always set `prefix`, and its value must start with the token's prefix.
 
         `search`, `filter` and `with=total` may have to scan all SKUs. Listing by `prefix` reads only the requested
         page.
@@ -2281,8 +2299,8 @@ class Stockade(Client):
         its policy has not changed. Sales do not change the version.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
@@ -2298,24 +2316,24 @@ class Stockade(Client):
         - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU
           stays paused. To change only some fields, use `PATCH`.
 
-        Omitting a future `sale_starts_at` would open the sale immediately. To prevent accidents, Stockade rejects such
-        a request with `sale-start-dropped`. To open the sale on purpose, send an `If-Match` header, which shows that
-        you have read the current policy.
+        If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately.
+        To prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale on purpose,
+        add an `If-Match` header.
 
-        Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-        does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
-        durable and reaches that shard when it is reachable again.
+        When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+        request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+        lists the remaining shards. Those shards apply the change as soon as they are reachable.
 
         **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
         `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`.
 
-        If the request is rejected because of the current state, for example with status 409, the same key returns the
-        same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
-        response, retry with the **same** key.
+        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+        rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get
+        no response, keep the **same** key.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
             if_none_match: Set to `*` to create the resource only if it does not exist.
@@ -2323,11 +2341,11 @@ class Stockade(Client):
             safety_stock: The number of units that are withheld from sale. For a new SKU, it must not exceed `on_hand`.
             backorder_limit: The maximum number of units that can be reserved or sold beyond the stock on hand. 0
                 disables backorders.
-            low_at: The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0
-                disables the event.
+            low_at: The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to this number.
+                0 disables the event.
             max_per_reservation: The maximum number of units of this SKU in one reservation. 0 means no limit.
-            max_per_buyer: The maximum number of units that one buyer can have reserved and bought in total. 0 means no
-                limit. The limit does not apply to requests without a `buyer_id`.
+            max_per_buyer: The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases
+                all count toward it. 0 means no limit. The limit does not apply to requests without a `buyer_id`.
             default_ttl_seconds: The TTL of reservations that do not set `ttl_seconds`. It must not exceed
                 `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
             max_ttl_seconds: The highest `ttl_seconds` that a request can set. It must not be less than
@@ -2338,8 +2356,8 @@ class Stockade(Client):
                 immediately.
             sale_ends_at: When the sale ends. Reservation requests at or after this time are rejected. It must be later
                 than `sale_starts_at`. If not set, the sale never ends.
-            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such
-                series.
+            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are
+                watched, only the first 50 by name get a series.
             require_token: Whether reservations require a purchase token from `POST /v1/tokens`.
             buyer_required: Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from
                 bypassing `max_per_buyer`.
@@ -2367,26 +2385,26 @@ class Stockade(Client):
         Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not
         lost.
 
-        Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-        does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
-        durable and reaches that shard when it is reachable again.
+        When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+        request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+        lists the remaining shards. Those shards apply the change as soon as they are reachable.
 
         **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns
         412 because the version has changed.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
             safety_stock: The number of units that are withheld from sale.
             backorder_limit: The maximum number of units that can be reserved or sold beyond the stock on hand. 0
                 disables backorders.
-            low_at: The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0
-                disables the event.
+            low_at: The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to this number.
+                0 disables the event.
             max_per_reservation: The maximum number of units of this SKU in one reservation. 0 means no limit.
-            max_per_buyer: The maximum number of units that one buyer can have reserved and bought in total. 0 means no
-                limit. The limit does not apply to requests without a `buyer_id`.
+            max_per_buyer: The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases
+                all count toward it. 0 means no limit. The limit does not apply to requests without a `buyer_id`.
             default_ttl_seconds: The TTL of reservations that do not set `ttl_seconds`. It must not exceed
                 `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
             max_ttl_seconds: The highest `ttl_seconds` that a request can set. It must not be less than
@@ -2397,8 +2415,8 @@ class Stockade(Client):
                 immediately.
             sale_ends_at: When the sale ends. Reservation requests at or after this time are rejected. It must be later
                 than `sale_starts_at`. If not set, the sale never ends.
-            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such
-                series.
+            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are
+                watched, only the first 50 by name get a series.
             require_token: Whether reservations require a purchase token from `POST /v1/tokens`.
             buyer_required: Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from
                 bypassing `max_per_buyer`.
@@ -2417,9 +2435,9 @@ class Stockade(Client):
     def delete_sku(self, sku: str, **request: Unpack[DeleteSkuOptions]) -> None:
         """Delete a SKU.
 
-        Deletes a SKU and discards its remaining stock. If the SKU received units through a temporary allocation (a move
-        with `back_at`), the unsold units go back to the source SKU. A SKU that you later create with the same name is
-        unrelated to the deleted one.
+        Deletes a SKU and discards its remaining stock. If another SKU lent units to this SKU through a move with
+        `back_at`, the unsold units go back to that SKU. A SKU that you later create with the same name is unrelated to
+        the deleted one.
 
         All of these conditions must hold:
 
@@ -2432,8 +2450,8 @@ class Stockade(Client):
         **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
         """
@@ -2445,7 +2463,7 @@ class Stockade(Client):
         Returns the policies and stock levels of up to 1,000 SKUs. SKUs that do not exist are omitted.
 
         The shards are not read at the same instant, so the stock levels can miss units that are transferred between
-        shards during the request. For exact figures, use `GET /v1/skus/{sku}`.
+        shards during the request. For exact figures, use `GET /v1/skus/{sku}` with `consistency=strong`.
 
         This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
 
@@ -2460,15 +2478,15 @@ class Stockade(Client):
         Stops new reservations of the SKU, which then fail with `sku-paused`. Open reservations can still be confirmed,
         extended and canceled. The waitlist makes no offers during the pause.
 
-        Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-        does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
-        durable and reaches that shard when it is reachable again.
+        When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+        request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+        lists the remaining shards. Those shards apply the change as soon as they are reachable.
 
         **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
@@ -2480,15 +2498,15 @@ class Stockade(Client):
         Allows new reservations of a paused SKU. The SKU's sale window still applies. This operation does not end a
         cluster-wide stop of all sales.
 
-        Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-        does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
-        durable and reaches that shard when it is reachable again.
+        When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+        request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+        lists the remaining shards. Those shards apply the change as soon as they are reachable.
 
         **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
@@ -2500,16 +2518,18 @@ class Stockade(Client):
         Adds received units to the SKU's stock. The units first cover any shortfall and backorders, and are then offered
         to the waitlist and the wait queue. The remaining units become available.
 
-        If you report the restock late, set `happened_at`. If the SKU was counted after `happened_at`, that count
-        includes the units. The restock then changes only the book inventory (`booked`), and not `on_hand`.
+        If you record a restock some time after it arrived, set `happened_at` to the time of arrival. If you have
+        counted the SKU since then, Stockade assumes that the count already included the units, and does not add them to
+        `on_hand` again. They are still added to the book inventory (`booked`), which is the running total of all
+        reported stock movements.
 
         **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the
         SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
         with the same key.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             quantity: The number of units received.
             reference: Your reference for the restock, such as a delivery number. Up to 255 bytes.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -2522,21 +2542,24 @@ class Stockade(Client):
         """Adjust the stock of a SKU.
 
         Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove
-        only units that are physically on hand. It never removes reserved units, committed units or safety stock.
+        only available units that are physically in the warehouse. It cannot remove reserved units, committed units or
+        safety stock.
 
-        Do not use an adjustment to record a shipment or the result of an inventory count. Use the ship and count
-        operations instead, which account for concurrent sales.
+        Do not use an adjustment to record a shipment or the result of an inventory count. Use `POST
+        /v1/reservations/{id}/ship` or `POST /v1/skus/{sku}/count` instead. Those operations account for concurrent
+        sales.
 
-        If you report the adjustment late, set `happened_at`. If the SKU was counted after `happened_at`, that count
-        includes the difference. The adjustment then changes only the book inventory (`booked`), and not `on_hand`.
+        If you record an adjustment after the fact, set `happened_at` to the time when the stock changed. If you have
+        counted the SKU since then, Stockade assumes that the count already included the difference. The adjustment then
+        changes only the book inventory (`booked`), and leaves `on_hand` as it is.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
         Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can
         fix the cause and retry with the same key.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             delta: The number of units to add, or a negative number to remove units. It must not be 0.
             reason: Why the stock is adjusted, up to 255 bytes. The reason appears in events and the audit log.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -2552,29 +2575,32 @@ class Stockade(Client):
         reserved, or sold and not yet shipped.
 
         Sales and shipments can continue during the count. Stockade sets `on_hand` to `counted`, plus the units received
-        since the count, minus the units shipped since the count. So that Stockade can identify the movements after the
-        count, send one of these fields:
+        since the count, minus the units shipped since the count. Stockade must know which stock movements came after
+        the count, so send one of these fields:
 
-        - `counted_at`: Send the time of the count, up to three days ago. A count that is older than the SKU's latest
-          count changes nothing.
-        - `booked`: When you count, read the SKU's `booked` value from `GET /v1/skus/{sku}`, and send that value.
-          Stockade compares it with the current value to find the movements since the count. Report all earlier
-          movements before you read it.
+        - `counted_at` is the time of the count, up to three days ago. If Stockade already has a more recent count of
+          the SKU, the request changes nothing.
+        - `booked` is the SKU's book inventory at the time of the count. Just before you count, report all outstanding
+          restocks and shipments. Then read `booked` from `GET /v1/skus/{sku}`.
 
-        Use the same field for all counts of a SKU. A count with `booked` has no timestamp, so Stockade cannot determine
-        whether it is older or newer than a count with `counted_at`.
+        Before the first count of a SKU that has sold units, you must report a shipment, so that Stockade knows which
+        sold units are still in the warehouse. If none have shipped yet, call `POST /v1/skus/{sku}/ship` with a
+        `sold_before` that is earlier than the first sale.
 
-        If the count finds too few units to cover the reserved units, the committed units and the safety stock, no units
-        remain available and `short` reports the shortfall. Existing reservations are not canceled. Incoming and
-        released units cover the shortfall first.
+        Do not alternate between `counted_at` and `booked` for the same SKU. A count with `booked` has no timestamp, so
+        Stockade cannot determine whether it is older or newer than a count with `counted_at`.
+
+        A count can find fewer units than `reserved + committed + safety_stock`. No units are then available, and
+        `short` reports how many are missing. Existing reservations are not canceled. Units from later restocks and
+        cancellations cover this shortfall before any become available.
 
         **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the
         SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
         with the same key.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             counted: The number of units in the warehouse, including units that are reserved, or sold and not yet
                 shipped.
             booked: The SKU's `booked` value, read at the time of the count. Use it instead of `counted_at`.
@@ -2591,27 +2617,27 @@ class Stockade(Client):
         Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs
         must exist.
 
-        Set `back_at` to make the move a temporary allocation. At `back_at`, up to the moved quantity goes back to the
-        source SKU:
+        Set `back_at` to make the move a temporary allocation. At `back_at`, the target SKU gives back its unsold units,
+        but no more than `quantity`:
 
         - Available units go back immediately.
-        - Reserved units go back if their reservation is canceled or expires. If the target SKU receives new stock
-          before that happens, they stay with the target SKU.
+        - Reserved units go back if their reservation is canceled or expires. As an exception, the target SKU keeps
+          these units if it receives new stock while they are still reserved.
         - Sold units do not go back.
 
-        The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them. A further move with
-        `back_at` fails with `invalid-request`.
+        The target SKU lists its temporary allocations in `borrowed`. A SKU can have up to 100 temporary allocations. A
+        move that would exceed this limit fails with `invalid-request`.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys
         are scoped to the source SKU.
 
-        If the request is rejected because of the current state, for example with status 409, the same key returns the
-        same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
-        response, retry with the **same** key.
+        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+        rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get
+        no response, keep the **same** key.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             to_sku: The SKU that receives the units. It must exist and differ from the source SKU.
             quantity: The number of units to move.
             back_at: When unsold units return to the source SKU. The time must be in the future, and is rounded up to a
@@ -2637,7 +2663,7 @@ class Stockade(Client):
         - `delta` adds units to each SKU or removes units from it.
         - `sold_before` marks earlier sales as shipped.
 
-        `sold_before` requires the `stock` role. The other actions require the `admin` role.
+        `paused`, `rules` and `delta` require the `admin` role. Only `sold_before` is allowed with the `stock` role.
 
         To check the selection first, send the request with `dry_run=1`. The response gives the number of selected SKUs
         in `total`. Send that number in the `expect` field of the real request, so that the request fails if the number
@@ -2651,7 +2677,8 @@ class Stockade(Client):
 
         **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id`
         of the change. If the node fails partway through, send the same request with the same key to change the
-        remaining SKUs. Use a new key for a different change, or to repeat a change that you have undone.
+        remaining SKUs. Use a new key for each new change. You also need a new key to apply a change again after you
+        have undone it.
 
         Args:
             dry_run: Set to `1` to see how many SKUs are selected without changing them.
@@ -2686,7 +2713,7 @@ class Stockade(Client):
 
         An undo does not overwrite later activity. It leaves a SKU unchanged in these cases:
 
-        - The same policy fields were changed again.
+        - The bulk change updated a policy field, and someone changed that field again afterward.
         - The bulk change paused or resumed the SKU, and the SKU's policy was changed afterward.
         - The bulk change added units that buyers have since reserved or bought.
         - The bulk change added or removed units, and the SKU has been counted since.
@@ -2713,8 +2740,8 @@ class Stockade(Client):
         The read is strongly consistent.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
                 slash as `%2F`.
         """
@@ -2727,12 +2754,12 @@ class Stockade(Client):
         all SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the
         limit again.
 
-        **Idempotency.** This operation does not use an idempotency key. A retry resets the usage again, including any
-        units that the buyer reserved in between.
+        **Idempotency.** This operation does not use an idempotency key. A retry resets the usage to zero again, so
+        units that the buyer reserved after the first request also stop counting.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
                 slash as `%2F`.
         """
@@ -2768,8 +2795,9 @@ class Stockade(Client):
 
         A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
 
-        The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that
-        a change adds to a cart can count as sold without having counted as reserved.
+        Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose
+        that you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved
+        (`held`) and two units sold (`sold`).
 
         Args:
             since: The start of the period. The default is 24 hours before `until`.
@@ -2787,15 +2815,17 @@ class Stockade(Client):
 
         Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
 
-        The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that
-        a change adds to a cart can count as sold without having counted as reserved.
+        Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose
+        that you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved
+        (`held`) and two units sold (`sold`).
 
-        The stock levels in a row can miss a shipment, return or other stock movement that happened late in the
-        interval. For exact levels, use `GET /v1/skus/{sku}`.
+        The period is divided into intervals of `step` seconds. The stock levels of an interval may not reflect
+        shipments, returns and other stock movements near its end. For the exact current levels, use `GET
+        /v1/skus/{sku}` with `consistency=strong`.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             since: The start of the period. The default is 24 hours before `until`.
             until: The end of the period. The default is now.
             step: The length of each interval, in seconds. The period can contain at most 100,000 intervals. By default,
@@ -2815,8 +2845,8 @@ class Stockade(Client):
         Args:
             since: The start of the period. The default is 60 days before `until`.
             until: The end of the period. The default is now.
-            sku: Returns only entries that affect this SKU. The result also includes every change to more than 100 SKUs,
-                even if that change did not affect this SKU.
+            sku: Returns only entries that affect this SKU. Entries that affect more than 100 SKUs, such as large
+                imports, are always included, even if this SKU is not among them.
             limit: The maximum number of entries per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
         """
@@ -2836,23 +2866,24 @@ class AsyncStockade(AsyncClient):
         Sets units aside for a buyer until the reservation's TTL runs out. Confirm the reservation to sell the units. If
         you cancel the reservation or it expires, the units become available again.
 
-        Send `sku` and `quantity` for one SKU, or `lines` for a cart of up to 32 lines. A cart is reserved atomically:
-        if one line is rejected, nothing is reserved.
+        Send `sku` and `quantity` for one SKU, or `lines` for a cart of up to 32 lines. The reservation can contain at
+        most 32 SKUs, counting each component of a bundle. A cart is reserved atomically: if one line is rejected,
+        nothing is reserved.
 
         Read `lines` in the response to see what was reserved. It can differ from the request in these cases:
 
-        - A line with `any_of` is replaced by the SKU that Stockade chose. With `split`, it can be replaced by several
-          SKUs.
-        - A line with `at_least` can get fewer units than `quantity`.
-        - A bundle is replaced by its components.
+        - A line can list alternative SKUs in `any_of`. The response shows the SKU that Stockade chose. If the line also
+          sets `split`, Stockade can choose several of the alternatives.
+        - A line can set a minimum quantity in `at_least`. The response can then show fewer units than `quantity`.
+        - A line can name a bundle, which is a SKU that consists of other SKUs. The response shows those component SKUs.
 
-        If too few units are available, the request fails immediately with `insufficient-stock`. Set `wait_ms` to wait
-        in the wait queue for units instead.
+        If too few units are available, the request fails immediately with `insufficient-stock`. To wait for units
+        instead, set `wait_ms`.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second reservation. Keys
-        are scoped to `buyer_id`, so send the same `buyer_id` in every attempt. A replay returns 201 again. Its `status`
-        field is still `reserved`, so read `status_now` for the current state. If the request is rejected, you can try
-        again with the same key.
+        are scoped to `buyer_id`, so send the same `buyer_id` in every attempt. Retrying a successful request returns
+        201 again. This replay always has `"status": "reserved"`, so read `status_now` for the current state. If the
+        request is rejected, you can try again with the same key.
 
         For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
 
@@ -2883,8 +2914,9 @@ class AsyncStockade(AsyncClient):
         Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
         `preorders`.
 
-        A confirmed reservation can be found by `buyer` or `key` for the return window (60 days by default). A search by
-        `reference` stops finding it some time after the retention period (15 minutes by default).
+        A search by `buyer` or `key` finds a confirmed reservation throughout the return window (60 days by default). A
+        search by `reference` is reliable only during the retention period (by default, the 15 minutes after the
+        confirmation).
 
         An API token with a SKU prefix cannot use this operation.
 
@@ -2892,8 +2924,7 @@ class AsyncStockade(AsyncClient):
             buyer: Returns only the reservations of this `buyer_id`. When you search by `key`, set this to the
                 `buyer_id` of the original request.
             reference: Returns only reservations with this `reference`.
-            limit: The maximum number of reservations per page, from 1 to 1,000. A page never has more than 249
-                reservations, even with a higher limit.
+            limit: The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
@@ -2901,9 +2932,9 @@ class AsyncStockade(AsyncClient):
                 still lack units. `ready` selects orders that have received all units and have not shipped.
             sku: Returns only reservations that contain this SKU.
             ended: Set to `1` to include reservations that expired or were canceled within the retention period.
-            spelling: Relaxes how `buyer` and `reference` are matched. With `any`, case and a leading `#` are ignored,
-                so `ab12` finds `#AB12`. With `part`, the stored value only has to contain every word of the search
-                term, ignoring case, accents and punctuation. After the retention period, only an exact `buyer` matches.
+            spelling: Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`, so `ab12`
+                finds `#AB12`. `part` finds values that contain all the words of your search, ignoring case, accents and
+                punctuation. This parameter has no effect on reservations that are past the retention period.
         """
         return await self._send("GET", "/v1/reservations", {**request})
 
@@ -2913,9 +2944,11 @@ class AsyncStockade(AsyncClient):
         Returns a reservation. The read is strongly consistent: it reflects every change that was acknowledged before
         the request.
 
-        A confirmed reservation stays readable for the return window (60 days by default). After the retention period
-        (15 minutes by default), it no longer has `buyer_id` and `reference`. A canceled or expired reservation stays
-        readable for at least the retention period, and is then purged.
+        A confirmed reservation stays readable for the return window (60 days by default). One retention period after
+        the confirmation (15 minutes by default), Stockade discards its `buyer_id` and `reference`. Stockade keeps a
+        hash of the buyer ID, so you can still search by buyer.
+
+        A canceled or expired reservation stays readable for at least the retention period, and is then purged.
 
         The `ETag` header contains the reservation's revision. Send it as `If-Match` when you confirm or change the
         reservation.
@@ -2958,17 +2991,20 @@ class AsyncStockade(AsyncClient):
         paused.
 
         Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
-        toward the new buyer's per-buyer limits. In a cluster with several active shards, this can fail with
-        `buyer-counted-elsewhere` for SKUs that have `max_per_buyer`.
+        toward the new buyer's per-buyer limits.
+
+        In a cluster with several active shards, each buyer's limits are tracked in one shard, and a reservation cannot
+        move between shards. If the cart has a SKU with `max_per_buyer`, changing the buyer in such a cluster can
+        therefore fail with `buyer-counted-elsewhere`.
 
         To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
 
         **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys
         are kept for the retention period (15 minutes by default).
 
-        If the request is rejected because of the current state, for example with status 409, the same key returns the
-        same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
-        response, retry with the **same** key.
+        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+        rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get
+        no response, keep the **same** key.
 
         Args:
             id: The ID of the reservation.
@@ -2992,7 +3028,8 @@ class AsyncStockade(AsyncClient):
         Omit the body to confirm all units. Send `lines` to confirm only some units and release the rest. If the cart
         can change while the buyer pays, send the revision that the buyer saw as `If-Match`.
 
-        If the reservation has expired, the `late_confirm` policy of its SKUs decides the result:
+        Confirming a reservation that has expired is called a late confirmation. The `late_confirm` policy of the
+        reservation's SKUs decides the result:
 
         - With `retake` (the default), Stockade sells the units if they are still available and the buyer is within the
           per-buyer limit. Otherwise it returns `reservation-expired`.
@@ -3039,8 +3076,8 @@ class AsyncStockade(AsyncClient):
 
         Send the same `buyer_id` as the original request. Omit `buyer_id` if the original request had none.
 
-        If the original request is still in progress, this operation can return 404, and the original request can still
-        succeed afterward. Cancel again later, or let the reservation expire.
+        A 404 does not prove that the original request failed. That request may still be in progress and succeed
+        afterward. Cancel again later, or let the reservation expire.
 
         **Idempotency.** Retries are safe. Canceling a canceled reservation returns 200 again.
 
@@ -3057,15 +3094,15 @@ class AsyncStockade(AsyncClient):
         or `waiting`, so the list includes waitlist entries. Use this operation to see which buyers have the SKU's units
         reserved.
 
-        To find confirmed reservations, use `GET /v1/reservations`.
+        The list omits confirmed reservations. You can search for those by buyer, key or reference with `GET
+        /v1/reservations`.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             buyer: Returns only the reservations of this `buyer_id`.
             older_than: Returns only reservations that were created at least this many seconds ago.
-            limit: The maximum number of reservations per page, from 1 to 1,000. A page never has more than 249
-                reservations, even with a higher limit.
+            limit: The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
@@ -3081,8 +3118,8 @@ class AsyncStockade(AsyncClient):
         **Idempotency.** No key is needed. Releasing a canceled or expired reservation returns 200.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             id: The ID of the reservation.
             reason: Why the reservation is released, up to 255 bytes. The reason is recorded in the audit log.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -3101,13 +3138,13 @@ class AsyncStockade(AsyncClient):
         possible once all units have been shipped or returned.
 
         Exchanges are accepted during the return window (60 days by default). The new units need available stock and are
-        checked against their SKU's policy. The replaced units are listed in the reservation's `returned`.
+        checked against their SKU's policy. The reservation's `returned` field lists the replaced units.
 
         **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation.
 
-        If the request is rejected because of the current state, for example with status 409, the same key returns the
-        same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
-        response, retry with the **same** key.
+        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+        rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get
+        no response, keep the **same** key.
 
         Args:
             id: The ID of the reservation.
@@ -3125,13 +3162,15 @@ class AsyncStockade(AsyncClient):
         Records that units of a confirmed reservation have left the warehouse. The units are subtracted from the SKU's
         `committed` and `on_hand`.
 
-        Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you report the
-        shipment late, set `happened_at` so that an inventory count taken in the meantime stays correct.
+        Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you record a
+        shipment some time after it left, set `happened_at`. Without it, Stockade could subtract units that a recent
+        inventory count has already removed from `on_hand`.
 
         `lines` is required in two cases:
 
         - The reservation still has backordered units.
-        - The return window has ended, so Stockade no longer knows what the order contained.
+        - The return window has ended. Stockade has then purged the reservation, but still accepts the shipment if you
+          list its units.
 
         When backordered units arrive, record the restock before the shipment. If you record the shipment first, the SKU
         shows a shortfall until you record the restock.
@@ -3159,9 +3198,9 @@ class AsyncStockade(AsyncClient):
         Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
         to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
 
-        Returns are accepted during the return window (60 days by default). The window starts at the last shipment, or
-        at the confirmation if no shipment was reported. For a pre-order that has not shipped, it starts when the last
-        unit arrives. After the window ends, add returned units with a restock.
+        Returns are accepted during the return window (60 days by default). The window starts at the last shipment. If
+        no shipment was reported, it starts at the confirmation or, for a pre-order, when the last backordered unit
+        arrives. After the window ends, record returned units as a restock instead.
 
         **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units
         a second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and
@@ -3172,10 +3211,10 @@ class AsyncStockade(AsyncClient):
             lines: The units to return. By default, all units that have not been returned yet. Send an `Idempotency-Key`
                 with this field.
             buyer_id: The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because Stockade
-                already knows the buyer.
+                finds the buyer from the reservation.
             from_: Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped`
-                cancels units that never left the warehouse. Required only if the order is partially shipped and the
-                returned units could be of either kind.
+                cancels units that never left the warehouse. Required if the order has both shipped and unshipped units
+                of a SKU, and you return only some of that SKU's units.
             disposition: What happens to the returned units. `resell` (the default) makes them available again.
                 `write_off` removes them from stock, for example because they are damaged.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -3190,17 +3229,16 @@ class AsyncStockade(AsyncClient):
         Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not
         report individual shipments. For example, call it once a day with the time of the last carrier pickup.
 
-        For a backorder, Stockade compares `sold_before` with the time when the last unit arrived (`ready_at`), not with
-        the time of the confirmation.
+        Backordered units cannot have shipped before they arrived. They are therefore marked as shipped only if the last
+        of them arrived before `sold_before`.
 
         The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
 
-        **Idempotency.** No key is needed. A retry with the same `sold_before` changes nothing, provided that the time
-        is in the past.
+        **Idempotency.** No key is needed. If `sold_before` is in the past, a retry with the same value changes nothing.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             sold_before: Units that were sold before this time are marked as shipped. Units that were sold at or after
                 this time stay on hand.
             happened_at: When the units left the warehouse. The default is now.
@@ -3219,9 +3257,10 @@ class AsyncStockade(AsyncClient):
         2. Stockade emits a `reservation.offered` event. Use it to notify the buyer.
         3. You confirm the reservation as usual. If the offer expires first, the units go to the next entry.
 
-        The first entry has priority even if too few units arrive for it. For example, if it needs 5 units and only 3
-        arrive, Stockade keeps those 3 for up to an hour. If the entry still lacks units then, Stockade offers the 3
-        units to later entries. An entry for more than 20 units does not get this priority.
+        If too few units arrive for the first entry, Stockade sets them aside for that entry for up to an hour. For
+        example, the entry needs 5 units and only 3 arrive. If 2 more arrive within the hour, the entry gets all 5.
+        Otherwise, Stockade offers the 3 units to later entries. Units are never set aside for an entry that needs more
+        than 20.
 
         No offers are made while the sale is paused or after it has ended.
 
@@ -3256,8 +3295,8 @@ class AsyncStockade(AsyncClient):
         Another buyer can reserve the units right after you read them. Only a reservation guarantees units.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
@@ -3305,8 +3344,8 @@ class AsyncStockade(AsyncClient):
         The result can be stale by up to 50 ms.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
         """
         return await self._send("GET", "/v1/skus/{sku}/admission", {**request, "sku": sku})
 
@@ -3320,8 +3359,8 @@ class AsyncStockade(AsyncClient):
         The token is valid for one reservation that contains only this SKU. The reservation must have the same
         `buyer_id` as the token. A token without `buyer_id` is valid only for a reservation without `buyer_id`.
 
-        The token is valid for 10 minutes by default. If you change the retention period, the token is valid for two
-        thirds of that period. A token does not set units aside.
+        The token expires after 10 minutes by default. This lifetime is two thirds of the cluster's retention period
+        (`--retention`). A token does not set units aside.
 
         **Idempotency.** This operation does not use an idempotency key. Every call creates a new token that is valid
         for another reservation, so give each visitor only one token.
@@ -3350,8 +3389,8 @@ class AsyncStockade(AsyncClient):
         """List SKUs.
 
         Lists SKUs with their policies, sorted by name. Use `prefix`, `search` and `filter` to narrow the list. If you
-        set more than one, a SKU must match all of them. If your API token has a SKU prefix, `prefix` must start with
-        it, even when you use `search` or `filter`.
+        set more than one, a SKU must match all of them. If your API token is restricted to a SKU prefix, you must
+        always set `prefix`, and its value must start with the token's prefix.
 
         `search`, `filter` and `with=total` may have to scan all SKUs. Listing by `prefix` reads only the requested
         page.
@@ -3385,8 +3424,8 @@ class AsyncStockade(AsyncClient):
         its policy has not changed. Sales do not change the version.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
@@ -3402,24 +3441,24 @@ class AsyncStockade(AsyncClient):
         - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU
           stays paused. To change only some fields, use `PATCH`.
 
-        Omitting a future `sale_starts_at` would open the sale immediately. To prevent accidents, Stockade rejects such
-        a request with `sale-start-dropped`. To open the sale on purpose, send an `If-Match` header, which shows that
-        you have read the current policy.
+        If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately.
+        To prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale on purpose,
+        add an `If-Match` header.
 
-        Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-        does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
-        durable and reaches that shard when it is reachable again.
+        When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+        request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+        lists the remaining shards. Those shards apply the change as soon as they are reachable.
 
         **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
         `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`.
 
-        If the request is rejected because of the current state, for example with status 409, the same key returns the
-        same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
-        response, retry with the **same** key.
+        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+        rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get
+        no response, keep the **same** key.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
             if_none_match: Set to `*` to create the resource only if it does not exist.
@@ -3427,11 +3466,11 @@ class AsyncStockade(AsyncClient):
             safety_stock: The number of units that are withheld from sale. For a new SKU, it must not exceed `on_hand`.
             backorder_limit: The maximum number of units that can be reserved or sold beyond the stock on hand. 0
                 disables backorders.
-            low_at: The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0
-                disables the event.
+            low_at: The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to this number.
+                0 disables the event.
             max_per_reservation: The maximum number of units of this SKU in one reservation. 0 means no limit.
-            max_per_buyer: The maximum number of units that one buyer can have reserved and bought in total. 0 means no
-                limit. The limit does not apply to requests without a `buyer_id`.
+            max_per_buyer: The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases
+                all count toward it. 0 means no limit. The limit does not apply to requests without a `buyer_id`.
             default_ttl_seconds: The TTL of reservations that do not set `ttl_seconds`. It must not exceed
                 `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
             max_ttl_seconds: The highest `ttl_seconds` that a request can set. It must not be less than
@@ -3442,8 +3481,8 @@ class AsyncStockade(AsyncClient):
                 immediately.
             sale_ends_at: When the sale ends. Reservation requests at or after this time are rejected. It must be later
                 than `sale_starts_at`. If not set, the sale never ends.
-            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such
-                series.
+            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are
+                watched, only the first 50 by name get a series.
             require_token: Whether reservations require a purchase token from `POST /v1/tokens`.
             buyer_required: Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from
                 bypassing `max_per_buyer`.
@@ -3471,26 +3510,26 @@ class AsyncStockade(AsyncClient):
         Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not
         lost.
 
-        Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-        does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
-        durable and reaches that shard when it is reachable again.
+        When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+        request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+        lists the remaining shards. Those shards apply the change as soon as they are reachable.
 
         **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns
         412 because the version has changed.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
             safety_stock: The number of units that are withheld from sale.
             backorder_limit: The maximum number of units that can be reserved or sold beyond the stock on hand. 0
                 disables backorders.
-            low_at: The low-stock threshold. Stockade emits `sku.low` when the unsold units drop to this number. 0
-                disables the event.
+            low_at: The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to this number.
+                0 disables the event.
             max_per_reservation: The maximum number of units of this SKU in one reservation. 0 means no limit.
-            max_per_buyer: The maximum number of units that one buyer can have reserved and bought in total. 0 means no
-                limit. The limit does not apply to requests without a `buyer_id`.
+            max_per_buyer: The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases
+                all count toward it. 0 means no limit. The limit does not apply to requests without a `buyer_id`.
             default_ttl_seconds: The TTL of reservations that do not set `ttl_seconds`. It must not exceed
                 `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
             max_ttl_seconds: The highest `ttl_seconds` that a request can set. It must not be less than
@@ -3501,8 +3540,8 @@ class AsyncStockade(AsyncClient):
                 immediately.
             sale_ends_at: When the sale ends. Reservation requests at or after this time are rejected. It must be later
                 than `sale_starts_at`. If not set, the sale never ends.
-            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. At most 50 SKUs get such
-                series.
+            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are
+                watched, only the first 50 by name get a series.
             require_token: Whether reservations require a purchase token from `POST /v1/tokens`.
             buyer_required: Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from
                 bypassing `max_per_buyer`.
@@ -3521,9 +3560,9 @@ class AsyncStockade(AsyncClient):
     async def delete_sku(self, sku: str, **request: Unpack[DeleteSkuOptions]) -> None:
         """Delete a SKU.
 
-        Deletes a SKU and discards its remaining stock. If the SKU received units through a temporary allocation (a move
-        with `back_at`), the unsold units go back to the source SKU. A SKU that you later create with the same name is
-        unrelated to the deleted one.
+        Deletes a SKU and discards its remaining stock. If another SKU lent units to this SKU through a move with
+        `back_at`, the unsold units go back to that SKU. A SKU that you later create with the same name is unrelated to
+        the deleted one.
 
         All of these conditions must hold:
 
@@ -3536,8 +3575,8 @@ class AsyncStockade(AsyncClient):
         **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
         """
@@ -3549,7 +3588,7 @@ class AsyncStockade(AsyncClient):
         Returns the policies and stock levels of up to 1,000 SKUs. SKUs that do not exist are omitted.
 
         The shards are not read at the same instant, so the stock levels can miss units that are transferred between
-        shards during the request. For exact figures, use `GET /v1/skus/{sku}`.
+        shards during the request. For exact figures, use `GET /v1/skus/{sku}` with `consistency=strong`.
 
         This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
 
@@ -3564,15 +3603,15 @@ class AsyncStockade(AsyncClient):
         Stops new reservations of the SKU, which then fail with `sku-paused`. Open reservations can still be confirmed,
         extended and canceled. The waitlist makes no offers during the pause.
 
-        Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-        does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
-        durable and reaches that shard when it is reachable again.
+        When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+        request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+        lists the remaining shards. Those shards apply the change as soon as they are reachable.
 
         **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
@@ -3584,15 +3623,15 @@ class AsyncStockade(AsyncClient):
         Allows new reservations of a paused SKU. The SKU's sale window still applies. This operation does not end a
         cluster-wide stop of all sales.
 
-        Stockade responds after all shards have applied the change, and reports that time in `effective_at`. If a shard
-        does not respond in time, the request still succeeds and lists the shard in `pending_shards`. The change is
-        durable and reaches that shard when it is reachable again.
+        When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
+        request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
+        lists the remaining shards. Those shards apply the change as soon as they are reachable.
 
         **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
@@ -3604,16 +3643,18 @@ class AsyncStockade(AsyncClient):
         Adds received units to the SKU's stock. The units first cover any shortfall and backorders, and are then offered
         to the waitlist and the wait queue. The remaining units become available.
 
-        If you report the restock late, set `happened_at`. If the SKU was counted after `happened_at`, that count
-        includes the units. The restock then changes only the book inventory (`booked`), and not `on_hand`.
+        If you record a restock some time after it arrived, set `happened_at` to the time of arrival. If you have
+        counted the SKU since then, Stockade assumes that the count already included the units, and does not add them to
+        `on_hand` again. They are still added to the book inventory (`booked`), which is the running total of all
+        reported stock movements.
 
         **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the
         SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
         with the same key.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             quantity: The number of units received.
             reference: Your reference for the restock, such as a delivery number. Up to 255 bytes.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -3626,21 +3667,24 @@ class AsyncStockade(AsyncClient):
         """Adjust the stock of a SKU.
 
         Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove
-        only units that are physically on hand. It never removes reserved units, committed units or safety stock.
+        only available units that are physically in the warehouse. It cannot remove reserved units, committed units or
+        safety stock.
 
-        Do not use an adjustment to record a shipment or the result of an inventory count. Use the ship and count
-        operations instead, which account for concurrent sales.
+        Do not use an adjustment to record a shipment or the result of an inventory count. Use `POST
+        /v1/reservations/{id}/ship` or `POST /v1/skus/{sku}/count` instead. Those operations account for concurrent
+        sales.
 
-        If you report the adjustment late, set `happened_at`. If the SKU was counted after `happened_at`, that count
-        includes the difference. The adjustment then changes only the book inventory (`booked`), and not `on_hand`.
+        If you record an adjustment after the fact, set `happened_at` to the time when the stock changed. If you have
+        counted the SKU since then, Stockade assumes that the count already included the difference. The adjustment then
+        changes only the book inventory (`booked`), and leaves `on_hand` as it is.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
         Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can
         fix the cause and retry with the same key.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             delta: The number of units to add, or a negative number to remove units. It must not be 0.
             reason: Why the stock is adjusted, up to 255 bytes. The reason appears in events and the audit log.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -3656,29 +3700,32 @@ class AsyncStockade(AsyncClient):
         reserved, or sold and not yet shipped.
 
         Sales and shipments can continue during the count. Stockade sets `on_hand` to `counted`, plus the units received
-        since the count, minus the units shipped since the count. So that Stockade can identify the movements after the
-        count, send one of these fields:
+        since the count, minus the units shipped since the count. Stockade must know which stock movements came after
+        the count, so send one of these fields:
 
-        - `counted_at`: Send the time of the count, up to three days ago. A count that is older than the SKU's latest
-          count changes nothing.
-        - `booked`: When you count, read the SKU's `booked` value from `GET /v1/skus/{sku}`, and send that value.
-          Stockade compares it with the current value to find the movements since the count. Report all earlier
-          movements before you read it.
+        - `counted_at` is the time of the count, up to three days ago. If Stockade already has a more recent count of
+          the SKU, the request changes nothing.
+        - `booked` is the SKU's book inventory at the time of the count. Just before you count, report all outstanding
+          restocks and shipments. Then read `booked` from `GET /v1/skus/{sku}`.
 
-        Use the same field for all counts of a SKU. A count with `booked` has no timestamp, so Stockade cannot determine
-        whether it is older or newer than a count with `counted_at`.
+        Before the first count of a SKU that has sold units, you must report a shipment, so that Stockade knows which
+        sold units are still in the warehouse. If none have shipped yet, call `POST /v1/skus/{sku}/ship` with a
+        `sold_before` that is earlier than the first sale.
 
-        If the count finds too few units to cover the reserved units, the committed units and the safety stock, no units
-        remain available and `short` reports the shortfall. Existing reservations are not canceled. Incoming and
-        released units cover the shortfall first.
+        Do not alternate between `counted_at` and `booked` for the same SKU. A count with `booked` has no timestamp, so
+        Stockade cannot determine whether it is older or newer than a count with `counted_at`.
+
+        A count can find fewer units than `reserved + committed + safety_stock`. No units are then available, and
+        `short` reports how many are missing. Existing reservations are not canceled. Units from later restocks and
+        cancellations cover this shortfall before any become available.
 
         **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the
         SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
         with the same key.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             counted: The number of units in the warehouse, including units that are reserved, or sold and not yet
                 shipped.
             booked: The SKU's `booked` value, read at the time of the count. Use it instead of `counted_at`.
@@ -3695,27 +3742,27 @@ class AsyncStockade(AsyncClient):
         Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs
         must exist.
 
-        Set `back_at` to make the move a temporary allocation. At `back_at`, up to the moved quantity goes back to the
-        source SKU:
+        Set `back_at` to make the move a temporary allocation. At `back_at`, the target SKU gives back its unsold units,
+        but no more than `quantity`:
 
         - Available units go back immediately.
-        - Reserved units go back if their reservation is canceled or expires. If the target SKU receives new stock
-          before that happens, they stay with the target SKU.
+        - Reserved units go back if their reservation is canceled or expires. As an exception, the target SKU keeps
+          these units if it receives new stock while they are still reserved.
         - Sold units do not go back.
 
-        The target SKU lists its temporary allocations in `borrowed`. It can have up to 100 of them. A further move with
-        `back_at` fails with `invalid-request`.
+        The target SKU lists its temporary allocations in `borrowed`. A SKU can have up to 100 temporary allocations. A
+        move that would exceed this limit fails with `invalid-request`.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys
         are scoped to the source SKU.
 
-        If the request is rejected because of the current state, for example with status 409, the same key returns the
-        same error for the retention period. Fix the cause, and then use a new key. After a 429, a 5xx status or no
-        response, retry with the **same** key.
+        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
+        rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get
+        no response, keep the **same** key.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             to_sku: The SKU that receives the units. It must exist and differ from the source SKU.
             quantity: The number of units to move.
             back_at: When unsold units return to the source SKU. The time must be in the future, and is rounded up to a
@@ -3741,7 +3788,7 @@ class AsyncStockade(AsyncClient):
         - `delta` adds units to each SKU or removes units from it.
         - `sold_before` marks earlier sales as shipped.
 
-        `sold_before` requires the `stock` role. The other actions require the `admin` role.
+        `paused`, `rules` and `delta` require the `admin` role. Only `sold_before` is allowed with the `stock` role.
 
         To check the selection first, send the request with `dry_run=1`. The response gives the number of selected SKUs
         in `total`. Send that number in the `expect` field of the real request, so that the request fails if the number
@@ -3755,7 +3802,8 @@ class AsyncStockade(AsyncClient):
 
         **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id`
         of the change. If the node fails partway through, send the same request with the same key to change the
-        remaining SKUs. Use a new key for a different change, or to repeat a change that you have undone.
+        remaining SKUs. Use a new key for each new change. You also need a new key to apply a change again after you
+        have undone it.
 
         Args:
             dry_run: Set to `1` to see how many SKUs are selected without changing them.
@@ -3790,7 +3838,7 @@ class AsyncStockade(AsyncClient):
 
         An undo does not overwrite later activity. It leaves a SKU unchanged in these cases:
 
-        - The same policy fields were changed again.
+        - The bulk change updated a policy field, and someone changed that field again afterward.
         - The bulk change paused or resumed the SKU, and the SKU's policy was changed afterward.
         - The bulk change added units that buyers have since reserved or bought.
         - The bulk change added or removed units, and the SKU has been counted since.
@@ -3817,8 +3865,8 @@ class AsyncStockade(AsyncClient):
         The read is strongly consistent.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
                 slash as `%2F`.
         """
@@ -3831,12 +3879,12 @@ class AsyncStockade(AsyncClient):
         all SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the
         limit again.
 
-        **Idempotency.** This operation does not use an idempotency key. A retry resets the usage again, including any
-        units that the buyer reserved in between.
+        **Idempotency.** This operation does not use an idempotency key. A retry resets the usage to zero again, so
+        units that the buyer reserved after the first request also stop counting.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
                 slash as `%2F`.
         """
@@ -3872,8 +3920,9 @@ class AsyncStockade(AsyncClient):
 
         A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
 
-        The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that
-        a change adds to a cart can count as sold without having counted as reserved.
+        Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose
+        that you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved
+        (`held`) and two units sold (`sold`).
 
         Args:
             since: The start of the period. The default is 24 hours before `until`.
@@ -3891,15 +3940,17 @@ class AsyncStockade(AsyncClient):
 
         Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
 
-        The reserved, sold and released totals do not count cart changes, exchanges or returns. For example, a unit that
-        a change adds to a cart can count as sold without having counted as reserved.
+        Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose
+        that you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved
+        (`held`) and two units sold (`sold`).
 
-        The stock levels in a row can miss a shipment, return or other stock movement that happened late in the
-        interval. For exact levels, use `GET /v1/skus/{sku}`.
+        The period is divided into intervals of `step` seconds. The stock levels of an interval may not reflect
+        shipments, returns and other stock movements near its end. For the exact current levels, use `GET
+        /v1/skus/{sku}` with `consistency=strong`.
 
         Args:
-            sku: The name of the SKU. If the name contains a slash, starts with `~`, or is `.` or `..`, send `~`
-                followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
+                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
             since: The start of the period. The default is 24 hours before `until`.
             until: The end of the period. The default is now.
             step: The length of each interval, in seconds. The period can contain at most 100,000 intervals. By default,
@@ -3919,8 +3970,8 @@ class AsyncStockade(AsyncClient):
         Args:
             since: The start of the period. The default is 60 days before `until`.
             until: The end of the period. The default is now.
-            sku: Returns only entries that affect this SKU. The result also includes every change to more than 100 SKUs,
-                even if that change did not affect this SKU.
+            sku: Returns only entries that affect this SKU. Entries that affect more than 100 SKUs, such as large
+                imports, are always included, even if this SKU is not among them.
             limit: The maximum number of entries per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
         """
