@@ -150,7 +150,7 @@ func changeSecurity(t *testing.T, dir string, all []*process, step int, keys, au
 	runArgs(t, "certs", authority, dir).want(t, exitOK)
 	for _, p := range all {
 		eventually(t, p.id+" takes over the change", startTimeout, func() error {
-			for _, msg := range []string{"the gossip keys have changed", "the certificates have changed"} {
+			for _, msg := range []string{"reloaded the gossip keys", "reloaded the certificates"} {
 				if n := strings.Count(p.logTail(), msg); n < step {
 					return errors.New(msg + " only " + fmt.Sprint(n) + " times")
 				}

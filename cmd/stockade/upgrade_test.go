@@ -100,7 +100,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	late.stop(t)
 	late.program = old
 	late.start(t)
-	if code := late.wait(t); code != exitError || !strings.Contains(late.logTail(), fmt.Sprintf("uses format %d, but this version of Stockade supports formats up to %d", format.Newest, format.First)) {
+	if code := late.wait(t); code != exitError || !strings.Contains(late.logTail(), fmt.Sprintf("uses format %d, and this version of Stockade knows formats up to %d", format.Newest, format.First)) {
 		t.Errorf("the released version ended with %d: %s", code, late.logTail())
 	}
 }

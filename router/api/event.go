@@ -58,7 +58,7 @@ const (
 	EventSKUDeleted EventType = "sku.deleted"
 	// EventSKULow reports that a SKU has reached its low-stock threshold, [Policy.LowAt].
 	EventSKULow EventType = "sku.low"
-	// EventSKUSoldOut reports that a SKU has no unsold units left.
+	// EventSKUSoldOut reports that a SKU has no available or reserved units left.
 	EventSKUSoldOut EventType = "sku.sold_out"
 	// EventSKUBack reports that a sold-out SKU has units again.
 	EventSKUBack EventType = "sku.back"
@@ -100,7 +100,7 @@ type EventData struct {
 	BuyerID string `json:"buyer_id,omitempty"`
 	// Change is the number of units that were added, or a negative number for units that were removed.
 	Change int64 `json:"change,omitzero"`
-	// Left is the number of unsold units for [EventSKULow] and [EventSKUBack]. Reserved units count as unsold.
+	// Left is the sum of the available and reserved units, for [EventSKULow] and [EventSKUBack].
 	Left int64 `json:"left,omitzero"`
 	// Reference is the reference of a restock, the reason for an adjustment or inventory count, or the other SKU
 	// of a move.

@@ -37,8 +37,8 @@ type Policy struct {
 	// ExpectedAt is the time when more stock is expected. The time is informational and appears in the SKU's
 	// availability.
 	ExpectedAt Time `json:"expected_at,omitzero"`
-	// LowAt is the low-stock threshold. Stockade emits sku.low when the unsold units drop to this number. 0
-	// disables the event.
+	// LowAt is the low-stock threshold. Stockade emits sku.low when the sum of the available and reserved
+	// units drops to this number. 0 disables the event.
 	LowAt int64 `json:"low_at"`
 	// MaxPerReservation is the maximum number of units of this SKU in one reservation. 0 means no limit.
 	MaxPerReservation int64 `json:"max_per_reservation"`
@@ -80,8 +80,8 @@ type PolicyRequest struct {
 	// ExpectedAt is the time when more stock is expected. The time is informational and appears in the SKU's
 	// availability.
 	ExpectedAt Time `json:"expected_at,omitzero"`
-	// LowAt is the low-stock threshold. Stockade emits sku.low when the unsold units drop to this number. 0
-	// disables the event.
+	// LowAt is the low-stock threshold. Stockade emits sku.low when the sum of the available and reserved
+	// units drops to this number. 0 disables the event.
 	LowAt int64 `json:"low_at,omitzero"`
 	// MaxPerReservation is the maximum number of units of this SKU in one reservation. 0 means no limit.
 	MaxPerReservation int64 `json:"max_per_reservation,omitzero"`
