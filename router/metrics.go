@@ -18,15 +18,15 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		inFlight: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "stockade_router_requests_in_flight",
-			Help: "Requests that the router is currently processing. Each batch item counts as one request.",
+			Help: "Requests in progress that do not set wait_ms. Each batch item counts as one request.",
 		}),
 		rounds: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_cut_rounds_total",
-			Help: "Number of times that the router queried all shards for stock levels. The router repeats a query if a transfer between shards made the results inconsistent.",
+			Help: "Queries that the router sent to all shards to read stock levels, for example for GET /v1/skus/{sku}. If units move between shards during a query, the router may repeat it. Each repeat counts.",
 		}),
 		waiting: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "stockade_router_requests_waiting",
-			Help: "Requests in progress that are allowed to wait for stock (wait_ms). They are not included in stockade_router_requests_in_flight. For the requests that are actually waiting, see stockade_shard_parked_requests.",
+			Help: "Requests in progress that set wait_ms, whether or not they are waiting for stock. To count only the waiting requests, use stockade_shard_parked_requests.",
 		}),
 		edge: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_edge_refusals_total",

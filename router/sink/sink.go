@@ -80,7 +80,7 @@ func (w *Worker) Register(r prometheus.Registerer) {
 	})
 	r.MustRegister(w.wrote, w.refused, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "stockade_sink_behind_seconds",
-		Help: "Seconds for which `stockade events` has had undelivered events, or has been unable to reach its destination or the cluster. 0 means that it has caught up.",
+		Help: "Seconds since `stockade events` was last caught up, or 0 if it is caught up now. The value also grows while the cluster or the destination is unreachable.",
 	}, w.lag))
 }
 

@@ -33,7 +33,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}),
 		pulls: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "stockade_shard_pull_duration_seconds", Buckets: pulled,
-			Help:                        "Time that another shard took to respond to a request for units of a SKU. Includes the first request that a shard sends for a SKU that is new to it.",
+			Help:                        "Time that another shard took to respond to a request for units of a SKU.",
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
@@ -42,7 +42,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}),
 		falseRefusals: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_false_refusals_total",
-			Help: "Number of times that Stockade added up a SKU's stock from all shards and got a total that was too low. Despite the metric's name, no request is rejected, because Stockade discards the wrong total. Any value above 0 indicates a bug.",
+			Help: "Number of times that an internal cross-check of a SKU's total stock failed. Despite the metric's name, no request is rejected as a result. Any value above 0 indicates a bug.",
 		}),
 		homed: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_home_moves_total",
