@@ -38,7 +38,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}),
 		refreshes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_directory_refreshes_total",
-			Help: "Number of times that this process asked all nodes which node leads each shard and what the log time is.",
+			Help: "Number of times that this process asked all nodes which node leads each shard and what the shard time is.",
 		}),
 		readRounds: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_dispatch_read_rounds_total",

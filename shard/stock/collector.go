@@ -35,7 +35,7 @@ func NewCollector(stocks func() []*Stock) *Collector {
 		records:   desc("records", "Records in memory. Each reservation has a record, and so does each other operation with an idempotency key. A finished record is kept for the retention period."),
 		bytes:     desc("state_bytes", "Estimated memory used by the shard's records, indexes and buckets."),
 		outbox:    desc("outbox_messages", "Unacknowledged messages to other shards."),
-		lag:       desc("expiry_lag_seconds", "Delay in releasing expired reservations: how long ago the oldest unreleased one expired, in log time."),
+		lag:       desc("expiry_lag_seconds", "Delay in releasing expired reservations: how long ago the oldest unreleased one expired, in shard time."),
 		ended:     desc("reservations_ended_total", "Reservations that have ended. The how label is confirmed, canceled or expired.", "how"),
 		retaken:   desc("late_confirms_total", "Reservations that were confirmed after they had expired."),
 		transfers: plain("transfers_total", "Transfers of stock from this shard to other shards."),
