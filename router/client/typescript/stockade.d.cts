@@ -36,7 +36,7 @@ export interface Availability {
   in_stock: number
   /**
    * `true` if no units are available in any shard or in transit between shards, regardless of `status`. With
-   * `consistency=strong`, the wait queue must also be empty.
+   * `consistency=strong`, the wait queue must also be empty, so this field can be `false` while `available` is 0.
    */
   sold_out: boolean
   /**
@@ -254,14 +254,15 @@ export interface Event {
 /** The payload of an event. The event type determines which fields are present. */
 export interface EventData {
   /**
-   * The reservation after the change. For `reservation.returned_late`, this field is incomplete, so read `receipt`
-   * instead.
+   * The reservation after the change. In `reservation.returned_late`, this field is only a short form without
+   * timestamps, so read `receipt` instead.
    */
   reservation?: Reservation | LateReturn
   /**
    * A summary of a confirmed order. Present for `reservation.ready`, `reservation.exchanged`,
-   * `reservation.shipped_late` and `reservation.returned_late`. The `_late` events report a shipment or return after
-   * the order's retention period.
+   * `reservation.shipped_late` and `reservation.returned_late`. A shipment or return emits a `_late` event once the
+   * retention period (15 minutes by default) has passed since the confirmation. This is the normal case, and does not
+   * mean that anything is overdue.
    */
   receipt?: Record<string, unknown>
   /** The SKU after the change. Present for events whose type starts with `sku.`. */
@@ -273,7 +274,10 @@ export interface EventData {
    * `sku.restocked`, `sku.adjusted`, `sku.counted`, `sku.moved` and `sku.shipped`.
    */
   change?: number
-  /** For `sku.low` and `sku.back`, the number of units that are available or reserved. */
+  /**
+   * The available units plus the reserved units. Used by `sku.low` (stock is low) and `sku.back` (a sold-out SKU has
+   * units again).
+   */
   left?: number
   /** The `reference` of a restock, the `reason` of an adjustment or inventory count, or the other SKU of a move. */
   reference?: string
@@ -386,9 +390,9 @@ export interface ImportReading {
 }
 
 /**
- * A short form of a confirmed reservation, without timestamps. Despite its name, it is mainly the response to a
- * shipment that you report after the return window, when the reservation has been purged. It also appears in
- * `reservation.returned_late` events.
+ * A short form of a confirmed reservation, without timestamps. It is the response to a shipment that you report after
+ * the return window, when the reservation has been purged. It is also the response to a shipment or return of some
+ * orders from before an upgrade. In a `reservation.returned_late` event, it is the value of `reservation`.
  */
 export interface LateReturn {
   /** The ID of the reservation. */
@@ -464,7 +468,10 @@ export interface Problem {
   detail: string
   /** The machine-readable error code. Use this field to handle errors in your code. */
   code: ProblemCode
-  /** Whether the error is temporary. If so, retry the same request with the same idempotency key. */
+  /**
+   * Whether you should automatically retry the same request with the same idempotency key. It is `false` for a definite
+   * rejection such as `insufficient-stock`, even though a later request can succeed.
+   */
   retryable: boolean
   /** The SKU that caused the error. */
   sku?: string
@@ -596,7 +603,7 @@ export interface Reservation {
   created_at: string
   /**
    * When an open reservation or waitlist entry expires. Ignore this field for a confirmed reservation, which never
-   * expires. Stockade sets it to the time of the confirmation after the retention period.
+   * expires. Once the retention period of a confirmed reservation has passed, this field equals `ended_at`.
    */
   expires_at: string
   /** When the reservation was confirmed, was canceled or expired. Absent while the reservation is open. */
@@ -650,8 +657,8 @@ export interface SKU {
   on_hand: number
   /**
    * The book inventory: the net total of the initial stock and all reported stock movements, such as restocks,
-   * adjustments, moves and shipments. Inventory counts do not change it. You can send this value with an inventory
-   * count instead of a time.
+   * adjustments, moves and shipments. Inventory counts do not change it. In an inventory count, you can send this value
+   * instead of `counted_at`.
    */
   booked: number
   /**
@@ -727,8 +734,8 @@ export interface SKU {
   /** Whether reservations require a `buyer_id`. */
   buyer_required: boolean
   /**
-   * The components of one unit, if the SKU is a bundle. For a bundle, `available` is the number of complete bundles
-   * that the components allow.
+   * The SKUs and quantities that make up one bundle. Present only for a bundle, whose `available` is the number of
+   * complete bundles that the components allow.
    */
   components?: Component[]
   /** Your own data for the SKU. */
@@ -803,8 +810,8 @@ export interface SKUSummary {
   on_hand: number
   /**
    * The book inventory: the net total of the initial stock and all reported stock movements, such as restocks,
-   * adjustments, moves and shipments. Inventory counts do not change it. You can send this value with an inventory
-   * count instead of a time.
+   * adjustments, moves and shipments. Inventory counts do not change it. In an inventory count, you can send this value
+   * instead of `counted_at`.
    */
   booked: number
   /**
@@ -814,8 +821,8 @@ export interface SKUSummary {
    */
   short: number
   /**
-   * The number of available units in all shards, stale by at most a few milliseconds. Present only with
-   * `with=available` or `top=rate`.
+   * The number of available units in all shards. Stockade queries the shards for each request. The number is stale by
+   * at most a few milliseconds. Present only with `with=available` or `top=rate`.
    */
   available?: number
   /** The number of units requested per second. Present only with `top=rate`. */
@@ -991,8 +998,8 @@ export interface FindReservationsRequest {
   ended?: '' | '0' | '1' | 'false' | 'true' | undefined
   /**
    * Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`, so `ab12` finds `#AB12`.
-   * `part` finds values that contain all the words of your search, ignoring case, accents and punctuation. This
-   * parameter has no effect on reservations that are past the retention period.
+   * `part` finds values that contain all the words of your search, ignoring case, accents and punctuation. After its
+   * retention period, a confirmed reservation is found only by the exact `buyer`.
    */
   spelling?: 'any' | 'part' | undefined
 }
@@ -1073,8 +1080,9 @@ export interface CancelKeyRequest {
 
 export interface ListReservationsRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /** Returns only the reservations of this `buyer_id`. */
@@ -1094,8 +1102,9 @@ export interface ListReservationsRequest {
 
 export interface ReleaseRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /** The ID of the reservation. */
@@ -1152,8 +1161,7 @@ export interface ReturnRequest {
   buyer_id?: string | undefined
   /**
    * Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped` cancels units
-   * that never left the warehouse. Required if the order has both shipped and unshipped units of a SKU, and you return
-   * only some of that SKU's units.
+   * that never left the warehouse. Required for a partial return of a partly shipped SKU.
    */
   from?: 'unshipped' | 'shipped' | undefined
   /**
@@ -1172,8 +1180,9 @@ export interface ReturnRequest {
 
 export interface ShipSkuRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /**
@@ -1205,8 +1214,9 @@ export interface JoinWaitlistRequest {
 
 export interface AvailabilityRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /**
@@ -1232,8 +1242,9 @@ export interface AvailabilitiesRequest {
 
 export interface AdmissionRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
 }
@@ -1267,7 +1278,7 @@ export interface ListSkusRequest {
   cursor?: string | undefined
   /**
    * Adds optional fields to the response. `available` adds each SKU's available units, which requires a query to all
-   * shards. `total` adds the number of matching SKUs on all pages.
+   * shards. `total` adds the total number of matching SKUs.
    */
   with?: 'available' | 'total' | 'available,total' | undefined
   /**
@@ -1292,8 +1303,9 @@ export interface ListSkusRequest {
 
 export interface GetSkuRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /**
@@ -1305,8 +1317,9 @@ export interface GetSkuRequest {
 
 export interface PutSkuRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
@@ -1396,8 +1409,9 @@ export interface PutSkuRequest {
 
 export interface PatchSkuRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
@@ -1478,8 +1492,9 @@ export interface PatchSkuRequest {
 
 export interface DeleteSkuRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
@@ -1493,8 +1508,9 @@ export interface GetSkusRequest {
 
 export interface PauseRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /**
@@ -1506,8 +1522,9 @@ export interface PauseRequest {
 
 export interface ResumeRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /**
@@ -1519,8 +1536,9 @@ export interface ResumeRequest {
 
 export interface RestockRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /** The number of units received. */
@@ -1538,8 +1556,9 @@ export interface RestockRequest {
 
 export interface AdjustRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /** The number of units to add, or a negative number to remove units. It must not be 0. */
@@ -1557,8 +1576,9 @@ export interface AdjustRequest {
 
 export interface CountRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /** The number of units in the warehouse, including units that are reserved, or sold and not yet shipped. */
@@ -1578,8 +1598,9 @@ export interface CountRequest {
 
 export interface MoveRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /** The SKU that receives the units. It must exist and differ from the source SKU. */
@@ -1657,8 +1678,9 @@ export interface UndoChangeRequest {
 
 export interface GetBuyerRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /**
@@ -1669,8 +1691,9 @@ export interface GetBuyerRequest {
 
 export interface ResetBuyerRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /**
@@ -1697,8 +1720,9 @@ export interface ListSalesRequest {
 
 export interface GetHistoryRequest {
   /**
-   * The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-   * `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+   * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+   * slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+   * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
   /** The start of the period. The default is 24 hours before `until`. */
@@ -1787,8 +1811,9 @@ export class Stockade {
    *
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second reservation. Keys are
    * scoped to `buyer_id`, so send the same `buyer_id` in every attempt. Retrying a successful request returns 201
-   * again. This replay always has `"status": "reserved"`, so read `status_now` for the current state. If the request is
-   * rejected, you can try again with the same key.
+   * again. A replay repeats the original `"status": "reserved"`, even if the reservation has since expired or been
+   * confirmed or canceled. Read `status_now` for the current state. If the request is rejected, you can try again with
+   * the same key.
    *
    * For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
    */
@@ -1801,8 +1826,8 @@ export class Stockade {
    * `preorders`.
    *
    * A search by `buyer` or `key` finds a confirmed reservation throughout the return window (60 days by default). A
-   * search by `reference` is reliable only during the retention period (by default, the 15 minutes after the
-   * confirmation).
+   * search by `reference` finds open reservations. It finds a confirmed reservation only until Stockade removes the
+   * `reference`, at least one retention period (15 minutes by default) after the confirmation.
    *
    * An API token with a SKU prefix cannot use this operation.
    */
@@ -1814,9 +1839,9 @@ export class Stockade {
    * Returns a reservation. The read is strongly consistent: it reflects every change that was acknowledged before the
    * request.
    *
-   * A confirmed reservation stays readable for the return window (60 days by default). One retention period after the
-   * confirmation (15 minutes by default), Stockade discards its `buyer_id` and `reference`. Stockade keeps a hash of
-   * the buyer ID, so you can still search by buyer.
+   * A confirmed reservation stays readable for the return window (60 days by default). The retention period (15 minutes
+   * by default) also starts at the confirmation. When it ends, Stockade removes `buyer_id` and `reference` from the
+   * reservation. Stockade keeps a hash of the buyer ID, so you can still search by buyer.
    *
    * A canceled or expired reservation stays readable for at least the retention period, and is then purged.
    *
@@ -1830,9 +1855,9 @@ export class Stockade {
    * Returns a reservation. The read is strongly consistent: it reflects every change that was acknowledged before the
    * request.
    *
-   * A confirmed reservation stays readable for the return window (60 days by default). One retention period after the
-   * confirmation (15 minutes by default), Stockade discards its `buyer_id` and `reference`. Stockade keeps a hash of
-   * the buyer ID, so you can still search by buyer.
+   * A confirmed reservation stays readable for the return window (60 days by default). The retention period (15 minutes
+   * by default) also starts at the confirmation. When it ends, Stockade removes `buyer_id` and `reference` from the
+   * reservation. Stockade keeps a hash of the buyer ID, so you can still search by buyer.
    *
    * A canceled or expired reservation stays readable for at least the retention period, and is then purged.
    *
@@ -1881,17 +1906,18 @@ export class Stockade {
    * toward the new buyer's per-buyer limits.
    *
    * In a cluster with several active shards, each buyer's limits are tracked in one shard, and a reservation cannot
-   * move between shards. If the cart has a SKU with `max_per_buyer`, changing the buyer in such a cluster can therefore
-   * fail with `buyer-counted-elsewhere`.
+   * move between shards. As a result, you may be unable to change the buyer of a cart that has a SKU with
+   * `max_per_buyer`. The error is `buyer-counted-elsewhere`.
    *
    * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
    *
    * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys are
    * kept for the retention period (15 minutes by default).
    *
-   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-   * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
-   * response, keep the **same** key.
+   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection under
+   * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
+   * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
+   * the **same** key.
    */
   change(id: string, request?: Omit<ChangeRequest, 'id'>): Promise<Reservation>
   /**
@@ -1909,17 +1935,18 @@ export class Stockade {
    * toward the new buyer's per-buyer limits.
    *
    * In a cluster with several active shards, each buyer's limits are tracked in one shard, and a reservation cannot
-   * move between shards. If the cart has a SKU with `max_per_buyer`, changing the buyer in such a cluster can therefore
-   * fail with `buyer-counted-elsewhere`.
+   * move between shards. As a result, you may be unable to change the buyer of a cart that has a SKU with
+   * `max_per_buyer`. The error is `buyer-counted-elsewhere`.
    *
    * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
    *
    * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys are
    * kept for the retention period (15 minutes by default).
    *
-   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-   * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
-   * response, keep the **same** key.
+   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection under
+   * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
+   * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
+   * the **same** key.
    */
   change(request: ChangeRequest): Promise<Reservation>
 
@@ -1939,9 +1966,10 @@ export class Stockade {
    *   per-buyer limit. Otherwise it returns `reservation-expired`.
    * - With `reject` on any of the SKUs, Stockade returns `reservation-expired`.
    *
-   * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. Once a confirmation has
-   * failed with `reservation-expired`, all later attempts fail too, even if units become available. If a late
-   * confirmation fails because the SKU is paused, you can retry when the sale resumes.
+   * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again, unless all units have
+   * since been returned. Once a confirmation has failed with `reservation-expired`, all later attempts fail too, even
+   * if units become available. If a late confirmation fails because the SKU is paused, you can retry when the sale
+   * resumes.
    */
   confirm(id: string, request?: Omit<ConfirmRequest, 'id'>): Promise<Reservation>
   /**
@@ -1960,9 +1988,10 @@ export class Stockade {
    *   per-buyer limit. Otherwise it returns `reservation-expired`.
    * - With `reject` on any of the SKUs, Stockade returns `reservation-expired`.
    *
-   * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. Once a confirmation has
-   * failed with `reservation-expired`, all later attempts fail too, even if units become available. If a late
-   * confirmation fails because the SKU is paused, you can retry when the sale resumes.
+   * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again, unless all units have
+   * since been returned. Once a confirmation has failed with `reservation-expired`, all later attempts fail too, even
+   * if units become available. If a late confirmation fails because the SKU is paused, you can retry when the sale
+   * resumes.
    */
   confirm(request: ConfirmRequest): Promise<Reservation>
 
@@ -2063,9 +2092,10 @@ export class Stockade {
    *
    * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation.
    *
-   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-   * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
-   * response, keep the **same** key.
+   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection under
+   * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
+   * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
+   * the **same** key.
    */
   exchange(id: string, request?: Omit<ExchangeRequest, 'id'>): Promise<Reservation>
   /**
@@ -2083,9 +2113,10 @@ export class Stockade {
    *
    * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation.
    *
-   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-   * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
-   * response, keep the **same** key.
+   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection under
+   * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
+   * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
+   * the **same** key.
    */
   exchange(request: ExchangeRequest): Promise<Reservation>
 
@@ -2096,8 +2127,8 @@ export class Stockade {
    * `committed` and `on_hand`.
    *
    * Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you record a
-   * shipment some time after it left, set `happened_at`. Without it, Stockade could subtract units that a recent
-   * inventory count has already removed from `on_hand`.
+   * shipment some time after it left, set `happened_at`. Otherwise, if you counted the SKU in between, the units are
+   * subtracted from `on_hand` twice: once by the count and once by the shipment.
    *
    * `lines` is required in two cases:
    *
@@ -2119,8 +2150,8 @@ export class Stockade {
    * `committed` and `on_hand`.
    *
    * Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you record a
-   * shipment some time after it left, set `happened_at`. Without it, Stockade could subtract units that a recent
-   * inventory count has already removed from `on_hand`.
+   * shipment some time after it left, set `happened_at`. Otherwise, if you counted the SKU in between, the units are
+   * subtracted from `on_hand` twice: once by the count and once by the shipment.
    *
    * `lines` is required in two cases:
    *
@@ -2146,9 +2177,9 @@ export class Stockade {
    * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from` to
    * say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
    *
-   * Returns are accepted during the return window (60 days by default). The window starts at the last shipment. If no
-   * shipment was reported, it starts at the confirmation or, for a pre-order, when the last backordered unit arrives.
-   * After the window ends, record returned units as a restock instead.
+   * Returns are accepted during the return window (60 days by default). The window starts at the confirmation. For a
+   * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
+   * restarts the window. After the window ends, record returned units as a restock instead.
    *
    * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
    * second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and changes
@@ -2165,9 +2196,9 @@ export class Stockade {
    * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from` to
    * say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
    *
-   * Returns are accepted during the return window (60 days by default). The window starts at the last shipment. If no
-   * shipment was reported, it starts at the confirmation or, for a pre-order, when the last backordered unit arrives.
-   * After the window ends, record returned units as a restock instead.
+   * Returns are accepted during the return window (60 days by default). The window starts at the confirmation. For a
+   * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
+   * restarts the window. After the window ends, record returned units as a restock instead.
    *
    * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
    * second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and changes
@@ -2181,8 +2212,8 @@ export class Stockade {
    * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not report
    * individual shipments. For example, call it once a day with the time of the last carrier pickup.
    *
-   * Backordered units cannot have shipped before they arrived. They are therefore marked as shipped only if the last of
-   * them arrived before `sold_before`.
+   * Backordered units cannot have shipped before they arrived. An order's backordered units of this SKU are therefore
+   * marked as shipped only if all of them arrived before `sold_before`.
    *
    * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
    *
@@ -2195,8 +2226,8 @@ export class Stockade {
    * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not report
    * individual shipments. For example, call it once a day with the time of the last carrier pickup.
    *
-   * Backordered units cannot have shipped before they arrived. They are therefore marked as shipped only if the last of
-   * them arrived before `sold_before`.
+   * Backordered units cannot have shipped before they arrived. An order's backordered units of this SKU are therefore
+   * marked as shipped only if all of them arrived before `sold_before`.
    *
    * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
    *
@@ -2216,10 +2247,11 @@ export class Stockade {
    * 2. Stockade emits a `reservation.offered` event. Use it to notify the buyer.
    * 3. You confirm the reservation as usual. If the offer expires first, the units go to the next entry.
    *
-   * If too few units arrive for the first entry, Stockade sets them aside for that entry for up to an hour. For
-   * example, the entry needs 5 units and only 3 arrive. If 2 more arrive within the hour, the entry gets all 5.
-   * Otherwise, Stockade offers the 3 units to later entries. Units are never set aside for an entry that needs more
-   * than 20.
+   * If the first entry needs more units than have arrived, Stockade withholds those units from sale for up to an hour.
+   * The entry keeps waiting during that time. For example, the entry needs 5 units and only 3 arrive. If 2 more arrive
+   * within the hour, the entry gets all 5. Otherwise, Stockade offers the 3 units to later entries. Stockade does not
+   * withhold units for an entry that needs more than 20. Such an entry gets an offer only when all of its units are
+   * available at once.
    *
    * No offers are made while the sale is paused or after it has ended.
    *
@@ -2227,7 +2259,8 @@ export class Stockade {
    * reservation.
    *
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are scoped
-   * to `buyer_id`. If the request is rejected, you can try again with the same key.
+   * to `buyer_id`. A replay repeats the original `status`, so read `status_now` for the current state. If the request
+   * is rejected, you can try again with the same key.
    */
   joinWaitlist(request: JoinWaitlistRequest): Promise<Reservation>
 
@@ -2284,8 +2317,8 @@ export class Stockade {
    * The number is in the response field `admit`. It does not account for visitors who are already in your shop but have
    * not reserved yet, so subtract those visitors yourself.
    *
-   * If the response field `more_later` is `false`, the sale has ended or all units are sold, so the remaining visitors
-   * can stop waiting.
+   * The response field `more_later` is `false` when the sale has ended or all units are sold. The remaining visitors
+   * can then stop waiting.
    *
    * The result can be stale by up to 50 ms.
    */
@@ -2298,8 +2331,8 @@ export class Stockade {
    * The number is in the response field `admit`. It does not account for visitors who are already in your shop but have
    * not reserved yet, so subtract those visitors yourself.
    *
-   * If the response field `more_later` is `false`, the sale has ended or all units are sold, so the remaining visitors
-   * can stop waiting.
+   * The response field `more_later` is `false` when the sale has ended or all units are sold. The remaining visitors
+   * can then stop waiting.
    *
    * The result can be stale by up to 50 ms.
    */
@@ -2373,19 +2406,21 @@ export class Stockade {
    *   paused. To change only some fields, use `PATCH`.
    *
    * If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately. To
-   * prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale on purpose, add an
-   * `If-Match` header.
+   * prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale now, send the same
+   * request with `If-Match: *` or with the SKU's ETag in `If-Match`.
    *
-   * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-   * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-   * lists the remaining shards. Those shards apply the change as soon as they are reachable.
+   * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+   * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+   * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
+   * the change as soon as they are reachable.
    *
    * **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
    * `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`.
    *
-   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-   * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
-   * response, keep the **same** key.
+   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection under
+   * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
+   * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
+   * the **same** key.
    */
   putSku(sku: string, request?: Omit<PutSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -2399,19 +2434,21 @@ export class Stockade {
    *   paused. To change only some fields, use `PATCH`.
    *
    * If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately. To
-   * prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale on purpose, add an
-   * `If-Match` header.
+   * prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale now, send the same
+   * request with `If-Match: *` or with the SKU's ETag in `If-Match`.
    *
-   * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-   * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-   * lists the remaining shards. Those shards apply the change as soon as they are reachable.
+   * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+   * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+   * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
+   * the change as soon as they are reachable.
    *
    * **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
    * `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`.
    *
-   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-   * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
-   * response, keep the **same** key.
+   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection under
+   * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
+   * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
+   * the **same** key.
    */
   putSku(request: PutSkuRequest): Promise<SKU | SKUVersion>
 
@@ -2423,9 +2460,10 @@ export class Stockade {
    *
    * Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not lost.
    *
-   * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-   * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-   * lists the remaining shards. Those shards apply the change as soon as they are reachable.
+   * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+   * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+   * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
+   * the change as soon as they are reachable.
    *
    * **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns 412
    * because the version has changed.
@@ -2439,9 +2477,10 @@ export class Stockade {
    *
    * Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not lost.
    *
-   * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-   * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-   * lists the remaining shards. Those shards apply the change as soon as they are reachable.
+   * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+   * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+   * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
+   * the change as soon as they are reachable.
    *
    * **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns 412
    * because the version has changed.
@@ -2459,8 +2498,7 @@ export class Stockade {
    *
    * - The SKU is paused, or its sale has ended.
    * - No units are reserved.
-   * - No sold units are waiting to be shipped. This condition applies only if you have ever reported a shipment of the
-   *   SKU.
+   * - If you have ever reported a shipment of the SKU, all of its sold units have shipped.
    * - The SKU is not a component of a bundle.
    *
    * **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
@@ -2477,8 +2515,7 @@ export class Stockade {
    *
    * - The SKU is paused, or its sale has ended.
    * - No units are reserved.
-   * - No sold units are waiting to be shipped. This condition applies only if you have ever reported a shipment of the
-   *   SKU.
+   * - If you have ever reported a shipment of the SKU, all of its sold units have shipped.
    * - The SKU is not a component of a bundle.
    *
    * **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
@@ -2503,9 +2540,10 @@ export class Stockade {
    * Stops new reservations of the SKU, which then fail with `sku-paused`. Open reservations can still be confirmed,
    * extended and canceled. The waitlist makes no offers during the pause.
    *
-   * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-   * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-   * lists the remaining shards. Those shards apply the change as soon as they are reachable.
+   * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+   * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+   * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
+   * the change as soon as they are reachable.
    *
    * **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
    */
@@ -2516,9 +2554,10 @@ export class Stockade {
    * Stops new reservations of the SKU, which then fail with `sku-paused`. Open reservations can still be confirmed,
    * extended and canceled. The waitlist makes no offers during the pause.
    *
-   * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-   * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-   * lists the remaining shards. Those shards apply the change as soon as they are reachable.
+   * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+   * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+   * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
+   * the change as soon as they are reachable.
    *
    * **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
    */
@@ -2530,9 +2569,10 @@ export class Stockade {
    * Allows new reservations of a paused SKU. The SKU's sale window still applies. This operation does not end a
    * cluster-wide stop of all sales.
    *
-   * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-   * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-   * lists the remaining shards. Those shards apply the change as soon as they are reachable.
+   * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+   * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+   * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
+   * the change as soon as they are reachable.
    *
    * **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
    */
@@ -2543,9 +2583,10 @@ export class Stockade {
    * Allows new reservations of a paused SKU. The SKU's sale window still applies. This operation does not end a
    * cluster-wide stop of all sales.
    *
-   * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-   * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-   * lists the remaining shards. Those shards apply the change as soon as they are reachable.
+   * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+   * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+   * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
+   * the change as soon as they are reachable.
    *
    * **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
    */
@@ -2559,8 +2600,8 @@ export class Stockade {
    *
    * If you record a restock some time after it arrived, set `happened_at` to the time of arrival. If you have counted
    * the SKU since then, Stockade assumes that the count already included the units, and does not add them to `on_hand`
-   * again. They are still added to the book inventory (`booked`), which is the running total of all reported stock
-   * movements.
+   * again. In that case, only the book inventory (`booked`) increases. The book inventory is the running total of all
+   * reported stock movements.
    *
    * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
    * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
@@ -2575,8 +2616,8 @@ export class Stockade {
    *
    * If you record a restock some time after it arrived, set `happened_at` to the time of arrival. If you have counted
    * the SKU since then, Stockade assumes that the count already included the units, and does not add them to `on_hand`
-   * again. They are still added to the book inventory (`booked`), which is the running total of all reported stock
-   * movements.
+   * again. In that case, only the book inventory (`booked`) increases. The book inventory is the running total of all
+   * reported stock movements.
    *
    * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
    * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
@@ -2638,9 +2679,10 @@ export class Stockade {
    * - `booked` is the SKU's book inventory at the time of the count. Just before you count, report all outstanding
    *   restocks and shipments. Then read `booked` from `GET /v1/skus/{sku}`.
    *
-   * Before the first count of a SKU that has sold units, you must report a shipment, so that Stockade knows which sold
-   * units are still in the warehouse. If none have shipped yet, call `POST /v1/skus/{sku}/ship` with a `sold_before`
-   * that is earlier than the first sale.
+   * If a SKU has sold units, Stockade accepts a count only when it knows which of them are still in the warehouse.
+   * Report your past shipments before the first count. If nothing has shipped yet, call `POST /v1/skus/{sku}/ship` with
+   * a `sold_before` that is earlier than the first sale. That call ships nothing. It tells Stockade that all sold units
+   * are still in the warehouse.
    *
    * Do not alternate between `counted_at` and `booked` for the same SKU. A count with `booked` has no timestamp, so
    * Stockade cannot determine whether it is older or newer than a count with `counted_at`.
@@ -2669,9 +2711,10 @@ export class Stockade {
    * - `booked` is the SKU's book inventory at the time of the count. Just before you count, report all outstanding
    *   restocks and shipments. Then read `booked` from `GET /v1/skus/{sku}`.
    *
-   * Before the first count of a SKU that has sold units, you must report a shipment, so that Stockade knows which sold
-   * units are still in the warehouse. If none have shipped yet, call `POST /v1/skus/{sku}/ship` with a `sold_before`
-   * that is earlier than the first sale.
+   * If a SKU has sold units, Stockade accepts a count only when it knows which of them are still in the warehouse.
+   * Report your past shipments before the first count. If nothing has shipped yet, call `POST /v1/skus/{sku}/ship` with
+   * a `sold_before` that is earlier than the first sale. That call ships nothing. It tells Stockade that all sold units
+   * are still in the warehouse.
    *
    * Do not alternate between `counted_at` and `booked` for the same SKU. A count with `booked` has no timestamp, so
    * Stockade cannot determine whether it is older or newer than a count with `counted_at`.
@@ -2696,8 +2739,10 @@ export class Stockade {
    * but no more than `quantity`:
    *
    * - Available units go back immediately.
-   * - Reserved units go back if their reservation is canceled or expires. As an exception, the target SKU keeps these
-   *   units if it receives new stock while they are still reserved.
+   * - Reserved units go back if their reservation is canceled or expires. However, a restock of the target SKU after
+   *   `back_at` ends the allocation, so that Stockade never takes the target's own stock. For example, 2 units are
+   *   reserved at `back_at`, and the target then receives 10 units. If the reservation now expires, the target keeps
+   *   all 12 units.
    * - Sold units do not go back.
    *
    * The target SKU lists its temporary allocations in `borrowed`. A SKU can have up to 100 temporary allocations. A
@@ -2706,9 +2751,10 @@ export class Stockade {
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys are
    * scoped to the source SKU.
    *
-   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-   * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
-   * response, keep the **same** key.
+   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection under
+   * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
+   * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
+   * the **same** key.
    */
   move(sku: string, request: Omit<MoveRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -2721,8 +2767,10 @@ export class Stockade {
    * but no more than `quantity`:
    *
    * - Available units go back immediately.
-   * - Reserved units go back if their reservation is canceled or expires. As an exception, the target SKU keeps these
-   *   units if it receives new stock while they are still reserved.
+   * - Reserved units go back if their reservation is canceled or expires. However, a restock of the target SKU after
+   *   `back_at` ends the allocation, so that Stockade never takes the target's own stock. For example, 2 units are
+   *   reserved at `back_at`, and the target then receives 10 units. If the reservation now expires, the target keeps
+   *   all 12 units.
    * - Sold units do not go back.
    *
    * The target SKU lists its temporary allocations in `borrowed`. A SKU can have up to 100 temporary allocations. A
@@ -2731,9 +2779,10 @@ export class Stockade {
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys are
    * scoped to the source SKU.
    *
-   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-   * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
-   * response, keep the **same** key.
+   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection under
+   * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
+   * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
+   * the **same** key.
    */
   move(request: MoveRequest): Promise<SKU | SKUVersion>
 
@@ -2819,8 +2868,8 @@ export class Stockade {
    * SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the limit
    * again.
    *
-   * **Idempotency.** This operation does not use an idempotency key. A retry resets the usage to zero again, so units
-   * that the buyer reserved after the first request also stop counting.
+   * **Idempotency.** This operation does not use an idempotency key. Retry with care, because each request resets the
+   * usage to zero. A retry therefore also clears any usage since the first request.
    */
   resetBuyer(sku: string, request: Omit<ResetBuyerRequest, 'sku'>): Promise<void>
   /**
@@ -2830,8 +2879,8 @@ export class Stockade {
    * SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the limit
    * again.
    *
-   * **Idempotency.** This operation does not use an idempotency key. A retry resets the usage to zero again, so units
-   * that the buyer reserved after the first request also stop counting.
+   * **Idempotency.** This operation does not use an idempotency key. Retry with care, because each request resets the
+   * usage to zero. A retry therefore also clears any usage since the first request.
    */
   resetBuyer(request: ResetBuyerRequest): Promise<void>
 
@@ -2847,9 +2896,9 @@ export class Stockade {
    * The ID remains in existing backups, in log files and in exported events. It also remains in the nodes' data
    * directories until the data there is compacted or overwritten.
    *
-   * **Idempotency.** No key is needed, and retries are safe. Retry after a 503 or 504 error, because some shards may
-   * not have been reached. The response field `silent` lists nodes that did not respond. If it lists any, retry when
-   * they are reachable again.
+   * **Idempotency.** No key is needed, and retries are safe. Retry after a 503 or 504 error, because the erasure is not
+   * complete. Unlike in other operations, a 503 error can mean that some shards have already erased the buyer. The
+   * response field `silent` lists nodes that did not respond. If it lists any, retry when they are reachable again.
    */
   eraseBuyer(request: EraseBuyerRequest): Promise<ErasedBuyer>
 
@@ -2880,9 +2929,9 @@ export class Stockade {
    * you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved (`held`)
    * and two units sold (`sold`).
    *
-   * The period is divided into intervals of `step` seconds. The stock levels of an interval may not reflect shipments,
-   * returns and other stock movements near its end. For the exact current levels, use `GET /v1/skus/{sku}` with
-   * `consistency=strong`.
+   * The period is divided into intervals of `step` seconds. The stock levels are approximate. A shipment, return or
+   * other stock movement may first show in a later interval. For the exact current levels, use `GET /v1/skus/{sku}`
+   * with `consistency=strong`.
    */
   getHistory(sku: string, request?: Omit<GetHistoryRequest, 'sku'>): Promise<History>
   /**
@@ -2897,9 +2946,9 @@ export class Stockade {
    * you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved (`held`)
    * and two units sold (`sold`).
    *
-   * The period is divided into intervals of `step` seconds. The stock levels of an interval may not reflect shipments,
-   * returns and other stock movements near its end. For the exact current levels, use `GET /v1/skus/{sku}` with
-   * `consistency=strong`.
+   * The period is divided into intervals of `step` seconds. The stock levels are approximate. A shipment, return or
+   * other stock movement may first show in a later interval. For the exact current levels, use `GET /v1/skus/{sku}`
+   * with `consistency=strong`.
    */
   getHistory(request: GetHistoryRequest): Promise<History>
 
@@ -2911,6 +2960,8 @@ export class Stockade {
    *
    * The audit log covers changes that require the `stock` or `admin` role, and backup downloads. It does not cover
    * rejected requests or ordinary reservation requests.
+   *
+   * An API token with a SKU prefix cannot use this operation.
    */
   listNotes(request?: ListNotesRequest): Promise<Notes>
 

@@ -83,8 +83,9 @@ class Stockade extends Client
      *
      * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second reservation. Keys are
      * scoped to `buyer_id`, so send the same `buyer_id` in every attempt. Retrying a successful request returns 201
-     * again. This replay always has `"status": "reserved"`, so read `status_now` for the current state. If the request
-     * is rejected, you can try again with the same key.
+     * again. A replay repeats the original `"status": "reserved"`, even if the reservation has since expired or been
+     * confirmed or canceled. Read `status_now` for the current state. If the request is rejected, you can try again
+     * with the same key.
      *
      * For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
      *
@@ -130,8 +131,8 @@ class Stockade extends Client
      * `preorders`.
      *
      * A search by `buyer` or `key` finds a confirmed reservation throughout the return window (60 days by default). A
-     * search by `reference` is reliable only during the retention period (by default, the 15 minutes after the
-     * confirmation).
+     * search by `reference` finds open reservations. It finds a confirmed reservation only until Stockade removes the
+     * `reference`, at least one retention period (15 minutes by default) after the confirmation.
      *
      * An API token with a SKU prefix cannot use this operation.
      *
@@ -151,8 +152,8 @@ class Stockade extends Client
      *     canceled within the retention period.
      * @param 'any' | 'part'|null $spelling Relaxes how `buyer` and `reference` are matched. `any` ignores case and a
      *     leading `#`, so `ab12` finds `#AB12`. `part` finds values that contain all the words of your search, ignoring
-     *     case, accents and punctuation. This parameter has no effect on reservations that are past the retention
-     *     period.
+     *     case, accents and punctuation. After its retention period, a confirmed reservation is found only by the exact
+     *     `buyer`.
      * @return ReservationPage
      */
     public function findReservations(
@@ -175,9 +176,9 @@ class Stockade extends Client
      * Returns a reservation. The read is strongly consistent: it reflects every change that was acknowledged before the
      * request.
      *
-     * A confirmed reservation stays readable for the return window (60 days by default). One retention period after the
-     * confirmation (15 minutes by default), Stockade discards its `buyer_id` and `reference`. Stockade keeps a hash of
-     * the buyer ID, so you can still search by buyer.
+     * A confirmed reservation stays readable for the return window (60 days by default). The retention period (15
+     * minutes by default) also starts at the confirmation. When it ends, Stockade removes `buyer_id` and `reference`
+     * from the reservation. Stockade keeps a hash of the buyer ID, so you can still search by buyer.
      *
      * A canceled or expired reservation stays readable for at least the retention period, and is then purged.
      *
@@ -235,16 +236,17 @@ class Stockade extends Client
      * toward the new buyer's per-buyer limits.
      *
      * In a cluster with several active shards, each buyer's limits are tracked in one shard, and a reservation cannot
-     * move between shards. If the cart has a SKU with `max_per_buyer`, changing the buyer in such a cluster can
-     * therefore fail with `buyer-counted-elsewhere`.
+     * move between shards. As a result, you may be unable to change the buyer of a cart that has a SKU with
+     * `max_per_buyer`. The error is `buyer-counted-elsewhere`.
      *
      * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
      *
      * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys
      * are kept for the retention period (15 minutes by default).
      *
-     * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-     * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
+     * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection
+     * under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
+     * others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
      * response, keep the **same** key.
      *
      * @param string $id The ID of the reservation.
@@ -288,9 +290,10 @@ class Stockade extends Client
      *   per-buyer limit. Otherwise it returns `reservation-expired`.
      * - With `reject` on any of the SKUs, Stockade returns `reservation-expired`.
      *
-     * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. Once a confirmation has
-     * failed with `reservation-expired`, all later attempts fail too, even if units become available. If a late
-     * confirmation fails because the SKU is paused, you can retry when the sale resumes.
+     * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again, unless all units have
+     * since been returned. Once a confirmation has failed with `reservation-expired`, all later attempts fail too, even
+     * if units become available. If a late confirmation fails because the SKU is paused, you can retry when the sale
+     * resumes.
      *
      * @param string $id The ID of the reservation.
      * @param list<Line>|null $lines The units to sell, if the buyer takes only part of the reservation. All other units
@@ -370,8 +373,9 @@ class Stockade extends Client
      * The list omits confirmed reservations. You can search for those by buyer, key or reference with `GET
      * /v1/reservations`.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string|null $buyer Returns only the reservations of this `buyer_id`.
      * @param int|null $older_than Returns only reservations that were created at least this many seconds ago.
      * @param int|null $limit The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249
@@ -400,8 +404,9 @@ class Stockade extends Client
      *
      * **Idempotency.** No key is needed. Releasing a canceled or expired reservation returns 200.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string $id The ID of the reservation.
      * @param string $reason Why the reservation is released, up to 255 bytes. The reason is recorded in the audit log.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
@@ -433,8 +438,9 @@ class Stockade extends Client
      *
      * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation.
      *
-     * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-     * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
+     * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection
+     * under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
+     * others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
      * response, keep the **same** key.
      *
      * @param string $id The ID of the reservation.
@@ -462,8 +468,8 @@ class Stockade extends Client
      * `committed` and `on_hand`.
      *
      * Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you record a
-     * shipment some time after it left, set `happened_at`. Without it, Stockade could subtract units that a recent
-     * inventory count has already removed from `on_hand`.
+     * shipment some time after it left, set `happened_at`. Otherwise, if you counted the SKU in between, the units are
+     * subtracted from `on_hand` twice: once by the count and once by the shipment.
      *
      * `lines` is required in two cases:
      *
@@ -505,9 +511,9 @@ class Stockade extends Client
      * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
      * to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
      *
-     * Returns are accepted during the return window (60 days by default). The window starts at the last shipment. If no
-     * shipment was reported, it starts at the confirmation or, for a pre-order, when the last backordered unit arrives.
-     * After the window ends, record returned units as a restock instead.
+     * Returns are accepted during the return window (60 days by default). The window starts at the confirmation. For a
+     * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
+     * restarts the window. After the window ends, record returned units as a restock instead.
      *
      * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
      * second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and changes
@@ -519,8 +525,8 @@ class Stockade extends Client
      * @param string|null $buyer_id The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because
      *     Stockade finds the buyer from the reservation.
      * @param 'unshipped' | 'shipped'|null $from Whether the returned units had shipped. `shipped` is for units that the
-     *     buyer sent back. `unshipped` cancels units that never left the warehouse. Required if the order has both
-     *     shipped and unshipped units of a SKU, and you return only some of that SKU's units.
+     *     buyer sent back. `unshipped` cancels units that never left the warehouse. Required for a partial return of a
+     *     partly shipped SKU.
      * @param 'resell' | 'write_off'|null $disposition What happens to the returned units. `resell` (the default) makes
      *     them available again. `write_off` removes them from stock, for example because they are damaged.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
@@ -547,15 +553,16 @@ class Stockade extends Client
      * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not
      * report individual shipments. For example, call it once a day with the time of the last carrier pickup.
      *
-     * Backordered units cannot have shipped before they arrived. They are therefore marked as shipped only if the last
-     * of them arrived before `sold_before`.
+     * Backordered units cannot have shipped before they arrived. An order's backordered units of this SKU are therefore
+     * marked as shipped only if all of them arrived before `sold_before`.
      *
      * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
      *
      * **Idempotency.** No key is needed. If `sold_before` is in the past, a retry with the same value changes nothing.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string $sold_before Units that were sold before this time are marked as shipped. Units that were sold at
      *     or after this time stay on hand.
      * @param string|null $happened_at When the units left the warehouse. The default is now.
@@ -581,10 +588,11 @@ class Stockade extends Client
      * 2. Stockade emits a `reservation.offered` event. Use it to notify the buyer.
      * 3. You confirm the reservation as usual. If the offer expires first, the units go to the next entry.
      *
-     * If too few units arrive for the first entry, Stockade sets them aside for that entry for up to an hour. For
-     * example, the entry needs 5 units and only 3 arrive. If 2 more arrive within the hour, the entry gets all 5.
-     * Otherwise, Stockade offers the 3 units to later entries. Units are never set aside for an entry that needs more
-     * than 20.
+     * If the first entry needs more units than have arrived, Stockade withholds those units from sale for up to an
+     * hour. The entry keeps waiting during that time. For example, the entry needs 5 units and only 3 arrive. If 2 more
+     * arrive within the hour, the entry gets all 5. Otherwise, Stockade offers the 3 units to later entries. Stockade
+     * does not withhold units for an entry that needs more than 20. Such an entry gets an offer only when all of its
+     * units are available at once.
      *
      * No offers are made while the sale is paused or after it has ended.
      *
@@ -592,7 +600,8 @@ class Stockade extends Client
      * reservation.
      *
      * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are
-     * scoped to `buyer_id`. If the request is rejected, you can try again with the same key.
+     * scoped to `buyer_id`. A replay repeats the original `status`, so read `status_now` for the current state. If the
+     * request is rejected, you can try again with the same key.
      *
      * @param string $sku The SKU to wait for.
      * @param int $quantity The number of units to wait for. They count toward the SKU's `max_per_buyer` while the buyer
@@ -629,8 +638,9 @@ class Stockade extends Client
      *
      * Another buyer can reserve the units right after you read them. Only a reservation guarantees units.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param 'strong'|null $consistency Set to `strong` to include every change that was acknowledged before the
      *     request. By default, the result can be slightly stale.
      * @return Availability
@@ -688,13 +698,14 @@ class Stockade extends Client
      * The number is in the response field `admit`. It does not account for visitors who are already in your shop but
      * have not reserved yet, so subtract those visitors yourself.
      *
-     * If the response field `more_later` is `false`, the sale has ended or all units are sold, so the remaining
-     * visitors can stop waiting.
+     * The response field `more_later` is `false` when the sale has ended or all units are sold. The remaining visitors
+     * can then stop waiting.
      *
      * The result can be stale by up to 50 ms.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @return Admission
      */
     public function admission(
@@ -765,8 +776,8 @@ class Stockade extends Client
      * @param int|null $limit The maximum number of SKUs per page.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @param 'available' | 'total' | 'available,total'|null $with Adds optional fields to the response. `available`
-     *     adds each SKU's available units, which requires a query to all shards. `total` adds the number of matching
-     *     SKUs on all pages.
+     *     adds each SKU's available units, which requires a query to all shards. `total` adds the total number of
+     *     matching SKUs.
      * @param 'rate'|null $top Set to `rate` to list the SKUs with the highest current demand, busiest first. The result
      *     is a single page, and each SKU has a `rate`. Cannot be combined with `search` or `filter`.
      * @param string|null $search Selects SKUs that match all of these space-separated words, ignoring case. Each word
@@ -799,8 +810,9 @@ class Stockade extends Client
      * The `ETag` header contains the version of the policy. Send it as `If-Match` to update or delete the SKU only if
      * its policy has not changed. Sales do not change the version.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param 'strong'|null $consistency Set to `strong` to include every change that was acknowledged before the
      *     request. By default, the result can be slightly stale.
      * @return SKU
@@ -823,22 +835,25 @@ class Stockade extends Client
      *   stays paused. To change only some fields, use `PATCH`.
      *
      * If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately.
-     * To prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale on purpose, add
-     * an `If-Match` header.
+     * To prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale now, send the
+     * same request with `If-Match: *` or with the SKU's ETag in `If-Match`.
      *
-     * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-     * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-     * lists the remaining shards. Those shards apply the change as soon as they are reachable.
+     * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+     * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+     * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
+     * the change as soon as they are reachable.
      *
      * **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
      * `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`.
      *
-     * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-     * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
+     * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection
+     * under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
+     * others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
      * response, keep the **same** key.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
      *     matches any version.
      * @param '*'|null $if_none_match Set to `*` to create the resource only if it does not exist.
@@ -921,15 +936,17 @@ class Stockade extends Client
      * Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not
      * lost.
      *
-     * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-     * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-     * lists the remaining shards. Those shards apply the change as soon as they are reachable.
+     * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+     * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+     * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
+     * the change as soon as they are reachable.
      *
      * **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns
      * 412 because the version has changed.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
      *     matches any version.
      * @param mixed ...$changes The policy fields to change, named as in putSku. Null resets a field to its default.
@@ -954,14 +971,14 @@ class Stockade extends Client
      *
      * - The SKU is paused, or its sale has ended.
      * - No units are reserved.
-     * - No sold units are waiting to be shipped. This condition applies only if you have ever reported a shipment of
-     *   the SKU.
+     * - If you have ever reported a shipment of the SKU, all of its sold units have shipped.
      * - The SKU is not a component of a bundle.
      *
      * **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
      *     matches any version.
      * @return void
@@ -998,14 +1015,16 @@ class Stockade extends Client
      * Stops new reservations of the SKU, which then fail with `sku-paused`. Open reservations can still be confirmed,
      * extended and canceled. The waitlist makes no offers during the pause.
      *
-     * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-     * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-     * lists the remaining shards. Those shards apply the change as soon as they are reachable.
+     * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+     * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+     * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
+     * the change as soon as they are reachable.
      *
      * **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
      * @return SKU | SKUVersion
@@ -1024,14 +1043,16 @@ class Stockade extends Client
      * Allows new reservations of a paused SKU. The SKU's sale window still applies. This operation does not end a
      * cluster-wide stop of all sales.
      *
-     * When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-     * request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-     * lists the remaining shards. Those shards apply the change as soon as they are reachable.
+     * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+     * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+     * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
+     * the change as soon as they are reachable.
      *
      * **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
      * @return SKU | SKUVersion
@@ -1052,15 +1073,16 @@ class Stockade extends Client
      *
      * If you record a restock some time after it arrived, set `happened_at` to the time of arrival. If you have counted
      * the SKU since then, Stockade assumes that the count already included the units, and does not add them to
-     * `on_hand` again. They are still added to the book inventory (`booked`), which is the running total of all
-     * reported stock movements.
+     * `on_hand` again. In that case, only the book inventory (`booked`) increases. The book inventory is the running
+     * total of all reported stock movements.
      *
      * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
      * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
      * the same key.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param int $quantity The number of units received.
      * @param string|null $reference Your reference for the restock, such as a delivery number. Up to 255 bytes.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
@@ -1098,8 +1120,9 @@ class Stockade extends Client
      * Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can
      * fix the cause and retry with the same key.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param int $delta The number of units to add, or a negative number to remove units. It must not be 0.
      * @param string $reason Why the stock is adjusted, up to 255 bytes. The reason appears in events and the audit log.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
@@ -1133,9 +1156,10 @@ class Stockade extends Client
      * - `booked` is the SKU's book inventory at the time of the count. Just before you count, report all outstanding
      *   restocks and shipments. Then read `booked` from `GET /v1/skus/{sku}`.
      *
-     * Before the first count of a SKU that has sold units, you must report a shipment, so that Stockade knows which
-     * sold units are still in the warehouse. If none have shipped yet, call `POST /v1/skus/{sku}/ship` with a
-     * `sold_before` that is earlier than the first sale.
+     * If a SKU has sold units, Stockade accepts a count only when it knows which of them are still in the warehouse.
+     * Report your past shipments before the first count. If nothing has shipped yet, call `POST /v1/skus/{sku}/ship`
+     * with a `sold_before` that is earlier than the first sale. That call ships nothing. It tells Stockade that all
+     * sold units are still in the warehouse.
      *
      * Do not alternate between `counted_at` and `booked` for the same SKU. A count with `booked` has no timestamp, so
      * Stockade cannot determine whether it is older or newer than a count with `counted_at`.
@@ -1148,8 +1172,9 @@ class Stockade extends Client
      * SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
      * with the same key.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param int $counted The number of units in the warehouse, including units that are reserved, or sold and not yet
      *     shipped.
      * @param int|null $booked The SKU's `booked` value, read at the time of the count. Use it instead of `counted_at`.
@@ -1182,8 +1207,10 @@ class Stockade extends Client
      * but no more than `quantity`:
      *
      * - Available units go back immediately.
-     * - Reserved units go back if their reservation is canceled or expires. As an exception, the target SKU keeps these
-     *   units if it receives new stock while they are still reserved.
+     * - Reserved units go back if their reservation is canceled or expires. However, a restock of the target SKU after
+     *   `back_at` ends the allocation, so that Stockade never takes the target's own stock. For example, 2 units are
+     *   reserved at `back_at`, and the target then receives 10 units. If the reservation now expires, the target keeps
+     *   all 12 units.
      * - Sold units do not go back.
      *
      * The target SKU lists its temporary allocations in `borrowed`. A SKU can have up to 100 temporary allocations. A
@@ -1192,12 +1219,14 @@ class Stockade extends Client
      * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys
      * are scoped to the source SKU.
      *
-     * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-     * rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get no
+     * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection
+     * under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
+     * others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
      * response, keep the **same** key.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string $to_sku The SKU that receives the units. It must exist and differ from the source SKU.
      * @param int $quantity The number of units to move.
      * @param string|null $back_at When unsold units return to the source SKU. The time must be in the future, and is
@@ -1336,8 +1365,9 @@ class Stockade extends Client
      *
      * The read is strongly consistent.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string $buyer The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for
      *     example a slash as `%2F`.
      * @return Buyer
@@ -1356,11 +1386,12 @@ class Stockade extends Client
      * all SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the
      * limit again.
      *
-     * **Idempotency.** This operation does not use an idempotency key. A retry resets the usage to zero again, so units
-     * that the buyer reserved after the first request also stop counting.
+     * **Idempotency.** This operation does not use an idempotency key. Retry with care, because each request resets the
+     * usage to zero. A retry therefore also clears any usage since the first request.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string $buyer The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for
      *     example a slash as `%2F`.
      * @return void
@@ -1384,9 +1415,10 @@ class Stockade extends Client
      * The ID remains in existing backups, in log files and in exported events. It also remains in the nodes' data
      * directories until the data there is compacted or overwritten.
      *
-     * **Idempotency.** No key is needed, and retries are safe. Retry after a 503 or 504 error, because some shards may
-     * not have been reached. The response field `silent` lists nodes that did not respond. If it lists any, retry when
-     * they are reachable again.
+     * **Idempotency.** No key is needed, and retries are safe. Retry after a 503 or 504 error, because the erasure is
+     * not complete. Unlike in other operations, a 503 error can mean that some shards have already erased the buyer.
+     * The response field `silent` lists nodes that did not respond. If it lists any, retry when they are reachable
+     * again.
      *
      * @param string $buyer_id The `buyer_id` to erase, exactly as you sent it with reservations.
      * @return ErasedBuyer
@@ -1437,12 +1469,13 @@ class Stockade extends Client
      * that you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved
      * (`held`) and two units sold (`sold`).
      *
-     * The period is divided into intervals of `step` seconds. The stock levels of an interval may not reflect
-     * shipments, returns and other stock movements near its end. For the exact current levels, use `GET /v1/skus/{sku}`
+     * The period is divided into intervals of `step` seconds. The stock levels are approximate. A shipment, return or
+     * other stock movement may first show in a later interval. For the exact current levels, use `GET /v1/skus/{sku}`
      * with `consistency=strong`.
      *
-     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a
-     *     slash, starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+     * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
+     *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+     *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string|null $since The start of the period. The default is 24 hours before `until`.
      * @param string|null $until The end of the period. The default is now.
      * @param int|null $step The length of each interval, in seconds. The period can contain at most 100,000 intervals.
@@ -1466,6 +1499,8 @@ class Stockade extends Client
      *
      * The audit log covers changes that require the `stock` or `admin` role, and backup downloads. It does not cover
      * rejected requests or ordinary reservation requests.
+     *
+     * An API token with a SKU prefix cannot use this operation.
      *
      * @param string|null $since The start of the period. The default is 60 days before `until`.
      * @param string|null $until The end of the period. The default is now.

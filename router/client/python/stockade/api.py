@@ -118,7 +118,7 @@ class Availability(TypedDict):
     """The part of `available` that is physically in stock. The remaining units would be backordered."""
     sold_out: bool
     """`true` if no units are available in any shard or in transit between shards, regardless of `status`. With
-    `consistency=strong`, the wait queue must also be empty.
+    `consistency=strong`, the wait queue must also be empty, so this field can be `false` while `available` is 0.
     """
     may_return: bool
     """`true` if the SKU is sold out, but units could become available again when open reservations are canceled or
@@ -328,13 +328,14 @@ class EventData(TypedDict):
     """The payload of an event. The event type determines which fields are present."""
 
     reservation: NotRequired[Reservation | LateReturn]
-    """The reservation after the change. For `reservation.returned_late`, this field is incomplete, so read `receipt`
-    instead.
+    """The reservation after the change. In `reservation.returned_late`, this field is only a short form without
+    timestamps, so read `receipt` instead.
     """
     receipt: NotRequired[dict[str, Any]]
     """A summary of a confirmed order. Present for `reservation.ready`, `reservation.exchanged`,
-    `reservation.shipped_late` and `reservation.returned_late`. The `_late` events report a shipment or return after the
-    order's retention period.
+    `reservation.shipped_late` and `reservation.returned_late`. A shipment or return emits a `_late` event once the
+    retention period (15 minutes by default) has passed since the confirmation. This is the normal case, and does not
+    mean that anything is overdue.
     """
     sku: NotRequired[SKUSummary]
     """The SKU after the change. Present for events whose type starts with `sku.`."""
@@ -345,7 +346,9 @@ class EventData(TypedDict):
     `sku.restocked`, `sku.adjusted`, `sku.counted`, `sku.moved` and `sku.shipped`.
     """
     left: NotRequired[int]
-    """For `sku.low` and `sku.back`, the number of units that are available or reserved."""
+    """The available units plus the reserved units. Used by `sku.low` (stock is low) and `sku.back` (a sold-out SKU has
+    units again).
+    """
     reference: NotRequired[str]
     """The `reference` of a restock, the `reason` of an adjustment or inventory count, or the other SKU of a move."""
 
@@ -464,9 +467,9 @@ class ImportReading(TypedDict):
 
 
 class LateReturn(TypedDict):
-    """A short form of a confirmed reservation, without timestamps. Despite its name, it is mainly the response to a
-    shipment that you report after the return window, when the reservation has been purged. It also appears in
-    `reservation.returned_late` events.
+    """A short form of a confirmed reservation, without timestamps. It is the response to a shipment that you report
+    after the return window, when the reservation has been purged. It is also the response to a shipment or return of
+    some orders from before an upgrade. In a `reservation.returned_late` event, it is the value of `reservation`.
     """
 
     id: str
@@ -544,7 +547,9 @@ class Problem(TypedDict):
     code: ProblemCode
     """The machine-readable error code. Use this field to handle errors in your code."""
     retryable: bool
-    """Whether the error is temporary. If so, retry the same request with the same idempotency key."""
+    """Whether you should automatically retry the same request with the same idempotency key. It is `false` for a
+    definite rejection such as `insufficient-stock`, even though a later request can succeed.
+    """
     sku: NotRequired[str]
     """The SKU that caused the error."""
     requested: NotRequired[int]
@@ -609,7 +614,7 @@ class Reservation(TypedDict):
     """When the reservation was created."""
     expires_at: str
     """When an open reservation or waitlist entry expires. Ignore this field for a confirmed reservation, which never
-    expires. Stockade sets it to the time of the confirmation after the retention period.
+    expires. Once the retention period of a confirmed reservation has passed, this field equals `ended_at`.
     """
     ended_at: NotRequired[str]
     """When the reservation was confirmed, was canceled or expired. Absent while the reservation is open."""
@@ -660,8 +665,8 @@ class SKU(TypedDict):
     """
     booked: int
     """The book inventory: the net total of the initial stock and all reported stock movements, such as restocks,
-    adjustments, moves and shipments. Inventory counts do not change it. You can send this value with an inventory count
-    instead of a time.
+    adjustments, moves and shipments. Inventory counts do not change it. In an inventory count, you can send this value
+    instead of `counted_at`.
     """
     short: int
     """The shortfall: units that should be in stock but are missing. A shortfall arises when an inventory count finds
@@ -729,8 +734,8 @@ class SKU(TypedDict):
     buyer_required: bool
     """Whether reservations require a `buyer_id`."""
     components: NotRequired[list[Component]]
-    """The components of one unit, if the SKU is a bundle. For a bundle, `available` is the number of complete bundles
-    that the components allow.
+    """The SKUs and quantities that make up one bundle. Present only for a bundle, whose `available` is the number of
+    complete bundles that the components allow.
     """
     metadata: NotRequired[dict[str, Any]]
     """Your own data for the SKU."""
@@ -806,8 +811,8 @@ class SKUSummary(TypedDict):
     """The number of units in the warehouse, including reserved units, committed units and safety stock."""
     booked: int
     """The book inventory: the net total of the initial stock and all reported stock movements, such as restocks,
-    adjustments, moves and shipments. Inventory counts do not change it. You can send this value with an inventory count
-    instead of a time.
+    adjustments, moves and shipments. Inventory counts do not change it. In an inventory count, you can send this value
+    instead of `counted_at`.
     """
     short: int
     """The shortfall: units that should be in stock but are missing. A shortfall arises when an inventory count finds
@@ -815,8 +820,8 @@ class SKUSummary(TypedDict):
     first.
     """
     available: NotRequired[int]
-    """The number of available units in all shards, stale by at most a few milliseconds. Present only with
-    `with=available` or `top=rate`.
+    """The number of available units in all shards. Stockade queries the shards for each request. The number is stale by
+    at most a few milliseconds. Present only with `with=available` or `top=rate`.
     """
     rate: NotRequired[float]
     """The number of units requested per second. Present only with `top=rate`."""
@@ -993,8 +998,8 @@ class FindReservationsRequest(TypedDict):
     """Set to `1` to include reservations that expired or were canceled within the retention period."""
     spelling: NotRequired[Literal["any", "part"]]
     """Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`, so `ab12` finds `#AB12`.
-    `part` finds values that contain all the words of your search, ignoring case, accents and punctuation. This
-    parameter has no effect on reservations that are past the retention period.
+    `part` finds values that contain all the words of your search, ignoring case, accents and punctuation. After its
+    retention period, a confirmed reservation is found only by the exact `buyer`.
     """
 
 
@@ -1099,8 +1104,9 @@ class ListReservationsOptions(TypedDict):
 
 class ListReservationsRequest(ListReservationsOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1117,8 +1123,9 @@ class ReleaseOptions(TypedDict):
 
 class ReleaseRequest(ReleaseOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1165,8 +1172,7 @@ class ReturnOptions(TypedDict):
     """
     from_: NotRequired[Literal["unshipped", "shipped"]]
     """Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped` cancels
-    units that never left the warehouse. Required if the order has both shipped and unshipped units of a SKU, and you
-    return only some of that SKU's units.
+    units that never left the warehouse. Required for a partial return of a partly shipped SKU.
     """
     disposition: NotRequired[Literal["resell", "write_off"]]
     """What happens to the returned units. `resell` (the default) makes them available again. `write_off` removes them
@@ -1196,8 +1202,9 @@ class ShipSkuOptions(TypedDict):
 
 class ShipSkuRequest(ShipSkuOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1227,8 +1234,9 @@ class AvailabilityOptions(TypedDict):
 
 class AvailabilityRequest(AvailabilityOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1252,8 +1260,9 @@ class AdmissionOptions(TypedDict):
 
 class AdmissionRequest(AdmissionOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1284,7 +1293,7 @@ class ListSkusRequest(TypedDict):
     """The `next_cursor` value from the previous page. Omit it for the first page."""
     with_: NotRequired[Literal["available", "total", "available,total"]]
     """Adds optional fields to the response. `available` adds each SKU's available units, which requires a query to all
-    shards. `total` adds the number of matching SKUs on all pages.
+    shards. `total` adds the total number of matching SKUs.
     """
     top: NotRequired[Literal["rate"]]
     """Set to `rate` to list the SKUs with the highest current demand, busiest first. The result is a single page, and
@@ -1312,8 +1321,9 @@ class GetSkuOptions(TypedDict):
 
 class GetSkuRequest(GetSkuOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1392,8 +1402,9 @@ class PutSkuOptions(TypedDict):
 
 class PutSkuRequest(PutSkuOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1464,8 +1475,9 @@ class PatchSkuOptions(TypedDict):
 
 class PatchSkuRequest(PatchSkuOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1476,8 +1488,9 @@ class DeleteSkuOptions(TypedDict):
 
 class DeleteSkuRequest(DeleteSkuOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1495,8 +1508,9 @@ class PauseOptions(TypedDict):
 
 class PauseRequest(PauseOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1509,8 +1523,9 @@ class ResumeOptions(TypedDict):
 
 class ResumeRequest(ResumeOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1529,8 +1544,9 @@ class RestockOptions(TypedDict):
 
 class RestockRequest(RestockOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1549,8 +1565,9 @@ class AdjustOptions(TypedDict):
 
 class AdjustRequest(AdjustOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1571,8 +1588,9 @@ class CountOptions(TypedDict):
 
 class CountRequest(CountOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1593,8 +1611,9 @@ class MoveOptions(TypedDict):
 
 class MoveRequest(MoveOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1658,8 +1677,9 @@ class GetBuyerOptions(TypedDict):
 
 class GetBuyerRequest(GetBuyerOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1672,8 +1692,9 @@ class ResetBuyerOptions(TypedDict):
 
 class ResetBuyerRequest(ResetBuyerOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1706,8 +1727,9 @@ class GetHistoryOptions(TypedDict):
 
 class GetHistoryRequest(GetHistoryOptions):
     sku: str
-    """The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash, starts with
-    `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+    """The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
+    slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
+    `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
 
 
@@ -1757,8 +1779,9 @@ class Stockade(Client):
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second reservation. Keys
         are scoped to `buyer_id`, so send the same `buyer_id` in every attempt. Retrying a successful request returns
-        201 again. This replay always has `"status": "reserved"`, so read `status_now` for the current state. If the
-        request is rejected, you can try again with the same key.
+        201 again. A replay repeats the original `"status": "reserved"`, even if the reservation has since expired or
+        been confirmed or canceled. Read `status_now` for the current state. If the request is rejected, you can try
+        again with the same key.
 
         For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
 
@@ -1790,8 +1813,8 @@ class Stockade(Client):
         `preorders`.
 
         A search by `buyer` or `key` finds a confirmed reservation throughout the return window (60 days by default). A
-        search by `reference` is reliable only during the retention period (by default, the 15 minutes after the
-        confirmation).
+        search by `reference` finds open reservations. It finds a confirmed reservation only until Stockade removes the
+        `reference`, at least one retention period (15 minutes by default) after the confirmation.
 
         An API token with a SKU prefix cannot use this operation.
 
@@ -1809,7 +1832,7 @@ class Stockade(Client):
             ended: Set to `1` to include reservations that expired or were canceled within the retention period.
             spelling: Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`, so `ab12`
                 finds `#AB12`. `part` finds values that contain all the words of your search, ignoring case, accents and
-                punctuation. This parameter has no effect on reservations that are past the retention period.
+                punctuation. After its retention period, a confirmed reservation is found only by the exact `buyer`.
         """
         return self._send("GET", "/v1/reservations", {**request})
 
@@ -1819,9 +1842,9 @@ class Stockade(Client):
         Returns a reservation. The read is strongly consistent: it reflects every change that was acknowledged before
         the request.
 
-        A confirmed reservation stays readable for the return window (60 days by default). One retention period after
-        the confirmation (15 minutes by default), Stockade discards its `buyer_id` and `reference`. Stockade keeps a
-        hash of the buyer ID, so you can still search by buyer.
+        A confirmed reservation stays readable for the return window (60 days by default). The retention period (15
+        minutes by default) also starts at the confirmation. When it ends, Stockade removes `buyer_id` and `reference`
+        from the reservation. Stockade keeps a hash of the buyer ID, so you can still search by buyer.
 
         A canceled or expired reservation stays readable for at least the retention period, and is then purged.
 
@@ -1869,17 +1892,18 @@ class Stockade(Client):
         toward the new buyer's per-buyer limits.
 
         In a cluster with several active shards, each buyer's limits are tracked in one shard, and a reservation cannot
-        move between shards. If the cart has a SKU with `max_per_buyer`, changing the buyer in such a cluster can
-        therefore fail with `buyer-counted-elsewhere`.
+        move between shards. As a result, you may be unable to change the buyer of a cart that has a SKU with
+        `max_per_buyer`. The error is `buyer-counted-elsewhere`.
 
         To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
 
         **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys
         are kept for the retention period (15 minutes by default).
 
-        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-        rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get
-        no response, keep the **same** key.
+        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection
+        under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
+        others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
+        response, keep the **same** key.
 
         Args:
             id: The ID of the reservation.
@@ -1910,9 +1934,10 @@ class Stockade(Client):
           per-buyer limit. Otherwise it returns `reservation-expired`.
         - With `reject` on any of the SKUs, Stockade returns `reservation-expired`.
 
-        **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. Once a confirmation has
-        failed with `reservation-expired`, all later attempts fail too, even if units become available. If a late
-        confirmation fails because the SKU is paused, you can retry when the sale resumes.
+        **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again, unless all units have
+        since been returned. Once a confirmation has failed with `reservation-expired`, all later attempts fail too,
+        even if units become available. If a late confirmation fails because the SKU is paused, you can retry when the
+        sale resumes.
 
         Args:
             id: The ID of the reservation.
@@ -1973,8 +1998,9 @@ class Stockade(Client):
         /v1/reservations`.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             buyer: Returns only the reservations of this `buyer_id`.
             older_than: Returns only reservations that were created at least this many seconds ago.
             limit: The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations.
@@ -1993,8 +2019,9 @@ class Stockade(Client):
         **Idempotency.** No key is needed. Releasing a canceled or expired reservation returns 200.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             id: The ID of the reservation.
             reason: Why the reservation is released, up to 255 bytes. The reason is recorded in the audit log.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -2017,9 +2044,10 @@ class Stockade(Client):
 
         **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation.
 
-        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-        rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get
-        no response, keep the **same** key.
+        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection
+        under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
+        others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
+        response, keep the **same** key.
 
         Args:
             id: The ID of the reservation.
@@ -2038,8 +2066,8 @@ class Stockade(Client):
         `committed` and `on_hand`.
 
         Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you record a
-        shipment some time after it left, set `happened_at`. Without it, Stockade could subtract units that a recent
-        inventory count has already removed from `on_hand`.
+        shipment some time after it left, set `happened_at`. Otherwise, if you counted the SKU in between, the units are
+        subtracted from `on_hand` twice: once by the count and once by the shipment.
 
         `lines` is required in two cases:
 
@@ -2073,9 +2101,9 @@ class Stockade(Client):
         Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
         to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
 
-        Returns are accepted during the return window (60 days by default). The window starts at the last shipment. If
-        no shipment was reported, it starts at the confirmation or, for a pre-order, when the last backordered unit
-        arrives. After the window ends, record returned units as a restock instead.
+        Returns are accepted during the return window (60 days by default). The window starts at the confirmation. For a
+        pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
+        restarts the window. After the window ends, record returned units as a restock instead.
 
         **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units
         a second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and
@@ -2088,8 +2116,7 @@ class Stockade(Client):
             buyer_id: The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because Stockade
                 finds the buyer from the reservation.
             from_: Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped`
-                cancels units that never left the warehouse. Required if the order has both shipped and unshipped units
-                of a SKU, and you return only some of that SKU's units.
+                cancels units that never left the warehouse. Required for a partial return of a partly shipped SKU.
             disposition: What happens to the returned units. `resell` (the default) makes them available again.
                 `write_off` removes them from stock, for example because they are damaged.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -2104,16 +2131,17 @@ class Stockade(Client):
         Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not
         report individual shipments. For example, call it once a day with the time of the last carrier pickup.
 
-        Backordered units cannot have shipped before they arrived. They are therefore marked as shipped only if the last
-        of them arrived before `sold_before`.
+        Backordered units cannot have shipped before they arrived. An order's backordered units of this SKU are
+        therefore marked as shipped only if all of them arrived before `sold_before`.
 
         The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
 
         **Idempotency.** No key is needed. If `sold_before` is in the past, a retry with the same value changes nothing.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             sold_before: Units that were sold before this time are marked as shipped. Units that were sold at or after
                 this time stay on hand.
             happened_at: When the units left the warehouse. The default is now.
@@ -2132,10 +2160,11 @@ class Stockade(Client):
         2. Stockade emits a `reservation.offered` event. Use it to notify the buyer.
         3. You confirm the reservation as usual. If the offer expires first, the units go to the next entry.
 
-        If too few units arrive for the first entry, Stockade sets them aside for that entry for up to an hour. For
-        example, the entry needs 5 units and only 3 arrive. If 2 more arrive within the hour, the entry gets all 5.
-        Otherwise, Stockade offers the 3 units to later entries. Units are never set aside for an entry that needs more
-        than 20.
+        If the first entry needs more units than have arrived, Stockade withholds those units from sale for up to an
+        hour. The entry keeps waiting during that time. For example, the entry needs 5 units and only 3 arrive. If 2
+        more arrive within the hour, the entry gets all 5. Otherwise, Stockade offers the 3 units to later entries.
+        Stockade does not withhold units for an entry that needs more than 20. Such an entry gets an offer only when all
+        of its units are available at once.
 
         No offers are made while the sale is paused or after it has ended.
 
@@ -2143,7 +2172,8 @@ class Stockade(Client):
         reservation.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are
-        scoped to `buyer_id`. If the request is rejected, you can try again with the same key.
+        scoped to `buyer_id`. A replay repeats the original `status`, so read `status_now` for the current state. If the
+        request is rejected, you can try again with the same key.
 
         Args:
             sku: The SKU to wait for.
@@ -2170,8 +2200,9 @@ class Stockade(Client):
         Another buyer can reserve the units right after you read them. Only a reservation guarantees units.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
@@ -2213,14 +2244,15 @@ class Stockade(Client):
         The number is in the response field `admit`. It does not account for visitors who are already in your shop but
         have not reserved yet, so subtract those visitors yourself.
 
-        If the response field `more_later` is `false`, the sale has ended or all units are sold, so the remaining
-        visitors can stop waiting.
+        The response field `more_later` is `false` when the sale has ended or all units are sold. The remaining visitors
+        can then stop waiting.
 
         The result can be stale by up to 50 ms.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
         """
         return self._send("GET", "/v1/skus/{sku}/admission", {**request, "sku": sku})
 
@@ -2278,7 +2310,7 @@ class Stockade(Client):
             limit: The maximum number of SKUs per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             with_: Adds optional fields to the response. `available` adds each SKU's available units, which requires a
-                query to all shards. `total` adds the number of matching SKUs on all pages.
+                query to all shards. `total` adds the total number of matching SKUs.
             top: Set to `rate` to list the SKUs with the highest current demand, busiest first. The result is a single
                 page, and each SKU has a `rate`. Cannot be combined with `search` or `filter`.
             search: Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a
@@ -2299,8 +2331,9 @@ class Stockade(Client):
         its policy has not changed. Sales do not change the version.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
@@ -2317,23 +2350,26 @@ class Stockade(Client):
           stays paused. To change only some fields, use `PATCH`.
 
         If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately.
-        To prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale on purpose,
-        add an `If-Match` header.
+        To prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale now, send the
+        same request with `If-Match: *` or with the SKU's ETag in `If-Match`.
 
-        When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-        request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-        lists the remaining shards. Those shards apply the change as soon as they are reachable.
+        Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+        the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+        succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards
+        apply the change as soon as they are reachable.
 
         **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
         `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`.
 
-        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-        rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get
-        no response, keep the **same** key.
+        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection
+        under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
+        others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
+        response, keep the **same** key.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
             if_none_match: Set to `*` to create the resource only if it does not exist.
@@ -2385,16 +2421,18 @@ class Stockade(Client):
         Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not
         lost.
 
-        When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-        request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-        lists the remaining shards. Those shards apply the change as soon as they are reachable.
+        Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+        the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+        succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards
+        apply the change as soon as they are reachable.
 
         **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns
         412 because the version has changed.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
             safety_stock: The number of units that are withheld from sale.
@@ -2443,15 +2481,15 @@ class Stockade(Client):
 
         - The SKU is paused, or its sale has ended.
         - No units are reserved.
-        - No sold units are waiting to be shipped. This condition applies only if you have ever reported a shipment of
-          the SKU.
+        - If you have ever reported a shipment of the SKU, all of its sold units have shipped.
         - The SKU is not a component of a bundle.
 
         **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
         """
@@ -2478,15 +2516,17 @@ class Stockade(Client):
         Stops new reservations of the SKU, which then fail with `sku-paused`. Open reservations can still be confirmed,
         extended and canceled. The waitlist makes no offers during the pause.
 
-        When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-        request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-        lists the remaining shards. Those shards apply the change as soon as they are reachable.
+        Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+        the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+        succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards
+        apply the change as soon as they are reachable.
 
         **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
@@ -2498,15 +2538,17 @@ class Stockade(Client):
         Allows new reservations of a paused SKU. The SKU's sale window still applies. This operation does not end a
         cluster-wide stop of all sales.
 
-        When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-        request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-        lists the remaining shards. Those shards apply the change as soon as they are reachable.
+        Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+        the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+        succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards
+        apply the change as soon as they are reachable.
 
         **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
@@ -2520,16 +2562,17 @@ class Stockade(Client):
 
         If you record a restock some time after it arrived, set `happened_at` to the time of arrival. If you have
         counted the SKU since then, Stockade assumes that the count already included the units, and does not add them to
-        `on_hand` again. They are still added to the book inventory (`booked`), which is the running total of all
-        reported stock movements.
+        `on_hand` again. In that case, only the book inventory (`booked`) increases. The book inventory is the running
+        total of all reported stock movements.
 
         **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the
         SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
         with the same key.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             quantity: The number of units received.
             reference: Your reference for the restock, such as a delivery number. Up to 255 bytes.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -2558,8 +2601,9 @@ class Stockade(Client):
         fix the cause and retry with the same key.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             delta: The number of units to add, or a negative number to remove units. It must not be 0.
             reason: Why the stock is adjusted, up to 255 bytes. The reason appears in events and the audit log.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -2583,9 +2627,10 @@ class Stockade(Client):
         - `booked` is the SKU's book inventory at the time of the count. Just before you count, report all outstanding
           restocks and shipments. Then read `booked` from `GET /v1/skus/{sku}`.
 
-        Before the first count of a SKU that has sold units, you must report a shipment, so that Stockade knows which
-        sold units are still in the warehouse. If none have shipped yet, call `POST /v1/skus/{sku}/ship` with a
-        `sold_before` that is earlier than the first sale.
+        If a SKU has sold units, Stockade accepts a count only when it knows which of them are still in the warehouse.
+        Report your past shipments before the first count. If nothing has shipped yet, call `POST /v1/skus/{sku}/ship`
+        with a `sold_before` that is earlier than the first sale. That call ships nothing. It tells Stockade that all
+        sold units are still in the warehouse.
 
         Do not alternate between `counted_at` and `booked` for the same SKU. A count with `booked` has no timestamp, so
         Stockade cannot determine whether it is older or newer than a count with `counted_at`.
@@ -2599,8 +2644,9 @@ class Stockade(Client):
         with the same key.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             counted: The number of units in the warehouse, including units that are reserved, or sold and not yet
                 shipped.
             booked: The SKU's `booked` value, read at the time of the count. Use it instead of `counted_at`.
@@ -2621,8 +2667,10 @@ class Stockade(Client):
         but no more than `quantity`:
 
         - Available units go back immediately.
-        - Reserved units go back if their reservation is canceled or expires. As an exception, the target SKU keeps
-          these units if it receives new stock while they are still reserved.
+        - Reserved units go back if their reservation is canceled or expires. However, a restock of the target SKU after
+          `back_at` ends the allocation, so that Stockade never takes the target's own stock. For example, 2 units are
+          reserved at `back_at`, and the target then receives 10 units. If the reservation now expires, the target keeps
+          all 12 units.
         - Sold units do not go back.
 
         The target SKU lists its temporary allocations in `borrowed`. A SKU can have up to 100 temporary allocations. A
@@ -2631,13 +2679,15 @@ class Stockade(Client):
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys
         are scoped to the source SKU.
 
-        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-        rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get
-        no response, keep the **same** key.
+        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection
+        under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
+        others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
+        response, keep the **same** key.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             to_sku: The SKU that receives the units. It must exist and differ from the source SKU.
             quantity: The number of units to move.
             back_at: When unsold units return to the source SKU. The time must be in the future, and is rounded up to a
@@ -2740,8 +2790,9 @@ class Stockade(Client):
         The read is strongly consistent.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
                 slash as `%2F`.
         """
@@ -2754,12 +2805,13 @@ class Stockade(Client):
         all SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the
         limit again.
 
-        **Idempotency.** This operation does not use an idempotency key. A retry resets the usage to zero again, so
-        units that the buyer reserved after the first request also stop counting.
+        **Idempotency.** This operation does not use an idempotency key. Retry with care, because each request resets
+        the usage to zero. A retry therefore also clears any usage since the first request.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
                 slash as `%2F`.
         """
@@ -2777,9 +2829,10 @@ class Stockade(Client):
         The ID remains in existing backups, in log files and in exported events. It also remains in the nodes' data
         directories until the data there is compacted or overwritten.
 
-        **Idempotency.** No key is needed, and retries are safe. Retry after a 503 or 504 error, because some shards may
-        not have been reached. The response field `silent` lists nodes that did not respond. If it lists any, retry when
-        they are reachable again.
+        **Idempotency.** No key is needed, and retries are safe. Retry after a 503 or 504 error, because the erasure is
+        not complete. Unlike in other operations, a 503 error can mean that some shards have already erased the buyer.
+        The response field `silent` lists nodes that did not respond. If it lists any, retry when they are reachable
+        again.
 
         Args:
             buyer_id: The `buyer_id` to erase, exactly as you sent it with reservations.
@@ -2819,13 +2872,14 @@ class Stockade(Client):
         that you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved
         (`held`) and two units sold (`sold`).
 
-        The period is divided into intervals of `step` seconds. The stock levels of an interval may not reflect
-        shipments, returns and other stock movements near its end. For the exact current levels, use `GET
-        /v1/skus/{sku}` with `consistency=strong`.
+        The period is divided into intervals of `step` seconds. The stock levels are approximate. A shipment, return or
+        other stock movement may first show in a later interval. For the exact current levels, use `GET /v1/skus/{sku}`
+        with `consistency=strong`.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             since: The start of the period. The default is 24 hours before `until`.
             until: The end of the period. The default is now.
             step: The length of each interval, in seconds. The period can contain at most 100,000 intervals. By default,
@@ -2841,6 +2895,8 @@ class Stockade(Client):
 
         The audit log covers changes that require the `stock` or `admin` role, and backup downloads. It does not cover
         rejected requests or ordinary reservation requests.
+
+        An API token with a SKU prefix cannot use this operation.
 
         Args:
             since: The start of the period. The default is 60 days before `until`.
@@ -2882,8 +2938,9 @@ class AsyncStockade(AsyncClient):
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second reservation. Keys
         are scoped to `buyer_id`, so send the same `buyer_id` in every attempt. Retrying a successful request returns
-        201 again. This replay always has `"status": "reserved"`, so read `status_now` for the current state. If the
-        request is rejected, you can try again with the same key.
+        201 again. A replay repeats the original `"status": "reserved"`, even if the reservation has since expired or
+        been confirmed or canceled. Read `status_now` for the current state. If the request is rejected, you can try
+        again with the same key.
 
         For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
 
@@ -2915,8 +2972,8 @@ class AsyncStockade(AsyncClient):
         `preorders`.
 
         A search by `buyer` or `key` finds a confirmed reservation throughout the return window (60 days by default). A
-        search by `reference` is reliable only during the retention period (by default, the 15 minutes after the
-        confirmation).
+        search by `reference` finds open reservations. It finds a confirmed reservation only until Stockade removes the
+        `reference`, at least one retention period (15 minutes by default) after the confirmation.
 
         An API token with a SKU prefix cannot use this operation.
 
@@ -2934,7 +2991,7 @@ class AsyncStockade(AsyncClient):
             ended: Set to `1` to include reservations that expired or were canceled within the retention period.
             spelling: Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`, so `ab12`
                 finds `#AB12`. `part` finds values that contain all the words of your search, ignoring case, accents and
-                punctuation. This parameter has no effect on reservations that are past the retention period.
+                punctuation. After its retention period, a confirmed reservation is found only by the exact `buyer`.
         """
         return await self._send("GET", "/v1/reservations", {**request})
 
@@ -2944,9 +3001,9 @@ class AsyncStockade(AsyncClient):
         Returns a reservation. The read is strongly consistent: it reflects every change that was acknowledged before
         the request.
 
-        A confirmed reservation stays readable for the return window (60 days by default). One retention period after
-        the confirmation (15 minutes by default), Stockade discards its `buyer_id` and `reference`. Stockade keeps a
-        hash of the buyer ID, so you can still search by buyer.
+        A confirmed reservation stays readable for the return window (60 days by default). The retention period (15
+        minutes by default) also starts at the confirmation. When it ends, Stockade removes `buyer_id` and `reference`
+        from the reservation. Stockade keeps a hash of the buyer ID, so you can still search by buyer.
 
         A canceled or expired reservation stays readable for at least the retention period, and is then purged.
 
@@ -2994,17 +3051,18 @@ class AsyncStockade(AsyncClient):
         toward the new buyer's per-buyer limits.
 
         In a cluster with several active shards, each buyer's limits are tracked in one shard, and a reservation cannot
-        move between shards. If the cart has a SKU with `max_per_buyer`, changing the buyer in such a cluster can
-        therefore fail with `buyer-counted-elsewhere`.
+        move between shards. As a result, you may be unable to change the buyer of a cart that has a SKU with
+        `max_per_buyer`. The error is `buyer-counted-elsewhere`.
 
         To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
 
         **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys
         are kept for the retention period (15 minutes by default).
 
-        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-        rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get
-        no response, keep the **same** key.
+        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection
+        under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
+        others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
+        response, keep the **same** key.
 
         Args:
             id: The ID of the reservation.
@@ -3035,9 +3093,10 @@ class AsyncStockade(AsyncClient):
           per-buyer limit. Otherwise it returns `reservation-expired`.
         - With `reject` on any of the SKUs, Stockade returns `reservation-expired`.
 
-        **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again. Once a confirmation has
-        failed with `reservation-expired`, all later attempts fail too, even if units become available. If a late
-        confirmation fails because the SKU is paused, you can retry when the sale resumes.
+        **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again, unless all units have
+        since been returned. Once a confirmation has failed with `reservation-expired`, all later attempts fail too,
+        even if units become available. If a late confirmation fails because the SKU is paused, you can retry when the
+        sale resumes.
 
         Args:
             id: The ID of the reservation.
@@ -3098,8 +3157,9 @@ class AsyncStockade(AsyncClient):
         /v1/reservations`.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             buyer: Returns only the reservations of this `buyer_id`.
             older_than: Returns only reservations that were created at least this many seconds ago.
             limit: The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations.
@@ -3118,8 +3178,9 @@ class AsyncStockade(AsyncClient):
         **Idempotency.** No key is needed. Releasing a canceled or expired reservation returns 200.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             id: The ID of the reservation.
             reason: Why the reservation is released, up to 255 bytes. The reason is recorded in the audit log.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -3142,9 +3203,10 @@ class AsyncStockade(AsyncClient):
 
         **Idempotency.** An `Idempotency-Key` is required. Use a different key for each exchange on the reservation.
 
-        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-        rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get
-        no response, keep the **same** key.
+        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection
+        under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
+        others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
+        response, keep the **same** key.
 
         Args:
             id: The ID of the reservation.
@@ -3163,8 +3225,8 @@ class AsyncStockade(AsyncClient):
         `committed` and `on_hand`.
 
         Omit `lines` to ship all units that have not shipped yet. Send `lines` for a partial shipment. If you record a
-        shipment some time after it left, set `happened_at`. Without it, Stockade could subtract units that a recent
-        inventory count has already removed from `on_hand`.
+        shipment some time after it left, set `happened_at`. Otherwise, if you counted the SKU in between, the units are
+        subtracted from `on_hand` twice: once by the count and once by the shipment.
 
         `lines` is required in two cases:
 
@@ -3198,9 +3260,9 @@ class AsyncStockade(AsyncClient):
         Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
         to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
 
-        Returns are accepted during the return window (60 days by default). The window starts at the last shipment. If
-        no shipment was reported, it starts at the confirmation or, for a pre-order, when the last backordered unit
-        arrives. After the window ends, record returned units as a restock instead.
+        Returns are accepted during the return window (60 days by default). The window starts at the confirmation. For a
+        pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
+        restarts the window. After the window ends, record returned units as a restock instead.
 
         **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units
         a second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and
@@ -3213,8 +3275,7 @@ class AsyncStockade(AsyncClient):
             buyer_id: The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because Stockade
                 finds the buyer from the reservation.
             from_: Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped`
-                cancels units that never left the warehouse. Required if the order has both shipped and unshipped units
-                of a SKU, and you return only some of that SKU's units.
+                cancels units that never left the warehouse. Required for a partial return of a partly shipped SKU.
             disposition: What happens to the returned units. `resell` (the default) makes them available again.
                 `write_off` removes them from stock, for example because they are damaged.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -3229,16 +3290,17 @@ class AsyncStockade(AsyncClient):
         Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not
         report individual shipments. For example, call it once a day with the time of the last carrier pickup.
 
-        Backordered units cannot have shipped before they arrived. They are therefore marked as shipped only if the last
-        of them arrived before `sold_before`.
+        Backordered units cannot have shipped before they arrived. An order's backordered units of this SKU are
+        therefore marked as shipped only if all of them arrived before `sold_before`.
 
         The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
 
         **Idempotency.** No key is needed. If `sold_before` is in the past, a retry with the same value changes nothing.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             sold_before: Units that were sold before this time are marked as shipped. Units that were sold at or after
                 this time stay on hand.
             happened_at: When the units left the warehouse. The default is now.
@@ -3257,10 +3319,11 @@ class AsyncStockade(AsyncClient):
         2. Stockade emits a `reservation.offered` event. Use it to notify the buyer.
         3. You confirm the reservation as usual. If the offer expires first, the units go to the next entry.
 
-        If too few units arrive for the first entry, Stockade sets them aside for that entry for up to an hour. For
-        example, the entry needs 5 units and only 3 arrive. If 2 more arrive within the hour, the entry gets all 5.
-        Otherwise, Stockade offers the 3 units to later entries. Units are never set aside for an entry that needs more
-        than 20.
+        If the first entry needs more units than have arrived, Stockade withholds those units from sale for up to an
+        hour. The entry keeps waiting during that time. For example, the entry needs 5 units and only 3 arrive. If 2
+        more arrive within the hour, the entry gets all 5. Otherwise, Stockade offers the 3 units to later entries.
+        Stockade does not withhold units for an entry that needs more than 20. Such an entry gets an offer only when all
+        of its units are available at once.
 
         No offers are made while the sale is paused or after it has ended.
 
@@ -3268,7 +3331,8 @@ class AsyncStockade(AsyncClient):
         reservation.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are
-        scoped to `buyer_id`. If the request is rejected, you can try again with the same key.
+        scoped to `buyer_id`. A replay repeats the original `status`, so read `status_now` for the current state. If the
+        request is rejected, you can try again with the same key.
 
         Args:
             sku: The SKU to wait for.
@@ -3295,8 +3359,9 @@ class AsyncStockade(AsyncClient):
         Another buyer can reserve the units right after you read them. Only a reservation guarantees units.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
@@ -3338,14 +3403,15 @@ class AsyncStockade(AsyncClient):
         The number is in the response field `admit`. It does not account for visitors who are already in your shop but
         have not reserved yet, so subtract those visitors yourself.
 
-        If the response field `more_later` is `false`, the sale has ended or all units are sold, so the remaining
-        visitors can stop waiting.
+        The response field `more_later` is `false` when the sale has ended or all units are sold. The remaining visitors
+        can then stop waiting.
 
         The result can be stale by up to 50 ms.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
         """
         return await self._send("GET", "/v1/skus/{sku}/admission", {**request, "sku": sku})
 
@@ -3403,7 +3469,7 @@ class AsyncStockade(AsyncClient):
             limit: The maximum number of SKUs per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             with_: Adds optional fields to the response. `available` adds each SKU's available units, which requires a
-                query to all shards. `total` adds the number of matching SKUs on all pages.
+                query to all shards. `total` adds the total number of matching SKUs.
             top: Set to `rate` to list the SKUs with the highest current demand, busiest first. The result is a single
                 page, and each SKU has a `rate`. Cannot be combined with `search` or `filter`.
             search: Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a
@@ -3424,8 +3490,9 @@ class AsyncStockade(AsyncClient):
         its policy has not changed. Sales do not change the version.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
@@ -3442,23 +3509,26 @@ class AsyncStockade(AsyncClient):
           stays paused. To change only some fields, use `PATCH`.
 
         If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately.
-        To prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale on purpose,
-        add an `If-Match` header.
+        To prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale now, send the
+        same request with `If-Match: *` or with the SKU's ETag in `If-Match`.
 
-        When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-        request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-        lists the remaining shards. Those shards apply the change as soon as they are reachable.
+        Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+        the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+        succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards
+        apply the change as soon as they are reachable.
 
         **Idempotency.** An `Idempotency-Key` is optional. Without one, retrying a successful creation fails with
         `sku-exists`, or with `precondition-failed` if you sent `If-None-Match`.
 
-        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-        rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get
-        no response, keep the **same** key.
+        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection
+        under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
+        others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
+        response, keep the **same** key.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
             if_none_match: Set to `*` to create the resource only if it does not exist.
@@ -3510,16 +3580,18 @@ class AsyncStockade(AsyncClient):
         Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not
         lost.
 
-        When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-        request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-        lists the remaining shards. Those shards apply the change as soon as they are reachable.
+        Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+        the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+        succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards
+        apply the change as soon as they are reachable.
 
         **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns
         412 because the version has changed.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
             safety_stock: The number of units that are withheld from sale.
@@ -3568,15 +3640,15 @@ class AsyncStockade(AsyncClient):
 
         - The SKU is paused, or its sale has ended.
         - No units are reserved.
-        - No sold units are waiting to be shipped. This condition applies only if you have ever reported a shipment of
-          the SKU.
+        - If you have ever reported a shipment of the SKU, all of its sold units have shipped.
         - The SKU is not a component of a bundle.
 
         **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
         """
@@ -3603,15 +3675,17 @@ class AsyncStockade(AsyncClient):
         Stops new reservations of the SKU, which then fail with `sku-paused`. Open reservations can still be confirmed,
         extended and canceled. The waitlist makes no offers during the pause.
 
-        When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-        request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-        lists the remaining shards. Those shards apply the change as soon as they are reachable.
+        Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+        the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+        succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards
+        apply the change as soon as they are reachable.
 
         **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
@@ -3623,15 +3697,17 @@ class AsyncStockade(AsyncClient):
         Allows new reservations of a paused SKU. The SKU's sale window still applies. This operation does not end a
         cluster-wide stop of all sales.
 
-        When an existing SKU changes, Stockade waits for the shards to apply the change. If all shards do so before the
-        request times out, the response has `effective_at`. Otherwise, the request still succeeds, and `pending_shards`
-        lists the remaining shards. Those shards apply the change as soon as they are reachable.
+        Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
+        the change is in effect on every shard. If some shards do not respond before the timeout, the request still
+        succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards
+        apply the change as soon as they are reachable.
 
         **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
@@ -3645,16 +3721,17 @@ class AsyncStockade(AsyncClient):
 
         If you record a restock some time after it arrived, set `happened_at` to the time of arrival. If you have
         counted the SKU since then, Stockade assumes that the count already included the units, and does not add them to
-        `on_hand` again. They are still added to the book inventory (`booked`), which is the running total of all
-        reported stock movements.
+        `on_hand` again. In that case, only the book inventory (`booked`) increases. The book inventory is the running
+        total of all reported stock movements.
 
         **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the
         SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
         with the same key.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             quantity: The number of units received.
             reference: Your reference for the restock, such as a delivery number. Up to 255 bytes.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -3683,8 +3760,9 @@ class AsyncStockade(AsyncClient):
         fix the cause and retry with the same key.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             delta: The number of units to add, or a negative number to remove units. It must not be 0.
             reason: Why the stock is adjusted, up to 255 bytes. The reason appears in events and the audit log.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
@@ -3708,9 +3786,10 @@ class AsyncStockade(AsyncClient):
         - `booked` is the SKU's book inventory at the time of the count. Just before you count, report all outstanding
           restocks and shipments. Then read `booked` from `GET /v1/skus/{sku}`.
 
-        Before the first count of a SKU that has sold units, you must report a shipment, so that Stockade knows which
-        sold units are still in the warehouse. If none have shipped yet, call `POST /v1/skus/{sku}/ship` with a
-        `sold_before` that is earlier than the first sale.
+        If a SKU has sold units, Stockade accepts a count only when it knows which of them are still in the warehouse.
+        Report your past shipments before the first count. If nothing has shipped yet, call `POST /v1/skus/{sku}/ship`
+        with a `sold_before` that is earlier than the first sale. That call ships nothing. It tells Stockade that all
+        sold units are still in the warehouse.
 
         Do not alternate between `counted_at` and `booked` for the same SKU. A count with `booked` has no timestamp, so
         Stockade cannot determine whether it is older or newer than a count with `counted_at`.
@@ -3724,8 +3803,9 @@ class AsyncStockade(AsyncClient):
         with the same key.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             counted: The number of units in the warehouse, including units that are reserved, or sold and not yet
                 shipped.
             booked: The SKU's `booked` value, read at the time of the count. Use it instead of `counted_at`.
@@ -3746,8 +3826,10 @@ class AsyncStockade(AsyncClient):
         but no more than `quantity`:
 
         - Available units go back immediately.
-        - Reserved units go back if their reservation is canceled or expires. As an exception, the target SKU keeps
-          these units if it receives new stock while they are still reserved.
+        - Reserved units go back if their reservation is canceled or expires. However, a restock of the target SKU after
+          `back_at` ends the allocation, so that Stockade never takes the target's own stock. For example, 2 units are
+          reserved at `back_at`, and the target then receives 10 units. If the reservation now expires, the target keeps
+          all 12 units.
         - Sold units do not go back.
 
         The target SKU lists its temporary allocations in `borrowed`. A SKU can have up to 100 temporary allocations. A
@@ -3756,13 +3838,15 @@ class AsyncStockade(AsyncClient):
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys
         are scoped to the source SKU.
 
-        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. Stockade stores most of these
-        rejections, so the old key could return the same error again. After status 401, 403, 429 or 5xx, or if you get
-        no response, keep the **same** key.
+        After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection
+        under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
+        others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
+        response, keep the **same** key.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             to_sku: The SKU that receives the units. It must exist and differ from the source SKU.
             quantity: The number of units to move.
             back_at: When unsold units return to the source SKU. The time must be in the future, and is rounded up to a
@@ -3865,8 +3949,9 @@ class AsyncStockade(AsyncClient):
         The read is strongly consistent.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
                 slash as `%2F`.
         """
@@ -3879,12 +3964,13 @@ class AsyncStockade(AsyncClient):
         all SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the
         limit again.
 
-        **Idempotency.** This operation does not use an idempotency key. A retry resets the usage to zero again, so
-        units that the buyer reserved after the first request also stop counting.
+        **Idempotency.** This operation does not use an idempotency key. Retry with care, because each request resets
+        the usage to zero. A retry therefore also clears any usage since the first request.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
                 slash as `%2F`.
         """
@@ -3902,9 +3988,10 @@ class AsyncStockade(AsyncClient):
         The ID remains in existing backups, in log files and in exported events. It also remains in the nodes' data
         directories until the data there is compacted or overwritten.
 
-        **Idempotency.** No key is needed, and retries are safe. Retry after a 503 or 504 error, because some shards may
-        not have been reached. The response field `silent` lists nodes that did not respond. If it lists any, retry when
-        they are reachable again.
+        **Idempotency.** No key is needed, and retries are safe. Retry after a 503 or 504 error, because the erasure is
+        not complete. Unlike in other operations, a 503 error can mean that some shards have already erased the buyer.
+        The response field `silent` lists nodes that did not respond. If it lists any, retry when they are reachable
+        again.
 
         Args:
             buyer_id: The `buyer_id` to erase, exactly as you sent it with reservations.
@@ -3944,13 +4031,14 @@ class AsyncStockade(AsyncClient):
         that you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved
         (`held`) and two units sold (`sold`).
 
-        The period is divided into intervals of `step` seconds. The stock levels of an interval may not reflect
-        shipments, returns and other stock movements near its end. For the exact current levels, use `GET
-        /v1/skus/{sku}` with `consistency=strong`.
+        The period is divided into intervals of `step` seconds. The stock levels are approximate. A shipment, return or
+        other stock movement may first show in a later interval. For the exact current levels, use `GET /v1/skus/{sku}`
+        with `consistency=strong`.
 
         Args:
-            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. If the name contains a slash,
-                starts with `~`, or is `.` or `..`, send `~` followed by the name in base64url. Padding is optional.
+            sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
+                contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
+                base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             since: The start of the period. The default is 24 hours before `until`.
             until: The end of the period. The default is now.
             step: The length of each interval, in seconds. The period can contain at most 100,000 intervals. By default,
@@ -3966,6 +4054,8 @@ class AsyncStockade(AsyncClient):
 
         The audit log covers changes that require the `stock` or `admin` role, and backup downloads. It does not cover
         rejected requests or ordinary reservation requests.
+
+        An API token with a SKU prefix cannot use this operation.
 
         Args:
             since: The start of the period. The default is 60 days before `until`.
