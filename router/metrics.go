@@ -26,7 +26,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}),
 		waiting: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "stockade_router_requests_waiting",
-			Help: "Requests in progress that set wait_ms, whether or not they are waiting for stock. To count only the waiting requests, use stockade_shard_parked_requests.",
+			Help: "Requests in progress that are allowed to wait for stock (`wait_ms`). For the number that are actually waiting, use stockade_shard_parked_requests.",
 		}),
 		edge: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_edge_refusals_total",

@@ -87,7 +87,7 @@ func TestOrigins(t *testing.T) {
 		{"shards", `5`, "file " + path},
 		{"seed", `"a=1,b=2"`, "file " + path},
 		{"insecure", `true`, "file " + path},
-		{"gossip", `""`, "default: peer port + 1; a free port for a router"},
+		{"gossip", `""`, "default: node: peer port + 1; router: a random port"},
 	} {
 		if text, origin := printed(t, r.stdout, tc.name); text != tc.text || origin != tc.origin {
 			t.Errorf("%s: %s from %q, want %s from %q", tc.name, text, origin, tc.text, tc.origin)

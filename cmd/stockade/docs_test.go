@@ -82,7 +82,7 @@ func scopeNames(s settings.Scope) string {
 	for _, c := range []struct {
 		scope settings.Scope
 		name  string
-	}{{settings.ForDev, "dev"}, {settings.ForNode, "node"}, {settings.ForRouter, "router"}, {settings.ForCommands, "CLI"}, {settings.ForDoctor, "doctor"}} {
+	}{{settings.ForDev, "dev"}, {settings.ForNode, "node"}, {settings.ForRouter, "router"}, {settings.ForCommands, "CLI"}, {settings.ForDoctor, "doctor, support"}} {
 		if s&c.scope != 0 {
 			names = append(names, c.name)
 		}

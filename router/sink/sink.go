@@ -80,7 +80,7 @@ func (w *Worker) Register(r prometheus.Registerer) {
 	})
 	r.MustRegister(w.wrote, w.refused, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "stockade_sink_behind_seconds",
-		Help: "Seconds since `stockade events` was last caught up, or 0 if it is caught up now. The value also grows while the cluster or the destination is unreachable.",
+		Help: "How long the `stockade events` process has been behind, in seconds. 0 if it is up to date. The value also grows while the cluster or the destination is unreachable.",
 	}, w.lag))
 }
 

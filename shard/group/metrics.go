@@ -45,7 +45,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}, []string{"shard", "peer"}),
 		alarms: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_shard_follower_alarms_total",
-			Help: "Problems that the leader detected with a follower, counted at most once per minute. With why=stuck, the follower responds but accepts no log entries. With why=snapshots, it keeps falling so far behind that it needs a snapshot.",
+			Help: "Problems that the leader detected with a follower, counted at most once per minute. Values of `why`: `stuck` (the follower responds but accepts no log entries) and `snapshots` (the follower repeatedly needs a snapshot to catch up).",
 		}, []string{"shard", "peer", "why"}),
 	}
 	if r != nil {

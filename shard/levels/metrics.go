@@ -23,7 +23,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	m := &metrics{
 		polls: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_levels_polls_total",
-			Help: "Requests that this process sent to nodes to refresh its stock level cache. The result label is answered or failed.",
+			Help: "Requests that this process sent to nodes to refresh its stock level cache. Values of `result`: `answered` and `failed`.",
 		}, []string{"result"}),
 		age: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:                        "stockade_levels_age_seconds",

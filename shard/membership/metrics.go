@@ -42,11 +42,11 @@ func newMetrics(r prometheus.Registerer, view func() *View) *metrics {
 	m := &metrics{
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_gossip_refused_total",
-			Help: "Gossip packets, connections and members that were rejected. Examples of the reason label are sealed (not encrypted with a known key), label (from another cluster) and network (outside --gossip-allow).",
+			Help: "Gossip packets, connections and members that were rejected. Values of `reason` include `sealed` (could not be decrypted with a known key), `label` (from another cluster) and `network` (outside --gossip-allow).",
 		}, []string{"reason"}),
 		joins: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_gossip_joins_total",
-			Help: "Attempts to connect to a gossip member that this process is not in contact with, such as a --join address. The result label is ok or failed.",
+			Help: "Attempts to join or rejoin another member through gossip. Values of `result`: `ok` and `failed`.",
 		}, []string{"result"}),
 	}
 	for _, reason := range refusals {

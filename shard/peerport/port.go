@@ -72,7 +72,7 @@ func Open(cfg Config) (*Port, error) {
 		cfg: cfg, listener: l, requests: newConnQueue(l.Addr()), strange: strangers.NewLog(cfg.Log), slots: make(chan struct{}, maxHandshakes),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_peer_refused_total",
-			Help: "Connections and requests rejected on the peer port. The why label is silent (the client sent nothing), unknown (unknown protocol), greeting (meant for another node or cluster), busy (too many connections) or request (invalid request).",
+			Help: "Connections and requests rejected on the peer port. Values of `why`: `silent` (the client sent nothing), `unknown` (unknown protocol), `greeting` (meant for another node or cluster), `busy` (too many connections) and `request` (invalid request).",
 		}, []string{"why"}),
 	}
 	if cfg.Metrics != nil {

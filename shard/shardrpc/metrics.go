@@ -22,7 +22,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		connects: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_rpc_connects_total",
-			Help: "Events on connections to nodes. The result label is opened, failed (the connection could not be opened) or broken (an open connection was lost).",
+			Help: "Events on connections to nodes. Values of `result`: `opened`, `failed` (the connection could not be opened) and `broken` (an open connection was lost).",
 		}, []string{"result"}),
 		attempts: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_dispatch_attempts_total",
@@ -38,7 +38,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}),
 		refreshes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_directory_refreshes_total",
-			Help: "Number of times that this process asked all nodes which node leads each shard and what the shard time is.",
+			Help: "Refreshes of this process's directory, which is its list of shard leaders and shard times. Each refresh queries all nodes.",
 		}),
 		readRounds: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_dispatch_read_rounds_total",

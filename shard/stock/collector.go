@@ -36,7 +36,7 @@ func NewCollector(stocks func() []*Stock) *Collector {
 		bytes:     desc("state_bytes", "Estimated memory used by the shard's records, indexes and buckets."),
 		outbox:    desc("outbox_messages", "Unacknowledged messages to other shards."),
 		lag:       desc("expiry_lag_seconds", "Delay in releasing expired reservations: how long ago the oldest unreleased one expired, in shard time."),
-		ended:     desc("reservations_ended_total", "Reservations that have ended. The how label is confirmed, canceled or expired.", "how"),
+		ended:     desc("reservations_ended_total", "Reservations that have ended. Values of `how`: `confirmed`, `canceled` and `expired`.", "how"),
 		retaken:   desc("late_confirms_total", "Reservations that were confirmed after they had expired."),
 		transfers: plain("transfers_total", "Transfers of stock from this shard to other shards."),
 		sent:      plain("transfer_units_total", "Units transferred from this shard to other shards."),

@@ -84,7 +84,7 @@ func newOutlook(h *health, cluster func(context.Context) (api.Cluster, error)) *
 		reachable: prometheus.NewDesc("stockade_shard_reachable", "1 if this process can reach the shard's leader and can therefore serve requests for the shard, otherwise 0.", []string{"shard"}, nil),
 		tolerance: prometheus.NewDesc("stockade_failure_tolerance", "Number of additional node failures that every shard can tolerate, as seen by this process. Not exported for clusters of one or two nodes, which tolerate no failures.", nil, nil),
 		idle:      prometheus.NewDesc("stockade_shard_idle", "1 if the shard is inactive and serves no sales, otherwise 0.", []string{"shard"}, nil),
-		fault:     prometheus.NewDesc("stockade_node_fault", "1 if the named node reported a fatal error and exited. The processes that are still running export this metric. For kind=data (corrupt or diverged data), the value returns to 0 when that node starts successfully. For kind=invariant (a failed consistency check), it returns to 0 when you delete fault.json from that node's data directory.", []string{"node", "kind"}, nil),
+		fault:     prometheus.NewDesc("stockade_node_fault", "1 if the named node reported a fatal error and exited. The processes that are still running export this metric. Values of `kind`: `data` (corrupt or diverged data; clears when the node starts successfully) and `invariant` (failed consistency check; clears when you delete the node's fault.json).", []string{"node", "kind"}, nil),
 	}
 }
 

@@ -50,7 +50,7 @@ const (
 func newSecurity(c *certs.Certs, r prometheus.Registerer, log *slog.Logger) *security {
 	s := &security{certs: c, log: log, told: strangers.NewLog(log), refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "stockade_tls_refused_total",
-		Help: "Connections rejected during the TLS handshake. The why label is silent (the client sent nothing), handshake (no TLS or no valid certificate) or busy (too many pending handshakes).",
+		Help: "Connections rejected during the TLS handshake. Values of `why`: `silent` (the client sent nothing), `handshake` (no TLS or no valid certificate) and `busy` (too many pending handshakes).",
 	}, []string{"port", "why"})}
 	ends := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "stockade_certificate_end_timestamp_seconds",
