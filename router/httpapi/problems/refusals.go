@@ -55,7 +55,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusUnprocessableEntity,
 			Title:  "Idempotency key expired",
-			What:   "The key is a UUIDv7 or ULID, and its timestamp is too old for Stockade to know whether the key was already used. A /change request gets this error if its key is older than the retention period. After a restore from a backup, reservation requests and counts get this error if their keys were generated before the restore.",
+			What:   "The key is a UUIDv7 or ULID, and its timestamp is too old for Stockade to know whether the key was already used. A /change request gets this error if its key is older than the retention period. After a restore from a backup, a key that was generated before the restore also gets this error. That check applies to reserve, waitlist, change, exchange and count requests, and to shipments and returns that list their lines.",
 			Done:   "This request changed nothing. An earlier request with the same key may have been applied.",
 			Do:     "Look up the original request in your own records, by reservation ID or reference. If you still need to send this request, use a new key. GET /v1/cluster reports the retention period as retention_seconds.",
 		},
@@ -177,7 +177,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Reservation has backordered units",
-			What:   "A shipment without lines covers the whole reservation, but some of its units are still on backorder. The reservation's backordered field lists them.",
+			What:   "You called /ship without the lines field, which ships the whole reservation. Some of its units are still on backorder. The reservation's backordered field lists them.",
 			Do:     "If the units have arrived, record them with /restock on the admin port and retry. To report a shipment anyway, list its units in the lines field and send an Idempotency-Key.",
 		},
 	},
@@ -261,8 +261,8 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
 			Title:  "Book inventory too high",
-			What:   "In an inventory count, the booked field must be the SKU's book inventory at the time of the count. This SKU's book inventory has never been as high as the value in the request.",
-			Do:     "Read the SKU's current book inventory, and count again. If this is the SKU's most recent count, you can instead replace the booked field with counted_at (the time of the count).",
+			What:   "In an inventory count, the booked field must be the SKU's book inventory at the time of the count. The value that you sent is higher than any that this SKU has had, so it cannot have been read from this SKU.",
+			Do:     "Read the SKU's current book inventory, and count again. Alternatively, send counted_at (the time of the count) instead of booked, unless the SKU has been counted again since.",
 		},
 	},
 	{
@@ -271,7 +271,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Inventory count too old",
-			What:   "To apply a count, Stockade needs the times of all stock movements since counted_at. It keeps those times for three days, and counted_at is too long ago. A cluster that was just upgraded from an older version may have less than three days of them.",
+			What:   "To apply a count, Stockade needs the times of all stock movements since counted_at. It keeps those times for three days, and counted_at is too long ago.",
 			Do:     "Count the units again, and submit the count within three days.",
 		},
 	},
