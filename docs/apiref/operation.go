@@ -112,7 +112,7 @@ func (r *renderer) addSuccessResponses(p *page, op operation) {
 		for _, media := range res.value.Content {
 			item := fmt.Sprintf("  - Body (`%s`): %s", media.name, r.typeName(media.value.Schema))
 			if body := r.resolveSchema(media.value.Schema); len(body.AnyOf) > 0 {
-				item += ". " + body.Description // says which alternative applies
+				item += ". " + r.links.Replace(body.Description) // says which alternative applies
 			}
 			items = append(items, item)
 		}

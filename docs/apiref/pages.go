@@ -84,7 +84,7 @@ func renderPages(s *spec) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &renderer{spec: s, links: operationLinks(s.operations(s.Paths)), linkedObjects: make(map[string]bool)}
+	r := &renderer{spec: s, links: descriptionLinks(s.operations(s.Paths)), linkedObjects: make(map[string]bool)}
 	pages := make(map[string]string)
 	for _, t := range s.Tags {
 		if len(byTag[t.Name]) > 0 {
@@ -120,8 +120,9 @@ func (op operation) link() string {
 	return fmt.Sprintf("[`%s`](%s#%s)", op.heading(), resourcePageName(op.Tags[0]), docs.Anchor(op.heading()))
 }
 
-func operationLinks(operations []operation) *strings.Replacer {
-	var pairs []string
+// descriptionLinks links the mentions of operations, and of the upgrade guide, in a description.
+func descriptionLinks(operations []operation) *strings.Replacer {
+	pairs := []string{"`docs/operations/upgrades.md`", "[Upgrades](../operations/upgrades.md)"}
 	for _, op := range operations {
 		pairs = append(pairs, "`"+op.heading()+"`", op.link())
 	}

@@ -169,7 +169,6 @@ type deadline struct {
 // Deadline implements context.Context.
 func (d deadline) Deadline() (time.Time, bool) { return d.at, true }
 
-// whichPort helps who has asked the other port.
 // noRoute says why no route answers.
 func noRoute(c *call) error {
 	advice := ""

@@ -131,7 +131,6 @@ func TestHead(t *testing.T) {
 	}
 }
 
-// TestNoRoute covers unknown paths and methods.
 // TestWrongPort checks that an error names the other port only if that port serves the request.
 func TestWrongPort(t *testing.T) {
 	h := newHarness(t)
@@ -152,6 +151,7 @@ func TestWrongPort(t *testing.T) {
 	}
 }
 
+// TestNoRoute covers unknown paths and methods.
 func TestNoRoute(t *testing.T) {
 	h := newHarness(t)
 	for _, path := range []string{"/v1", "/v1/nothing", "/v1/reservations/a/b", "/v2/reservations", "//v1/reservations", "/consoles/"} {

@@ -391,8 +391,8 @@ export interface ImportReading {
 
 /**
  * A short form of a confirmed reservation, without timestamps. It is the response to a shipment that you report after
- * the return window, when the reservation has been purged. It is also the response to a shipment or return of some
- * orders from before an upgrade. In a `reservation.returned_late` event, it is the value of `reservation`.
+ * the return window, when the reservation has been purged. In a `reservation.returned_late` event, it is the value of
+ * `reservation`. For other cases, see `docs/operations/upgrades.md`.
  */
 export interface LateReturn {
   /** The ID of the reservation. */
@@ -2212,8 +2212,9 @@ export class Stockade {
    * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not report
    * individual shipments. For example, call it once a day with the time of the last carrier pickup.
    *
-   * Backordered units cannot have shipped before they arrived. An order's backordered units of this SKU are therefore
-   * marked as shipped only if all of them arrived before `sold_before`.
+   * Backordered units cannot have shipped before they arrived. The operation therefore skips a pre-order, including its
+   * in-stock lines, unless all of its backordered units of every SKU arrived before `sold_before`. The reservation's
+   * `ready_at` is the time when the last unit arrived.
    *
    * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
    *
@@ -2226,8 +2227,9 @@ export class Stockade {
    * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not report
    * individual shipments. For example, call it once a day with the time of the last carrier pickup.
    *
-   * Backordered units cannot have shipped before they arrived. An order's backordered units of this SKU are therefore
-   * marked as shipped only if all of them arrived before `sold_before`.
+   * Backordered units cannot have shipped before they arrived. The operation therefore skips a pre-order, including its
+   * in-stock lines, unless all of its backordered units of every SKU arrived before `sold_before`. The reservation's
+   * `ready_at` is the time when the last unit arrived.
    *
    * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
    *

@@ -553,8 +553,9 @@ class Stockade extends Client
      * Marks all units of the SKU that were sold before `sold_before` as shipped. Use this operation if you do not
      * report individual shipments. For example, call it once a day with the time of the last carrier pickup.
      *
-     * Backordered units cannot have shipped before they arrived. An order's backordered units of this SKU are therefore
-     * marked as shipped only if all of them arrived before `sold_before`.
+     * Backordered units cannot have shipped before they arrived. The operation therefore skips a pre-order, including
+     * its in-stock lines, unless all of its backordered units of every SKU arrived before `sold_before`. The
+     * reservation's `ready_at` is the time when the last unit arrived.
      *
      * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
      *
