@@ -4,7 +4,7 @@ import {pendingShards, tell} from './actions.js';
 
 async function set(what, done) {
   const s = await json('POST', `v1/cluster/${what}-sales`, {body: {}});
-  if (s.by_sku) { tell(s.by_sku, 'paused individually because the cluster upgrade is not finished'); return; }
+  if (s.by_sku) { tell(s.by_sku, 'paused individually because the cluster upgrade is not finalized'); return; }
   say(s.pending_shards ? `${done}. ${pendingShards(s.pending_shards)}` : `${done}.`, Boolean(s.pending_shards));
   showStop(s.stopped ? s : null);
   dispatchEvent(new Event('changed'));
