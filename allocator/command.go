@@ -35,6 +35,8 @@ const (
 	KindTurn
 	KindExchange
 	KindSetSales
+	// Since format 6.
+	KindRaiseRules
 )
 
 // Command is one of the command types below. It is encoded once, where it is

@@ -14,6 +14,7 @@ var commands = [...]func(old Command) Command{
 	KindShipSold: empty[ShipSold], KindCount: empty[Count], KindChange: empty[Change], KindDeleteSKU: empty[DeleteSKU],
 	KindWait: empty[Wait], KindNoteSupply: empty[NoteSupply], KindEraseBuyer: empty[EraseBuyer], KindMoveStock: empty[MoveStock],
 	KindBeginFacts: empty[BeginFacts], KindTurn: empty[Turn], KindExchange: empty[Exchange], KindSetSales: empty[SetSales],
+	KindRaiseRules: empty[RaiseRules],
 }
 
 // empty gives an empty command, in the memory of an old one if there is one.

@@ -90,8 +90,8 @@ func (p *Proposer) ownCommands(progress Progress, inFlight int) (own [][]byte) {
 	if audit := p.auditCommand(progress); audit != nil {
 		own = append(own, audit)
 	}
-	if p.factsDue(progress) { // the first command of a new shard, which then takes keys of any age
-		own = append(own, (&allocator.BeginFacts{}).AppendTo(nil))
+	if raise := p.rulesDue(progress); raise != nil { // the first command of a new shard, which then takes keys of any age
+		own = append(own, raise.AppendTo(nil))
 	}
 	if turn := p.salesDue(progress); turn != 0 {
 		own = append(own, (&allocator.SetSales{Turn: turn}).AppendTo(nil))
@@ -116,9 +116,18 @@ func (p *Proposer) returnsDue(kept allocator.Millis) allocator.Millis {
 	return max(min(least, placeholder-1), kept%placeholder)
 }
 
-// factsDue reports whether the rules of facts are still to begin.
-func (p *Proposer) factsDue(progress Progress) bool {
-	return !progress.Facts && p.fsm.cfg.Format() >= format.Facts
+// rulesDue returns the command that brings the shard's rules up to the cluster's format. It returns nil if the rules
+// are up to date.
+func (p *Proposer) rulesDue(progress Progress) allocator.Command {
+	used := p.fsm.cfg.Format()
+	rules := min(allocator.Rules(used), allocator.NewestRules)
+	switch {
+	case used >= format.Rules && progress.Rules < rules:
+		return &allocator.RaiseRules{To: rules}
+	case used >= format.Facts && !progress.Facts:
+		return &allocator.BeginFacts{}
+	}
+	return nil
 }
 
 // salesDue gives the turn of sales that the shard has missed; 0: none.
@@ -194,7 +203,7 @@ func (p *Proposer) failed(f *inflight) {
 }
 
 // tickDue reports whether to propose an entry without commands: the first of a
-// term, one that begins facts, or one whose stamp lets the state expire reservations. There is no such
+// term, one that raises the rules version, or one whose stamp lets the state expire reservations. There is no such
 // tick while an entry is in flight, because its stamp may be late enough; run
 // checks again when it has ended. The caller holds mu.
 func (p *Proposer) tickDue(progress Progress, now time.Time, inFlight int) bool {
@@ -205,7 +214,7 @@ func (p *Proposer) tickDue(progress Progress, now time.Time, inFlight int) bool 
 		return true
 	}
 	raised := progress.ReturnsFor != 0 && p.returnsDue(progress.ReturnsFor) > progress.ReturnsFor // before the old time drops anything
-	return inFlight == 0 && (raised || p.factsDue(progress) || p.salesDue(progress) != 0 || progress.HasDue && p.clock.Until(tickAt(progress)) == 0)
+	return inFlight == 0 && (raised || p.rulesDue(progress) != nil || p.salesDue(progress) != 0 || progress.HasDue && p.clock.Until(tickAt(progress)) == 0)
 }
 
 // tickAt is the stamp that a tick needs. It must be new, because the state does
@@ -214,11 +223,11 @@ func tickAt(progress Progress) allocator.Millis {
 	return max(progress.Due, progress.Now+1)
 }
 
-// armTick sets or stops the timer for the next tick. Before facts have begun it looks now and then whether the cluster has a newer
+// armTick sets or stops the timer for the next tick. Until the shard uses the newest rules it looks now and then whether the cluster has a newer
 // format, and while sales are stopped whether they were resumed. The caller holds mu.
 func (p *Proposer) armTick(progress Progress, now time.Time, inFlight int) {
 	p.ticker.Stop()
-	if p.draining || inFlight > 0 || !progress.HasDue && progress.Facts && !progress.SalesTurn.Stopped() && !p.term.opening {
+	if p.draining || inFlight > 0 || !progress.HasDue && progress.Rules == allocator.NewestRules && !progress.SalesTurn.Stopped() && !p.term.opening {
 		return
 	}
 	wait := p.term.tickAfter.Sub(now)

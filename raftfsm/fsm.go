@@ -111,6 +111,7 @@ type Progress struct {
 
 	ReturnsFor allocator.Millis // how long sold units can be returned; 0: see allocator.KeepReceipts
 	Facts      bool             // see allocator.BeginFacts
+	Rules      allocator.Rules
 	SalesTurn  allocator.SalesTurn
 }
 
@@ -292,6 +293,7 @@ func (f *FSM) publish() {
 	p.Due, p.HasDue = f.state.NextDue()
 	p.Checkpoint, p.CheckpointHash, p.HasCheckpoint = f.state.Checkpoint()
 	p.ReturnsFor, p.Facts, p.SalesTurn = f.state.ReturnsFor(), f.state.Facts(), f.state.SalesTurn()
+	p.Rules = f.state.Rules()
 	f.mu.RUnlock()
 
 	f.published.mu.Lock()

@@ -142,7 +142,7 @@ func openHouse(t testing.TB, seed uint64, shards int) *house {
 	h.pass(1000)
 	for i := range h.shards {
 		h.apply(i, &allocator.KeepReceipts{For: returns})
-		h.apply(i, &allocator.BeginFacts{})
+		h.apply(i, &allocator.RaiseRules{To: allocator.NewestRules})
 	}
 	for _, sku := range daySKUs {
 		h.shelf[sku] = 10

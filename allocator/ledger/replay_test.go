@@ -49,7 +49,7 @@ type recorder struct {
 	keys  uint64
 }
 
-// Record makes a log of n batches. In the middle of it facts begin.
+// Record makes a log of n batches. The rules of format 5 begin in the middle, and the newest rules in the last quarter.
 func Record(t testing.TB, seed uint64, n int) []batch {
 	state, err := ledger.New(replayConfig)
 	if err != nil {
@@ -68,6 +68,9 @@ func Record(t testing.TB, seed uint64, n int) []batch {
 		cmds := make([]allocator.Command, r.rnd.IntN(30))
 		if i == n/2 {
 			cmds = []allocator.Command{&allocator.BeginFacts{}}
+		}
+		if i == 3*n/4 {
+			cmds = []allocator.Command{&allocator.RaiseRules{To: allocator.NewestRules}}
 		}
 		log = append(log, r.batch(stamp, cmds))
 	}

@@ -88,6 +88,9 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 	"sales": func(_ *script, a *arguments) allocator.Command {
 		return &allocator.SetSales{Turn: allocator.SalesTurn(a.number("turn"))}
 	},
+	"rules": func(_ *script, a *arguments) allocator.Command { // to=
+		return &allocator.RaiseRules{To: allocator.Rules(a.number("to"))}
+	},
 	"facts": func(*script, *arguments) allocator.Command { return &allocator.BeginFacts{} },
 	"ship": func(sc *script, a *arguments) allocator.Command { // #id key= keytime= at= SKU=quantity...
 		return &allocator.Ship{Key: key16(a.text("key")), KeyTime: allocator.Millis(a.number("keytime")), At: allocator.Millis(a.number("at")), ID: a.id(sc), Lines: a.lines()}

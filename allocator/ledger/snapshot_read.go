@@ -92,6 +92,10 @@ func (r reader) scalars() *State {
 		s.facts = r.moment("start of stock movement tracking")
 		r.Check(s.facts > 0, "missing start of stock movement tracking")
 	}
+	if r.Version > 4 {
+		s.rules = allocator.Rules(r.UpTo(uint64(allocator.NewestRules), "rules version"))
+		r.Check(s.usesRules6(), "missing rules version")
+	}
 	return s
 }
 

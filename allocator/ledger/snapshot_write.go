@@ -14,7 +14,7 @@ import (
 // states have equal snapshots on every replica.
 const (
 	snapshotMagic   = 0x314b4f5453 // "STOK1"
-	snapshotVersion = 4            // 3 has no facts; 2 has no receipts, and nothing shipped; 1 has no moment of a restore, and is only read
+	snapshotVersion = 5            // 4 has no rules version; 3 has no facts; 2 has no receipts, and nothing shipped; 1 has no moment of a restore, and is only read
 	snapshotEnd     = 0x444e45     // "END"
 )
 
@@ -51,6 +51,8 @@ func (v *View) WriteTo(out io.Writer) (int64, error) {
 		w.Version = 2
 	case v.facts == 0:
 		w.Version = 3
+	case !(*data)(v).usesRules6():
+		w.Version = 4
 	}
 	v.writeScalars(w)
 	v.writeStock(w)
@@ -83,6 +85,9 @@ func (v *View) writeScalars(w *store.Writer) {
 	w.Words(v.records.Retaken, v.stock.sends, uint64(v.stock.sent), uint64(v.restored))
 	if w.Version > 3 {
 		w.Words(uint64(v.facts))
+	}
+	if w.Version > 4 {
+		w.Words(uint64(v.rules))
 	}
 }
 

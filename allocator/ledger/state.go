@@ -92,6 +92,7 @@ func (c Config) homes() int {
 // may run concurrently with each other.
 type State struct {
 	data
+	eventBuffer
 	broken error // what stopped this state
 
 	// Scratch of the command at hand, kept so that nothing is allocated.
@@ -105,10 +106,8 @@ type State struct {
 	movedLines   [3][allocator.MaxLines]allocator.Line // see showMoves
 	sale         sale
 	changed      [2 * allocator.MaxLines]changeLine
-	event        allocator.EventKind       // what the command has changed; 0: nothing that Events tells
 	offered      []records.Handle          // reservations that have waited and got an answer
 	ready        []allocator.ReservationID // pre-orders that lack nothing any more
-	events       []byte                    // see Events
 	prefetchSink uint64                    // keeps the compiler from removing the reads of Warm
 }
 
@@ -128,6 +127,7 @@ type data struct {
 	homes     int              // how many shards decide reservations, see Split
 	restored  allocator.Millis // keys from before may have been used; see Restored and beginFacts
 	facts     allocator.Millis // since when it goes by facts.go; 0: it does not, 1: from the start
+	rules     allocator.Rules  // see rules.go
 	behind    bool             // there are units for tickets that were not served yet; see allot
 
 	turnOfSales allocator.SalesTurn
@@ -223,9 +223,7 @@ func (s *State) Apply(cmd []byte, out []byte) ([]byte, error) {
 		out = allocator.AppendResult(out, &s.answer)
 	}
 	s.history.applied(cmd, out[start:])
-	if s.event != 0 {
-		s.events = allocator.AppendEvent(s.events, s.event, out[start:])
-	}
+	s.emitCommandEvent(out[start:])
 	if len(s.offered)+len(s.ready) > 0 {
 		s.tellServed()
 	}
@@ -246,9 +244,7 @@ func (s *State) explain(sku allocator.SKU, requested, available allocator.Quanti
 
 // dispatch runs a command and sets s.answer.
 func (s *State) dispatch(c allocator.Command) error {
-	if needsFacts(c) {
-		s.beginFacts()
-	}
+	s.raiseRulesFor(c)
 	switch c := c.(type) {
 	case *allocator.Reserve:
 		return s.reserve(c, 0)

@@ -7,6 +7,19 @@ import (
 	"stockade/allocator/internal/records"
 )
 
+// eventBuffer collects the events of the current log entry. It is not part of the replicated state.
+type eventBuffer struct {
+	event  allocator.EventKind // The event of the current command, or zero if the command emits none.
+	events []byte              // See Events.
+}
+
+// emitCommandEvent emits the event of the current command, which contains the command's encoded result.
+func (s *State) emitCommandEvent(result []byte) {
+	if s.event != 0 {
+		s.events = allocator.AppendEvent(s.events, s.event, result)
+	}
+}
+
 // Events are those since the last Begin, encoded, in their order: of what expired there, then of the
 // commands. They are the same on all replicas, and no part of the state. The next Begin overwrites
 // them.
@@ -49,7 +62,7 @@ func (s *State) tellSKU(kind allocator.EventKind, no uint32, change allocator.Qu
 // piece is valid until the next.
 func (v *View) Events() iter.Seq2[[]byte, int] {
 	return func(yield func([]byte, int) bool) {
-		s, n := State{data: data{cfg: v.cfg, clock: v.clock, stock: v.stock, records: v.records, facts: v.facts}}, 0
+		s, n := State{data: data{cfg: v.cfg, clock: v.clock, stock: v.stock, records: v.records, facts: v.facts, rules: v.rules}}, 0
 		more := func(due bool) bool {
 			if !due || n == 0 {
 				return true

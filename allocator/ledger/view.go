@@ -19,6 +19,7 @@ func (s *State) Freeze() *View {
 		recount: s.recount.freeze(), loans: slices.Clone(s.loans), waits: waitlists{slices.Clone(s.waits.lists), s.waits.due},
 		outboxes: slices.Clone(s.outboxes), received: slices.Clone(s.received),
 	}
+	v.rules = s.rules
 	v.facts, v.behind, v.turnOfSales = s.facts, s.behind, s.turnOfSales
 	if s.facts != 0 || s.restored+s.cfg.Retention >= s.clock.now { // else all such keys are too old
 		v.restored = s.restored

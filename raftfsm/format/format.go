@@ -25,7 +25,8 @@ type Version uint8
 //	      orders that lack units, and their turns; the first of a waiting list gathers units;
 //	      exchanges; limits that SKUs share; the longest hold; SKUs that begin paused;
 //	      all sales can be stopped
-const Newest Version = 5
+//	6     the ledger has a rules version (allocator.Rules)
+const Newest Version = 6
 
 // First is the first format that was released. Every program reads it, so it is for processes that don't
 // know which one their cluster uses.
@@ -35,6 +36,7 @@ const First Version = 3
 const (
 	Receipts Version = 4
 	Facts    Version = 5
+	Rules    Version = 6
 )
 
 // ErrUnknown: what was read is intact, but this program does not know its format.
