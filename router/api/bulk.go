@@ -107,18 +107,3 @@ type BulkReason struct {
 	// Count is the number of SKUs in the group.
 	Count int `json:"count"`
 }
-
-// Sales reports whether all sales in the cluster are stopped.
-type Sales struct {
-	// Stopped reports whether all sales are stopped.
-	Stopped bool `json:"stopped"`
-	// Since is the time when sales were last stopped or resumed.
-	Since Time `json:"since,omitzero"`
-	// By identifies the caller that last stopped or resumed sales, in the format of [Note.Who].
-	By string `json:"by,omitempty"`
-	Effect
-
-	// BySKU is the bulk change that paused each SKU individually. It is set only if the cluster's format version
-	// does not support a cluster-wide stop. Undo this bulk change to resume sales.
-	BySKU *BulkResult `json:"by_sku,omitempty"`
-}
