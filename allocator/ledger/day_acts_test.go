@@ -42,7 +42,7 @@ func (h *house) count() { h.countShelf(h.drawSKU()) }
 
 func (h *house) countShelf(sku allocator.SKU) {
 	q := h.shelf[sku]
-	c := &allocator.Count{Key: h.key(), SKU: sku, Counted: q, At: h.now / 1000 * 1000}
+	c := &allocator.Count{Key: h.key(), SKU: sku, Counted: q, At: h.now}
 	h.happens(&fact{deed: deed{what: fmt.Sprintf("%d %s are counted", q, sku), shard: h.anchor(sku), cmd: c}, counts: true, shelf: units{sku: q}})
 }
 
@@ -390,7 +390,11 @@ func (h *house) hurry() {
 	if h.tell(f); f.told {
 		h.failf(o.name, "what is not sold can leave")
 	}
-	h.pass(1 + allocator.Millis(h.rnd.Int64N(int64(minute))))
+	if h.rnd.IntN(2) == 0 { // a count between the shipment and the confirmation
+		h.pass(allocator.Millis(h.rnd.IntN(2)))
+		h.countShelf([]allocator.SKU{"outlet", "shirt"}[h.rnd.IntN(2)])
+	}
+	h.pass(1 + allocator.Millis(h.rnd.Int64N(int64(minute-1))))
 	if h.confirm(o, &allocator.Confirm{ID: o.id()}); o.sold == nil {
 		h.failf(o.name, "it can't be sold")
 	}

@@ -163,7 +163,11 @@ func (h *house) step() {
 		h.tellSome, h.tellSome, h.tellSome, h.repeat, h.repeat, h.repeat, h.repeat,
 	}
 	spans := []allocator.Millis{minute, minute, minute, 20 * minute, 180 * minute, 2 * day}[:3+h.seed%4] // some houses are busy
-	h.pass(1000 + allocator.Millis(h.rnd.Int64N(int64(spans[h.rnd.IntN(len(spans))]))))
+	span := spans[h.rnd.IntN(len(spans))]
+	if h.rnd.IntN(3) == 0 { // several steps within one second
+		span = 300
+	}
+	h.pass(1 + allocator.Millis(h.rnd.Int64N(int64(span))))
 	h.catchUp()
 	h.trade()
 	acts[h.rnd.IntN(len(acts))]()
@@ -171,7 +175,7 @@ func (h *house) step() {
 	h.checkOrder()
 }
 
-// pass lets time pass. Between a count and all else it is more than a second.
+// pass lets time pass.
 func (h *house) pass(span allocator.Millis) {
 	h.now += span
 	for i, s := range h.shards {

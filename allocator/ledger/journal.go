@@ -65,13 +65,52 @@ func (j *journal) add(at allocator.Millis, units allocator.Quantity) {
 	j.all = slices.Insert(j.all, i, booking{units, at})
 }
 
+// A journal has one entry for each millisecond with a movement. These limits bound its memory and the work of a count.
+const (
+	// exactBookings is the number of newest entries that always keep their exact time.
+	exactBookings = 1 << 16
+	// maxBookings is the length at which older entries are merged, about 6 MiB. It leaves room for the exact entries
+	// and for one entry per second of allocator.CountableFor.
+	maxBookings = 6 * exactBookings
+)
+
+// addBooking adds a movement to the journal of a bucket, and keeps the journal within maxBookings.
+func (s *State) addBooking(no uint32, at allocator.Millis, units allocator.Quantity) {
+	j := s.stock.journalOf(no)
+	previousLen := len(j.all)
+	j.add(at, units)
+	// Unsent entries never expire, so merging may not shorten them. The next attempt then waits for more entries.
+	grown := len(j.all) > previousLen
+	if grown && len(j.all) >= maxBookings && len(j.all)%exactBookings == 0 && s.usesRules6() {
+		j.mergeSeconds(s.stock.at(no).countedAt)
+	}
+}
+
+// mergeSeconds merges the older entries of each second into the last of them. It never merges entries from both sides
+// of the last count, so that the same count still gives the same result.
+func (j *journal) mergeSeconds(countedAt allocator.Millis) {
+	older, exact := j.all[:len(j.all)-exactBookings], j.all[len(j.all)-exactBookings:]
+	merged := older[:1]
+	for _, next := range older[1:] {
+		last := &merged[len(merged)-1]
+		spansCount := last.at <= countedAt && countedAt < next.at
+		if last.at/1000 != next.at/1000 || spansCount {
+			merged = append(merged, next)
+			continue
+		}
+		last.at = next.at
+		last.units += next.units
+	}
+	j.all = append(merged, exact...)
+}
+
 // goods tells that units of a SKU have come into the house or left it, and when; 0: now.
 func (s *State) goods(kind allocator.EventKind, no uint32, change allocator.Quantity, at allocator.Millis, reference string) {
 	s.tellSKU(kind, no, change, reference)
 	if s.facts == 0 || change == 0 {
 		return
 	}
-	s.stock.journalOf(no).add(s.whenOf(at), change)
+	s.addBooking(no, s.movementTime(no, at), change)
 	s.dropBookings(no)
 	if s.counted(no, at) {
 		s.correct(no, -change)
@@ -88,7 +127,7 @@ func (s *State) ownUnits(no uint32, units allocator.Quantity) {
 
 // counted reports whether the last count of a SKU has seen what happened at a time; 0: now.
 func (s *data) counted(no uint32, at allocator.Millis) bool {
-	return at != 0 && s.whenOf(at) <= s.stock.at(no).countedAt
+	return at != 0 && s.movementTime(no, at) <= s.stock.at(no).countedAt
 }
 
 // dropBookings drops those of a SKU that no count can need any more.
@@ -119,22 +158,54 @@ func (s *State) dropRested() {
 	}
 }
 
-// notBefore is when something has happened to what was sold at a time: not earlier, as with a date for a time. Else a count between
-// the two would seem to know of it. 0: now.
-func notBefore(sold, at allocator.Millis) allocator.Millis {
-	if at == 0 {
-		return 0
+// notBefore returns the time of a shipment or return of units that were sold at the given time. Zero means now. The
+// rules of format 5 raise an earlier time to that of the sale. Later rules accept it, because a shipment can leave
+// before its order is confirmed.
+func (s *data) notBefore(sold, at allocator.Millis) allocator.Millis {
+	if at == 0 || s.usesRules6() {
+		return at
 	}
 	return max(sold, at)
 }
 
-// whenOf is the time of what is told now, with its own time or without, as the end of its second. Who counts does not know it more
-// exactly, and so a journal has at most one booking for each second.
+// whenOf returns the time of a count or movement. A time that is zero or in the future means log time. The rules of
+// format 5 round the result up to the end of its second.
 func (s *data) whenOf(at allocator.Millis) allocator.Millis {
 	if at == 0 || at > s.clock.now {
 		at = s.clock.now
 	}
+	if s.usesRules6() {
+		return at
+	}
 	return min(at/1000*1000+999, allocator.MaxMoment)
+}
+
+// takesLogOrder reports whether a count or movement has no usable time of its own. It then happens after everything
+// that precedes it in the log, even within one millisecond.
+func (s *data) takesLogOrder(at allocator.Millis) bool {
+	return s.usesRules6() && (at == 0 || at > s.clock.now)
+}
+
+// movementTime returns the time at which a stock movement of a bucket is recorded. A count includes the movement
+// exactly when this time is not later than the count's.
+func (s *data) movementTime(no uint32, at allocator.Millis) allocator.Millis {
+	if !s.takesLogOrder(at) {
+		return s.whenOf(at)
+	}
+	afterLastCount := min(s.stock.at(no).countedAt+1, allocator.MaxMoment)
+	return max(s.clock.now, afterLastCount)
+}
+
+// countTime returns the time at which a count of a bucket is recorded.
+func (s *data) countTime(no uint32, at allocator.Millis) allocator.Millis {
+	if !s.takesLogOrder(at) {
+		return s.whenOf(at)
+	}
+	latest := max(s.clock.now, s.stock.at(no).countedAt)
+	if all := s.stock.bookings(no); len(all) > 0 {
+		latest = max(latest, all[len(all)-1].at)
+	}
+	return latest
 }
 
 // bookedAt is what was booked of a SKU at a time.

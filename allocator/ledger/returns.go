@@ -18,7 +18,7 @@ func (s *State) giveBack(v *allocator.Return) (final bool) {
 		s.showSale(t)
 		return v.From == allocator.FromShipped // else a delayed duplicate would return them once they are shipped
 	}
-	s.takeBack(t, v.WriteOff, notBefore(t.sold, v.At))
+	s.takeBack(t, v.WriteOff, s.notBefore(t.sold, v.At))
 	s.showSale(t)
 	if !t.late {
 		s.event = allocator.EventReturned

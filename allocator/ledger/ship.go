@@ -6,8 +6,8 @@ import (
 )
 
 // What is shipped leaves the books of the shard that sold it. The SKU's anchor, which answers for what is in
-// the house, hears of it by message: each says by how much the total has changed. There is at most one
-// for a SKU on its way, so that a shard that can't be reached does not fill the outbox.
+// the house, hears of it by message: each says by how much the total has changed. At most one batch of
+// messages per SKU is in the outbox, so that an unreachable anchor does not fill it.
 
 // ship has sold units of a reservation leave the house: what it names, or all that are left.
 func (s *State) ship(v *allocator.Ship) (final bool) {
@@ -27,7 +27,7 @@ func (s *State) ship(v *allocator.Ship) (final bool) {
 	for i, l := range t.all() {
 		shipped = shipped || l.take > 0
 		s.shipLine(t, i)
-		s.reportGone(l.bucket, notBefore(t.sold, v.At))
+		s.reportGone(l.bucket, s.notBefore(t.sold, v.At))
 	}
 	s.noteReady(t)
 	s.showSale(t)
@@ -106,18 +106,46 @@ func (s *State) reportGone(no uint32, at allocator.Millis) {
 	}
 }
 
-// noteGone keeps what the anchor is to be told, and tells it one time after the other.
+// maxOutboxForBatches is the outbox length from which a batch of stock movements has only one message. It keeps
+// batches from crowding out other messages.
+const maxOutboxForBatches = MaxOutbox / 4
+
+// noteGone adds a movement to those that the anchor has yet to receive. Once the anchor has acknowledged the previous
+// batch, it sends the pending movements as the next batch, one message per timestamp. The rules of format 5 send one
+// message per batch.
 func (s *State) noteGone(no uint32, change allocator.Quantity, at allocator.Millis) {
 	if change != 0 {
-		s.stock.journalOf(no).add(at, change)
+		s.addBooking(no, at, change)
 	}
-	for !s.stock.at(no).telling && len(s.stock.bookings(no)) > 0 {
+	if s.awaitsAcknowledgment(no) {
+		return
+	}
+	box := s.toAnchor(s.stock.at(no))
+	for len(s.stock.bookings(no)) > 0 {
 		j := s.stock.journalOf(no)
 		next := j.all[0]
-		if j.all = j.all[1:]; next.units != 0 {
-			s.tellGone(no, outboxEntry{kind: allocator.MessageLeft, bucket: no, quantity: next.units, ticket: uint64(next.at)})
+		j.all = j.all[1:]
+		if next.units == 0 {
+			continue
+		}
+		s.tellGone(no, outboxEntry{kind: allocator.MessageLeft, bucket: no, quantity: next.units, ticket: uint64(next.at)})
+		if !s.usesRules6() || box.len() >= maxOutboxForBatches {
+			return
 		}
 	}
+}
+
+// awaitsAcknowledgment reports whether the outbox has a message of the bucket's last batch of movements. Every
+// acknowledged message clears the bucket's telling flag. A batch is contiguous, so its remainder is then at the head
+// of the outbox.
+func (s *data) awaitsAcknowledgment(no uint32) bool {
+	b := s.stock.at(no)
+	box := s.toAnchor(b)
+	if b.telling || box.len() == 0 {
+		return b.telling
+	}
+	head := box.at(box.acked + 1)
+	return head.bucket == no && head.kind.Gone()
 }
 
 func (s *State) tellGone(no uint32, l outboxEntry) {
@@ -153,7 +181,7 @@ func (s *State) shipSold(v *allocator.ShipSold) {
 	}
 	b.shipping, b.shippedBefore = true, max(b.shippedBefore, before)
 	s.stock.leave(no, accountCommitted, q)
-	s.reportGone(no, notBefore(before, v.At))
+	s.reportGone(no, s.notBefore(before, v.At))
 }
 
 // unshipped is what was sold of a SKU before a time and is in the house, without what is forgotten: all but pre-orders that lack units,
