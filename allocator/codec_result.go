@@ -62,10 +62,13 @@ func AppendResult(b []byte, r *Result) []byte {
 	if r.Through != 0 {
 		b, flags = binary.AppendUvarint(b, r.Through), flags|hasThrough
 	}
-	if r.Stock != (SKUStock{}) { // the flags are all in use
+	if r.Stock != (SKUStock{}) || r.InternalChanges != 0 { // the flags are all in use
 		b = appendQuantity(b, r.Stock.OnHand)
 		b = binary.AppendVarint(b, int64(r.Stock.Booked))
 		b = appendQuantity(b, r.Stock.Short)
+	}
+	if r.InternalChanges != 0 {
+		b = binary.AppendUvarint(b, r.InternalChanges)
 	}
 	b[at] = flags
 	return b
@@ -171,7 +174,10 @@ func DecodeResult(b []byte, r *Result) error {
 	}
 	if c.at < len(b) && c.why == "" {
 		r.Stock = SKUStock{OnHand: Quantity(c.uvarint()), Booked: c.signed(), Short: Quantity(c.uvarint())}
-		c.check(r.Stock != SKUStock{}, "empty part")
+		if c.at < len(b) {
+			r.InternalChanges = c.positive()
+		}
+		c.check(r.Stock != SKUStock{} || r.InternalChanges != 0, "empty part")
 	}
 	if why := c.done(); why != "" {
 		return fmt.Errorf("%w: %s", ErrResult, why)

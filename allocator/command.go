@@ -194,7 +194,7 @@ type PutSKU struct {
 	OnHand      Quantity
 	IfNoneMatch bool   // only create
 	Paused      bool   // a new SKU begins like that; from format 5 on
-	IfMatch     uint64 // only replace this version; 0: any
+	IfMatch     uint64 // only replace this public version; 0: any
 	Metadata    []byte // opaque, kept at the anchor
 	Left        Left
 }
@@ -247,7 +247,7 @@ type Count struct {
 // What is still held of it can be confirmed and canceled.
 type DeleteSKU struct {
 	SKU     SKU
-	IfMatch uint64 // only this version; 0: any
+	IfMatch uint64 // only this public version; 0: any
 }
 
 // NoteSupply has events tell when a SKU runs low, runs out or is back, on its anchor. See ledger/supply.go.

@@ -19,7 +19,7 @@ const (
 // Policy has the settings of a SKU's sale. Every bucket has a copy; the anchor's
 // is authoritative, and the highest Version wins.
 type Policy struct {
-	Version           uint64   // 1 at creation, one more with each change
+	Version           uint64   // 1 at creation, one more with each change; clients see PublicVersion
 	SafetyStock       Quantity // withheld from sale, at the anchor
 	MaxPerReservation Quantity // 0: no limit
 	MaxPerBuyer       Quantity // 0: no limit
@@ -41,7 +41,14 @@ type Policy struct {
 	Composed          bool   // the SKU consists of others and has no stock; routers know of which
 	Born              Millis // 0: no SKU was deleted before this one was made; see ledger/delete.go
 	Group             Group  `json:",omitzero"` // of SKUs that share MaxPerBuyer; see ledger/group.go. Since format 5
+
+	// InternalChanges counts the versions that changed only Short. Only the anchor keeps the count. Since format 6.
+	InternalChanges uint64 `json:",omitzero"`
 }
+
+// PublicVersion returns the version that clients see and send in If-Match. Only a user's edit changes it, whereas
+// Version also orders the internal changes that the anchor replicates to the other shards.
+func (p *Policy) PublicVersion() uint64 { return p.Version - p.InternalChanges }
 
 // NeedsFacts reports whether the policy says something that is newer than format 4.
 func (p *Policy) NeedsFacts() bool { return p.ExpectedAt|p.MaxHold != 0 || p.Group[0] != 0 }

@@ -210,6 +210,8 @@ type Result struct {
 
 	// Version is the SKU's policy version after PutSKU, SetPaused, Restock, Adjust.
 	Version uint64
+	// InternalChanges is the policy's field of that name. It is set only together with Version. Since format 6.
+	InternalChanges uint64
 	// Created: PutSKU created the SKU.
 	Created bool
 	// Granted is the units that a TransferOut sent or a CountBuyer counted, or how much an EraseBuyer has erased.
@@ -219,6 +221,9 @@ type Result struct {
 	// Through is the last message accepted (TransferIn) or dropped (TransferAck), or in how many parts a buyer is erased.
 	Through uint64
 }
+
+// PublicVersion returns the SKU version that clients see. See Policy.PublicVersion.
+func (r *Result) PublicVersion() uint64 { return r.Version - r.InternalChanges }
 
 // SKUStock is what there is of a SKU in the house.
 type SKUStock struct {

@@ -20,6 +20,8 @@ type Counted struct {
 	api.CountedSKU
 	Replayed bool // the key was used before; this repeats its first answer
 	Err      error
+
+	policyVersion uint64 // As in Changed.
 }
 
 // Counts brings in what was counted of SKUs. The outcomes are in the order of the items. Refusals of an item:
@@ -100,11 +102,11 @@ func (r *skus) count(ctx context.Context, it *api.CountItem, unknown bool) Count
 		At: allocator.Millis(it.CountedAt), Repeat: unknown,
 	}
 	res, err := r.propose(ctx, allocator.Anchor(cmd.SKU, r.inUse), cmd)
-	now := api.CountedSKU{SKU: it.SKU, Version: res.Version, OnHand: int64(res.Stock.OnHand), Booked: int64(res.Stock.Booked), Short: int64(res.Stock.Short)}
+	now := api.CountedSKU{SKU: it.SKU, Version: res.PublicVersion(), OnHand: int64(res.Stock.OnHand), Booked: int64(res.Stock.Booked), Short: int64(res.Stock.Short)}
 	if refusal, ok := errors.AsType[*Refusal](err); ok && refusal.Code == allocator.CodePreconditionFailed {
 		err = ShippingUnknown(it.SKU)
 	}
-	return Counted{CountedSKU: now, Replayed: res.Replayed, Err: err}
+	return Counted{CountedSKU: now, Replayed: res.Replayed, Err: err, policyVersion: res.Version}
 }
 
 // shippingUnknown tells of which SKUs some shard has sold units, while no shard was told of any shipment.
@@ -146,7 +148,7 @@ func (r *skus) Count(ctx context.Context, sku, key string, req *api.CountRequest
 	c := &all[0]
 	res := Changed{SKUVersion: api.SKUVersion{SKU: sku, Version: c.Version}, Replayed: c.Replayed}
 	if c.Err == nil && c.Short > 0 {
-		res.Effect = r.takeEffect(ctx, allocator.SKU(sku), c.Version)
+		res.Effect = r.takeEffect(ctx, allocator.SKU(sku), c.policyVersion)
 	}
 	return res, c.Err
 }

@@ -35,16 +35,16 @@ func (r *skus) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) error 
 	}
 }
 
-// endedEverywhere gives the version of a SKU by which no shard sells it or holds anything.
+// endedEverywhere gives the public version of a SKU by which no shard sells it or holds anything.
 func (r *skus) endedEverywhere(ctx context.Context, sku allocator.SKU, ifMatch uint64) (version uint64, err error) {
 	at, err := r.AtAnchor(ctx, string(sku))
 	if err != nil {
 		return 0, err
 	}
-	if version = at.Policy.Version; ifMatch != 0 && ifMatch != version {
+	if version = at.Policy.PublicVersion(); ifMatch != 0 && ifMatch != version {
 		return 0, &Refusal{Code: allocator.CodePreconditionFailed, SKU: sku}
 	}
-	if e := r.takeEffect(ctx, sku, version); len(e.PendingShards) > 0 {
+	if e := r.takeEffect(ctx, sku, at.Policy.Version); len(e.PendingShards) > 0 {
 		return 0, unavailable(allocator.ShardID(e.PendingShards[0]), shardrpc.ReasonDeadline, time.Time{})
 	}
 	all, err := r.arrived(ctx, sku)

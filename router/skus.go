@@ -47,6 +47,8 @@ type Changed struct {
 	api.SKUVersion
 	Created  bool
 	Replayed bool // the key was used before; this repeats its first answer
+
+	policyVersion uint64 // The internal version, by which shards confirm that the change has reached them.
 }
 
 // PutSKU creates a SKU or replaces its policy, on its anchor. After a replacement it waits
@@ -57,7 +59,7 @@ type Changed struct {
 func (r *skus) PutSKU(ctx context.Context, req *PutSKURequest) (Changed, error) {
 	res, err := r.StoreSKU(ctx, req)
 	if err == nil && !res.Created {
-		res.Effect = r.takeEffect(ctx, allocator.SKU(res.SKU), res.Version)
+		res.Effect = r.takeEffect(ctx, allocator.SKU(res.SKU), res.policyVersion)
 		outdateRefusals(ctx) // a lower safety stock puts units on sale
 	}
 	return res, err
@@ -152,10 +154,10 @@ func (r *skus) PatchSKU(ctx context.Context, sku string, ifMatch uint64, change 
 			return Changed{}, err
 		}
 		p := &now.Policy
-		if ifMatch != 0 && ifMatch != p.Version {
+		if ifMatch != 0 && ifMatch != p.PublicVersion() {
 			return Changed{}, &Refusal{Code: allocator.CodePreconditionFailed, SKU: now.SKU}
 		}
-		req := PutSKURequest{SKU: sku, IfMatch: p.Version}
+		req := PutSKURequest{SKU: sku, IfMatch: p.PublicVersion()}
 		req.PatchSKURequest = Wanted(&now)
 		if err := change(&req.PatchSKURequest); err != nil {
 			return Changed{}, err
@@ -285,7 +287,7 @@ func (r *skus) ShipSold(ctx context.Context, sku string, req *api.ShipSKURequest
 			return err
 		})
 	}
-	return Changed{SKUVersion: api.SKUVersion{SKU: sku, Version: at.Policy.Version}}, err
+	return Changed{SKUVersion: api.SKUVersion{SKU: sku, Version: at.Policy.PublicVersion()}}, err
 }
 
 // SetPaused stops or resumes the sale of a SKU. It waits until all shards have done so, and
@@ -293,7 +295,7 @@ func (r *skus) ShipSold(ctx context.Context, sku string, req *api.ShipSKURequest
 func (r *skus) SetPaused(ctx context.Context, sku string, paused bool) (Changed, error) {
 	res, err := r.change(ctx, sku, &allocator.SetPaused{SKU: allocator.SKU(sku), Paused: paused})
 	if err == nil {
-		res.Effect = r.takeEffect(ctx, allocator.SKU(sku), res.Version)
+		res.Effect = r.takeEffect(ctx, allocator.SKU(sku), res.policyVersion)
 	}
 	return res, err
 }
@@ -301,7 +303,10 @@ func (r *skus) SetPaused(ctx context.Context, sku string, paused bool) (Changed,
 // change applies a command at a SKU's anchor.
 func (r *skus) change(ctx context.Context, sku string, cmd allocator.Command) (Changed, error) {
 	res, err := r.propose(ctx, allocator.Anchor(allocator.SKU(sku), r.inUse), cmd)
-	return Changed{SKUVersion: api.SKUVersion{SKU: sku, Version: res.Version}, Created: res.Created, Replayed: res.Replayed}, err
+	return Changed{
+		SKUVersion: api.SKUVersion{SKU: sku, Version: res.PublicVersion()},
+		Created:    res.Created, Replayed: res.Replayed, policyVersion: res.Version,
+	}, err
 }
 
 // Buyer counts the units of a SKU that count against a buyer's limit; with reset it starts again at 0, and earlier

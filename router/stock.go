@@ -136,7 +136,7 @@ func (s *Stock) Sums() api.Sums {
 func (s *Stock) SKU() api.SKU {
 	a := s.Anchor
 	v := api.SKU{
-		SKU: string(a.SKU), Version: a.Policy.Version, Paused: a.Policy.Paused, Sums: s.Sums(), Policy: Policy(&a.Policy),
+		SKU: string(a.SKU), Version: a.Policy.PublicVersion(), Paused: a.Policy.Paused, Sums: s.Sums(), Policy: Policy(&a.Policy),
 		Buckets: []api.Bucket{}, CreatedAt: api.Time(a.Created), UpdatedAt: api.Time(a.Updated), AsOf: api.TimeOf(s.AsOf),
 	}
 	v.Components, v.Metadata = Described(a)
@@ -224,7 +224,7 @@ func Policy(p *allocator.Policy) api.Policy {
 // Summary is the document of a SKU in a list.
 func Summary(s *allocator.SKUSummary) api.SKUSummary {
 	return api.SKUSummary{
-		SKU: string(s.SKU), Name: s.Name, Version: s.Policy.Version, Paused: s.Policy.Paused,
+		SKU: string(s.SKU), Name: s.Name, Version: s.Policy.PublicVersion(), Paused: s.Policy.Paused,
 		OnHand: int64(s.OnHand), Booked: int64(s.Booked), Short: int64(s.Short), SafetyStock: int64(s.Policy.SafetyStock), Policy: Policy(&s.Policy),
 		CreatedAt: api.Time(s.Created), UpdatedAt: api.Time(s.Updated),
 	}

@@ -99,7 +99,7 @@ func (s *State) moveStock(v *allocator.MoveStock) {
 	}
 	s.moveTo(no, to, v.Quantity, v.BackAt)
 	s.loans.repay(no, v.To, v.Quantity)
-	s.answer.Version = s.stock.at(no).policy.Version
+	s.showVersion(no)
 }
 
 // receiver finds the bucket here of the SKU that gets units. There is one after this, because the command has its policy.

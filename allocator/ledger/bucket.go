@@ -356,7 +356,7 @@ func (s *stock) checkTouched() error {
 
 // bytes estimates the memory of buckets, flows and metadata.
 func (s *stock) bytes() int64 {
-	const bucketSize, flowSize, sliceSize, journalSize, backlogSize, ticketSize = 528, 40, 24, 32, 80, 16
+	const bucketSize, flowSize, sliceSize, journalSize, backlogSize, ticketSize = 536, 40, 24, 32, 80, 16
 	backlogs := int64(s.backlogs.Cap()) * backlogSize
 	for i := range uint32(s.backlogs.Len()) {
 		l := s.backlogs.At(i)

@@ -43,8 +43,14 @@ func (s *State) count(v *allocator.Count) {
 
 // recall has other shards send back what they have pulled of a SKU that was short already, when a count misses units.
 func (s *State) recall(no uint32) {
-	if b := s.stock.at(no); s.facts != 0 && s.homes > 1 && b.policy.Short && s.missing(b) > 0 && !s.outboxesFull() {
-		s.announce(no, b.policy)
+	b := s.stock.at(no)
+	if s.facts == 0 || s.homes == 1 || !b.policy.Short || s.missing(b) == 0 || s.outboxesFull() {
+		return
+	}
+	if s.usesRules6() {
+		s.sendPolicy(no)
+	} else {
+		s.announce(no, b.policy) // also sets the update time
 	}
 }
 
@@ -63,9 +69,8 @@ func (s *data) AfterCount(sku allocator.SKU, c allocator.Counted) allocator.Quan
 
 // showCounted adds to the answer what there is of a SKU.
 func (s *State) showCounted(no uint32) {
-	b := s.stock.at(no)
-	s.answer.Version = b.policy.Version
-	s.answer.Stock = s.stockOf(b)
+	s.showVersion(no)
+	s.answer.Stock = s.stockOf(s.stock.at(no))
 }
 
 // counts is by how much a count at some time corrects what is booked. It refuses what can't be.
@@ -125,10 +130,8 @@ func (s *State) settle(no uint32) {
 	s.allot(no)
 	b = s.stock.at(no)
 	short := b.owed() > 0 || s.homes > 1 && (b.listed || s.stock.queued(b) || s.missing(b) > 0)
-	if policy := b.policy; policy.Short != short && !s.outboxesFull() {
-		policy.Version, policy.Short = policy.Version+1, short
-		s.announce(no, policy)
-		s.tellSKU(allocator.EventSKUChanged, no, 0, "")
+	if b.policy.Short != short && !s.outboxesFull() {
+		s.setShort(no, short)
 	}
 }
 

@@ -26,7 +26,7 @@ func (s *State) deleteSKU(v *allocator.DeleteSKU) {
 	policy := s.stock.at(no).policy
 	first, end := s.loans.of(no)
 	switch {
-	case v.IfMatch != 0 && v.IfMatch != policy.Version:
+	case v.IfMatch != 0 && v.IfMatch != policy.PublicVersion():
 		s.refuseSKU(allocator.CodePreconditionFailed, v.SKU)
 		return
 	case !policy.Paused && !policy.Ended(s.clock.now):

@@ -126,7 +126,7 @@ func (s *State) showDone(k *keyed) {
 		if no, ok := s.stock.find(k.sku); ok && k.kind == allocator.KindCount {
 			s.showCounted(no)
 		} else if ok {
-			s.answer.Version = s.stock.at(no).policy.Version
+			s.showVersion(no)
 		}
 		return
 	}

@@ -229,7 +229,7 @@ func printResult(r *allocator.Result) string {
 	}
 	add(r.Replayed, "(again)")
 	add(r.Created, "created")
-	add(r.Version != 0, "version=%d", r.Version)
+	add(r.Version != 0, "version=%d", r.PublicVersion())
 	add(r.Granted != 0, "granted=%d", r.Granted)
 	add(r.Through != 0, "through=%d", r.Through)
 	add(r.Stock != allocator.SKUStock{}, "%s", printStock(r.Stock))
@@ -300,7 +300,7 @@ func (sc *script) bucket(a *arguments) string {
 	if !r.Known {
 		return "no bucket"
 	}
-	text := fmt.Sprintf("version=%d available=%d reserved=%d committed=%d", r.Policy.Version, r.Available, r.Reserved, r.Committed)
+	text := fmt.Sprintf("version=%d available=%d reserved=%d committed=%d", r.Policy.PublicVersion(), r.Available, r.Reserved, r.Committed)
 	if r.Anchor {
 		text += fmt.Sprintf(" safety=%d deposited=%d adjusted=%d", r.Safety, r.Deposited, r.Adjusted)
 	}
@@ -350,7 +350,7 @@ func (sc *script) loans(a *arguments) string {
 var eventNames = map[allocator.EventKind]string{
 	allocator.EventConfirmed: "confirmed", allocator.EventCanceled: "canceled", allocator.EventExpired: "expired", allocator.EventReturned: "returned", allocator.EventReturnedLate: "returned late",
 	allocator.EventRestocked: "restocked", allocator.EventAdjusted: "adjusted", allocator.EventSKUShipped: "sku shipped", allocator.EventCounted: "counted", allocator.EventShipped: "shipped",
-	allocator.EventShippedLate: "shipped late", allocator.EventReady: "ready",
+	allocator.EventShippedLate: "shipped late", allocator.EventReady: "ready", allocator.EventSKUChanged: "sku changed",
 }
 
 func (sc *script) events(*arguments) string {

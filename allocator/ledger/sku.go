@@ -40,7 +40,7 @@ func (s *State) putSKU(v *allocator.PutSKU) {
 	switch {
 	case allocator.Anchor(v.SKU, s.cfg.InUse) != s.cfg.Shard, !exists && !v.HasOnHand && !v.Policy.Composed:
 		s.refuseSKU(allocator.CodeSKUNotFound, v.SKU)
-	case exists && v.IfNoneMatch, v.IfMatch != 0 && (!exists || s.stock.at(no).policy.Version != v.IfMatch):
+	case exists && v.IfNoneMatch, v.IfMatch != 0 && (!exists || s.stock.at(no).policy.PublicVersion() != v.IfMatch):
 		s.refuseSKU(allocator.CodePreconditionFailed, v.SKU)
 	case exists && v.HasOnHand:
 		s.refuseSKU(allocator.CodeSKUExists, v.SKU)
@@ -82,7 +82,7 @@ func (s *State) createSKU(v *allocator.PutSKU) {
 		s.stock.edit(no).supply = supplyOf(&policy, v.OnHand-safety+policy.BackorderLimit)
 	}
 	s.answer.Created = true
-	s.answer.Version = policy.Version
+	s.showVersion(no)
 	s.tellSKU(allocator.EventSKUCreated, no, v.OnHand, "")
 }
 
@@ -101,6 +101,7 @@ func (s *State) replacePolicy(no uint32, v *allocator.PutSKU) {
 	policy := v.Policy
 	policy.Version, policy.Paused, policy.Short = b.policy.Version+1, b.policy.Paused, b.policy.Short
 	policy.Deleted, policy.Born = false, b.policy.Born
+	policy.InternalChanges = b.policy.InternalChanges
 	s.stock.move(no, accountAvailable, accountSafety, more)
 	s.stock.describe(no, v.Metadata)
 	s.publish(no, policy)
@@ -109,7 +110,7 @@ func (s *State) replacePolicy(no uint32, v *allocator.PutSKU) {
 		s.startReceipts()
 	}
 	s.settle(no) // it may change the version once more
-	s.answer.Version = s.stock.at(no).policy.Version
+	s.showVersion(no)
 }
 
 func (s *State) setPaused(v *allocator.SetPaused) {
@@ -119,7 +120,7 @@ func (s *State) setPaused(v *allocator.SetPaused) {
 	}
 	policy := s.stock.at(no).policy
 	if policy.Paused == v.Paused {
-		s.answer.Version = policy.Version
+		s.showVersion(no)
 		return
 	}
 	if s.outboxesFull() {
@@ -145,7 +146,29 @@ func (s *data) outboxesFull() bool {
 // also to those without a bucket: one may be in transit to them.
 func (s *State) publish(no uint32, policy allocator.Policy) {
 	s.announce(no, policy)
-	s.answer.Version = policy.Version
+	s.showVersion(no)
+}
+
+// showVersion adds the policy version of a SKU to the result.
+func (s *State) showVersion(no uint32) {
+	policy := &s.stock.at(no).policy
+	s.answer.Version, s.answer.InternalChanges = policy.Version, policy.InternalChanges
+}
+
+// setShort changes Policy.Short and replicates the change. From format 6 on, clients cannot see the change: it does
+// not affect the public version or the update time, and it emits no event.
+func (s *State) setShort(no uint32, short bool) {
+	policy := s.stock.at(no).policy
+	policy.Version++
+	policy.Short = short
+	if !s.usesRules6() {
+		s.announce(no, policy)
+		s.tellSKU(allocator.EventSKUChanged, no, 0, "")
+		return
+	}
+	policy.InternalChanges++
+	s.stock.setPolicy(no, policy)
+	s.sendPolicy(no)
 }
 
 // announce is publish without an answer.
@@ -153,6 +176,11 @@ func (s *State) announce(no uint32, policy allocator.Policy) {
 	before := s.stock.at(no).policy.MaxPerBuyer
 	s.stock.setPolicy(no, policy).updated = s.clock.now
 	s.limited(no, before)
+	s.sendPolicy(no)
+}
+
+// sendPolicy sends the current policy of a SKU to every other active shard.
+func (s *State) sendPolicy(no uint32) {
 	for i := range s.outboxes[:s.homes] {
 		if allocator.ShardID(i) != s.cfg.Shard {
 			s.outboxes[i].push(outboxEntry{bucket: no})
@@ -166,7 +194,7 @@ func (s *State) restock(v *allocator.Restock) {
 		return
 	}
 	s.stock.deposit(no, v.Quantity)
-	s.answer.Version = s.stock.at(no).policy.Version
+	s.showVersion(no)
 	s.ownUnits(no, v.Quantity)
 	s.goods(allocator.EventRestocked, no, v.Quantity, v.At, v.Reference)
 }
@@ -207,7 +235,7 @@ func (s *State) adjust(v *allocator.Adjust) {
 		return
 	}
 	s.stock.adjust(no, v.Delta)
-	s.answer.Version = s.stock.at(no).policy.Version
+	s.showVersion(no)
 	s.ownUnits(no, v.Delta)
 	s.goods(allocator.EventAdjusted, no, v.Delta, v.At, v.Reason)
 }

@@ -149,6 +149,9 @@ func (r reader) bucket(b *bucket) {
 		b.journal, b.backlog, b.kept = r.U32(), r.U32(), r.U32()
 		r.Check(b.policy.ReadNewer(r.Take(int(r.U8()))), "bad policy")
 	}
+	if r.Version > 4 {
+		b.policy.InternalChanges = r.UpTo(b.policy.Version, "internal policy changes")
+	}
 }
 
 // gone reads what has left the house from a bucket.

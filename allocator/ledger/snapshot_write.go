@@ -113,6 +113,9 @@ func (v *View) writeStock(w *store.Writer) {
 			w.Buf = b.policy.AppendNewer(append(w.Buf, 0))
 			w.Buf[length] = byte(len(w.Buf) - length - 1)
 		}
+		if w.Version > 4 {
+			w.Words(b.policy.InternalChanges)
+		}
 	}
 	w.Words(uint64(v.stock.flows.Len()))
 	for no := range uint32(v.stock.flows.Len()) {

@@ -54,6 +54,7 @@ func (s *State) tellLate(kind allocator.EventKind, id allocator.ReservationID, l
 func (s *State) tellSKU(kind allocator.EventKind, no uint32, change allocator.Quantity, reference string) {
 	b := s.stock.at(no)
 	sku := allocator.SKUSummary{SKU: b.sku(), Policy: b.policy, Created: b.created, Updated: b.updated, SKUStock: s.stockOf(b)}
+	sku.Policy.Version = b.policy.PublicVersion() // events do not carry InternalChanges
 	s.events = allocator.AppendSKUEvent(s.events, &allocator.Event{Kind: kind, At: s.clock.now, SKU: sku, Change: change, Reference: reference})
 }
 

@@ -192,7 +192,7 @@ func stateOfSKU(ctx context.Context, c *call) (any, error) {
 	p := &at.Policy
 	components, metadata := router.Described(&at)
 	return skuState{
-		OnHand: int64(at.Stocked() - at.Elsewhere), Paused: p.Paused, Version: p.Version, SafetyStock: int64(p.SafetyStock),
+		OnHand: int64(at.Stocked() - at.Elsewhere), Paused: p.Paused, Version: p.PublicVersion(), SafetyStock: int64(p.SafetyStock),
 		Policy: router.Policy(p), Components: components, Metadata: metadata,
 	}, err
 }

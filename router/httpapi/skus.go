@@ -135,7 +135,7 @@ func getSKU(c *call) error {
 	if err != nil {
 		return err
 	}
-	c.etag(stock.Anchor.Policy.Version)
+	c.etag(stock.Anchor.Policy.PublicVersion())
 	return c.answer(stock.SKU(), nil)
 }
 

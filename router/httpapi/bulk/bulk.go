@@ -130,7 +130,7 @@ func (r *Run) takeBack(ctx context.Context, sku string, p *Piece, o *outcome) er
 		return err
 	case api.Time(now.Created) > p.At:
 		return changedSince("SKU " + sku + " was deleted and re-created after the bulk change, so it was not reverted")
-	case p.Paused != nil && now.Policy.Paused == *p.Paused && now.Policy.Version != p.Version:
+	case p.Paused != nil && now.Policy.Paused == *p.Paused && now.Policy.PublicVersion() != p.Version:
 		return changedSince("SKU " + sku + " was modified after the bulk change, so it was not reverted. Pause or resume it manually")
 	case p.Paused != nil:
 		return r.pause(ctx, sku, !*p.Paused, o)

@@ -197,7 +197,7 @@ func (im *Import) look(ctx context.Context) (map[string]*present, error) {
 		p := &s.Anchor.Policy
 		there[string(s.Anchor.SKU)] = &present{
 			policy:  router.Wanted(s.Anchor),
-			version: p.Version, paused: p.Paused, sums: s.Sums(),
+			version: p.PublicVersion(), paused: p.Paused, sums: s.Sums(),
 			shipping: s.Shipping(), asOf: api.TimeOf(s.AsOf),
 		}
 	})
