@@ -132,7 +132,7 @@ func TestBodiesDifferWhenRequestsDo(t *testing.T) {
 func TestPutsDifferWhenPoliciesDo(t *testing.T) {
 	bodies := map[string]string{string(putBody(&allocator.PutSKU{SKU: "a"})): "nothing"}
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[allocator.Policy]()) {
-		if slices.Contains([]string{"Version", "Paused", "Short", "Deleted", "Born"}, f.Name) {
+		if slices.Contains([]string{"Version", "Paused", "Short", "Deleted", "Born", "InternalChanges"}, f.Name) {
 			continue
 		}
 		c := allocator.PutSKU{SKU: "a"}

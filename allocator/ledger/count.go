@@ -18,7 +18,7 @@ func (s *State) count(v *allocator.Count) {
 		return
 	}
 	s.startReceipts()
-	at := s.whenOf(v.At)
+	at := s.countTime(no, v.At)
 	if v.At != 0 && (at < s.facts || at < s.clock.now-allocator.CountableFor) {
 		s.refuseSKU(allocator.CodeCountTooOld, v.SKU)
 		return
@@ -60,7 +60,7 @@ func (s *data) AfterCount(sku allocator.SKU, c allocator.Counted) allocator.Quan
 	if !known {
 		return c.Units
 	}
-	b, at := s.stock.at(no), s.whenOf(c.At)
+	b, at := s.stock.at(no), s.countTime(no, c.At)
 	if at < b.countedAt {
 		return b.onHand()
 	}

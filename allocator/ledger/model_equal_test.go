@@ -18,7 +18,7 @@ func sameResult(a, b allocator.Result) bool {
 		sameReservation(a.Reservation, b.Reservation) &&
 		a.SKU == b.SKU && a.Limit == b.Limit && a.Requested == b.Requested && a.Available == b.Available &&
 		slices.Equal(a.Shortages, b.Shortages) &&
-		a.Version == b.Version && a.Created == b.Created && a.Granted == b.Granted && a.Through == b.Through && a.Stock == b.Stock
+		a.Version == b.Version && a.InternalChanges == b.InternalChanges && a.Created == b.Created && a.Granted == b.Granted && a.Through == b.Through && a.Stock == b.Stock
 }
 
 func sameReservation(a, b allocator.Reservation) bool {
