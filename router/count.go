@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -15,6 +16,14 @@ import (
 // to leave room for sales.
 const countParallel = 256
 
+// CountItem is an inventory count to record.
+type CountItem struct {
+	api.CountItem
+	// WrittenAt is CountedAt as the client wrote it, or zero if the two are equal. The request fingerprint contains the
+	// written time, so that every release computes the same fingerprint for a retry.
+	WrittenAt api.Time
+}
+
 // Counted is what became of a count.
 type Counted struct {
 	api.CountedSKU
@@ -26,7 +35,7 @@ type Counted struct {
 
 // Counts brings in what was counted of SKUs. The outcomes are in the order of the items. Refusals of an item:
 // CodeKeyReused, CodeKeyExpired, CodeSKUNotFound, CodeQuantityLimitExceeded, CodeBookedTooHigh, CodeCountTooOld, and ShippingUnknown. With an error nothing was done.
-func (r *skus) Counts(ctx context.Context, items []api.CountItem) ([]Counted, error) {
+func (r *skus) Counts(ctx context.Context, items []CountItem) ([]Counted, error) {
 	if err := r.upgraded(); err != nil {
 		return nil, err
 	}
@@ -88,13 +97,13 @@ func (r *skus) atAnchors(ctx context.Context, n int, sku func(int) allocator.SKU
 
 // count proposes one count at the SKU's anchor. When it is unknown whether units were shipped, it only finds out whether
 // the count was made before.
-func (r *skus) count(ctx context.Context, it *api.CountItem, unknown bool) Counted {
+func (r *skus) count(ctx context.Context, it *CountItem, unknown bool) Counted {
 	if err := r.dated("/counted_at", it.CountedAt); err != nil {
 		return Counted{CountedSKU: api.CountedSKU{SKU: it.SKU}, Err: err}
 	}
 	body := newBody(domainCount).text(it.SKU).number(it.Counted).number(it.Booked).text(it.Reason)
 	if it.CountedAt != 0 {
-		body = body.number(int64(it.CountedAt))
+		body = body.number(int64(cmp.Or(it.WrittenAt, it.CountedAt)))
 	}
 	cmd := &allocator.Count{
 		Key: r.hash.key(domainCount, it.SKU, it.IdempotencyKey), KeyTime: keyTime(it.IdempotencyKey), Body: r.hash.fingerprint(body),
@@ -110,7 +119,7 @@ func (r *skus) count(ctx context.Context, it *api.CountItem, unknown bool) Count
 }
 
 // shippingUnknown tells of which SKUs some shard has sold units, while no shard was told of any shipment.
-func (r *skus) shippingUnknown(ctx context.Context, items []api.CountItem) ([]bool, error) {
+func (r *skus) shippingUnknown(ctx context.Context, items []CountItem) ([]bool, error) {
 	ctx, end, err := r.during(ctx, anyOther)
 	if err != nil {
 		return nil, err
@@ -140,8 +149,9 @@ func (r *skus) shippingUnknown(ctx context.Context, items []api.CountItem) ([]bo
 
 // Count brings in what was counted of one SKU. If units are missing it waits until all shards know that. The
 // refusals are those of Counts.
-func (r *skus) Count(ctx context.Context, sku, key string, req *api.CountRequest) (Changed, error) {
-	all, err := r.Counts(ctx, []api.CountItem{{SKU: sku, IdempotencyKey: key, CountRequest: *req}})
+func (r *skus) Count(ctx context.Context, item CountItem) (Changed, error) {
+	sku := item.SKU
+	all, err := r.Counts(ctx, []CountItem{item})
 	if err != nil {
 		return Changed{}, err
 	}

@@ -354,8 +354,8 @@ func TestGuideCheckout(t *testing.T) {
 	})
 }
 
-// TestGuideSameSecondCount checks the warning in docs/inventory.md: a count with counted_at absorbs a later movement in
-// the same second, and a count with booked does not.
+// TestGuideSameSecondCount checks the examples in docs/inventory.md: a count does not include a later movement in the
+// same second, unless the time of the count has no fraction.
 func TestGuideSameSecondCount(t *testing.T) {
 	addrs := startArgs(t, onFreePorts("dev")...).addrs
 	second := time.Now().Add(-time.Minute).Truncate(time.Second)
@@ -364,7 +364,8 @@ func TestGuideSameSecondCount(t *testing.T) {
 		count         map[string]any
 		wantAvailable int64
 	}{
-		{"by-time", map[string]any{"counted": 10, "counted_at": api.TimeOf(second.Add(50 * time.Millisecond))}, 10},
+		{"by-time", map[string]any{"counted": 10, "counted_at": api.TimeOf(second.Add(50 * time.Millisecond))}, 110},
+		{"by-second", map[string]any{"counted": 10, "counted_at": second.Format(time.RFC3339)}, 10},
 		{"by-booked", map[string]any{"counted": 10, "booked": 10}, 110},
 	} {
 		path := "/v1/skus/" + tc.sku

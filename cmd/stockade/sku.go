@@ -110,7 +110,7 @@ func newSKURestockCommand() *cobra.Command {
 		Args:  cobra.ExactArgs(2),
 	})
 	cmd.Flags().StringVar(&body.Reference, "reference", "", "`TEXT` to store with the restock, such as a goods receipt number")
-	addMomentFlag(cmd, &body.HappenedAt, "happened-at", "when the stock movement happened, in RFC 3339 format (default: now)")
+	addMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the stock movement happened, in RFC 3339 format (default: now)")
 	addKeyFlag(cmd, &key)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if body.Quantity, err = strconv.ParseInt(args[1], 10, 64); err != nil {
@@ -135,7 +135,7 @@ func newSKUAdjustCommand() *cobra.Command {
 	})
 	cmd.Flags().Int64Var(&body.Delta, "delta", 0, "`UNITS` to add; a negative number removes units")
 	cmd.Flags().StringVar(&body.Reason, "reason", "", "`TEXT` that explains the adjustment")
-	addMomentFlag(cmd, &body.HappenedAt, "happened-at", "when the stock movement happened, in RFC 3339 format (default: now)")
+	addMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the stock movement happened, in RFC 3339 format (default: now)")
 	addKeyFlag(cmd, &key)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if body.Delta == 0 || body.Reason == "" {
@@ -197,7 +197,7 @@ a shortfall. Incoming stock covers the shortfall first.`,
 		Example: "  stockade sku count demo 97 --counted-at 2026-11-27T20:00:00+01:00",
 		Args:    cobra.ExactArgs(2),
 	})
-	addMomentFlag(cmd, &body.CountedAt, "counted-at", "when the units were counted, in RFC 3339 format and at most three days ago (default: now)")
+	countedAt := addMovementTimeFlag(cmd, &body.CountedAt, "counted-at", "when the units were counted, in RFC 3339 format and at most three days ago (default: now)")
 	cmd.Flags().Int64Var(&body.Booked, "booked", 0, "the SKU's book inventory in `UNITS` at the time of the count; an alternative to --counted-at")
 	cmd.Flags().StringVar(&body.Reason, "reason", "", "`TEXT` to store with the count")
 	addKeyFlag(cmd, &key)
@@ -225,9 +225,14 @@ a shortfall. Incoming stock covers the shortfall first.`,
 				body.Booked, body.CountedAt = 0, now.AsOf
 			}
 		}
+		// The time is sent as it was given, because it is part of the fingerprint that identifies a retry.
+		request := struct {
+			api.CountRequest
+			CountedAt string `json:"counted_at,omitempty"`
+		}{body, countedAt.String()}
 		return ask(cmd, admin.Request{
 			Method: http.MethodPost, Path: skuPath(args[0], "/count"),
-			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
+			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: request,
 		}, showSKU)
 	}
 	return cmd
@@ -245,7 +250,7 @@ shipments. It cannot be undone.`,
 		Args:    cobra.ExactArgs(1),
 	})
 	addMomentFlag(cmd, &body.SoldBefore, "sold-before", `cutoff time, in RFC 3339 format or "now"`)
-	addMomentFlag(cmd, &body.HappenedAt, "happened-at", "when the units were shipped, in RFC 3339 format (default: now)")
+	addMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the units were shipped, in RFC 3339 format (default: now)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if body.SoldBefore == 0 {
 			return usagef(cmd, `--sold-before is required: pass a time such as 2026-11-27T18:00:00+01:00, or "now"`)

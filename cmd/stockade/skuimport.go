@@ -18,6 +18,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/cmd/stockade/admin"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/httpapi/imports"
 	"stockade/router/httpapi/input"
@@ -70,7 +71,7 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 	f.Bool("dry-run", false, "show what would happen without changing anything")
 	f.Bool("paused", false, "create new SKUs as paused")
 	addMomentFlag(cmd, new(api.Time), "opens-at", "when the sale of new SKUs opens, unless their row specifies a time")
-	addMomentFlag(cmd, new(api.Time), "counted-at", "when the units were counted; for files without a counted_at column")
+	addMovementTimeFlag(cmd, new(api.Time), "counted-at", "when the units were counted; for files without a counted_at column")
 	for _, flag := range importFlags {
 		f.String(strings.ReplaceAll(flag[0], "_", "-"), "", flag[1])
 	}
@@ -79,6 +80,9 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 		u, err := newUpload(cmd)
 		if err == nil {
 			err = u.read(args[0])
+		}
+		if err == nil {
+			err = u.dropUnsupportedExportTimes()
 		}
 		if err != nil {
 			return err
@@ -195,6 +199,27 @@ func (u *upload) send() (failed error) {
 		}
 	}
 	return failed
+}
+
+// dropUnsupportedExportTimes removes the export times from the rows if the cluster does not use format 6 yet,
+// because older nodes reject a row that has one. The counts then rely on the booked column.
+func (u *upload) dropUnsupportedExportTimes() error {
+	hasExportTime := func(row *stockfile.Row) bool { return row.ExportedAt != 0 }
+	if !u.Count || !slices.ContainsFunc(u.File.Rows, hasExportTime) {
+		return nil
+	}
+	var cluster api.Cluster
+	text, err := fetch(u.cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
+	if err == nil {
+		err = decode(text, &cluster)
+	}
+	if err != nil || cluster.Format >= int(format.Rules) {
+		return err
+	}
+	for _, row := range u.File.Rows {
+		row.ExportedAt = 0
+	}
+	return nil
 }
 
 // giveUp gives rows that have no result the problem that ended the import.

@@ -410,8 +410,8 @@ type CountRequest struct {
 	// Counted is the number of units in the warehouse, including units that are reserved, or sold and not yet
 	// shipped.
 	Counted int64 `json:"counted"`
-	// CountedAt is the time when the units were counted, accurate to the second. The time can be up to three
-	// days ago.
+	// CountedAt is the time when the units were counted, accurate to the millisecond. The time can be up to
+	// three days ago. The count includes every stock movement whose time is not later than CountedAt.
 	CountedAt Time `json:"counted_at,omitzero"`
 	// Booked is the SKU's Booked value, read at the time of the count. It is used only if CountedAt is zero.
 	Booked int64 `json:"booked"`

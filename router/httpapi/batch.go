@@ -49,7 +49,10 @@ type countsLog struct {
 
 // counts is POST /v1/counts/batch.
 func counts(c *call, body *api.CountsRequest) error {
-	items := body.Counts
+	items := make([]router.CountItem, len(body.Counts))
+	for i, item := range body.Counts {
+		items[i] = router.CountItem{CountItem: item, WrittenAt: c.doc.WrittenTime(i)}
+	}
 	seen := &countsLog{Counts: len(items)}
 	c.seen.detail = seen
 	for i := range items {

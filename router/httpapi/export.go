@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/router"
+	"stockade/router/api"
 	"stockade/router/httpapi/imports"
 )
 
@@ -19,10 +21,16 @@ func exportSKUs(c *call, s router.Selection) error {
 	c.ctx = c.r.Context()                                  // it takes as long as it needs
 	zone, _ := time.LoadLocation(c.query.Get("time_zone")) // it was checked; without one it is UTC
 	table := csv.NewWriter(patientWriter{c, http.NewResponseController(c.w), csvType + "; charset=utf-8", "skus.csv"})
+	// A shard rejects counts from before it recorded the times of movements, which an older format may not do yet.
+	timed := c.Router.Agreed().Format >= format.Rules
 	err := table.Write(imports.Headings())
 	err = cmp.Or(err, c.Router.EachPage(c.ctx, s, func(rows []allocator.SKUSummary) error {
 		return cmp.Or(c.Router.Look(c.ctx, router.NamesOf(rows), func(s *router.Stock) {
-			_ = table.Write(imports.Cells(new(s.SKU()), zone)) // the table keeps the error
+			var exportedAt api.Time
+			if timed {
+				exportedAt = api.TimeOf(s.AsOf)
+			}
+			_ = table.Write(imports.Cells(new(s.SKU()), exportedAt, zone)) // the table keeps the error
 		}), table.Error())
 	}))
 	if err == nil {

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/fakeshards"
 	"stockade/router/httpapi/problems"
@@ -59,14 +58,14 @@ func TestImportOversold(t *testing.T) {
 
 // TestImportExisting: an export that somebody has changed brings the changes back, once, and nothing else.
 func TestImportExisting(t *testing.T) {
-	h := newHarness(t)
-	h.members.cluster.Format = format.Newest
+	h := newGoods(t)
 	h.put("00417", 3)
 	export := string(h.do("GET", "/v1/skus", "", "Accept: text/csv").want(http.StatusOK).body)
 	if s := h.imported("existing=policy,count", export); tally(&s) != [5]int{0, 0, 3, 0, 0} {
 		t.Fatalf("unchanged: %+v\n%s", s, export)
 	}
 	changed := strings.Replace(export, "demo,1000,1000,1000,0,0,0,0,0,", "demo,1000,990,1000,0,0,0,0,2,", 1)
+	h.shards.Pass(60 * 60 * 1000)
 	h.do("POST", "/v1/skus/demo/restock", `{"quantity":5}`, "Idempotency-Key: k").want(http.StatusOK) // after the export
 	for _, want := range [][5]int{{0, 1, 2, 0, 0}, {0, 0, 3, 0, 0}} {
 		s := h.imported("existing=policy,count", changed)

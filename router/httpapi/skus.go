@@ -87,7 +87,8 @@ func move(c *call, body *api.MoveRequest) error {
 // countSKU is POST /v1/skus/{sku}/count.
 func countSKU(c *call, body *api.CountRequest) error {
 	c.seen.detail = body
-	return c.changed(c.Router.Count(c.ctx, c.args[0], c.key, body))
+	item := api.CountItem{SKU: c.args[0], IdempotencyKey: c.key, CountRequest: *body}
+	return c.changed(c.Router.Count(c.ctx, router.CountItem{CountItem: item, WrittenAt: c.doc.WrittenTime(0)}))
 }
 
 // shipSKU is POST /v1/skus/{sku}/ship.

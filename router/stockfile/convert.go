@@ -79,6 +79,12 @@ func (t *table) convert(r *Row, i int, columns []*column) {
 			r.metadata = value
 		case c.Field == "counted_at":
 			_ = r.Time.UnmarshalText([]byte(strings.Trim(value, `"`))) // it was written as a time
+			if !fractionalSeconds.MatchString(text) {
+				r.Time += lastMillisecond
+			}
+		case c.Field == "exported_at":
+			// A time that a spreadsheet has reformatted is ignored, because the booked column can replace it.
+			_ = r.ExportedAt.UnmarshalText([]byte(text))
 		case c.apiName() == "on_hand" || c.Field == "booked":
 			numbers[c.Field] = sum(numbers[c.Field], &n)
 		default:

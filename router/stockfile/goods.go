@@ -204,6 +204,9 @@ func (r *Row) join(other *Row, first bool) {
 	if r.Counted != nil || other.Counted != nil { // where nobody counted, there is what there was
 		r.Counted = sum(cmp.Or(r.Counted, r.was), cmp.Or(other.Counted, other.was))
 	}
+	if other.ExportedAt != r.ExportedAt {
+		r.ExportedAt = 0
+	}
 	r.Units, r.Booked, r.was = sum(r.Units, other.Units), sum(r.Booked, other.Booked), sum(r.was, other.was)
 	r.Errors, r.Exported, r.withheld = append(r.Errors, other.Errors...), r.Exported && other.Exported, cmp.Or(r.withheld, other.withheld)
 	r.Time, r.Fields, r.metadata = cmp.Or(r.Time, other.Time), cmp.Or(r.Fields, other.Fields), cmp.Or(r.metadata, other.metadata)

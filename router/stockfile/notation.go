@@ -134,6 +134,11 @@ var (
 	clocks  = strings.NewReplacer(" ", "", "\u202F", "", "UTC+", "+", "UTC", "Z", "GMT+", "+", "GMT", "Z", "UHR", "")
 )
 
+// lastMillisecond is added to the time of a count that has no fractionalSeconds, which means the end of its second.
+const lastMillisecond = 999
+
+var fractionalSeconds = regexp.MustCompile(`:\d\d:\d\d[.,]\d`)
+
 // day reads the day of a time, whose order matters where it has slashes or dashes and the year is last.
 func day(text, order string) string {
 	text = century.ReplaceAllString(dated.ReplaceAllString(text, "$1"), "${1}20$2")

@@ -22,6 +22,9 @@ type Row struct {
 	Errors    []api.FieldError
 	Skipped   string // what the row is instead of a SKU in stock, such as "a total of other rows"; "": it is one
 
+	// ExportedAt is the time at which Booked was exported, or zero if it is unknown.
+	ExportedAt api.Time
+
 	of              *table
 	width, filled   int      // how many cells it has, and how many of them are not empty
 	beyond          bool     // such a cell has no heading
@@ -50,6 +53,7 @@ func (r *Row) Finished(b []byte, counts bool) []byte {
 	add("booked", r.Booked, counts)
 	add(either(r.Exported, "on_hand", "counted"), r.Counted, counts && r.Uncounted() == nil)
 	add("counted_at", r.Time, counts && r.Time != 0)
+	add("exported_at", r.ExportedAt, counts && r.ExportedAt != 0)
 	return append(b, "}\n"...)
 }
 

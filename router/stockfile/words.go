@@ -26,7 +26,7 @@ const (
 // fields are what columns can mean, by the names of the API. Of units, stock may be available or on_hand: the heading does not
 // tell. counted is a new count, beside which on_hand or was is what there was before.
 var fields = map[kind]string{
-	isUnits: "on_hand available stock counted was", isLess: "reserved unsellable", isText: "sku name limit_group late_confirm", isLabel: "place condition",
+	isUnits: "on_hand available stock counted was", isLess: "reserved unsellable", isText: "sku name limit_group late_confirm exported_at", isLabel: "place condition",
 	isNumber: "booked safety_stock backorder_limit low_at max_per_reservation max_per_buyer default_ttl_seconds max_ttl_seconds max_hold_seconds",
 	isFlag:   "watch require_token buyer_required", isTime: "sale_starts_at sale_ends_at expected_at counted_at", isObject: "components metadata",
 }

@@ -26,9 +26,10 @@ export function importer(/** @type {() => void} */ done) {
   const send = async (more) => {
     const f = Object.fromEntries(new FormData(form));
     const moment = (value) => value && new Date(value).toISOString();
+    const wholeSecond = (value) => moment(value)?.replace('.000Z', 'Z'); // The server reads this as the end of the second.
     const counts = f.numbers === 'count';
     const query = Object.entries({
-      ...read.parameters(), ...more, existing: [f.policy && 'policy', counts && 'count'].filter(Boolean).join(','), booked: counts && f.booked && 'now', counted_at: counts && moment(f.counted_at),
+      ...read.parameters(), ...more, existing: [f.policy && 'policy', counts && 'count'].filter(Boolean).join(','), booked: counts && f.booked && 'now', counted_at: counts && wholeSecond(f.counted_at),
       delivery: f.numbers === 'delivery' && f.delivery.trim(), paused: f.paused && 1, opens_at: moment(f.opens_at),
     }).filter(([, value]) => value);
     return (await request('POST', `v1/skus/import?${new URLSearchParams(query)}`, {headers: {'Content-Type': 'application/octet-stream'}, body: file})).json();

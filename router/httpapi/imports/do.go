@@ -63,9 +63,9 @@ func (im *Import) count(ctx context.Context, key string) {
 		}
 	}
 	for part := range slices.Chunk(all, input.MaxItems) {
-		counts := make([]api.CountItem, len(part))
+		counts := make([]router.CountItem, len(part))
 		for i, s := range part {
-			counts[i], counts[i].IdempotencyKey = *s.count, key
+			counts[i].CountItem, counts[i].IdempotencyKey = *s.count, key
 		}
 		done, err := im.Router.Counts(ctx, counts)
 		for i, s := range part {

@@ -18,6 +18,7 @@ import (
 var exported = []string{
 	"sku", "available", "on_hand", "booked", "safety_stock", "backorder_limit", "low_at", "max_per_reservation", "max_per_buyer", "default_ttl_seconds", "max_ttl_seconds",
 	"late_confirm", "sale_starts_at", "sale_ends_at", "watch", "require_token", "buyer_required", "components", "metadata", "expected_at", "limit_group", "max_hold_seconds", "name",
+	"exported_at",
 }
 
 // Headings is the first row of an export. By its byte-order mark spreadsheets know UTF-8.
@@ -27,8 +28,8 @@ func Headings() []string {
 	return row
 }
 
-// Cells is the row of a SKU in an export.
-func Cells(s *api.SKU, zone *time.Location) []string {
+// Cells is the row of a SKU in an export. The exported_at cell is empty if exportedAt is zero.
+func Cells(s *api.SKU, exportedAt api.Time, zone *time.Location) []string {
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 	moment := func(at api.Time) string {
 		if at == 0 {
@@ -45,7 +46,7 @@ func Cells(s *api.SKU, zone *time.Location) []string {
 		literal(s.SKU), number(there), number(s.OnHand), number(s.Booked), number(s.SafetyStock), number(s.BackorderLimit), number(s.LowAt), number(s.MaxPerReservation), number(s.MaxPerBuyer),
 		number(s.DefaultTTLSeconds), number(s.MaxTTLSeconds), string(s.LateConfirm), moment(s.SaleStartsAt), moment(s.SaleEndsAt),
 		strconv.FormatBool(s.Watch), strconv.FormatBool(s.RequireToken), strconv.FormatBool(s.BuyerRequired), components, string(s.Metadata), moment(s.ExpectedAt),
-		literal(s.LimitGroup), number(s.MaxHoldSeconds), literal(api.NameIn(s.Metadata)),
+		literal(s.LimitGroup), number(s.MaxHoldSeconds), literal(api.NameIn(s.Metadata)), moment(exportedAt),
 	}
 }
 

@@ -21,6 +21,7 @@ func unknown(c api.ImportColumn) bool { return c.Field == "" }
 
 // TestExport: what is exported is read again, whatever the name is, and no field of a SKU is forgotten.
 func TestExport(t *testing.T) {
+	const exportedAt api.Time = 1_790_000_000_123
 	sku := api.SKU{Sums: api.Sums{Available: 95, OnHand: 130, Booked: 120, SafetyStock: 10}, Metadata: []byte(`{"a":"b;c","name":"Two  spaces"}`)}
 	sku.BackorderLimit, sku.LowAt = 5, 20
 	sku.MaxPerBuyer, sku.MaxTTLSeconds, sku.DefaultTTLSeconds, sku.LateConfirm = 2, 600, 60, api.LateConfirmReject
@@ -30,7 +31,7 @@ func TestExport(t *testing.T) {
 		var text strings.Builder
 		w := csv.NewWriter(&text)
 		w.Comma = ';' // as a German Excel saves it
-		if err := w.WriteAll([][]string{Headings(), Cells(&sku, time.FixedZone("", 3600))}); err != nil {
+		if err := w.WriteAll([][]string{Headings(), Cells(&sku, exportedAt, time.FixedZone("", 3600))}); err != nil {
 			t.Fatal(err)
 		}
 		if formula := strings.Contains(text.String(), `="`); formula != strings.ContainsAny(name, "0=@-/'") {
@@ -41,6 +42,9 @@ func TestExport(t *testing.T) {
 			t.Fatalf("%s: %+v, %v", text.String(), f, err)
 		}
 		r := f.Rows[0]
+		if r.ExportedAt != exportedAt {
+			t.Errorf("%s: the export time is %v, want %v", name, r.ExportedAt, exportedAt)
+		}
 		var got api.ImportSKU
 		if err := json.Unmarshal(r.Finished(nil, false), &got); err != nil || got.SKU != name || *r.Units != 100 || *r.Counted != 130 || *r.Booked != 120 {
 			t.Errorf("%s: %s, %v", name, r.Finished(nil, false), err)

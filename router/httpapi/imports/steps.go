@@ -49,6 +49,7 @@ func New(parameter func(name string) string) (im *Import, wrong []api.FieldError
 		Delivery: cmp.Or(strings.TrimSpace(parameter("delivery")), parameter("delivery")), Paused: parameter("paused") == "1" || parameter("paused") == "true",
 	}
 	_ = im.CountedAt.UnmarshalText([]byte(parameter("counted_at"))) // or there is none
+	im.CountedAt = input.MovementTime(im.CountedAt, parameter("counted_at"))
 	_ = im.OpensAt.UnmarshalText([]byte(parameter("opens_at")))
 	if im.Count && im.Delivery != "" {
 		wrong = append(wrong, api.FieldError{Parameter: "delivery", Detail: "cannot be combined with existing=count, because a file is either a restock or an inventory count"})
@@ -318,6 +319,9 @@ func (im *Import) counted(row *stockfile.Row, now *present) (*api.CountItem, err
 	if same && (at == 0 || row.Time == 0 && row.Exported && row.Booked != nil) { // else it is a count, whatever it says
 		return nil, nil
 	}
+	if at == 0 && im.usesExportTime(row, now) {
+		at = row.ExportedAt
+	}
 	if at == 0 && row.Booked == nil && im.Router.Agreed().Format >= format.Facts {
 		at = now.asOf
 	}
@@ -325,6 +329,17 @@ func (im *Import) counted(row *stockfile.Row, now *present) (*api.CountItem, err
 		count.Booked, count.CountedAt = 0, at
 	}
 	return &count, im.countable(row, now, &count)
+}
+
+// maxExportAge is the age up to which the time of an export is the time of its counts. It leaves the import a minute
+// to finish before the counts are too old.
+const maxExportAge = api.Time(allocator.CountableFor) - api.Time(time.Minute/time.Millisecond)
+
+// usesExportTime reports whether the count of a row is recorded with the time of its export. Otherwise the count is
+// recorded with the exported book inventory, which does not expire.
+func (im *Import) usesExportTime(row *stockfile.Row, now *present) bool {
+	exported := row.Booked != nil && row.ExportedAt != 0
+	return exported && now.asOf-row.ExportedAt <= maxExportAge && im.Router.Agreed().Format >= format.Rules
 }
 
 // countable says why a count can't be brought in.

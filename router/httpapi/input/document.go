@@ -46,6 +46,9 @@ type Document struct {
 	Plain   bool   // SKUs must be as format 3 has them, because a node of that time may get them
 	Errors  []api.FieldError
 	Refused map[int]error // the items of a batch that are not valid, by their index
+
+	item         int              // the index of the batch item that is being read
+	writtenTimes map[int]api.Time // see WrittenTime
 }
 
 // object says how to read a struct.
@@ -110,6 +113,7 @@ type validator interface{ Validate() []api.FieldError }
 // Read reads body into the struct that into points to.
 func (d *Document) Read(body []byte, into any) {
 	d.Errors, d.Refused = nil, nil
+	d.item, d.writtenTimes = 0, nil
 	if d.valid(body) {
 		d.at = 0
 		v := reflect.ValueOf(into).Elem()
@@ -303,7 +307,7 @@ func (d *Document) field(f *field, v reflect.Value) {
 		v.SetString(d.text(&f.limit))
 	case reflect.Int64:
 		if v.Type() == timeType {
-			v.SetInt(int64(d.time()))
+			v.SetInt(int64(d.time(f)))
 		} else {
 			v.SetInt(d.integer(&f.limit))
 		}
@@ -341,6 +345,9 @@ func (d *Document) list(f *field, v reflect.Value) {
 		}
 		v.Grow(1)
 		v.SetLen(count + 1)
+		if f.limit.batch {
+			d.item = count
+		}
 		n := len(d.Errors)
 		if f.item != nil {
 			d.object(f.item, v.Index(count))
@@ -423,10 +430,18 @@ func (d *Document) boolean() bool {
 
 var timeType = reflect.TypeFor[api.Time]()
 
-func (d *Document) time() (at api.Time) {
+func (d *Document) time(f *field) (at api.Time) {
 	raw := d.value(jsontext.KindString, "an RFC 3339 timestamp")
-	if raw != nil && (at.UnmarshalText(d.unquote(raw)) != nil || at <= 0) {
+	if raw == nil {
+		return 0
+	}
+	text := d.unquote(raw)
+	if at.UnmarshalText(text) != nil || at <= 0 {
 		d.wrong("", "must be an RFC 3339 timestamp after 1970, such as 2026-11-27T18:00:00.000Z")
+		return at
+	}
+	if isMovementTime(f.name) {
+		return d.movementTime(at, string(text))
 	}
 	return at
 }

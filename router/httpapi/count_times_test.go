@@ -1,0 +1,123 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"stockade/allocator"
+	"stockade/router/api"
+)
+
+// newCountHarness returns a harness whose shards compare times in milliseconds. It also returns a second in the recent
+// past, written without a fraction and without a time zone.
+func newCountHarness(t *testing.T) (h *harness, second string) {
+	h = newGoods(t)
+	h.shards.Mu.Lock()
+	for shard := range allocator.ShardID(shards) {
+		h.shards.Must(shard, (&allocator.RaiseRules{To: allocator.Rules6}).AppendTo(nil))
+	}
+	h.shards.Mu.Unlock()
+	h.shards.Pass(2000)
+	second = api.Time(h.shards.Now).Time().Format("2006-01-02T15:04:05")
+	h.shards.Pass(2000)
+	return h, second
+}
+
+func TestTimeWithoutFractionIsEndOfSecond(t *testing.T) {
+	ways := map[string]func(h *harness, sku, at string){
+		"count": func(h *harness, sku, at string) {
+			body := fmt.Sprintf(`{"counted":10,"counted_at":%q}`, at)
+			h.do("POST", "/v1/skus/"+sku+"/count", body, "Idempotency-Key: c").want(http.StatusOK)
+		},
+		"batch": func(h *harness, sku, at string) {
+			body := fmt.Sprintf(`{"counts":[{"sku":%q,"idempotency_key":"c","counted":10,"counted_at":%q}]}`, sku, at)
+			h.do("POST", "/v1/counts/batch", body).want(http.StatusOK)
+		},
+		"column": func(h *harness, sku, at string) {
+			h.imported("existing=count", "sku,on_hand,counted_at\n"+sku+",10,"+at+"\n")
+		},
+		"parameter": func(h *harness, sku, at string) {
+			h.imported("existing=count&counted_at="+at, "sku,on_hand\n"+sku+",10\n")
+		},
+	}
+	h, second := newCountHarness(t)
+	for way, count := range ways {
+		for i, tc := range []struct {
+			counted, restocked string
+			want               int64
+		}{
+			{".050Z", ".400Z", 110},
+			{".000Z", ".001Z", 110},
+			{".400Z", ".400Z", 10},
+			{"Z", ".999Z", 10},
+			{".998Z", "Z", 110},
+			{"Z", "Z", 10},
+		} {
+			sku := fmt.Sprint(way, "-", i)
+			h.put(sku, 7)
+			count(h, sku, second+tc.counted)
+			restock := fmt.Sprintf(`{"quantity":100,"happened_at":%q}`, second+tc.restocked)
+			h.do("POST", "/v1/skus/"+sku+"/restock", restock, "Idempotency-Key: r").want(http.StatusOK)
+			if got := h.sums(sku).OnHand; got != tc.want {
+				t.Errorf("%s at %s, restock at %s: %d on hand, want %d", way, tc.counted, tc.restocked, got, tc.want)
+			}
+		}
+	}
+}
+
+// TestCountFingerprintHasWrittenTime checks that a time without a fraction has the fingerprint of the start of its
+// second, as in earlier releases.
+func TestCountFingerprintHasWrittenTime(t *testing.T) {
+	h, second := newCountHarness(t)
+	h.put("tea", 7)
+	first := fmt.Sprintf(`{"counted":10,"counted_at":"%s.000Z"}`, second)
+	h.do("POST", "/v1/skus/tea/count", first, "Idempotency-Key: c").want(http.StatusOK)
+	h.do("POST", "/v1/skus/tea/count", strings.Replace(first, ".000", "", 1), "Idempotency-Key: c").want(http.StatusOK)
+
+	item := `{"sku":"tea","idempotency_key":"c","counted":10,"counted_at":"` + second
+	var response api.CountsAnswer
+	h.do("POST", "/v1/counts/batch", `{"counts":[{},`+item+`Z"},`+item+`.999Z"}]}`).decode(&response)
+	if got := response.Results[1]; !got.Replayed {
+		t.Errorf("the retry in a batch returned %+v, want a replay", got)
+	}
+	if got := response.Results[2]; got.Problem == nil || got.Problem.Code != allocator.CodeKeyReused.String() {
+		t.Errorf("another time with the same key returned %+v, want %v", got, allocator.CodeKeyReused)
+	}
+}
+
+// TestExportTimeDatesCounts reports a restock after the import, although the restock arrived before the export. Only a
+// count with a time includes that restock.
+func TestExportTimeDatesCounts(t *testing.T) {
+	exportTime := regexp.MustCompile(`(?m)\d{4}-\d\d-\d\dT[\d:.]+Z$`)
+	h, second := newCountHarness(t)
+	now := api.Time(h.shards.Now) // The router's own clock does not follow that of the fake shards.
+	for _, tc := range []struct {
+		sku, exportedAt string
+		want            int64
+	}{
+		{"recent", now.String(), 15},
+		{"expired", api.TimeOf(now.Time().Add(-73 * time.Hour)).String(), 20},
+		{"reformatted", "11/27/26 8:00", 20},
+		{"empty", "", 20},
+	} {
+		h.put(tc.sku, 10)
+		h.put(tc.sku+"-unedited", 4)
+		export := string(h.do("GET", "/v1/skus?prefix="+tc.sku, "", "Accept: text/csv").want(http.StatusOK).body)
+		if got := len(exportTime.FindAllString(export, -1)); got != 2 {
+			t.Fatalf("%d rows end with the export time, want 2:\n%s", got, export)
+		}
+		edited := strings.Replace(exportTime.ReplaceAllString(export, tc.exportedAt), ",10,10,", ",10,15,", 1)
+		if got := h.imported("existing=count", edited); got.Changed != 1 || got.Same != 1 {
+			t.Fatalf("%s: the import returned %+v, want one changed and one unchanged row", tc.sku, got)
+		}
+		restock := fmt.Sprintf(`{"quantity":5,"happened_at":"%sZ"}`, second)
+		h.do("POST", "/v1/skus/"+tc.sku+"/restock", restock, "Idempotency-Key: r").want(http.StatusOK)
+		if got := h.sums(tc.sku).OnHand; got != tc.want {
+			t.Errorf("%s: %d on hand, want %d", tc.sku, got, tc.want)
+		}
+	}
+}
