@@ -291,6 +291,9 @@ func (m *Message) fields(x *coder) {
 		x.sku(&m.From)
 		number(x, &m.Ticket, 0, uint64(MaxMoment))
 		x.backAt(&m.BackAt)
+	case MessageReturned:
+		number(x, &m.Quantity, 1, MaxQuantity)
+		number(x, &m.Ticket, 1, uint64(MaxMoment))
 	case MessagePolicy:
 		number(x, &m.Quantity, 0, 0)
 	default:

@@ -33,6 +33,12 @@ const (
 	MessageCame
 	// MessagePromised changes what a SKU's anchor counts as promised.
 	MessagePromised
+	// MessageFreed is MessageUnits for units that a reservation has just freed. Since format 6, like those below.
+	MessageFreed
+	// MessageFreedAhead is MessageAhead for units that a reservation has just freed.
+	MessageFreedAhead
+	// MessageReturned is MessageUnits for shipped units that came back. Its Ticket is the time of the return.
+	MessageReturned
 
 	messageEnd
 )
@@ -41,17 +47,36 @@ const (
 func (k MessageKind) Valid() bool { return k < messageEnd }
 
 // Ahead reports whether messages of that kind are about units that the anchor counts as promised.
-func (k MessageKind) Ahead() bool { return k >= MessageAhead }
+func (k MessageKind) Ahead() bool {
+	return k >= MessageAhead && k <= MessagePromised || k == MessageFreedAhead
+}
 
 // Word reports whether messages of that kind only tell something, and have neither units nor a policy.
-func (k MessageKind) Word() bool { return k.Gone() || k == MessageWaits || k >= MessageHeldAhead }
+func (k MessageKind) Word() bool {
+	return k.Gone() || k == MessageWaits || k >= MessageHeldAhead && k <= MessagePromised
+}
 
 // Gone reports whether messages of that kind tell the anchor what has left the house.
 func (k MessageKind) Gone() bool { return k == MessageGone || k == MessageLeft }
 
 // Units reports whether messages of that kind move units.
 func (k MessageKind) Units() bool {
-	return k == MessageUnits || k == MessageBackordered || k == MessageAhead || k == MessageMoved
+	return k.Unsold() || k == MessageMoved || k == MessageFreed || k == MessageFreedAhead || k == MessageReturned
+}
+
+// Unsold reports whether messages of that kind move units that were available at the sending shard.
+func (k MessageKind) Unsold() bool {
+	return k == MessageUnits || k == MessageBackordered || k == MessageAhead
+}
+
+// RequiredRules implements Versioned.
+func (c *TransferIn) RequiredRules() Rules {
+	for i := range c.Messages {
+		if c.Messages[i].Kind >= MessageFreed {
+			return Rules6
+		}
+	}
+	return 0
 }
 
 // Message is an outbox entry as it is delivered.

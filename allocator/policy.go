@@ -50,6 +50,10 @@ type Policy struct {
 // Version also orders the internal changes that the anchor replicates to the other shards.
 func (p *Policy) PublicVersion() uint64 { return p.Version - p.InternalChanges }
 
+// KeepsStockAtAnchor reports whether the SKU's available units belong at its anchor shard, because their status depends
+// on the stock of all shards. See ledger/anchor_stock.go.
+func (p *Policy) KeepsStockAtAnchor() bool { return p.Short || p.BackorderLimit > 0 }
+
 // NeedsFacts reports whether the policy says something that is newer than format 4.
 func (p *Policy) NeedsFacts() bool { return p.ExpectedAt|p.MaxHold != 0 || p.Group[0] != 0 }
 

@@ -56,7 +56,7 @@ type bucket struct {
 	listed  bool               // at the anchor: there is a waiting list
 	waiting uint32             // reservations that were made here and wait
 	kept    uint32             // at the anchor: reserved units that gather for the first on the list
-	pulled  allocator.Quantity // elsewhere: units for sale that stay although the SKU is short: the anchor had no use for them
+	pulled  allocator.Quantity // elsewhere: available units that stay although the SKU keeps its stock at the anchor, because this shard requested them
 
 	created  allocator.Millis
 	updated  allocator.Millis

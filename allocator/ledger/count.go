@@ -120,7 +120,7 @@ func (s *State) settle(no uint32) {
 	}
 	switch {
 	case !b.anchor:
-		s.settleAway(no, b)
+		s.settleAway(no)
 		return
 	case b.policy.Deleted:
 		return
@@ -136,13 +136,10 @@ func (s *State) settle(no uint32) {
 }
 
 // settleAway is settle for a shard that is not the anchor.
-func (s *State) settleAway(no uint32, b *bucket) {
-	free, anchor := b.accounts[accountAvailable], allocator.Anchor(b.sku(), s.cfg.InUse)
-	pulled := min(b.pulled, free)
-	if b.policy.Short && free > pulled && !s.outboxes[anchor].full() {
-		s.send(no, anchor, free-pulled)
-		free = pulled
-	}
+func (s *State) settleAway(no uint32) {
+	s.sendSurplusToAnchor(no, s.freedKinds())
+	b := s.stock.at(no)
+	free := b.accounts[accountAvailable]
 	if b.short > free || b.pulled > free {
 		b = s.stock.edit(no)
 		b.short, b.pulled = min(b.short, free), min(b.pulled, free)

@@ -102,6 +102,8 @@ func someCommands() []allocator.Command {
 			{Kind: allocator.MessageAhead, SKU: "a", Quantity: 2}, {Kind: allocator.MessageOfferAhead, SKU: "a", Quantity: 2, Ticket: 1},
 			{Kind: allocator.MessageHeldAhead, SKU: "a", Quantity: 2, Ticket: 1}, {Kind: allocator.MessageSoldAhead, SKU: "a", Quantity: 2, Ticket: 1},
 			{Kind: allocator.MessageCame, SKU: "a", Quantity: 2, Ticket: 1}, {Kind: allocator.MessagePromised, SKU: "a", Quantity: -2},
+			{Kind: allocator.MessageFreed, SKU: "a", Quantity: 2}, {Kind: allocator.MessageFreedAhead, SKU: "a", Quantity: 2},
+			{Kind: allocator.MessageReturned, SKU: "a", Quantity: 2, Ticket: 1},
 		}},
 	}
 }

@@ -50,9 +50,8 @@ func (s *State) returnForgotten(v *allocator.Return) (final bool) {
 		away := min(l.Quantity, returnable(v.From, b.forgottenAway, b.forgottenAway)) // either all of them were shipped, or none
 		b.forgottenAway -= away
 		b.forgotten -= l.Quantity - away
-		s.stock.takeBack(l.bucket, l.Quantity-away, away, v.WriteOff)
 		s.purchases.returnLate(&v.Buyer, l.bucket, l.Quantity)
-		s.reportGone(l.bucket, v.At)
+		s.bookReturn(l.bucket, l.Quantity-away, away, v.WriteOff, v.At)
 	}
 	s.answer.Reservation = allocator.Reservation{ID: v.ID, Status: allocator.StatusConfirmed}
 	s.tellLate(allocator.EventReturnedLate, v.ID, v.Lines)

@@ -6,6 +6,7 @@ import "stockade/allocator"
 // so that an hour's outage of a shard does not fill the others' memory. Beyond
 // it transfers and policy changes are refused with CodeOutboxFull. What has left the house is told all the
 // same, which is one message for each SKU at most, and so are units that go back because a SKU was deleted, and what was sold ahead.
+// Returned shipments are sent regardless of the limit too, one message for each returned line.
 const MaxOutbox = 65536
 
 // outboxChunk messages share an allocation of 6 KiB.

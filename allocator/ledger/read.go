@@ -155,23 +155,6 @@ func (s *data) Sales(sku allocator.SKU) (known allocator.Sales) {
 	return known
 }
 
-// Rests lists SKUs that another shard anchors and that have some units for sale here, fewer than few. It looks at
-// limit buckets from a number on, and returns the one to go on with. While an anchor has not acknowledged
-// what it was sent, there are none for it: units on their way are for sale nowhere.
-func (s *data) Rests(from, limit int, few allocator.Quantity) (rests []allocator.Line, next int) {
-	next = min(from+limit, s.stock.buckets.Len())
-	for no := from; no < next; no++ {
-		b := s.stock.at(uint32(no))
-		if units := b.accounts[accountAvailable]; !b.anchor && units > 0 && units < few && s.toAnchor(b).len() == 0 {
-			rests = append(rests, allocator.Line{SKU: b.sku().Clone(), Quantity: units})
-		}
-	}
-	if next == s.stock.buckets.Len() {
-		next = 0
-	}
-	return rests, next
-}
-
 // Available is how many units of a SKU are for sale in this shard.
 func (s *data) Available(sku allocator.SKU) allocator.Quantity {
 	no, ok := s.stock.find(sku)

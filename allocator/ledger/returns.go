@@ -80,14 +80,13 @@ func (s *State) takeBack(t *sale, writeOff bool, at allocator.Millis) {
 		if *l.units -= uint32(q); s.facts == 0 {
 			s.handBack(l.bucket, s.giveUp(t.moves, t.place, i, q, allocator.Quantity(*l.units)))
 		}
-		s.stock.takeBack(l.bucket, l.take, l.takeAway, writeOff)
 		s.uncount(t, l, q)
 		if s.records.Receipts.Keep != 0 {
 			m := s.move(t, i)
 			m.Returned += uint32(q)
 			m.Back += uint32(l.takeAway)
 		}
-		s.reportGone(l.bucket, at)
+		s.bookReturn(l.bucket, l.take, l.takeAway, writeOff, at)
 	}
 	s.noteReady(t)
 }

@@ -266,7 +266,7 @@ func (r reader) letter(l *outboxEntry, n int) {
 	case allocator.MessageWaits, allocator.MessageOffer, allocator.MessageOfferAhead,
 		allocator.MessageHeldAhead, allocator.MessageSoldAhead, allocator.MessageCame:
 		r.Check(l.ticket != 0 && l.ticket <= allocator.MaxSeq, "missing ticket")
-	case allocator.MessageLeft:
+	case allocator.MessageLeft, allocator.MessageReturned:
 		r.Check(l.ticket != 0 && l.ticket <= uint64(allocator.MaxMoment), "missing time")
 	case allocator.MessageMoved:
 		r.Check(l.ticket&(1<<32-1) < uint64(n), "bad message")

@@ -24,24 +24,21 @@ func (s *State) transferOut(v *allocator.TransferOut) {
 		s.refuseSKU(allocator.CodeOutboxFull, v.SKU)
 		return
 	}
-	s.send(no, v.To, grant)
+	s.send(no, v.To, grant, s.unsoldKinds())
 	s.answer.Granted = grant
 }
 
 // send puts a message with units into the outbox to a peer; without any it has the policy only.
-func (s *State) send(no uint32, to allocator.ShardID, units allocator.Quantity) {
-	late, ahead := s.handOut(no, units), allocator.MessageAhead
-	if s.facts == 0 {
-		ahead = allocator.MessageBackordered
-	}
+func (s *State) send(no uint32, to allocator.ShardID, units allocator.Quantity, kinds unitKinds) {
+	late := s.handOut(no, units)
 	if units > 0 {
 		s.stock.send(no, to, units)
 	}
 	if late < units || units == 0 {
-		s.outboxes[to].push(outboxEntry{bucket: no, quantity: units - late})
+		s.outboxes[to].push(outboxEntry{kind: kinds.inStock, bucket: no, quantity: units - late})
 	}
 	if late > 0 {
-		s.outboxes[to].push(outboxEntry{kind: ahead, bucket: no, quantity: late})
+		s.outboxes[to].push(outboxEntry{kind: kinds.backordered, bucket: no, quantity: late})
 	}
 }
 
@@ -109,10 +106,15 @@ func (s *State) receive(from allocator.ShardID, m *allocator.Message) {
 		s.hearMoved(no, m.Quantity, m.From, m.BackAt)
 	case m.Kind == allocator.MessageOffer, m.Kind == allocator.MessageOfferAhead:
 		s.fulfil(no, m.Ticket, m.Quantity)
+	case m.Kind == allocator.MessageReturned && !b.policy.Deleted:
+		s.hearGone(no, -m.Quantity, allocator.Millis(m.Ticket))
 	case m.Kind == allocator.MessagePolicy:
 		s.stock.edit(no).pulled = 0
-	case b.policy.Short && !b.anchor && from == allocator.Anchor(m.SKU, s.cfg.InUse): // others may have sent theirs before it was
+	case s.keepsStockAtAnchor(b) && !b.anchor && from == allocator.Anchor(m.SKU, s.cfg.InUse): // others may have sent theirs before it was
 		s.stock.edit(no).pulled += m.Quantity
+	}
+	if s.usesRules6() && !s.stock.at(no).policy.Deleted {
+		s.noteUnsoldUnits(no, m)
 	}
 }
 

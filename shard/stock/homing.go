@@ -41,11 +41,12 @@ func (h *homing) run(ctx context.Context) {
 
 // look sends home what lies idle in some of the buckets.
 func (h *homing) look() {
-	var rests []allocator.Line
+	var rests []ledger.Rest
 	h.Replica.Read(func(s *ledger.State) { rests, h.next = s.Rests(h.next, homingSKUs, fewUnits) })
 	deadline := time.Now().Add(homingTimeout)
 	for _, l := range rests {
-		if h.demand.rate(l.SKU) >= busyRate || h.lines.waiting(l.SKU, func() {}) > 0 {
+		inDemand := !l.BelongsAtAnchor && h.demand.rate(l.SKU) >= busyRate
+		if inDemand || h.lines.waiting(l.SKU, func() {}) > 0 {
 			continue
 		}
 		out := allocator.TransferOut{SKU: l.SKU, To: allocator.Anchor(l.SKU, h.Anchors()), Quantity: l.Quantity}
