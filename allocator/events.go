@@ -83,10 +83,62 @@ type Event struct {
 	Reference   string      // of a restock, the reason of an adjustment, or the other SKU of a move
 }
 
-// OfSKU reports whether the event is of a SKU, and not of a reservation.
-func (k EventKind) OfSKU() bool {
-	return k >= EventSKUCreated && k <= EventSKU || k == EventSKUShipped || k == EventCounted || k == EventSKUDeleted || k >= EventSKULow && k <= EventSKUBack || k == EventMoved
+// eventClass says what an event describes. The zero value marks a kind that is missing from eventClasses.
+type eventClass uint8
+
+const (
+	classReservation eventClass = iota + 1 // The event contains a Result with a reservation.
+	classSKU                               // The event contains a SKU.
+	classOnHand                            // The event contains a SKU, and Change is the change of its stock on hand.
+)
+
+// eventClasses must list every kind.
+var eventClasses = [eventEnd]eventClass{
+	EventReserved:     classReservation,
+	EventConfirmed:    classReservation,
+	EventCanceled:     classReservation,
+	EventExpired:      classReservation,
+	EventExtended:     classReservation,
+	EventReturned:     classReservation,
+	EventReturnedLate: classReservation,
+	EventReservation:  classReservation,
+	EventShipped:      classReservation,
+	EventShippedLate:  classReservation,
+	EventChanged:      classReservation,
+	EventWaiting:      classReservation,
+	EventOffered:      classReservation,
+	EventUnlisted:     classReservation,
+	EventBuyerErased:  classReservation,
+	EventReady:        classReservation,
+	EventExchanged:    classReservation,
+
+	EventSKUCreated: classSKU,
+	EventSKUChanged: classSKU,
+	EventSKU:        classSKU,
+	EventSKUDeleted: classSKU,
+	EventSKULow:     classSKU,
+	EventSKUSoldOut: classSKU,
+	EventSKUBack:    classSKU,
+
+	EventRestocked:  classOnHand,
+	EventAdjusted:   classOnHand,
+	EventSKUShipped: classOnHand,
+	EventCounted:    classOnHand,
+	EventMoved:      classOnHand,
 }
+
+func (k EventKind) class() eventClass {
+	if k >= eventEnd {
+		return 0
+	}
+	return eventClasses[k]
+}
+
+// OfSKU reports whether the event is of a SKU, and not of a reservation.
+func (k EventKind) OfSKU() bool { return k.class() == classSKU || k.class() == classOnHand }
+
+// ChangesOnHand reports whether the event's Change is a change of the stock on hand of an existing SKU.
+func (k EventKind) ChangesOnHand() bool { return k.class() == classOnHand }
 
 // ErrEvent is wrapped with a reason when bytes are not encoded events.
 var ErrEvent = errors.New("allocator: malformed event")
@@ -136,7 +188,7 @@ func (c *cursor) skuEvent(e *Event) {
 }
 
 // DecodeEvents reads encoded events. Those of kinds that this build does not know are skipped, but
-// count. It ends after an error, which wraps ErrEvent.
+// count. It ends after an error, which wraps ErrEvent. It omits the record that UnitChanges reads.
 func DecodeEvents(b []byte) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		for len(b) > 0 {
@@ -149,8 +201,12 @@ func DecodeEvents(b []byte) iter.Seq2[Event, error] {
 				yield(e, fmt.Errorf("%w: too short", ErrEvent))
 				return
 			}
-			err := e.decode(EventKind(b[0]), b[eventHeader:eventHeader+n])
+			kind, body := EventKind(b[0]), b[eventHeader:eventHeader+n]
 			b = b[eventHeader+n:]
+			if kind == unitChangesKind {
+				continue
+			}
+			err := e.decode(kind, body)
 			if !yield(e, err) || err != nil {
 				return
 			}
@@ -196,7 +252,7 @@ func EventsWithout(b, events []byte, buyerID string) []byte {
 	for kind, event := range eachEvent(events) {
 		start := len(b) + eventHeader
 		b = append(b, byte(kind), 0, 0, 0, 0)
-		if kind == EventBuyerErased || kind.OfSKU() {
+		if kind == EventBuyerErased || kind.class() != classReservation {
 			b = append(b, event...)
 		} else {
 			b = withoutBuyer(append(b, event[:resultHead]...), event[resultHead:], buyerID)

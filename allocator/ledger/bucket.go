@@ -139,6 +139,7 @@ type stock struct {
 	watched  []uint32                     // see noteWatch
 	groups   map[allocator.Group][]uint32 // see regroup
 	deleted  made                         // of the SKUs that are anchored here
+	changes  unitChanges                  // of the current log entry
 }
 
 func newStock() stock {
@@ -224,6 +225,12 @@ func (s *stock) open(sku allocator.SKU, anchor bool, now allocator.Millis) uint3
 
 // move moves q units from one account to another; a negative q moves them back.
 func (s *stock) move(no uint32, from, to account, q allocator.Quantity) {
+	s.moveUnrecorded(no, from, to, q)
+	s.recordMove(no, from, to, q)
+}
+
+// moveUnrecorded is like move, but leaves it to the caller to record the change for sales reports.
+func (s *stock) moveUnrecorded(no uint32, from, to account, q allocator.Quantity) {
 	b := s.edit(no)
 	b.accounts[from] -= q
 	b.accounts[to] += q
@@ -237,10 +244,14 @@ func (s *stock) leave(no uint32, from account, q allocator.Quantity) {
 	b.accounts[from] -= q
 	s.accounts[from] -= q
 	b.gone += q
+	if from == accountCommitted {
+		s.changeOf(no).Settled += q
+	}
 }
 
 // takeBack puts sold units on sale again, those in the house and those that were shipped, or writes them off.
 func (s *stock) takeBack(no uint32, house, away allocator.Quantity, writeOff bool) {
+	s.changeOf(no).Returned += house + away
 	if writeOff {
 		s.leave(no, accountCommitted, house)
 		return

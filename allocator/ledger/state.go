@@ -88,7 +88,7 @@ func (c Config) homes() int {
 }
 
 // State is everything one shard knows. It is not safe for concurrent use: Begin,
-// Apply, Warm and Freeze need exclusive access. The other methods only read, and
+// Apply, Events, Warm and Freeze need exclusive access. The other methods only read, and
 // may run concurrently with each other.
 type State struct {
 	data
@@ -175,7 +175,7 @@ func (s *State) Begin(stamp allocator.Millis) error {
 	if stamp > allocator.MaxMoment {
 		return s.fail(fmt.Errorf("%w: %d", ErrStamp, stamp))
 	}
-	s.events = s.events[:0]
+	s.resetEvents()
 	if stamp > s.clock.now {
 		s.clock = clock{now: stamp}
 		s.dropRested()

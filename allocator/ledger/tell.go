@@ -20,10 +20,20 @@ func (s *State) emitCommandEvent(result []byte) {
 	}
 }
 
-// Events are those since the last Begin, encoded, in their order: of what expired there, then of the
-// commands. They are the same on all replicas, and no part of the state. The next Begin overwrites
-// them.
-func (s *State) Events() []byte { return s.events }
+// resetEvents discards the events and unit changes of the previous log entry.
+func (s *State) resetEvents() {
+	s.events = s.events[:0]
+	s.stock.changes.list = s.stock.changes.list[:0]
+}
+
+// Events returns the encoded events since the last Begin: first the expiries, then the events of the commands, and then
+// the record of all unit changes. The events are the same on all replicas, and are not part of the replicated state.
+// Events needs exclusive access. The result is valid until the next Begin or Apply.
+func (s *State) Events() []byte {
+	all := allocator.AppendUnitChanges(s.events, s.clock.now, s.stock.changes.list)
+	s.events = all[:len(s.events)] // Keep the buffer if it has grown.
+	return all
+}
 
 // tellOf adds an event with a reservation as it is now.
 func (s *State) tellOf(kind allocator.EventKind, h records.Handle) {
@@ -52,6 +62,9 @@ func (s *State) tellLate(kind allocator.EventKind, id allocator.ReservationID, l
 
 // tellSKU adds the event of a SKU as it is now.
 func (s *State) tellSKU(kind allocator.EventKind, no uint32, change allocator.Quantity, reference string) {
+	if kind.ChangesOnHand() {
+		s.stock.changeOf(no).OnHand += change
+	}
 	b := s.stock.at(no)
 	sku := allocator.SKUSummary{SKU: b.sku(), Policy: b.policy, Created: b.created, Updated: b.updated, SKUStock: s.stockOf(b)}
 	sku.Policy.Version = b.policy.PublicVersion() // events do not carry InternalChanges

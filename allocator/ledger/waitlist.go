@@ -278,14 +278,14 @@ func (s *State) gather(no uint32, l *waitlist) {
 		b := s.stock.edit(no)
 		s.waits.before(s.clock.now, b.policy.SaleEnds)
 		b.kept = uint32(b.accounts[accountAvailable])
-		s.stock.move(no, accountAvailable, accountReserved, allocator.Quantity(b.kept))
+		s.stock.setAside(no, allocator.Quantity(b.kept))
 	}
 }
 
 // letGo has what was kept for sale again, until serve has looked at it.
 func (s *State) letGo(no uint32) {
 	if kept := s.stock.at(no).kept; kept > 0 {
-		s.stock.move(no, accountReserved, accountAvailable, allocator.Quantity(kept))
+		s.stock.setAside(no, -allocator.Quantity(kept))
 		s.stock.edit(no).kept = 0
 	}
 }

@@ -30,7 +30,9 @@ func rewound(now api.SKU, later map[string][]Row) api.SKU {
 	for i := range now.Buckets {
 		b := &now.Buckets[i]
 		for _, r := range later[strconv.Itoa(b.Shard)] {
-			now.OnHand, b.Reserved, b.Committed = now.OnHand-r.Came, b.Reserved-r.Held+r.Sold+r.Freed, b.Committed-r.Sold
+			now.OnHand -= r.Came
+			b.Reserved -= r.reservedChange()
+			b.Committed -= r.committedChange()
 		}
 	}
 	return now
@@ -105,7 +107,8 @@ func before(series []Row, now Stock) Stock {
 	var since Stock
 	var came int64
 	for i := range series {
-		since.follow(&Row{Held: series[i].Held, Sold: series[i].Sold, Freed: series[i].Freed})
+		since.Held += series[i].reservedChange()
+		since.Sold += series[i].committedChange()
 		came += series[i].Came
 		if s := series[i].Stock; s != nil {
 			now = *s
@@ -118,17 +121,14 @@ func before(series []Row, now Stock) Stock {
 	return Stock{OnHand: now.OnHand, Held: max(0, now.Held-since.Held), Sold: max(0, now.Sold-since.Sold)}
 }
 
-// follow goes on to the end of a row.
+// follow advances the stock to the end of a row. An OnHand of zero may mean that the value is unknown.
 func (s *Stock) follow(r *Row) {
-	if r.Stock != nil {
-		onHand := s.OnHand
-		*s = *r.Stock
-		if s.OnHand == 0 {
-			s.OnHand = onHand
-		}
-		return
+	if s.OnHand != 0 {
+		s.OnHand = max(0, s.OnHand+r.Came)
 	}
-	if s.Held, s.Sold = s.Held+r.Held-r.Sold-r.Freed, s.Sold+r.Sold; s.OnHand != 0 {
-		s.OnHand += r.Came
+	s.Held += r.reservedChange()
+	s.Sold += r.committedChange()
+	if read := r.Stock; read != nil {
+		*s = Stock{OnHand: cmp.Or(read.OnHand, s.OnHand), Held: read.Held, Sold: read.Sold}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"encoding/json"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -13,14 +14,20 @@ import (
 )
 
 // Row is what has become of a SKU within a second or more, as one source knows it.
+//
+// allocator.UnitChange defines the numbers of units. Rows that a release before format 6 wrote have no Returned, Settled
+// or SetAside.
 type Row struct {
-	At      int64   `json:"t"` // its begin, in Unix time
-	Held    int64   `json:"h,omitempty"`
-	Sold    int64   `json:"s,omitempty"`
-	Freed   int64   `json:"f,omitempty"`
-	Came    int64   `json:"c,omitempty"` // by deliveries and corrections; only the anchor knows it
-	Answers Answers `json:"a,omitempty"` // by problem code, "ok" for reservations
-	Stock   *Stock  `json:"n,omitempty"` // of one shard, in the end
+	At       int64   `json:"t"` // its begin, in Unix time
+	Held     int64   `json:"h,omitempty"`
+	Sold     int64   `json:"s,omitempty"`
+	Freed    int64   `json:"f,omitempty"`
+	Came     int64   `json:"c,omitempty"` // The change of the stock on hand. Only the anchor shard reports it.
+	Returned int64   `json:"r,omitempty"`
+	Settled  int64   `json:"e,omitempty"`
+	SetAside int64   `json:"w,omitempty"`
+	Answers  Answers `json:"a,omitempty"` // by problem code, "ok" for reservations
+	Stock    *Stock  `json:"n,omitempty"` // of one shard, in the end
 }
 
 // Answers are numbers of answers by code. Rows share them, so they are never changed.
@@ -122,7 +129,13 @@ func (n *Note) Mark() Mark { return append(MarkAt(n.At), n.ID...) }
 
 // add adds what a later row has of the same time.
 func (r *Row) add(o *Row) {
-	r.Held, r.Sold, r.Freed, r.Came = r.Held+o.Held, r.Sold+o.Sold, r.Freed+o.Freed, r.Came+o.Came
+	r.Held += o.Held
+	r.Sold += o.Sold
+	r.Freed += o.Freed
+	r.Came += o.Came
+	r.Returned += o.Returned
+	r.Settled += o.Settled
+	r.SetAside += o.SetAside
 	if r.Stock == nil {
 		r.Stock = o.Stock
 	} else { // what was there in the end of the first part goes on
@@ -133,22 +146,34 @@ func (r *Row) add(o *Row) {
 	r.Answers = r.Answers.plus(o.Answers)
 }
 
-// asked reports whether a buyer has done something.
-func (r *Row) asked() bool { return r.Held+r.Sold+r.Freed > 0 || len(r.Answers) > 0 }
+// reservedChange returns by how much the reserved units changed.
+func (r *Row) reservedChange() int64 { return r.Held + r.SetAside - r.Sold - r.Freed }
 
-// weight is how much a row tells.
-func (r *Row) weight() (sum int64) {
-	for _, n := range r.Answers {
-		sum += n
-	}
-	if r.Stock != nil {
-		sum++
-	}
-	return sum + 2*(r.Held+r.Sold+r.Freed+max(r.Came, -r.Came))
-}
+// committedChange returns by how much the committed units changed.
+func (r *Row) committedChange() int64 { return r.Sold - r.Settled }
+
+// asked reports whether a buyer has done something.
+func (r *Row) asked() bool { return r.Held+r.Sold+r.Freed+r.Returned > 0 || len(r.Answers) > 0 }
 
 func sortRows(rows []Row) {
 	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(a.At, b.At) })
+}
+
+// byMinute splits sorted rows by their minute since 1970.
+func byMinute(rows []Row) iter.Seq2[int64, []Row] {
+	return func(yield func(int64, []Row) bool) {
+		for len(rows) > 0 {
+			minute := rows[0].At / 60
+			n := 1
+			for n < len(rows) && rows[n].At/60 == minute {
+				n++
+			}
+			if !yield(minute, rows[:n]) {
+				return
+			}
+			rows = rows[n:]
+		}
+	}
 }
 
 // reduce adds up the rows of the same step, and sorts them, in place.
@@ -167,39 +192,13 @@ func reduce(rows []Row, step time.Duration) []Row {
 	return sums
 }
 
-// merge puts together what several nodes know. Of the same source and time the row counts that tells most: the other
-// node was away for a part of it.
-func merge(all []map[string][]Row) map[string][]Row {
-	merged := make(map[string]map[int64]Row)
-	for _, one := range all {
-		for source, rows := range one {
-			if merged[source] == nil {
-				merged[source] = make(map[int64]Row)
-			}
-			for _, r := range rows {
-				if old, ok := merged[source][r.At]; !ok || r.weight() > old.weight() {
-					merged[source][r.At] = r
-				}
-			}
-		}
-	}
-	result := make(map[string][]Row)
-	for source, rows := range merged {
-		result[source] = slices.SortedFunc(maps.Values(rows), func(a, b Row) int { return cmp.Compare(a.At, b.At) })
-	}
-	return result
-}
-
-// count adds what an event says of units.
-func (r *Row) count(m *allocator.UnitChange) {
-	switch n := int64(m.Quantity); m.Kind {
-	case allocator.EventReserved:
-		r.Held += n
-	case allocator.EventConfirmed:
-		r.Sold += n
-	case allocator.EventCanceled, allocator.EventExpired:
-		r.Freed += n
-	default:
-		r.Came += n
-	}
+// count adds a change of units to the row.
+func (r *Row) count(change *allocator.UnitChange) {
+	r.Held += int64(change.Reserved)
+	r.Sold += int64(change.Sold)
+	r.Freed += int64(change.Released)
+	r.Came += int64(change.OnHand)
+	r.Returned += int64(change.Returned)
+	r.Settled += int64(change.Settled)
+	r.SetAside += int64(change.SetAside)
 }

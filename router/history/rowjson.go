@@ -20,6 +20,9 @@ func appendRows(b []byte, rows []Row) []byte {
 		b = appendField(b, `"s":`, r.Sold)
 		b = appendField(b, `"f":`, r.Freed)
 		b = appendField(b, `"c":`, r.Came)
+		b = appendField(b, `"r":`, r.Returned)
+		b = appendField(b, `"e":`, r.Settled)
+		b = appendField(b, `"w":`, r.SetAside)
 		if len(r.Answers) > 0 {
 			b = appendAnswers(append(b, `,"a":`...), r.Answers)
 		}

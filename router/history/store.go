@@ -183,11 +183,7 @@ func keepRows(tx *bbolt.Tx, all []Series) error {
 	var key []byte
 	for _, series := range all {
 		sortRows(series.Rows)
-		for rows := series.Rows; len(rows) > 0; {
-			minute, n := rows[0].At/60, 1
-			for n < len(rows) && rows[n].At/60 == minute {
-				n++
-			}
+		for minute, rows := range byMinute(series.Rows) {
 			if c == nil || hour != minute/60 {
 				b, err := tx.CreateBucketIfNotExists(hourBucket(inSeconds, minute*60))
 				if err != nil {
@@ -196,10 +192,9 @@ func keepRows(tx *bbolt.Tx, all []Series) error {
 				c, hour = b.Cursor(), minute/60
 			}
 			key = appendRowKey(key[:0], series.Key, minute)
-			if err := addRows(c, key, rows[:n], time.Second); err != nil {
+			if err := addRows(c, key, rows, time.Second); err != nil {
 				return err
 			}
-			rows = rows[n:]
 		}
 	}
 	return nil

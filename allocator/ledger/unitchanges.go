@@ -1,0 +1,51 @@
+package ledger
+
+import "stockade/allocator"
+
+// unitChanges collects the changes of units in the current log entry, for sales reports. It is not part of the
+// replicated state.
+//
+// The methods of stock that move units record the changes. A report therefore includes every command, and does not
+// depend on which events the command emits.
+type unitChanges struct {
+	list []allocator.UnitChange
+	last uint32 // The bucket of the last change in the list.
+}
+
+// changeOf returns the change of a bucket for writing. The result is valid until the next call. Consecutive calls for
+// one bucket share a change, so a log entry of a flash sale needs only one.
+func (s *stock) changeOf(no uint32) *allocator.UnitChange {
+	changes := &s.changes
+	if len(changes.list) == 0 || changes.last != no {
+		b := s.at(no)
+		changes.list = append(changes.list, allocator.UnitChange{SKU: b.name[:b.nameLen]}) // A name never changes.
+		changes.last = no
+	}
+	return &changes.list[len(changes.list)-1]
+}
+
+// recordMove records a move between two accounts.
+func (s *stock) recordMove(no uint32, from, to account, q allocator.Quantity) {
+	if q == 0 || from == accountSafety || to == accountSafety {
+		return
+	}
+	change := s.changeOf(no)
+	switch {
+	case from == accountAvailable:
+		change.Reserved += q
+	case from == accountReserved && to == accountAvailable:
+		change.Released += q
+	case from == accountCommitted:
+		change.Settled += q
+	}
+	if to == accountCommitted {
+		change.Sold += q
+	}
+}
+
+// setAside moves available units to the reserved account for the first entry of a waitlist. A negative q moves them
+// back. No reservation holds these units, so they do not count as reserved or released in a report.
+func (s *stock) setAside(no uint32, q allocator.Quantity) {
+	s.moveUnrecorded(no, accountAvailable, accountReserved, q)
+	s.changeOf(no).SetAside += q
+}

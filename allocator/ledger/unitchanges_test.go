@@ -1,0 +1,204 @@
+package ledger_test
+
+import (
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+
+	"stockade/allocator"
+	"stockade/allocator/ledger"
+)
+
+// changeTotals has the sum of the reported unit changes of each SKU.
+type changeTotals map[allocator.SKU]allocator.UnitChange
+
+func (totals changeTotals) add(events []byte) {
+	for change := range allocator.UnitChanges(events) {
+		sum := totals[allocator.SKU(change.SKU)]
+		sum.Reserved += change.Reserved
+		sum.Sold += change.Sold
+		sum.Released += change.Released
+		sum.Returned += change.Returned
+		sum.Settled += change.Settled
+		sum.SetAside += change.SetAside
+		sum.OnHand += change.OnHand
+		totals[allocator.SKU(change.SKU)] = sum
+	}
+}
+
+// levelsOf returns the reserved and committed units that a sum of changes leads to.
+func levelsOf(sum allocator.UnitChange) (reserved, committed allocator.Quantity) {
+	return sum.Reserved + sum.SetAside - sum.Sold - sum.Released, sum.Sold - sum.Settled
+}
+
+// TestUnitChangesOfEachOperation starts each case with 5 hats, 5 mugs, and a reservation of 3 hats.
+func TestUnitChangesOfEachOperation(t *testing.T) {
+	type id = allocator.ReservationID
+	hats := func(n allocator.Quantity) []allocator.Line { return []allocator.Line{{SKU: "hat", Quantity: n}} }
+	mugs := []allocator.Line{{SKU: "mug", Quantity: 4}}
+	confirm := func(s *shop, r id) { s.ok(&allocator.Confirm{ID: r}) }
+	cancel := func(s *shop, r id) { s.ok(&allocator.Cancel{ID: r}) }
+	expire := func(s *shop, _ id) { s.begin(s.Now() + 5000) }
+	ship := func(s *shop, r id) { s.ok(&allocator.Ship{Key: s.key(), ID: r}) }
+	giveBack := func(s *shop, r id) { s.ok(&allocator.Return{Key: s.key(), ID: r, Lines: hats(2), Late: true}) }
+	waitForFour := func(s *shop, _ id) {
+		s.held("hat", 2, 0)
+		s.ok(s.wait("hat", 4))
+	}
+	restock := func(s *shop, _ id) { s.ok(&allocator.Restock{Key: s.key(), SKU: "hat", Quantity: 2}) }
+	type steps = []func(*shop, id)
+	for name, c := range map[string]struct {
+		steps steps // The last step is measured.
+		want  changeTotals
+	}{
+		"confirm":             {steps{confirm}, changeTotals{"hat": {Sold: 3}}},
+		"confirm again":       {steps{confirm, confirm}, changeTotals{}},
+		"cancel":              {steps{cancel}, changeTotals{"hat": {Released: 3}}},
+		"expiry":              {steps{expire}, changeTotals{"hat": {Released: 3}}},
+		"cancel after expiry": {steps{expire, cancel}, changeTotals{}},
+		"late confirm":        {steps{expire, confirm}, changeTotals{"hat": {Reserved: 3, Sold: 3}}},
+		"shipment":            {steps{confirm, ship}, changeTotals{"hat": {Settled: 3, OnHand: -3}}},
+		"unshipped return":    {steps{confirm, giveBack}, changeTotals{"hat": {Returned: 2, Settled: 2}}},
+		"shipped return":      {steps{confirm, ship, giveBack}, changeTotals{"hat": {Returned: 2, OnHand: 2}}},
+		"set aside":           {steps{waitForFour, restock}, changeTotals{"hat": {SetAside: 2, OnHand: 2}}},
+		"waitlist offer":      {steps{waitForFour, restock, restock}, changeTotals{"hat": {Reserved: 4, SetAside: -2, OnHand: 2}}},
+		"partial confirm": {
+			steps{func(s *shop, r id) { s.ok(&allocator.Confirm{ID: r, Lines: hats(1)}) }},
+			changeTotals{"hat": {Sold: 1, Released: 2}},
+		},
+		"cart change": {
+			steps{func(s *shop, r id) { s.ok(&allocator.Change{Key: s.key(), ID: r, Lines: mugs}) }},
+			changeTotals{"hat": {Released: 3}, "mug": {Reserved: 4}},
+		},
+		"exchange": {
+			steps{confirm, func(s *shop, r id) { s.ok(&allocator.Exchange{Key: s.key(), ID: r, Lines: mugs, InsteadOf: hats(2)}) }},
+			changeTotals{"hat": {Returned: 2, Settled: 2}, "mug": {Reserved: 4, Sold: 4}},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := shopOf(t, ledger.Config{Shards: 1})
+			s.ok(&allocator.BeginFacts{})
+			s.ok(&allocator.PutSKU{SKU: "hat", HasOnHand: true, OnHand: 5})
+			s.ok(&allocator.PutSKU{SKU: "mug", HasOnHand: true, OnHand: 5})
+			reservation := s.ok(&allocator.Reserve{Key: s.key(), TTL: 1000, Lines: hats(3)}).Reservation.ID
+			for _, step := range c.steps {
+				s.begin(s.Now() + 1)
+				step(s, reservation)
+			}
+			got := changeTotals{}
+			got.add(s.Events())
+			if !reflect.DeepEqual(got, c.want) {
+				t.Errorf("got %+v, want %+v", got, c.want)
+			}
+		})
+	}
+}
+
+// scarceShop draws random commands for a few SKUs that often sell out.
+type scarceShop struct {
+	*shop
+	random *rand.Rand
+	ids    []allocator.ReservationID
+}
+
+var scarceSKUs = []allocator.SKU{"backordered", "hat", "mug"}
+
+func (s *scarceShop) command() allocator.Command {
+	sku := scarceSKUs[s.random.IntN(len(scarceSKUs))]
+	other := scarceSKUs[(slices.Index(scarceSKUs, sku)+1)%len(scarceSKUs)]
+	units := allocator.Quantity(1 + s.random.IntN(4))
+	lines := []allocator.Line{{SKU: sku, Quantity: units}}
+	cart := []allocator.Line{{SKU: min(sku, other), Quantity: 2}, {SKU: max(sku, other), Quantity: units}}
+	one := []allocator.Line{{SKU: sku, Quantity: 1}}
+	id := allocator.ReservationID{Seq: 1}
+	if len(s.ids) > 0 {
+		age := s.random.IntN(1 + s.random.IntN(len(s.ids))>>s.random.IntN(8)) // Mostly recent reservations.
+		id = s.ids[len(s.ids)-1-age]
+	}
+	key := s.key()
+	commands := []allocator.Command{
+		&allocator.Reserve{Key: key, TTL: 3000, Lines: lines},
+		&allocator.Reserve{Key: key, TTL: 3000, Lines: cart},
+		&allocator.Wait{Key: key, TTL: 3000, Buyer: allocator.Buyer{1}, BuyerID: "ann", Lines: lines},
+		&allocator.Confirm{ID: id},
+		&allocator.Confirm{ID: id, Lines: one},
+		&allocator.Cancel{ID: id},
+		&allocator.Change{Key: key, ID: id, Lines: cart},
+		&allocator.Exchange{Key: key, ID: id, Lines: []allocator.Line{{SKU: other, Quantity: units}}, InsteadOf: one},
+		&allocator.Return{Key: key, ID: id, Late: true, WriteOff: units == 1},
+		&allocator.Ship{Key: key, ID: id},
+		&allocator.ShipSold{SKU: sku, Before: s.Now() - 5000},
+		&allocator.Restock{Key: key, SKU: sku, Quantity: units, At: s.Now() - 2000},
+		&allocator.Adjust{Key: key, SKU: sku, Delta: -1, Reason: "damaged"},
+		&allocator.Count{Key: key, SKU: sku, Counted: s.Bucket(sku).Committed + units, At: s.Now()},
+		&allocator.MoveStock{Key: key, SKU: sku, To: other, Policy: s.Bucket(other).Policy, Quantity: 1},
+	}
+	return commands[s.random.IntN(len(commands))]
+}
+
+// TestUnitChangesExplainTheStock compares the sums of the reported changes with the ledger after every log entry.
+func TestUnitChangesExplainTheStock(t *testing.T) {
+	accepted := make(map[allocator.Kind]bool)
+	for seed := range uint64(8) {
+		s := &scarceShop{shop: shopOf(t, ledger.Config{Shards: 1, Retention: 4000}), random: rand.New(rand.NewPCG(seed, 0))}
+		s.ok(&allocator.BeginFacts{})
+		s.ok(&allocator.KeepReceipts{For: 1_000_000})
+		if seed%2 == 0 {
+			s.ok(&allocator.RaiseRules{To: allocator.NewestRules})
+		}
+		s.ok(&allocator.PutSKU{SKU: "backordered", HasOnHand: true, Policy: allocator.Policy{BackorderLimit: 6}})
+		s.ok(&allocator.PutSKU{SKU: "hat", HasOnHand: true})
+		s.ok(&allocator.PutSKU{SKU: "mug", HasOnHand: true})
+		totals := changeTotals{}
+		for range 400 {
+			s.begin(s.Now() + allocator.Millis(s.random.IntN(1000)))
+			for range s.random.IntN(6) {
+				command := s.command()
+				result := s.do(command)
+				accepted[command.Kind()] = accepted[command.Kind()] || result.Code == allocator.CodeOK
+				if id := result.Reservation.ID; id.Seq != 0 && !slices.Contains(s.ids, id) {
+					s.ids = append(s.ids, id)
+				}
+			}
+			totals.add(s.Events())
+			for _, sku := range scarceSKUs {
+				b := s.Bucket(sku)
+				reserved, committed := levelsOf(totals[sku])
+				got := [...]allocator.Quantity{reserved, committed, totals[sku].OnHand}
+				want := [...]allocator.Quantity{b.Reserved, b.Committed, b.Stocked() - b.Elsewhere - b.Short}
+				if got != want {
+					t.Fatalf("seed %d, %s: reserved, committed and on hand add up to %v, want %v", seed, sku, got, want)
+				}
+			}
+		}
+	}
+	if slices.Contains(slices.Collect(maps.Values(accepted)), false) {
+		t.Errorf("some kinds of commands were never accepted: %v", accepted)
+	}
+}
+
+// TestUnitChangesOfOneShardAmongSeveral covers transfers, offers from other shards and the rules of all formats.
+func TestUnitChangesOfOneShardAmongSeveral(t *testing.T) {
+	s, totals := newState(t), changeTotals{}
+	for _, entry := range Record(t, 182, replayLength()) {
+		begin(t, s, entry.stamp)
+		for _, command := range entry.cmds {
+			if _, err := s.Apply(command, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		totals.add(s.Events())
+		var got [2]allocator.Quantity
+		for _, sum := range totals {
+			reserved, committed := levelsOf(sum)
+			got[0] += reserved
+			got[1] += committed
+		}
+		stats := s.Stats()
+		if want := [...]allocator.Quantity{stats.Reserved, stats.Committed}; got != want {
+			t.Fatalf("at %d, reserved and committed add up to %v, want %v", s.Now(), got, want)
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package allocator
+
+import (
+	"encoding/binary"
+	"iter"
+)
+
+// UnitChange says how the units of one SKU changed in one shard. Sales reports are the sums of these changes.
+//
+// The changes explain the stock levels completely:
+//
+//	change of reserved  = Reserved + SetAside - Sold - Released
+//	change of committed = Sold - Settled
+//
+// A late confirm and an exchange sell available units directly. Such units count as both Reserved and Sold.
+type UnitChange struct {
+	SKU []byte
+	At  Millis // The log time.
+
+	Reserved Quantity // Available units that a reservation took.
+	Sold     Quantity // Reserved units that became committed.
+	Released Quantity // Reserved units that became available again.
+	Returned Quantity // Sold units that were returned or given up in an exchange, whether shipped or not.
+	Settled  Quantity // Committed units that were shipped, returned or written off.
+	SetAside Quantity // The net change of the units that are set aside for a waitlist. It may be negative.
+	OnHand   Quantity // The net change of the stock on hand since the SKU was created. Only the anchor shard reports it.
+}
+
+// quantities lists the quantities in the order of their encoding.
+func (c *UnitChange) quantities() [7]*Quantity {
+	return [...]*Quantity{&c.Reserved, &c.Sold, &c.Released, &c.Returned, &c.Settled, &c.SetAside, &c.OnHand}
+}
+
+// unitChangesKind marks the record that contains the unit changes of a log entry. The record is framed like an event,
+// and follows the last event of the entry. Releases that do not know the record skip it as an event of an unknown kind.
+// Because it comes last, every release gives the real events the same positions and IDs.
+//
+// The record contains the log time (8 bytes) and the changes. Each change is a SKU, a byte with one bit for each
+// quantity that is not zero, and those quantities.
+const unitChangesKind EventKind = 0xff
+
+// AppendUnitChanges appends the record of a log entry's unit changes to the entry's encoded events. It ignores the
+// field At of the changes. It omits changes that are zero, and appends nothing if all are zero.
+func AppendUnitChanges(events []byte, at Millis, changes []UnitChange) []byte {
+	b := append(events, byte(unitChangesKind), 0, 0, 0, 0)
+	body := len(b)
+	b = binary.LittleEndian.AppendUint64(b, uint64(at))
+	firstChange := len(b)
+	for i := range changes {
+		b = changes[i].appendTo(b)
+	}
+	if len(b) == firstChange {
+		return b[:len(events)]
+	}
+	binary.LittleEndian.PutUint32(b[body-4:], uint32(len(b)-body))
+	return b
+}
+
+func (c *UnitChange) appendTo(b []byte) []byte {
+	start := len(b)
+	b = append(appendText(b, c.SKU), 0)
+	present := len(b) - 1
+	for i, quantity := range c.quantities() {
+		if *quantity != 0 {
+			b[present] |= 1 << i
+			b = binary.AppendVarint(b, int64(*quantity))
+		}
+	}
+	if b[present] == 0 {
+		return b[:start]
+	}
+	return b
+}
+
+// UnitChanges returns the unit changes in encoded events, without allocating. One log entry can have several changes of
+// the same SKU. The SKUs share memory with events. The iteration skips the rest of a malformed record.
+func UnitChanges(events []byte) iter.Seq[UnitChange] {
+	return func(yield func(UnitChange) bool) {
+		for kind, record := range eachEvent(events) {
+			if kind != unitChangesKind {
+				continue
+			}
+			c := cursor{b: record}
+			at := Millis(c.u64())
+			for c.at < len(c.b) {
+				change := c.unitChange(at)
+				if c.why == "" && !yield(change) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (c *cursor) unitChange(at Millis) UnitChange {
+	change := UnitChange{At: at, SKU: c.text(MaxSKULen, "SKU too long")}
+	quantities := change.quantities()
+	present := c.bits(len(quantities))
+	for i, quantity := range quantities {
+		if present&(1<<i) != 0 {
+			*quantity = c.signed()
+		}
+	}
+	return change
+}

@@ -1,0 +1,88 @@
+package history
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// merge combines the rows that several nodes have of one SKU, by source. The rows of each node must be sorted by time.
+func merge(nodes []map[string][]Row) map[string][]Row {
+	type sourceMinute struct {
+		source string
+		minute int64
+	}
+	copies := make(map[sourceMinute][][]Row)
+	for _, node := range nodes {
+		for source, rows := range node {
+			for minute, part := range byMinute(rows) {
+				key := sourceMinute{source, minute}
+				copies[key] = append(copies[key], part)
+			}
+		}
+	}
+	merged := make(map[string][]Row)
+	for key, all := range copies {
+		merged[key.source] = append(merged[key.source], mergeMinute(all)...)
+	}
+	for _, rows := range merged {
+		sortRows(rows)
+	}
+	return merged
+}
+
+// mergeMinute combines the copies that the nodes have of one source and minute. A node that was down has an incomplete
+// copy, so the result has the most complete row of each second.
+//
+// Each node decides on its own when to add the seconds of a minute to the minute's first row. If the copies differ in
+// that row, combining them could count a second twice. The result is then the most complete copy.
+func mergeMinute(copies [][]Row) []Row {
+	differs := func(rows []Row) bool { return firstSecondActivity(rows) != firstSecondActivity(copies[0]) }
+	if slices.ContainsFunc(copies, differs) {
+		return slices.MaxFunc(copies, func(a, b []Row) int {
+			return cmp.Or(cmp.Compare(totalActivity(a), totalActivity(b)), cmp.Compare(len(a), len(b)))
+		})
+	}
+	best := make(map[int64]Row)
+	for _, rows := range copies {
+		for _, row := range rows {
+			other, ok := best[row.At]
+			if !ok || row.moreCompleteThan(&other) {
+				best[row.At] = row
+			}
+		}
+	}
+	return slices.Collect(maps.Values(best))
+}
+
+// firstSecondActivity returns the activity in the first second of a minute. The minute must have at least one row.
+func firstSecondActivity(rows []Row) int64 {
+	if rows[0].At%60 != 0 {
+		return 0
+	}
+	return rows[0].activity()
+}
+
+func totalActivity(rows []Row) (total int64) {
+	for i := range rows {
+		total += rows[i].activity()
+	}
+	return total
+}
+
+// activity returns the number of requests and units that the row counts.
+func (r *Row) activity() int64 {
+	total := r.Held + r.Sold + r.Freed + r.Returned + r.Settled + max(r.Came, -r.Came) + max(r.SetAside, -r.SetAside)
+	for _, requests := range r.Answers {
+		total += requests
+	}
+	return total
+}
+
+// moreCompleteThan compares two copies of a row. Of two copies with equal activity, the one with stock levels wins.
+func (r *Row) moreCompleteThan(other *Row) bool {
+	if r.activity() != other.activity() {
+		return r.activity() > other.activity()
+	}
+	return r.Stock != nil && other.Stock == nil
+}
