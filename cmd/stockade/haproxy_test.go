@@ -1,0 +1,245 @@
+package main
+
+import (
+	"bufio"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"stockade/router/api"
+)
+
+// routerSlots is the number of concurrent requests that haproxy.cfg allows for its two routers together.
+const routerSlots = 2 * 64
+
+// TestHAProxyDropsAbandonedRequests checks that a request in HAProxy's queue never reaches a router after its client
+// has disconnected, and that the wait in the queue is short. The routers are stubs, so that the test decides when
+// their slots become free.
+func TestHAProxyDropsAbandonedRequests(t *testing.T) {
+	needHAProxy(t)
+	var received atomic.Int64
+	released := make(chan struct{})
+	routers, authority := startStubRouters(t, func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		received.Add(1)
+		<-released
+		w.WriteHeader(http.StatusCreated)
+	})
+	release := sync.OnceFunc(func() { close(released) })
+	defer release()
+	host := loopback() + "1"
+	front := startHAProxy(t, host, authority, routers)
+	waiting := occupySlots(t, front, routerSlots, &received)
+
+	// HAProxy counts a request that it drops as "other", and a request that times out in the queue as "5xx".
+	_ = sendReserve(t, front, `{}`).Close()
+	eventually(t, "HAProxy drops the abandoned request", backWithin, func() error {
+		const dropped = `haproxy_frontend_http_responses_total{proxy="selling",code="other"}`
+		return expectCount(metricSum(t, host+":8405", dropped), 1)
+	})
+
+	// HAProxy rejects a request that has been queued for so long that its client is about to abandon it.
+	expectStatus(t, sendReserve(t, front, `{}`), http.StatusServiceUnavailable)
+
+	release()
+	for _, conn := range append(waiting, sendReserve(t, front, `{}`)) {
+		expectStatus(t, conn, http.StatusCreated)
+	}
+	if got := received.Load(); got != routerSlots+1 {
+		t.Errorf("the routers received %d requests, want only the %d whose clients waited", got, routerSlots+1)
+	}
+}
+
+// TestHAProxyForwardsDisconnects checks that a router notices a disconnect through HAProxy, and therefore cancels a
+// reservation that has no idempotency key. A client that stays connected keeps its wait and its event stream.
+func TestHAProxyForwardsDisconnects(t *testing.T) {
+	needHAProxy(t)
+	const sku = "haproxy-disconnect"
+	const body = `{"sku":"` + sku + `","quantity":1,"wait_ms":30000}`
+	node := sharedNodes(t)[0]
+	routers, authority := startTLSRouters(t, node)
+	front := startHAProxy(t, loopback()+"1", authority, routers)
+	must(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": 0})
+	stream, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+front+"/v1/events?sku="+sku, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	events, err := (&http.Client{Timeout: startTimeout}).Do(stream)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer events.Body.Close()
+
+	abandoned := sendReserve(t, front, body)
+	waitForWaitQueue(t, node, sku, 1)
+	connected := sendReserve(t, front, body)
+	waitForWaitQueue(t, node, sku, 2)
+	_ = abandoned.Close()
+	eventually(t, "a router notices the disconnect", backWithin, func() error {
+		for _, router := range routers {
+			if metricSum(t, router.Ops, `code="client-gone",operation="reserve"`) > 0 {
+				return nil
+			}
+		}
+		return errors.New("no router has counted a request as client-gone")
+	})
+
+	must(t, http.StatusOK, http.MethodPost, node.Ops, "/v1/skus/"+sku+"/restock", sku, map[string]any{"quantity": 2})
+	expectStatus(t, connected, http.StatusCreated)
+	eventually(t, "only the connected client keeps a unit", startTimeout, func() error {
+		return expectCount(audit(t, node.addresses, sku).Reserved, 1)
+	})
+	for lines := bufio.NewScanner(events.Body); !strings.Contains(lines.Text(), string(api.EventReserved)); {
+		if !lines.Scan() {
+			t.Fatalf("the event stream ended before it reported the reservation: %v", lines.Err())
+		}
+	}
+}
+
+func needHAProxy(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts processes: make check")
+	}
+	if _, err := exec.LookPath("haproxy"); err != nil {
+		t.Skip("haproxy is not installed: make deps installs it")
+	}
+}
+
+// startTLSRouters starts two routers with certificates, which join the cluster of a node that has none. It returns the
+// routers and the path of the CA certificate.
+func startTLSRouters(t *testing.T, node *process) (routers []*process, authority string) {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "certs")
+	for _, id := range []string{"r1", "r2"} {
+		host := loopback() + "1"
+		runArgs(t, "certs", "create", dir, "--router", id+"="+host).want(t, exitOK)
+		routers = append(routers, startRouter(t, id, "--join", node.Gossip, "--http", host+":8400", "--ops", host+":8401",
+			"--certs", filepath.Join(dir, id), "--accept-plain", "--gossip-key-file", ""))
+	}
+	return routers, filepath.Join(dir, "ca.crt")
+}
+
+// startStubRouters starts two HTTPS servers in place of routers. They pass POST requests to reserve, and respond to
+// all other requests with 200. It returns the stubs and the path of the CA certificate.
+func startStubRouters(t *testing.T, reserve http.HandlerFunc) (routers []*process, authority string) {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "certs")
+	handler := http.NewServeMux()
+	handler.HandleFunc("POST /", reserve)
+	handler.HandleFunc("GET /", func(http.ResponseWriter, *http.Request) {})
+	for _, id := range []string{"r1", "r2"} {
+		host := loopback() + "1"
+		runArgs(t, "certs", "create", dir, "--router", id+"="+host).want(t, exitOK)
+		certificate, err := tls.LoadX509KeyPair(filepath.Join(dir, id, "tls.crt"), filepath.Join(dir, id, "tls.key"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		router := &process{id: id, addresses: addresses{HTTP: host + ":8400", Ops: host + ":8401"}}
+		for _, address := range []string{router.HTTP, router.Ops} {
+			listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", address)
+			if err != nil {
+				t.Fatal(err)
+			}
+			stub := &httptest.Server{
+				Listener: listener,
+				Config:   &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute},
+				TLS:      &tls.Config{Certificates: []tls.Certificate{certificate}},
+			}
+			stub.StartTLS()
+			t.Cleanup(stub.Close)
+		}
+		routers = append(routers, router)
+	}
+	return routers, filepath.Join(dir, "ca.crt")
+}
+
+// blockingBody is the body of the requests that occupySlots sends.
+const blockingBody = `{"block":true}`
+
+// occupySlots sends requests that the stub routers must block and count in received. It returns their connections.
+// Each request arrives before the next one is sent, so none of them waits in HAProxy's queue.
+func occupySlots(t *testing.T, front string, slots int64, received *atomic.Int64) (conns []net.Conn) {
+	t.Helper()
+	for i := range slots {
+		conns = append(conns, sendReserve(t, front, blockingBody))
+		eventually(t, "a request reaches a router", startTimeout, func() error { return expectCount(received.Load(), i+1) })
+	}
+	return conns
+}
+
+// sendReserve sends a reserve request without an idempotency key on a new connection, and returns that connection.
+func sendReserve(t *testing.T, address, body string) net.Conn {
+	t.Helper()
+	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	const head = "POST /v1/reservations HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
+	if _, err := fmt.Fprintf(conn, head+"Content-Length: %d\r\n\r\n%s", len(body), body); err != nil {
+		t.Fatal(err)
+	}
+	return conn
+}
+
+// expectStatus reads a response from a connection and checks its status.
+func expectStatus(t *testing.T, conn net.Conn, want int) {
+	t.Helper()
+	_ = conn.SetReadDeadline(time.Now().Add(2 * backWithin))
+	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		t.Fatalf("want a response with status %d, got %v", want, err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode != want {
+		t.Errorf("got status %d, want %d", response.StatusCode, want)
+	}
+}
+
+// waitForWaitQueue waits until the given number of requests are waiting for units of a SKU.
+func waitForWaitQueue(t *testing.T, node *process, sku string, want int64) {
+	t.Helper()
+	eventually(t, "requests wait for units", startTimeout, func() error {
+		var availability api.Availability
+		path := "/v1/skus/" + sku + "/availability?consistency=strong"
+		must(t, http.StatusOK, http.MethodGet, node.HTTP, path, "", nil).into(t, &availability)
+		var waiting int64
+		for _, shard := range availability.Shards {
+			waiting += int64(shard.Waiting)
+		}
+		return expectCount(waiting, want)
+	})
+}
+
+// metricSum returns the sum of all series at an address whose name and labels contain the given text.
+func metricSum(t *testing.T, address, text string) (sum int64) {
+	t.Helper()
+	page := must(t, http.StatusOK, http.MethodGet, address, "/metrics", "", nil)
+	for line := range strings.Lines(string(page.body)) {
+		series, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if number, err := strconv.ParseInt(value, 10, 64); err == nil && strings.Contains(series, text) {
+			sum += number
+		}
+	}
+	return sum
+}
+
+func expectCount(got, want int64) error {
+	if got != want {
+		return fmt.Errorf("got %d, want %d", got, want)
+	}
+	return nil
+}
