@@ -66,16 +66,14 @@ func TestManyGroups(t *testing.T) {
 	})
 }
 
-// CommitTimeout is for idle groups: it delays how a follower learns that the
-// last entry is committed, not commits themselves. In virtual time the network
-// takes none, so what is measured is waiting.
-func TestCommitTimeoutDelaysOnlyIdleFollowers(t *testing.T) {
+// TestCommitTimeoutDelaysNothing checks that neither commits nor followers wait for Raft's CommitTimeout. The network
+// takes no virtual time, so the test measures only waiting.
+func TestCommitTimeoutDelaysNothing(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
 		leader := c.leader(0)
-		commit := c.base.Timing.Commit
 		var slowest, idle time.Duration
 		for i := range 20 {
 			began := time.Now()
@@ -87,7 +85,7 @@ func TestCommitTimeoutDelaysOnlyIdleFollowers(t *testing.T) {
 		if slowest > 20*time.Millisecond {
 			t.Errorf("a commit took %v", slowest)
 		}
-		if idle > 2*commit+100*time.Millisecond {
+		if idle > 30*time.Millisecond {
 			t.Errorf("followers of an idle leader were %v behind", idle)
 		}
 

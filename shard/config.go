@@ -70,8 +70,8 @@ type Timing struct {
 	// Lease is how long a leader goes on without hearing from a majority; at
 	// most Election.
 	Lease time.Duration
-	// Commit is after how long an idle leader tells followers what is committed.
-	// Under load they learn it with the next entry.
+	// Commit is how often an idle leader repeats its commit index. Followers normally learn of
+	// a commit much sooner, from the next entry or from a commit notice (see package group).
 	Commit time.Duration
 	// Write bounds one write to the journal; then the node stops.
 	Write time.Duration

@@ -8,6 +8,7 @@
 //     entries are committed, applied or on the disk;
 //   - rebuild.go and remembered.go for a replica that lacks what it once had, coldstart.go for a group that
 //     had no leader for long;
+//   - commitnotice.go for followers that would learn of the last commit late;
 //   - watch.go for a leader that hangs, and for followers (followers.go) that do.
 package group
 
@@ -117,7 +118,7 @@ func (g *Group) Start(fsm *raftfsm.FSM, notices chan<- bool) error {
 	if !g.hasState {
 		in.cold.led() // there was no term before
 	}
-	g.trans = newTransport(&g.cfg, in)
+	g.trans = newTransport(&g.cfg, in, g.history.leaderProgress)
 	return g.cfg.Journal.Try(func() (err error) {
 		if g.Raft, err = raft.NewRaft(g.raftConfig(notices), strictFSM{fsm, g}, g.store, g.store.Votes(), g.snapshots, g.trans); err == nil {
 			g.history.raft.Store(g.Raft)

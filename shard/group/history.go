@@ -51,6 +51,16 @@ func (h *history) applied() uint64 {
 	return 0
 }
 
+// leaderProgress returns the state of the log. It returns false unless this replica is the leader.
+func (h *history) leaderProgress() (logProgress, bool) {
+	r := h.raft.Load()
+	if r == nil || r.State() != raft.Leader {
+		return logProgress{}, false
+	}
+	// The commit index is read first, so that it cannot exceed the last index.
+	return logProgress{commitIndex: r.CommitIndex(), lastIndex: r.LastIndex()}, true
+}
+
 // first is the first entry of the log; 0: it is empty.
 func (h *history) first() uint64 {
 	index, _ := h.store.FirstIndex() // it can't fail

@@ -19,17 +19,25 @@ type transport struct {
 	*raftnet.Transport
 	gate      *gate
 	followers *followers
+	notifier  *commitNotifier
 	log       *slog.Logger
 	shard     allocator.ShardID
 	wall      func() time.Time
 	metrics   *Metrics
 }
 
-func newTransport(cfg *Config, in *gate) *transport {
-	return &transport{
+func newTransport(cfg *Config, in *gate, progress func() (logProgress, bool)) *transport {
+	t := &transport{
 		Transport: cfg.Net.Transport(uint16(cfg.Shard), in.out, in), gate: in, followers: newFollowers(),
 		log: cfg.Log, shard: cfg.Shard, wall: cfg.Wall, metrics: cfg.Metrics,
 	}
+	t.notifier = &commitNotifier{progress: progress, send: t.sendNotice, followers: map[raft.ServerID]*noticeTarget{}}
+	return t
+}
+
+// sendNotice sends a commit notice. It ignores failures, which Raft's own requests will also encounter.
+func (t *transport) sendNotice(id raft.ServerID, notice *raft.AppendEntriesRequest) {
+	_ = t.AppendEntries(id, raft.ServerAddress(id), notice, new(raft.AppendEntriesResponse))
 }
 
 // AppendEntries implements raft.Transport.
@@ -52,6 +60,7 @@ func (t *transport) AppendEntries(id raft.ServerID, a raft.ServerAddress, req *r
 	has := acknowledged{req.Term, req.PrevLogEntry + uint64(len(req.Entries))}
 	t.gate.had.note(id, has)
 	t.followers.answered(id, time.Now(), has)
+	t.notifier.recordAck(id, req)
 	return nil
 }
 

@@ -57,8 +57,8 @@ func (n *Net) transport(shard uint16) *Transport {
 	return n.shards[shard].Load()
 }
 
-// maxQueue limits the requests waiting for a shard's Raft. Each leader sends at most two at a time,
-// a heartbeat and entries, and each candidate one.
+// maxQueue limits the requests waiting for a shard's Raft. Each leader sends at most three at a time
+// (a heartbeat, entries and a commit notice), and each candidate one.
 const maxQueue = 32
 
 // Sending entries without a connection fails as soon as there is one again, which is looked for every reconnectPoll,
