@@ -50,6 +50,7 @@ type EventPage struct {
 	Events []events.Event
 	next   events.Position // behind them
 	size   int             // of their encoding
+	readAt time.Time       // when the read began; the page may lack any event after that
 	err    error
 	ready  chan struct{} // closed when the other fields are set
 
@@ -163,8 +164,7 @@ func (f *eventFeed) Events(ctx context.Context, after string, show func(*EventCu
 		return err
 	}
 	for {
-		began := time.Now()
-		busy, err := r.follow()
+		due, err := r.follow()
 		for shard := range cursor.at {
 			if err == nil && cursor.at[shard] == (events.Position{}) {
 				err = r.present(allocator.ShardID(shard))
@@ -173,7 +173,7 @@ func (f *eventFeed) Events(ctx context.Context, after string, show func(*EventCu
 		if err != nil {
 			return err
 		}
-		if !busy && !sleep.For(ctx, eventsEvery-time.Since(began)) {
+		if wait := time.Until(due); wait > 0 && !sleep.For(ctx, wait) {
 			return ctx.Err()
 		}
 	}
@@ -204,8 +204,11 @@ func (r *eventReader) start() error {
 	return nil
 }
 
-// follow shows what is new. busy tells that there is more already.
-func (r *eventReader) follow() (busy bool, err error) {
+// follow shows what is new, and returns the time at which to look again. The interval counts from the oldest read,
+// so that a page that another reader read earlier does not delay the events after it.
+func (r *eventReader) follow() (due time.Time, err error) {
+	oldestRead := time.Now()
+	behind := false
 	pages := make([]*EventPage, len(r.cursor.at))
 	var reading sync.WaitGroup
 	for shard, at := range r.cursor.at {
@@ -219,23 +222,26 @@ func (r *eventReader) follow() (busy bool, err error) {
 		switch {
 		case p == nil || p.err != nil && !errors.Is(p.err, events.ErrGone):
 		case p.err != nil:
-			return false, p.err
+			return due, p.err
 		default:
 			news = append(news, p)
-			busy = busy || p.size > busySize
+			behind = behind || p.size >= events.FullPage
+			if p.readAt.Before(oldestRead) {
+				oldestRead = p.readAt
+			}
 		}
 	}
 	if err := r.show(r.cursor, news); err != nil {
-		return false, err
+		return due, err
 	}
 	for _, p := range news {
 		r.cursor.at[p.shard] = p.next
 	}
-	return busy, nil
+	if behind {
+		return oldestRead, nil
+	}
+	return oldestRead.Add(eventsEvery), nil
 }
-
-// busySize is a part of what a page can have: a reader that gets so much has to catch up.
-const busySize = 16 << 10
 
 // present shows everything that there is in a shard, and meanwhile what is new in those where that was
 // done.
@@ -265,7 +271,7 @@ func (f *eventFeed) page(ctx context.Context, key pageKey) *EventPage {
 	f.mu.Lock()
 	p, ok := f.pages[key]
 	if !ok {
-		p = &EventPage{pageKey: key, ready: make(chan struct{})}
+		p = &EventPage{pageKey: key, readAt: time.Now(), ready: make(chan struct{})}
 		f.keep(p)
 	}
 	f.mu.Unlock()

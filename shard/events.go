@@ -3,9 +3,19 @@ package shard
 import (
 	"context"
 	"errors"
+	"time"
 
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
+	"stockade/shard/sleep"
+)
+
+const (
+	// catchUpTimeout is how long a replica waits to reach EventsRequest.NotBefore. A healthy follower is only
+	// milliseconds behind, and the wait saves the leader from sending a whole snapshot.
+	catchUpTimeout = 30 * time.Millisecond
+	// catchUpPoll is how often the replica checks its position during that wait.
+	catchUpPoll = 2 * time.Millisecond
 )
 
 // Events implements shardrpc.Node. Any replica may answer: what it has applied is committed. One that
@@ -20,6 +30,15 @@ func (a answers) Events(ctx context.Context, req shardrpc.EventsRequest, take fu
 		answer.Reason = shardrpc.ReasonNotReady
 		return answer, nil
 	}
+	if req.LeaderOnly {
+		answer.Reason, _ = r.leads()
+	}
+	if answer.Reason == shardrpc.ReasonNone && !r.awaitPosition(ctx, req.NotBefore) {
+		answer.Reason = shardrpc.ReasonNotReady
+	}
+	if answer.Reason != shardrpc.ReasonNone {
+		return answer, nil
+	}
 	if req.From == (events.Position{}) {
 		answer.Next, err = r.present(ctx, take)
 		return answer, err
@@ -27,6 +46,7 @@ func (a answers) Events(ctx context.Context, req shardrpc.EventsRequest, take fu
 	entries, next, err := r.events.From(req.From)
 	if errors.Is(err, events.ErrGone) {
 		answer.Gone = true
+		answer.Next = next
 		return answer, nil
 	}
 	answer.Next = next
@@ -34,6 +54,16 @@ func (a answers) Events(ctx context.Context, req shardrpc.EventsRequest, take fu
 		err = take(entries)
 	}
 	return answer, err
+}
+
+// awaitPosition reports whether the replica applies all entries before a position within catchUpTimeout.
+func (r *replica) awaitPosition(ctx context.Context, position events.Position) bool {
+	for waited := time.Duration(0); !r.events.Reached(position); waited += catchUpPoll {
+		if waited >= catchUpTimeout || !sleep.For(ctx, catchUpPoll) {
+			return false
+		}
+	}
+	return true
 }
 
 // present tells of everything that there is, and returns the position behind it.

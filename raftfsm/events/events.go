@@ -38,6 +38,10 @@ var ErrGone = errors.New("the requested events are no longer retained")
 // chunkSize is about what one answer to a reader has, and how much is forgotten at once.
 const chunkSize = 64 << 10
 
+// FullPage is the size in bytes from which a result of Log.From may be followed by more events. A smaller result ends
+// with the newest event.
+const FullPage = 16 << 10
+
 // Log has the newest events of a replica. One goroutine calls Add and Reset, which do nothing to a nil
 // Log; readers may be many.
 type Log struct {
@@ -114,8 +118,8 @@ func (l *Log) Reset(next uint64) {
 }
 
 // From gives some events from a position on: entries for Read, which must not be changed, and the
-// position behind them. Without entries there are none yet. It fails with ErrGone. A position that this
-// replica has not reached stays as it is.
+// position behind them. Without entries there are none yet. A position that this replica has not reached
+// stays as it is. If the events are no longer retained, it returns ErrGone and the oldest position that is.
 func (l *Log) From(at Position) (entries []byte, next Position, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -123,19 +127,21 @@ func (l *Log) From(at Position) (entries []byte, next Position, err error) {
 	case at == Now:
 		return nil, Position{Index: l.next}, nil
 	case at.Index < l.first:
-		return nil, at, ErrGone
+		return nil, Position{Index: l.first}, ErrGone
 	case at.Index >= l.next:
 		return nil, at, nil
 	}
 	later := sort.Search(len(l.kept), func(i int) bool { return l.kept[i].first > at.Index })
 	for i := max(0, later-1); i < len(l.kept); i++ {
-		if entries = skip(l.kept[i].entries, at.Index); len(entries) == 0 {
-			continue
+		if len(entries) >= FullPage {
+			return entries, Position{Index: l.kept[i].first}, nil
 		}
-		if i+1 < len(l.kept) {
-			return entries, Position{Index: l.kept[i+1].first}, nil
+		more := skip(l.kept[i].entries, at.Index)
+		if len(entries) == 0 {
+			entries = more
+		} else {
+			entries = slices.Concat(entries, more)
 		}
-		break
 	}
 	return entries, Position{Index: l.next}, nil
 }

@@ -143,3 +143,17 @@ func TestErasedBuyer(t *testing.T) {
 		t.Errorf("seen: %+v", seen)
 	}
 }
+
+// TestShortPageEndsWithNewestEvent reads across the boundaries of chunks. A reader pauses after a short page, so the
+// page must not stop at such a boundary.
+func TestShortPageEndsWithNewestEvent(t *testing.T) {
+	log := NewLog(16 * chunkSize)
+	content := entry(t, 1, 10)
+	for index := uint64(1); len(log.kept) < 3; index++ {
+		log.Add(index, content)
+		page, next, err := log.From(Position{Index: max(1, index-1)})
+		if err != nil || next.Index != index+1 {
+			t.Fatalf("expected a page of %d bytes to end after entry %d, got %v and %v", len(page), index, next, err)
+		}
+	}
+}

@@ -19,7 +19,20 @@ const (
 // Events reads what has changed in a shard from a position on, from any replica, and returns the
 // position behind it; see Node.Events. It does not wait for events, and does not retry. It fails with
 // events.ErrGone if no replica has them any more, else with an *UnavailableError, or the error of take.
+//
+// A stream that starts at events.Now or with a snapshot starts after every write that was acknowledged before the
+// call. A follower may not have applied those writes yet, so the leader determines the earliest start.
 func (d *Dispatcher) Events(ctx context.Context, r EventsRequest, take func(entries []byte) error) (events.Position, error) {
+	switch r.From {
+	case events.Now:
+		r.LeaderOnly = true
+	case events.Position{}:
+		now, err := d.Events(ctx, EventsRequest{Shard: r.Shard, From: events.Now}, take)
+		if err != nil {
+			return r.From, err
+		}
+		r.NotBefore = now
+	}
 	if r.From != (events.Position{}) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, eventsTimeout)
@@ -28,7 +41,9 @@ func (d *Dispatcher) Events(ctx context.Context, r EventsRequest, take func(entr
 	var refused error
 	gone, missed := false, false
 	for _, node := range d.dir.nearest(r) {
+		delivered := false
 		a, err := node.Events(ctx, r, func(entries []byte) error {
+			delivered = true
 			refused = take(entries)
 			return refused
 		})
@@ -37,6 +52,8 @@ func (d *Dispatcher) Events(ctx context.Context, r EventsRequest, take func(entr
 			return r.From, refused
 		case err == nil && a.Reason == ReasonNone && !a.Gone:
 			return a.Next, nil
+		case delivered: // The next replica would send the same events again.
+			return r.From, d.unavailable(r.Shard)
 		case err == nil && a.Gone:
 			gone = true
 		case err != nil || a.Reason != ReasonNoReplica:

@@ -1,0 +1,30 @@
+package shardrpc
+
+import (
+	"io"
+	"testing"
+	"testing/synctest"
+
+	"stockade/raftfsm/events"
+)
+
+// TestInterruptedEventsAreNotRepeated breaks a response after its events. Asking the next replica in the same call
+// would deliver those events twice.
+func TestInterruptedEventsAreNotRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		interrupted := func(_ EventsRequest, take func([]byte) error) (EventsAnswer, error) {
+			_ = take([]byte("events"))
+			return EventsAnswer{}, io.ErrUnexpectedEOF
+		}
+		dispatcher := cluster(t, map[NodeID]*fakeNode{"n1": {events: interrupted}, "n2": {events: interrupted}})
+		from := events.Position{Index: 5}
+		deliveries := 0
+		next, err := dispatcher.Events(t.Context(), EventsRequest{From: from}, func([]byte) error {
+			deliveries++
+			return nil
+		})
+		if deliveries != 1 || next != from || err == nil {
+			t.Errorf("expected 1 delivery, position %v and an error, got %d, %v and %v", from, deliveries, next, err)
+		}
+	})
+}
