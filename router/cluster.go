@@ -69,6 +69,7 @@ func (r *cluster) look(ctx context.Context) api.Cluster {
 		Nodes: make([]api.Node, len(all)), Shards: make([]api.Shard, r.shards),
 	}
 	v.WayBackUntil = api.TimeOf(wayBackUntil(all, r.now()))
+	v.SalesVersion = SalesOf(of).Version
 	if of.Sales.Turn.Stopped() {
 		v.SalesStopped = new(SalesOf(of))
 	}

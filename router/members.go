@@ -73,6 +73,7 @@ func spared(c *formation.Cluster, v *api.Cluster, by formation.Change) error {
 	if waits := findings.AwaitsFormat(v); by.Op == formation.Upgrade && waits != "" {
 		return formation.Refuse("%s", waits)
 	}
+	by.Key = ""              // Recording a key does not affect any node.
 	next, _ := c.Changed(by) // if it can't be, the leader of shard 0 says why
 	if next == nil || next == c {
 		return nil

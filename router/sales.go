@@ -13,16 +13,34 @@ import (
 	"stockade/shard/shardrpc"
 )
 
+// SalesRequest is a request to stop or resume all sales.
+type SalesRequest struct {
+	Stop      bool
+	By        string // The caller, as the audit log names it.
+	Key       string // The idempotency key, or empty.
+	IfVersion uint64 // The version that the sales state must have, or 0 for any version.
+}
+
 // SetSales stops all sales, or resumes them: in the cluster's record, and then in the log of each shard that sells. It names the shards
 // that did not answer in time, whose leaders take it from the record before they decide anything. It is idempotent.
-func (r *cluster) SetSales(ctx context.Context, stopped bool, who string) (s api.Sales, err error) {
+//
+// The end of ctx abandons the request only until the change is recorded. A client that has disconnected may have sent
+// the opposite request since then.
+func (r *cluster) SetSales(ctx context.Context, req SalesRequest) (s api.Sales, err error) {
 	if err := r.knows(format.Facts); err != nil {
 		return s, err
 	}
-	change := formation.Change{Op: formation.SetSales, Sales: formation.Sales{Since: r.now().UTC().Truncate(time.Millisecond), By: who}, Stop: stopped}
+	change := formation.Change{
+		Op:             formation.SetSales,
+		Stop:           req.Stop,
+		Sales:          formation.Sales{Since: r.now().UTC().Truncate(time.Millisecond), By: req.By},
+		Key:            req.Key,
+		IfSalesVersion: req.IfVersion,
+	}
 	if err := r.ChangeCluster(ctx, change); err != nil {
 		return s, err
 	}
+	ctx = context.WithoutCancel(ctx)
 	agreed := r.members.Cluster()
 	s = SalesOf(agreed)
 	var mu sync.Mutex
@@ -42,11 +60,15 @@ func (r *cluster) SetSales(ctx context.Context, stopped bool, who string) (s api
 
 // SalesOf tells whether a cluster sells.
 func SalesOf(c *formation.Cluster) api.Sales {
-	return api.Sales{Stopped: c.Sales.Turn.Stopped(), Since: api.TimeOf(c.Sales.Since), By: c.Sales.By}
+	sales := api.Sales{Stopped: c.Sales.Turn.Stopped(), Since: api.TimeOf(c.Sales.Since), By: c.Sales.By}
+	if c.Format >= format.Rules {
+		sales.Version = c.Sales.Version()
+	}
+	return sales
 }
 
 // SetReturnsFor sets how long units can be returned, whatever the nodes' settings say, and tells what that forgets. With look it only tells.
-func (r *cluster) SetReturnsFor(ctx context.Context, span time.Duration, look bool) (s api.ReturnsFor, err error) {
+func (r *cluster) SetReturnsFor(ctx context.Context, span time.Duration, key string, look bool) (s api.ReturnsFor, err error) {
 	if err := r.knows(format.Facts); err != nil {
 		return s, err
 	}
@@ -64,7 +86,7 @@ func (r *cluster) SetReturnsFor(ctx context.Context, span time.Duration, look bo
 		return s, asUnavailable(err)
 	}
 	keep := allocator.Millis(span.Milliseconds())
-	if err := r.ChangeCluster(ctx, formation.Change{Op: formation.SetReturns, Returns: keep}); err != nil {
+	if err := r.ChangeCluster(ctx, formation.Change{Op: formation.SetReturns, Returns: keep, Key: key}); err != nil {
 		return s, err
 	}
 	// Leaders never lower it by themselves, and one that has not heard of the change raises it again.

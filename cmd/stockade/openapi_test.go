@@ -142,8 +142,13 @@ func (l *live) many() {
 	l.want(200, "", "POST /v1/stock", "", `{"skus":["imported-1"]}`)
 	l.want(400, "invalid-request", "POST /v1/stock", "", `{}`)
 	for _, what := range []string{"stop", "resume"} {
-		l.want(200, "", "POST /v1/cluster/"+what+"-sales", "", "")
+		l.want(200, "", "POST /v1/cluster/"+what+"-sales", "", "", "Idempotency-Key: "+what)
 		l.want(400, "invalid-request", "POST /v1/cluster/"+what+"-sales?x=1", "", "")
+	}
+	for _, what := range []string{"stop", "resume"} {
+		l.want(409, "cluster-change-refused", "POST /v1/cluster/"+what+"-sales", "", "", "Idempotency-Key: "+what)
+		l.want(412, "precondition-failed", "POST /v1/cluster/"+what+"-sales", "", "", `If-Match: "1"`)
+		l.want(200, "", "POST /v1/cluster/"+what+"-sales", "", "")
 	}
 }
 
@@ -156,7 +161,6 @@ var outages = map[int]bool{401: true, 403: true, 429: true, 500: true, 503: true
 func (l *live) complete() {
 	departures := map[string]int{ // what needs nodes that go, as in TestOperations, or more time
 		"POST /v1/cluster/nodes/{node}/replace": 202, "POST /v1/cluster/nodes/{node}/undrain": 409, "DELETE /v1/cluster/nodes/{node}": 202, "GET /v1/cluster/nodes/{node}/removal": 200,
-		"POST /v1/cluster/resume-sales":       409, // needs an older format: see TestStopBeforeUpgrade in router/httpapi
 		"POST /v1/cluster/upgrade":            409, // needs another version: see TestUpgradeFromRelease
 		"POST /v1/reservations/{id}/exchange": 410,
 		"POST /v1/reservations/{id}/return":   410, "POST /v1/reservations/{id}/ship": 410, // need months: see TestRefundTwice in allocator
@@ -593,7 +597,9 @@ func (l *live) members() {
 	l.want(404, "node-not-found", handoff, "99", "")
 	l.want(409, "cluster-change-refused", "POST /v1/cluster/split", "", "") // it sells from six shards since it was made
 	l.want(400, "invalid-request", "POST /v1/cluster/split?x=1", "", "")
+	l.want(200, "", "PUT /v1/cluster/returns-for", "", `{"seconds":7000000}`, "Idempotency-Key: window")
 	l.want(200, "", "PUT /v1/cluster/returns-for", "", `{"seconds":7776000}`)
+	l.want(409, "cluster-change-refused", "PUT /v1/cluster/returns-for", "", `{"seconds":7000000}`, "Idempotency-Key: window")
 	l.want(400, "invalid-request", "PUT /v1/cluster/returns-for", "", `{"seconds":1}`)
 	l.want(202, "", "POST /v1/cluster/upgrade", "", "") // it uses the newest format
 	l.want(400, "invalid-request", "POST /v1/cluster/upgrade?x=1", "", "")

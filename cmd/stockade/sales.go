@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -28,11 +29,50 @@ stay paused.`,
 	}}
 	for _, cmd := range all {
 		cmd.Args, cmd.RunE = cobra.NoArgs, func(cmd *cobra.Command, _ []string) error {
-			return ask(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/cluster/" + cmd.Name()}, showSales)
+			return runSalesCommand(cmd)
 		}
 		withAPI(cmd)
 	}
 	return all
+}
+
+const (
+	// maxStopAttempts limits how often stop-sales is sent when other requests change the sales state concurrently.
+	maxStopAttempts = 3
+	// salesVersionTimeoutMs keeps an unresponsive node from delaying a stop. The cluster status includes the sales
+	// version even if some nodes do not respond in time.
+	salesVersionTimeoutMs = "250"
+)
+
+// runSalesCommand runs stop-sales or resume-sales. Only a stop is retried after a concurrent change, because a resume
+// must not end a stop that its user has not seen.
+func runSalesCommand(cmd *cobra.Command) error {
+	for attempt := 1; ; attempt++ {
+		err := sendSalesRequest(cmd)
+		problem, isProblem := errors.AsType[*admin.Problem](err)
+		outdated := isProblem && problem.Status == http.StatusPreconditionFailed
+		if !outdated || cmd.Name() != "stop-sales" || attempt == maxStopAttempts {
+			return err
+		}
+	}
+}
+
+// sendSalesRequest makes the request conditional on the current sales state. If the request times out and reaches the
+// cluster later, it then cannot override a newer request.
+func sendSalesRequest(cmd *cobra.Command) error {
+	cluster, err := answerTo[api.Cluster](cmd, admin.Request{
+		Method: http.MethodGet,
+		Path:   "/v1/cluster",
+		Header: map[string]string{"X-Timeout-Ms": salesVersionTimeoutMs},
+	})
+	if err != nil {
+		return err
+	}
+	request := admin.Request{Method: http.MethodPost, Path: "/v1/cluster/" + cmd.Name()}
+	if cluster.SalesVersion != 0 {
+		request.Header = map[string]string{"If-Match": fmt.Sprintf(`"%d"`, cluster.SalesVersion)}
+	}
+	return ask(cmd, request, showSales)
 }
 
 // showSales says whether the cluster sells.

@@ -32,6 +32,8 @@ type Cluster struct {
 
 	// SalesStopped describes the cluster-wide stop of all sales. It is nil unless sales are stopped.
 	SalesStopped *Sales `json:"sales_stopped,omitempty"`
+	// SalesVersion is the current [Sales.Version], whether or not sales are stopped.
+	SalesVersion uint64 `json:"sales_version,omitzero"`
 
 	// Operations lists the pending cluster operations. The list is empty when all changes are complete.
 	Operations []Operation `json:"operations,omitzero"`

@@ -8,6 +8,9 @@ type Sales struct {
 	Since Time `json:"since,omitzero"`
 	// By identifies the caller that last stopped or resumed sales, in the format of [Note.Who].
 	By string `json:"by,omitempty"`
+	// Version increases with every request to stop or resume sales. Send it in If-Match, so that a delayed request
+	// cannot override a newer one. It is 0 if the cluster's format version does not support it.
+	Version uint64 `json:"version,omitzero"`
 	Effect
 
 	// BySKU is the bulk change that paused each SKU individually. It is set only if the cluster's format version

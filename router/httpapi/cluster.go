@@ -67,13 +67,14 @@ func upgradeCluster(c *call, _ *struct{}) error {
 
 // setReturnsFor is PUT /v1/cluster/returns-for.
 func setReturnsFor(c *call, body *api.ReturnsForRequest) error {
-	done, err := c.Router.SetReturnsFor(c.ctx, time.Duration(body.Seconds)*time.Second, c.yes("dry_run"))
+	done, err := c.Router.SetReturnsFor(c.ctx, time.Duration(body.Seconds)*time.Second, c.key, c.yes("dry_run"))
 	c.seen.detail = done
 	return c.answer(done, err)
 }
 
 // changeCluster makes a change, and answers with what the cluster has to do then.
 func (c *call) changeCluster(change formation.Change) error {
+	change.Key = c.key
 	err := c.Router.ChangeCluster(c.ctx, change)
 	if err != nil {
 		return err
@@ -139,7 +140,7 @@ func (c *call) changeToken(op formation.Op, t formation.Token) error {
 	if err := c.lasting(); err != nil {
 		return err
 	}
-	err := c.Router.ChangeCluster(c.ctx, formation.Change{Op: op, Token: t})
+	err := c.Router.ChangeCluster(c.ctx, formation.Change{Op: op, Token: t, Key: c.key})
 	if refused, ok := errors.AsType[*formation.RefusedError](err); ok && refused.Unknown {
 		return &problems.Error{Code: problems.NoToken, Detail: refused.Reason}
 	}

@@ -2,19 +2,23 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"time"
 
+	"stockade/allocator"
 	"stockade/raftfsm/format"
+	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
+	"stockade/shard/formation"
 )
 
 // setSales is POST /v1/cluster/stop-sales and /resume-sales.
 func setSales(stop bool) func(*call, *struct{}) error {
 	return func(c *call, _ *struct{}) error {
 		if c.Router.Agreed().Format >= format.Facts {
-			return c.answer(c.Router.SetSales(context.WithoutCancel(c.ctx), stop, c.who()))
+			return c.setClusterSales(stop)
 		}
 		if !stop {
 			return &problems.Error{Code: problems.ChangeRefused, Detail: "until you run stockade cluster upgrade, stopping sales pauses each SKU in a bulk change. To resume sales, undo that change in the console's audit log or with stockade sku undo"}
@@ -27,6 +31,19 @@ func setSales(stop bool) func(*call, *struct{}) error {
 		_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(streamWrite))
 		return c.answer(api.Sales{BySKU: result}, nil)
 	}
+}
+
+// setClusterSales stops or resumes sales in the cluster configuration.
+func (c *call) setClusterSales(stop bool) error {
+	request := router.SalesRequest{Stop: stop, By: c.who(), Key: c.key, IfVersion: c.version()}
+	if err := c.faults(); err != nil {
+		return err
+	}
+	sales, err := c.Router.SetSales(c.ctx, request)
+	if refused, ok := errors.AsType[*formation.RefusedError](err); ok && refused.Outdated {
+		return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: refused.Reason}
+	}
+	return c.answer(sales, err)
 }
 
 type salesState struct {

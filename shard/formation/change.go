@@ -51,6 +51,11 @@ type Change struct {
 	secret  string           // with NewSecret; Ask does not send it
 	inUse   int              // nor these
 	split   bool
+
+	// Key is the idempotency key of the request, or empty. It is ignored before format 6.
+	Key string `json:",omitzero"`
+	// IfSalesVersion makes SetSales conditional on Sales.Version, unless it is 0. It is ignored before format 6.
+	IfSalesVersion uint64 `json:",omitzero"`
 }
 
 // Forget is the last change of a node that was removed.
@@ -65,6 +70,9 @@ func Rekey(secret [hashSecretBytes]byte, inUse int, split bool) Change {
 type RefusedError struct {
 	Reason  string
 	Unknown bool // there is no such node or shard
+
+	// Outdated reports that Change.IfSalesVersion did not match.
+	Outdated bool `json:",omitzero"`
 }
 
 // Error gives the reason.
@@ -78,6 +86,15 @@ func Refuse(format string, args ...any) error {
 // Changed gives the cluster after a change: the same one if there is nothing to change. The error is
 // a RefusedError.
 func (c *Cluster) Changed(by Change) (*Cluster, error) {
+	next, err := c.apply(by)
+	if err != nil || c.Format < format.Rules {
+		return next, err
+	}
+	return c.guardRequest(by, next)
+}
+
+// apply returns the cluster after a change, regardless of the change's idempotency key and precondition.
+func (c *Cluster) apply(by Change) (*Cluster, error) {
 	switch by.Op {
 	case Join:
 		return c.joined(by.Member)
@@ -159,6 +176,9 @@ type Sales struct {
 	Turn  allocator.SalesTurn `json:"turn"`
 	Since time.Time           `json:"since"`
 	By    string              `json:"by"`
+
+	// Requests counts the requests to stop or resume sales since format 6, including those that had no effect.
+	Requests uint64 `json:"requests,omitzero"`
 }
 
 func (c *Cluster) selling(by Change) *Cluster {

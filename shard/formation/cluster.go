@@ -97,6 +97,9 @@ type Cluster struct {
 	Sales       Sales           `json:"sales,omitzero"`      // from format 5 on
 	ReturnsMS   int64           `json:"returns_ms,omitzero"` // from format 5 on; 0: the nodes' settings say it
 	Formed      time.Time       `json:"formed"`
+
+	// Requests has the IDs of the latest changes that had an idempotency key, oldest first. It is used from format 6 on.
+	Requests []string `json:"requests,omitempty"`
 }
 
 // newCluster is the cluster that members make. Every node that knows the same members computes

@@ -1,27 +1,52 @@
 // Stopping all sales, and the red line that says so on every page.
-import {ask, el, json, say, soon, text} from './ui.js';
+import {ask, el, json, newKey, say, soon, text} from './ui.js';
 import {pendingShards, tell} from './actions.js';
 
-async function set(what, done) {
-  const s = await json('POST', `v1/cluster/${what}-sales`, {body: {}});
+const MAX_STOP_ATTEMPTS = 3;
+const VERSION_TIMEOUT_MS = '250'; // An unresponsive node must not delay a stop.
+
+// set stops or resumes sales if the sales state still has the given version, so that a delayed request cannot override a newer one.
+async function set(what, done, version) {
+  const headers = {'Idempotency-Key': newKey()};
+  if (version) headers['If-Match'] = `"${version}"`;
+  const s = await json('POST', `v1/cluster/${what}-sales`, {body: {}, headers});
   if (s.by_sku) { tell(s.by_sku, 'paused individually because the cluster upgrade is not finalized'); return; }
   say(s.pending_shards ? `${done}. ${pendingShards(s.pending_shards)}` : `${done}.`, Boolean(s.pending_shards));
   showStop(s.stopped ? s : null);
   dispatchEvent(new Event('changed'));
 }
 
+// stopSales is retried after a concurrent change, because a stop is urgent whatever happened before it.
+async function stopSales() {
+  for (let attempt = 1; ; attempt++) {
+    const cluster = await json('GET', 'v1/cluster', {headers: {'X-Timeout-Ms': VERSION_TIMEOUT_MS}});
+    try {
+      await set('stop', 'All sales stopped', cluster.sales_version);
+      return;
+    } catch (error) {
+      if (error.code !== 'precondition-failed' || attempt === MAX_STOP_ATTEMPTS) throw error;
+    }
+  }
+}
+
+// askResume ends only the stop that the banner showed when the dialog was opened.
+function askResume() {
+  const version = shownVersion;
+  ask({title: 'Resume all sales?', text: 'SKUs that were paused individually stay paused.', send: 'Resume all sales', done: () => set('resume', 'Sales resumed', version)});
+}
+
 export const stopButton = () => el('button.as-admin.stop', {onclick: () => ask({
-  title: 'Stop all sales?', text: 'New reservations are rejected for every SKU until you resume sales. Buyers can still pay for existing reservations.', send: 'Stop all sales', done: () => set('stop', 'All sales stopped'),
+  title: 'Stop all sales?', text: 'New reservations are rejected for every SKU until you resume sales. Buyers can still pay for existing reservations.', send: 'Stop all sales', done: stopSales,
 })}, 'Stop all sales');
 
+let shownVersion; // The version of the stop that the banner shows.
 const said = el('b');
-const line = el('p.stopped', {hidden: true, role: 'alert'}, said, el('button.as-admin', {onclick: () => ask({
-  title: 'Resume all sales?', text: 'SKUs that were paused individually stay paused.', send: 'Resume all sales', done: () => set('resume', 'Sales resumed'),
-})}, 'Resume'));
+const line = el('p.stopped', {hidden: true, role: 'alert'}, said, el('button.as-admin', {onclick: askResume}, 'Resume'));
 document.querySelector('header').append(line);
 
 // showStop shows since when all sales are stopped, or nothing.
-export function showStop(/** @type {{since: string, by: string} | null | undefined} */ s) {
+export function showStop(/** @type {{since: string, by: string, version?: number} | null | undefined} */ s) {
   line.hidden = !s;
+  shownVersion = s?.version;
   if (s) text(said, `All sales are stopped (since ${soon(s.since)}${s.by === 'unknown' ? '' : `, by ${s.by.replace(/^token /, '')}`}).`);
 }

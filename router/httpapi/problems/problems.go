@@ -196,7 +196,7 @@ var failures = []problem{
 	{Explanation: api.Explanation{
 		Code: ChangeRefused, Status: http.StatusConflict,
 		Title: "Cluster change rejected",
-		What:  "The change is unsafe or conflicts with the current state of the cluster. For example, a shard would have too few replicas or no possible leader, or an API token with that name already exists.",
+		What:  "The change is unsafe or conflicts with the current state of the cluster. For example, a shard would have too few replicas or no possible leader, or an API token with that name already exists. This code is also returned when a request with the same Idempotency-Key was already applied and a later request has overridden it.",
 		Do:    "Resolve the cause given in the detail field, for example by adding a node, and then retry.",
 	}},
 	{Explanation: api.Explanation{

@@ -250,7 +250,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusPreconditionFailed,
 			Title:  "Precondition failed",
-			What:   "If-Match does not match the current version of the SKU or reservation, or If-None-Match is * and the SKU already exists. This code is also returned when an import no longer matches its plan parameter, or when a bulk change selects a different number of SKUs than its expect field states.",
+			What:   "If-Match does not match the current version of the SKU, the reservation or the sales state, or If-None-Match is * and the SKU already exists. This code is also returned when an import no longer matches its plan parameter, or when a bulk change selects a different number of SKUs than its expect field states.",
 			Do:     "Read the current version, reapply your change, and retry with the new ETag.",
 		},
 	},

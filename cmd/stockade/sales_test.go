@@ -1,0 +1,45 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"sync"
+	"testing"
+)
+
+// TestSalesCommandsAfterConcurrentChange changes the sales version between a command's read and its first write.
+func TestSalesCommandsAfterConcurrentChange(t *testing.T) {
+	cases := map[string]struct {
+		wantIfMatch []string
+		wantCode    int
+	}{
+		"stop-sales":   {[]string{`"7"`, `"8"`}, exitOK},
+		"resume-sales": {[]string{`"7"`}, exitError},
+	}
+	for command, c := range cases {
+		var mu sync.Mutex
+		var ifMatch []string
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			mu.Lock()
+			defer mu.Unlock()
+			if r.Method == http.MethodGet {
+				fmt.Fprintf(w, `{"sales_version":%d}`, 7+len(ifMatch))
+				return
+			}
+			ifMatch = append(ifMatch, r.Header.Get("If-Match"))
+			if len(ifMatch) == 1 {
+				http.Error(w, `{"status":412,"code":"precondition-failed"}`, http.StatusPreconditionFailed)
+				return
+			}
+			fmt.Fprint(w, `{"stopped":true}`)
+		}))
+		code := run(t.Context(), []string{"cluster", command, "--ops-url", node.URL}, io.Discard, io.Discard)
+		node.Close()
+		if code != c.wantCode || !slices.Equal(ifMatch, c.wantIfMatch) {
+			t.Errorf("%s: expected exit code %d after If-Match %v, got %d after %v", command, c.wantCode, c.wantIfMatch, code, ifMatch)
+		}
+	}
+}
