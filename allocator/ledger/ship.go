@@ -173,7 +173,7 @@ func (s *State) shipSold(v *allocator.ShipSold) {
 	}
 	s.startReceipts()
 	before := min(v.Before, s.clock.now) // what is sold from now on has not left
-	q := s.unshipped(no, before)
+	q := s.takeUnshipped(no, before)
 	b := s.stock.edit(no)
 	if before > s.records.Receipts.Settled {
 		q += b.forgotten
@@ -184,37 +184,24 @@ func (s *State) shipSold(v *allocator.ShipSold) {
 	s.reportGone(no, s.notBefore(before, v.At))
 }
 
-// unshipped is what was sold of a SKU before a time and is in the house, without what is forgotten: all but pre-orders that lack units,
-// and what was sold or has got its last unit since. So of the receipts only those since then are looked at, and none for a SKU of which
-// nothing is left.
-func (s *data) unshipped(no uint32, before allocator.Millis) allocator.Quantity {
+// takeUnshipped returns the number of unshipped units of a bucket that were sold before a time, without those whose
+// receipts were purged. It removes their sales from the sales index, so the caller must mark the units as shipped.
+//
+// A pre-order counts as sold when its last unit arrives, and an exchanged line when it last grew.
+func (s *State) takeUnshipped(no uint32, before allocator.Millis) allocator.Quantity {
 	b := s.stock.at(no)
-	rest := s.stock.mayHaveLeft(b) - b.forgotten
-	stays := func(units uint32, sold allocator.Millis, m records.Move) {
-		if max(sold, m.Ready) >= before && !m.Waits() {
-			rest -= allocator.Quantity(units) - s.stock.away(no, units, sold, m)
+	units := s.stock.mayHaveLeft(b) - b.forgotten
+	s.records.SweepSales(no, before, func(line records.SoldLine) (keep bool) {
+		if max(line.Sold, line.Move.Ready) < before {
+			return false
 		}
-	}
-	for _, p := range s.records.All() { // their order differs between replicas, and does not matter
-		for i := 0; rest > 0 && (p.LastEnded >= before || b.backlog != 0) && i < p.Count; i++ {
-			for j, r := 0, &p.Records[i]; r.Sold() && j < int(r.Lines); j++ {
-				if l := p.Line(r, j); l.Bucket == no {
-					stays(l.Units, r.Ended, p.Moves.Of(uint8(i), j))
-				}
-			}
+		remaining := allocator.Quantity(line.Units) - s.stock.away(no, line.Units, line.Sold, line.Move)
+		if !line.Move.Waits() { // mayHaveLeft already excludes the units of waiting pre-orders.
+			units -= remaining
 		}
-	}
-	for _, p := range s.records.Receipts.Pages {
-		for i := 0; rest > 0 && p.LastEnded >= before && i < len(p.Receipts); i++ {
-			r := &p.Receipts[i]
-			for j, l := range p.LinesOf(r) {
-				if l.Bucket == no {
-					stays(l.Units, p.EndedAt(r), p.Moves.Of(r.Place, j))
-				}
-			}
-		}
-	}
-	return rest
+		return remaining > 0
+	})
+	return units
 }
 
 // away is how much of a sold line is not in the house: what was told of its reservation or, if everything that

@@ -56,6 +56,9 @@ func (t *Table) leads(key *allocator.Key, to Handle) bool {
 func (t *Table) DropReceipts(at int) {
 	p := t.Receipts.Pages[at]
 	t.Receipts.drop(at)
+	for _, line := range p.lines {
+		t.trimSales(line.Bucket)
+	}
 	if !p.keyed {
 		return
 	}

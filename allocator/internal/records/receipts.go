@@ -80,11 +80,14 @@ type Receipts struct {
 	lines   int
 	done    int
 	Moves   int // those of records too
+
+	sales *salesIndex // shared with the Table; nil in a view
 }
 
 func (t *Receipts) freeze() Receipts {
 	frozen := *t
 	frozen.Pages = slices.Clone(t.Pages)
+	frozen.sales = nil
 	return frozen
 }
 
@@ -105,7 +108,11 @@ func (t *Receipts) Find(seq uint64) (page, at int, ok bool) {
 
 // Search finds the receipt of a record by its place.
 func (p *ReceiptPage) Search(place uint8) (at int, ok bool) {
-	return slices.BinarySearchFunc(p.Receipts, place, func(r Receipt, p uint8) int { return cmp.Compare(r.Place, p) })
+	// Places are distinct and ascending, which leaves only a narrow range in a page with many sales.
+	first := max(0, int(place)-(PerPage-len(p.Receipts)))
+	candidates := p.Receipts[first:min(int(place)+1, len(p.Receipts))]
+	at, ok = slices.BinarySearchFunc(candidates, place, func(r Receipt, p uint8) int { return cmp.Compare(r.Place, p) })
+	return first + at, ok
 }
 
 // findDone finds what remains of a keyed operation.
@@ -192,6 +199,7 @@ func (t *Receipts) ReplaceLines(seq uint64, lines []Held) {
 	r.Lines, t.lines = uint8(len(lines)), t.lines+more
 	for i, l := range lines {
 		p.LinesOf(r)[i] = ReceiptLine{l.Bucket, l.Units}
+		t.sales.add(l.Bucket, seq)
 	}
 	for i := at + 1; i < len(p.Receipts); i++ {
 		p.Receipts[i].first += uint16(more)

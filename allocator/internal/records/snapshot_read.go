@@ -13,6 +13,9 @@ func (t *Table) Read(from *store.Reader, buckets, purchases int) {
 	if r.records(t); r.Version > 2 && r.Err == nil {
 		r.receipts(t)
 	}
+	if r.Err == nil {
+		t.rebuildSalesIndex()
+	}
 }
 
 type reader struct {

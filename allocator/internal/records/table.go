@@ -38,6 +38,7 @@ type Table struct {
 	lines    int64
 
 	Receipts Receipts
+	sales    *salesIndex // shared with Receipts; nil in a view
 }
 
 // maxSpare limits the pages kept for reuse, to five megabytes. Pages are created
@@ -55,7 +56,8 @@ const maxSlots = store.MaxIndexed/PerPage - 1
 
 // NewTable makes a table that keeps finished records for some time.
 func NewTable(keep allocator.Millis) Table {
-	return Table{byNumber: store.NewIndex(), byKey: store.NewIndex(), keep: keep}
+	sales := new(salesIndex)
+	return Table{byNumber: store.NewIndex(), byKey: store.NewIndex(), keep: keep, Receipts: Receipts{sales: sales}, sales: sales}
 }
 
 // Freeze returns a read-only copy without indexes. The caller must start a new epoch.
@@ -295,6 +297,9 @@ func (t *Table) ReplaceLines(p *Page, r *Record, lines []Held, revision uint64) 
 		*p.Line(r, i) = l
 	}
 	p.lines[int(r.more)+len(lines)-1].Bucket = uint32(revision)
+	if r.Sold() {
+		t.indexExchange(p, r)
+	}
 }
 
 // packLines drops the lines of a page that no record uses any more.
@@ -391,6 +396,9 @@ func (t *Table) Finish(h Handle, status allocator.Status, now allocator.Millis) 
 	}
 	r.Status, r.Ended, p.LastEnded = status, now, now
 	t.EndedBy[status]++
+	if status == allocator.StatusConfirmed {
+		t.indexSale(p, h.At)
+	}
 	t.settlePage(h.Slot)
 	t.settleTop()
 }
@@ -457,6 +465,9 @@ func (t *Table) Drop(slot uint32, keyed bool, shippedBefore func(bucket uint32) 
 	} else {
 		t.free = append(t.free, slot)
 	}
+	if receipts == nil {
+		t.trimSalesOf(p)
+	}
 	t.count -= p.Count
 	t.text -= int64(len(p.text))
 	t.lines -= int64(len(p.lines))
@@ -475,5 +486,5 @@ func (t *Table) Count() (all, open int) { return t.count, t.live }
 func (t *Table) Bytes() int64 {
 	const pageBytes, lineBytes, eventBytes = PerPage*(64+8) + 168, 12, 24 + 4
 	pages := int64(t.byNumber.Len())*(pageBytes+eventBytes) + t.lines*lineBytes + t.text
-	return pages + t.byKey.Bytes() + t.byNumber.Bytes() + t.Receipts.bytes()
+	return pages + t.byKey.Bytes() + t.byNumber.Bytes() + t.Receipts.bytes() + t.sales.bytes()
 }

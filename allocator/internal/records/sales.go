@@ -1,0 +1,242 @@
+package records
+
+import (
+	"encoding/binary"
+
+	"stockade/allocator"
+	"stockade/allocator/internal/store"
+)
+
+// The sales index lists the sales of each bucket, so that a command can visit them without reading the records of
+// other SKUs. It contains every sale that has unshipped units of the bucket. It may also contain sales that have been
+// shipped or dropped, and an exchanged sale may be in it several times.
+//
+// The index is not part of the replicated state. A restore rebuilds it, so its stale entries differ between replicas
+// and must never affect a result.
+
+// trimsPerDroppedLine limits the index entries that are examined for each dropped line of a sale. Any value above one
+// removes stale entries faster than they appear.
+const trimsPerDroppedLine = 8
+
+// saleQueue is a queue of sequence numbers. Each number is stored as a varint of its difference from the previous
+// one, which takes one byte for a SKU that sells often, and two or three bytes in a large catalog.
+type saleQueue struct {
+	deltas []byte
+	base   uint64 // the number to which the first difference is added
+	last   uint64 // the number that was pushed last
+}
+
+func (q *saleQueue) push(seq uint64) {
+	q.deltas = binary.AppendVarint(q.deltas, int64(seq-q.last))
+	q.last = seq
+}
+
+// pop removes and returns the first number. The queue must not be empty.
+func (q *saleQueue) pop() uint64 {
+	delta, size := binary.Varint(q.deltas)
+	q.deltas = q.deltas[size:]
+	q.base += uint64(delta)
+	if len(q.deltas) == 0 {
+		q.deltas = nil
+	}
+	return q.base
+}
+
+// salesIndex has a queue for each bucket.
+type salesIndex struct {
+	queues     store.Paged[saleQueue] // never frozen, so the epoch is always 0
+	deltaBytes int                    // the total length of all queues
+	visited    uint64                 // see SalesVisited
+}
+
+// queue returns the queue of a bucket.
+func (x *salesIndex) queue(bucket uint32) *saleQueue {
+	for x.queues.Len() <= int(bucket) {
+		x.queues.Grow(0)
+	}
+	return x.queues.At(bucket)
+}
+
+func (x *salesIndex) add(bucket uint32, seq uint64) {
+	q := x.queue(bucket)
+	previousLen := len(q.deltas)
+	q.push(seq)
+	x.deltaBytes += len(q.deltas) - previousLen
+}
+
+// bytes estimates the memory of the index.
+func (x *salesIndex) bytes() int64 {
+	const queueBytes = 40
+	return int64(x.queues.Cap())*queueBytes + int64(x.deltaBytes)
+}
+
+// indexSale adds the sold record at a position of a page to the sales index.
+func (t *Table) indexSale(p *Page, at int) {
+	r := &p.Records[at]
+	for i := range int(r.Lines) {
+		t.sales.add(p.Line(r, i).Bucket, p.Seq(at))
+	}
+}
+
+// indexExchange adds a sold record to the sales index again, because an exchange may have given it more units.
+func (t *Table) indexExchange(p *Page, r *Record) {
+	for at := range p.Count {
+		if &p.Records[at] == r {
+			t.indexSale(p, at)
+		}
+	}
+}
+
+// rebuildSalesIndex adds all receipts and sold records to an empty sales index.
+func (t *Table) rebuildSalesIndex() {
+	for _, p := range t.Receipts.Pages {
+		for i := range p.Receipts {
+			r := &p.Receipts[i]
+			for _, line := range p.LinesOf(r) {
+				t.sales.add(line.Bucket, p.Seq(r))
+			}
+		}
+	}
+	for _, p := range t.Sorted() {
+		for i := range p.Count {
+			if p.Records[i].Sold() {
+				t.indexSale(p, i)
+			}
+		}
+	}
+}
+
+// trimSalesOf calls trimSales for each sold line of a page that was dropped without receipts.
+func (t *Table) trimSalesOf(p *Page) {
+	for at := range p.Count {
+		r := &p.Records[at]
+		for i := 0; r.Sold() && i < int(r.Lines); i++ {
+			t.trimSales(p.Line(r, i).Bucket)
+		}
+	}
+}
+
+// trimSales removes dropped sales from the front of a bucket's queue. A sale in a page that is kept for a pre-order
+// moves to the back, because it would otherwise block the queue for an unlimited time.
+func (t *Table) trimSales(bucket uint32) {
+	q := t.sales.queue(bucket)
+	previousLen := len(q.deltas)
+	for range trimsPerDroppedLine {
+		if len(q.deltas) == 0 {
+			break
+		}
+		rest := *q
+		seq := rest.pop()
+		number := (seq - 1) / PerPage
+		_, hasRecords := t.SlotOf(number)
+		position, hasReceipts := t.Receipts.Search(number)
+		if hasRecords || hasReceipts && position >= t.Receipts.Spared {
+			break
+		}
+		*q = rest
+		if hasReceipts {
+			q.push(seq)
+		}
+	}
+	t.sales.deltaBytes += len(q.deltas) - previousLen
+}
+
+// SoldLine is one line of a sold record or of a receipt.
+type SoldLine struct {
+	Units uint32           // sold and not returned
+	Sold  allocator.Millis // the time of the confirmation
+	Move  Move
+}
+
+// SweepSales calls keep once for each indexed line of a bucket, and removes the line from the index if keep returns
+// false. It may remove a line without a call if the line was sold before the given time and has no Move.
+//
+// Its cost depends only on the number of indexed sales of this bucket.
+func (t *Table) SweepSales(bucket uint32, before allocator.Millis, keep func(SoldLine) bool) {
+	q := t.sales.queue(bucket)
+	pending := *q
+	*q = saleQueue{}
+	t.sales.deltaBytes -= len(pending.deltas)
+
+	var page salePage
+	exchanged := make(map[uint64]bool)
+	for len(pending.deltas) > 0 {
+		seq := pending.pop()
+		t.sales.visited++
+		page.seek(t, (seq-1)/PerPage)
+		if page.soldWhollyBefore(before) {
+			continue
+		}
+		line, found := page.line(uint8((seq-1)%PerPage), bucket)
+		if !found {
+			continue
+		}
+		if line.Move.Order&OrderExchanged != 0 {
+			if exchanged[seq] {
+				continue
+			}
+			exchanged[seq] = true
+		}
+		if keep(line) {
+			t.sales.add(bucket, seq)
+		}
+	}
+}
+
+// SalesVisited returns the number of index entries that SweepSales has visited. Tests use it to measure work.
+func (t *Table) SalesVisited() uint64 { return t.sales.visited }
+
+// salePage is a page of records or of receipts. Both pointers are nil if the page has been dropped.
+type salePage struct {
+	records  *Page
+	receipts *ReceiptPage
+}
+
+// seek makes p the page with the given number.
+func (p *salePage) seek(t *Table, number uint64) {
+	if p.records != nil && p.records.Number == number || p.receipts != nil && p.receipts.Number == number {
+		return
+	}
+	*p = salePage{}
+	if slot, ok := t.SlotOf(number); ok {
+		p.records = t.pages[slot]
+	} else if position, ok := t.Receipts.Search(number); ok {
+		p.receipts = t.Receipts.Pages[position]
+	}
+}
+
+// soldWhollyBefore reports whether all sales of the page were confirmed before a time and have no Move.
+func (p *salePage) soldWhollyBefore(before allocator.Millis) bool {
+	switch {
+	case p.records != nil:
+		return p.records.LastEnded < before && len(p.records.Moves) == 0
+	case p.receipts != nil:
+		return p.receipts.LastEnded < before && len(p.receipts.Moves) == 0
+	}
+	return true
+}
+
+// line returns the line of a bucket in the sale at a position of the page, which must exist.
+func (p *salePage) line(place uint8, bucket uint32) (SoldLine, bool) {
+	if page := p.records; page != nil {
+		r := &page.Records[place]
+		for i := range int(r.Lines) {
+			if held := page.Line(r, i); held.Bucket == bucket {
+				return SoldLine{Units: held.Units, Sold: r.Ended, Move: page.Moves.Of(place, i)}, true
+			}
+		}
+		return SoldLine{}, false
+	}
+	page := p.receipts
+	at, found := page.Search(place)
+	if !found {
+		return SoldLine{}, false
+	}
+	r := &page.Receipts[at]
+	for i, line := range page.LinesOf(r) {
+		if line.Bucket == bucket {
+			return SoldLine{Units: line.Units, Sold: page.EndedAt(r), Move: page.Moves.Of(place, i)}, true
+		}
+	}
+	return SoldLine{}, false
+}
