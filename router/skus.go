@@ -18,6 +18,8 @@ type skus struct {
 	*core
 	versions *looks          // see takeEffect
 	reading  []chan struct{} // by anchor, with a place for each read under way
+
+	shipSoldSlots []chan struct{} // by shard; see proposeShipSold
 }
 
 // anchorReads is how many reads of an anchor are under way at once. They share its barriers, and the connections that nodes
@@ -25,9 +27,12 @@ type skus struct {
 const anchorReads = 16
 
 func newSKUs(r *core) skus {
-	s := skus{r, &looks{ask: r.lookBriefly}, make([]chan struct{}, r.inUse)}
+	s := skus{r, &looks{ask: r.lookBriefly}, make([]chan struct{}, r.inUse), make([]chan struct{}, r.shards)}
 	for i := range s.reading {
 		s.reading[i] = make(chan struct{}, anchorReads)
+	}
+	for i := range s.shipSoldSlots {
+		s.shipSoldSlots[i] = make(chan struct{}, maxShipSoldInFlight)
 	}
 	return s
 }
@@ -283,8 +288,8 @@ func (r *skus) ShipSold(ctx context.Context, sku string, req *api.ShipSKURequest
 	at, err := r.AtAnchor(ctx, sku)
 	if err == nil {
 		err = InParallel(r.shards, r.shards, func(i int) error {
-			_, err := r.propose(ctx, allocator.ShardID(i), &allocator.ShipSold{SKU: at.SKU, Before: allocator.Millis(req.SoldBefore), At: allocator.Millis(req.HappenedAt)})
-			return err
+			cmd := &allocator.ShipSold{SKU: at.SKU, Before: allocator.Millis(req.SoldBefore), At: allocator.Millis(req.HappenedAt)}
+			return r.proposeShipSold(ctx, allocator.ShardID(i), cmd)
 		})
 	}
 	return Changed{SKUVersion: api.SKUVersion{SKU: sku, Version: at.Policy.PublicVersion()}}, err

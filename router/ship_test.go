@@ -1,0 +1,45 @@
+package router
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"stockade/raftfsm/format"
+	"stockade/router/api"
+	"stockade/router/fakeshards"
+	"stockade/shard/bubble"
+	"stockade/shard/shardrpc"
+)
+
+func TestShipSoldLimitsCommandsInFlight(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newFakeCluster(t, 1)
+		r := c.router(t, func(r *Router) { r.members.Cluster().Format = format.Newest })
+		const skus = 3 * maxShipSoldInFlight
+		for i := range skus {
+			put(t, r, fmt.Sprint("sku-", i), 1)
+		}
+		pending := 0
+		c.Misbehave(func(*shardrpc.Proposal) fakeshards.Fault {
+			pending++
+			return fakeshards.Hold
+		})
+		var requests sync.WaitGroup
+		for i := range skus {
+			requests.Go(func() {
+				if _, err := r.ShipSold(t.Context(), fmt.Sprint("sku-", i), &api.ShipSKURequest{SoldBefore: 1}); err != nil {
+					t.Errorf("SKU %d: got %v, want success", i, err)
+				}
+			})
+		}
+		synctest.Wait()
+		c.Misbehave(nil)
+		if pending != maxShipSoldInFlight {
+			t.Errorf("%d commands are pending, want %d", pending, maxShipSoldInFlight)
+		}
+		c.Release()
+		requests.Wait()
+	})
+}
