@@ -246,6 +246,35 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 		}
 	})
 
+	t.Run("a line that is no longer listed", func(t *testing.T) {
+		db.do(t, "postgres", `CREATE DATABASE carts`)
+		s := open(t, db.to("postgres", "carts"))
+		cart := func(kind api.EventType, id string, revision int64, skus ...string) api.Event {
+			r := &api.Reservation{ID: id, Status: api.StatusReserved, Revision: revision}
+			for _, sku := range skus {
+				r.Lines = append(r.Lines, api.Line{SKU: sku, Quantity: 2})
+			}
+			return api.Event{Type: kind, Data: api.EventData{Reservation: r}}
+		}
+		// The exporter missed the change of r3, and learns of the order's lines from an exchange.
+		exchanged := api.Event{Type: api.EventExchanged, Data: api.EventData{
+			Receipt: &api.Receipt{ID: "r3", Lines: []api.Line{{SKU: "c", Quantity: 1}}},
+		}}
+		for _, events := range [][]api.Event{
+			{cart(api.EventReserved, "r1", 0, "a", "b"), cart(api.EventReserved, "r2", 0, "a"), cart(api.EventReserved, "r3", 0, "a")},
+			{cart(api.EventChanged, "r1", 2, "b", "c"), exchanged},
+		} {
+			if _, err := s.Write(t.Context(), events, "c"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		const query = `SELECT string_agg(concat_ws(' ', reservation, sku, quantity), ', ' ORDER BY reservation, sku) FROM stockade_lines`
+		const want = "r1 a 0, r1 b 2, r1 c 2, r2 a 2, r3 a 0, r3 c 1"
+		if got := one[string](t, db.to("postgres", "carts"), query); got != want {
+			t.Errorf("the lines are %q, want %q", got, want)
+		}
+	})
+
 	t.Run("a server that hangs", func(t *testing.T) {
 		db.do(t, "postgres", `CREATE DATABASE hangs`)
 		s := open(t, db.to("postgres", "hangs"))

@@ -65,14 +65,7 @@ INSERT INTO stockade_reservations (id, status, buyer_id, reference, created_at, 
 SELECT * FROM unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::timestamptz[], $6::timestamptz[], $7::timestamptz[])
 ON CONFLICT (id) DO UPDATE SET status = excluded.status, buyer_id = excluded.buyer_id, reference = excluded.reference,
   expires_at = excluded.expires_at, ended_at = excluded.ended_at`
-	putLines = `
-INSERT INTO stockade_lines (reservation, sku, quantity) SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[])
-ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity`
-	exchangeLine = `
-INSERT INTO stockade_lines (reservation, sku, quantity) SELECT id, $2, $3 FROM stockade_reservations WHERE id = $1
-ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity`
-	returnLines = `UPDATE stockade_lines SET quantity = quantity - $3 WHERE reservation = $1 AND sku = $2`
-	putSKU      = `
+	putSKU = `
 INSERT INTO stockade_skus (sku, on_hand, safety_stock, paused, version, policy, created_at, updated_at)
 VALUES ($1, $2, $3, $4, $5, $6, $7, $8)
 ON CONFLICT (sku) DO UPDATE SET on_hand = excluded.on_hand, safety_stock = excluded.safety_stock, paused = excluded.paused,
@@ -262,7 +255,7 @@ func (p *Postgres) queue(batch *pgx.Batch, events []api.Event) error {
 	p.queueReservations(batch, latest)
 	for id, all := range later {
 		for _, e := range all {
-			queueLines(batch, id, e)
+			queueReceiptLines(batch, id, e)
 		}
 	}
 	for _, s := range skus {
@@ -275,39 +268,22 @@ func (p *Postgres) queue(batch *pgx.Batch, events []api.Event) error {
 	return nil
 }
 
-// queueLines adds what an exchange or a late return changes of the lines of a sale.
-func queueLines(batch *pgx.Batch, id string, e *api.Event) {
-	if e.Type == api.EventExchanged {
-		for _, l := range e.Data.Receipt.Lines {
-			batch.Queue(exchangeLine, id, l.SKU, l.Quantity)
-		}
-		return
-	}
-	for _, l := range e.Data.Reservation.Lines {
-		batch.Queue(returnLines, id, l.SKU, l.Quantity)
-	}
-}
-
 // queueReservations adds the rows of reservations as columns: one statement for all.
 func (p *Postgres) queueReservations(batch *pgx.Batch, all map[string]*api.Reservation) {
 	if len(all) == 0 {
 		return
 	}
-	var ids, statuses, buyers, references, lineOf, skus []string
+	var ids, statuses, buyers, references []string
 	var created, expires []time.Time
 	var ended []*time.Time
-	var quantities []int64
 	for id, r := range all {
 		ids, statuses = append(ids, id), append(statuses, string(r.Status))
 		buyers, references = append(buyers, p.storable(r.BuyerID)), append(references, p.storable(r.Reference))
 		created, expires = append(created, r.CreatedAt.Time()), append(expires, r.ExpiresAt.Time())
 		ended = append(ended, optionalTime(r.EndedAt))
-		for _, l := range r.Lines {
-			lineOf, skus, quantities = append(lineOf, id), append(skus, l.SKU), append(quantities, l.Quantity)
-		}
 	}
 	batch.Queue(putReservations, ids, statuses, buyers, references, created, expires, ended)
-	batch.Queue(putLines, lineOf, skus, quantities)
+	queueLines(batch, all)
 }
 
 // charsets are the encodings of databases that lack characters, as PostgreSQL names them. In others its

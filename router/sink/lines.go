@@ -1,0 +1,69 @@
+package sink
+
+import (
+	"github.com/jackc/pgx/v5"
+
+	"stockade/router/api"
+)
+
+const (
+	putLines = `
+INSERT INTO stockade_lines (reservation, sku, quantity) SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[])
+ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity`
+	// putLinesIfKnown is like putLines, but skips reservations that were purged before the exporter's first run.
+	putLinesIfKnown = `
+INSERT INTO stockade_lines (reservation, sku, quantity)
+SELECT n.* FROM unnest($1::text[], $2::text[], $3::bigint[]) AS n (reservation, sku, quantity)
+JOIN stockade_reservations r ON r.id = n.reservation
+ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity`
+	// clearOtherLines sets the quantity of unlisted lines to 0. It does not delete them, because the exporter's role does
+	// not need the DELETE privilege.
+	clearOtherLines = `
+UPDATE stockade_lines l SET quantity = 0 WHERE l.reservation = ANY($1::text[]) AND l.quantity <> 0 AND NOT EXISTS (
+  SELECT FROM unnest($1::text[], $2::text[]) AS n (reservation, sku) WHERE n.reservation = l.reservation AND n.sku = l.sku)`
+	returnLines = `UPDATE stockade_lines SET quantity = quantity - $3 WHERE reservation = $1 AND sku = $2`
+)
+
+// lineColumns contains all lines of some reservations as columns, so that one statement can write them.
+type lineColumns struct {
+	reservations []string
+	skus         []string
+	quantities   []int64
+}
+
+func (c *lineColumns) add(reservation string, lines []api.Line) {
+	for _, l := range lines {
+		c.reservations = append(c.reservations, reservation)
+		c.skus = append(c.skus, l.SKU)
+		c.quantities = append(c.quantities, l.Quantity)
+	}
+}
+
+// queueLines writes the lines of reservations. A changed reservation may no longer list a line that was removed.
+func queueLines(batch *pgx.Batch, reservations map[string]*api.Reservation) {
+	var all, changed lineColumns
+	for id, r := range reservations {
+		all.add(id, r.Lines)
+		if r.Revision != 0 {
+			changed.add(id, r.Lines)
+		}
+	}
+	batch.Queue(putLines, all.reservations, all.skus, all.quantities)
+	if len(changed.skus) > 0 {
+		batch.Queue(clearOtherLines, changed.reservations, changed.skus)
+	}
+}
+
+// queueReceiptLines writes the changes that an exchange or a late return makes to the lines of an order.
+func queueReceiptLines(batch *pgx.Batch, id string, e *api.Event) {
+	if e.Type == api.EventExchanged {
+		var lines lineColumns
+		lines.add(id, e.Data.Receipt.Lines)
+		batch.Queue(putLinesIfKnown, lines.reservations, lines.skus, lines.quantities)
+		batch.Queue(clearOtherLines, lines.reservations, lines.skus)
+		return
+	}
+	for _, l := range e.Data.Reservation.Lines {
+		batch.Queue(returnLines, id, l.SKU, l.Quantity)
+	}
+}
