@@ -66,9 +66,6 @@ func TestCatalogue(t *testing.T) {
 	const most, skus = 10_000, 13_000
 	s, sold := openStore(t, t.TempDir()), sellOneOfEach(t, skus)
 	defer s.Close()
-	if err := s.Keep(&Memo{Notes: []Note{{}}}, map[string]events.Position{"0": {Index: 1}}); err != nil {
-		t.Fatal(err)
-	}
 	stop := make(chan struct{})
 	close(stop)
 	for _, want := range []int{most, skus, skus} {
@@ -97,9 +94,6 @@ func TestCatalogue(t *testing.T) {
 func TestUntilNow(t *testing.T) {
 	s := openStore(t, t.TempDir())
 	defer s.Close()
-	if err := s.Keep(&Memo{Notes: []Note{{}}}, map[string]events.Position{"0": {Index: 1}}); err != nil {
-		t.Fatal(err)
-	}
 	nodes := map[shardrpc.NodeID]shardrpc.Node{"n1": strict{Store: s}}
 	r := NewRecorder(Config{
 		Self: "n1", Shards: 1, Node: shelf{Log: sellOneOfEach(t, 1000)}, Store: s, Log: slog.Default(), Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes },
@@ -112,5 +106,21 @@ func TestUntilNow(t *testing.T) {
 	rows, silent := r.Rows(t.Context(), Span{SKU: "c-1", To: 1 << 40})
 	if len(silent) > 0 || len(rows["0"]) != 1 || rows["0"][0].Held != 1 || len(rows["n1"]) != 1 {
 		t.Errorf("%+v, silent are %v", rows, silent)
+	}
+}
+
+// TestSalesBeforeTheFirstRead has a new node whose shard sold units before the recorder read its events.
+func TestSalesBeforeTheFirstRead(t *testing.T) {
+	s := openStore(t, t.TempDir())
+	defer s.Close()
+	r := NewRecorder(Config{
+		Shards: 1, Node: shelf{Log: sellOneOfEach(t, 1000)}, Store: s, Log: slog.Default(),
+		Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil },
+	})
+	stop := make(chan struct{})
+	close(stop)
+	r.Run(stop)
+	if rows, err := s.Rows(&Span{SKU: "c-1", To: 1 << 40}); len(rows["0"]) != 1 {
+		t.Errorf("got the rows %+v (error %v), want one with the reservation", rows, err)
 	}
 }

@@ -48,7 +48,7 @@ func TestStore(t *testing.T) {
 	}
 	s = openStore(t, dir)
 	defer s.Close()
-	if place := s.Place("0"); place.Index != 7 || s.Place("1") != events.Now {
+	if place := s.Place("0"); place.Index != 7 || s.Place("1").Index != 1 {
 		t.Errorf("the events are counted up to %v", place)
 	}
 	want := []Row{{At: at, Held: 7, Answers: map[string]int64{"ok": 2}}, {At: at + 5, Held: 1, Sold: 1, Stock: &Stock{Held: 3, Sold: 1}}}
@@ -72,30 +72,6 @@ func TestStore(t *testing.T) {
 		if got, err := s.Rows(minute); err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("after %v: %+v, %v", c.later, got, err)
 		}
-	}
-}
-
-// TestFull has more than may be kept, most of it notes: the oldest hours go, and the last second stays.
-func TestFull(t *testing.T) {
-	s := openStore(t, t.TempDir())
-	defer s.Close()
-	s.most = 1 << 20
-	const hours = 40
-	for hour := range int64(hours) {
-		m := &Memo{Rows: []Series{{Key{"hat", "0"}, []Row{{At: hour * 3600, Held: 1}}}}}
-		for i := range 100 {
-			m.Notes = append(m.Notes, Note{ID: fmt.Sprint(i), At: hour * 3600_000, Op: strings.Repeat("x", 1000)})
-		}
-		if err := errors.Join(s.Keep(m, nil), s.Tidy(time.Unix(hour*3600, 0))); err != nil {
-			t.Fatal(err)
-		}
-	}
-	notes, err := s.Notes(&Notes{Before: MarkAt(hours * 3600_000), Most: hours * 100})
-	if n := len(notes); err != nil || n == 0 || n > 1000 || notes[0].At != (hours-1)*3600_000 {
-		t.Errorf("there are %d notes, %v", n, err)
-	}
-	if rows, err := s.Rows(&Span{SKU: "hat", From: (hours - 1) * 3600, To: hours * 3600}); err != nil || len(rows["0"]) != 1 {
-		t.Errorf("%v, %v", rows, err)
 	}
 }
 

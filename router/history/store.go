@@ -23,12 +23,7 @@ import (
 )
 
 const (
-	fileName = "history.db"
-	// secondsFor is how long every second is kept, and minutesFor every minute.
-	secondsFor = 24 * time.Hour
-	minutesFor = 60 * 24 * time.Hour
-	// maxSize is what may be on disk. Beyond it the oldest hours go first.
-	maxSize     = 256 << 20
+	fileName    = "history.db"
 	lockTimeout = time.Second
 )
 
@@ -210,9 +205,10 @@ func keepPlaces(tx *bbolt.Tx, places map[string]events.Position) error {
 	return err
 }
 
-// Place is up to where the events of a shard are counted.
+// Place returns the position up to which the events of a shard are counted. If none are counted, it returns the position
+// of the shard's first log entry.
 func (s *Store) Place(shard string) (at events.Position) {
-	at = events.Now
+	at = events.Position{Index: 1}
 	_ = s.view(func(tx *bbolt.Tx) error { // of a damaged file nothing is known
 		if b := tx.Bucket(placesBucket); b != nil {
 			if v := b.Get([]byte(shard)); len(v) == 8 {
@@ -325,80 +321,4 @@ func hours(tx *bbolt.Tx, kinds []byte, from, to int64) (names [][]byte) {
 		}
 	}
 	return names
-}
-
-// Tidy makes minutes of the seconds that are old enough, and forgets what is too old or too much.
-func (s *Store) Tidy(now time.Time) error {
-	for {
-		var due []byte
-		err := s.view(func(tx *bbolt.Tx) error {
-			due = s.due(tx, now)
-			return nil
-		})
-		if err != nil || due == nil {
-			return err
-		}
-		err = s.update(func(tx *bbolt.Tx) error {
-			if due[0] == inSeconds && old(due, secondsFor, now) {
-				return toMinutes(tx, due)
-			}
-			return tx.DeleteBucket(due)
-		})
-		if err != nil {
-			return err
-		}
-	}
-}
-
-// due is an hour that has to be changed or forgotten; nil: there is none.
-func (s *Store) due(tx *bbolt.Tx, now time.Time) []byte {
-	first := func(kind byte) []byte {
-		name, _ := tx.Cursor().Seek([]byte{kind})
-		if len(name) != 5 || name[0] != kind {
-			return nil
-		}
-		return bytes.Clone(name)
-	}
-	seconds, minutes, notes := first(inSeconds), first(inMinutes), first(inNotes)
-	stats := tx.DB().Stats()
-	full := tx.Size()-int64(stats.FreePageN+stats.PendingPageN)*int64(tx.DB().Info().PageSize) > s.most
-	switch {
-	case old(seconds, secondsFor, now):
-		return seconds
-	case old(minutes, minutesFor, now), full && minutes != nil:
-		return minutes
-	case old(notes, minutesFor, now), full && notes != nil:
-		return notes
-	case full:
-		return seconds
-	}
-	return nil
-}
-
-// old reports whether an hour ended so long ago.
-func old(name []byte, long time.Duration, now time.Time) bool {
-	return name != nil && hourOf(name).Add(time.Hour+long).Before(now)
-}
-
-func hourOf(name []byte) time.Time {
-	return time.Unix(int64(binary.BigEndian.Uint32(name[1:]))*3600, 0)
-}
-
-// toMinutes adds up the seconds of an hour.
-func toMinutes(tx *bbolt.Tx, name []byte) error {
-	to, err := tx.CreateBucketIfNotExists(append([]byte{inMinutes}, name[1:]...))
-	if err != nil {
-		return err
-	}
-	err = tx.Bucket(name).ForEach(func(k, v []byte) error {
-		rows, err := decodeRows(v)
-		if err != nil {
-			return err
-		}
-		return addRows(to.Cursor(), append(bytes.Clone(k[:len(k)-1]), 0), rows, time.Minute)
-	})
-	if err != nil {
-		return err
-	}
-	return tx.DeleteBucket(name)
 }

@@ -1,0 +1,177 @@
+package history
+
+import (
+	"bytes"
+	"encoding/binary"
+	"time"
+
+	"go.etcd.io/bbolt"
+)
+
+// Sales data and audit notes share one file. While the file is below its size limit, data expires only by age. When the
+// file is full, only the kind of data that exceeds its own part of the limit has to shrink.
+const (
+	// secondsFor is how long sales data has a row per second. minutesFor is how long sales data and notes are retained.
+	secondsFor = 24 * time.Hour
+	minutesFor = 60 * 24 * time.Hour
+	// maxSize limits the bytes in use in the file.
+	maxSize = 256 << 20
+	// The notes are guaranteed 1/notesShare of the limit. The rest is guaranteed to the sales data.
+	notesShare = 4
+	// The current hour keeps its seconds, even in a full file, while they take at most 1/currentHourShare of the limit.
+	currentHourShare = 4
+	// One transaction compacts or trims about 1/transactionShare of the limit, because it holds those pages in memory
+	// and the recorder counts nothing meanwhile.
+	transactionShare = 32
+)
+
+// cleanup is one transaction that shrinks an hour of the file.
+type cleanup func(*bbolt.Tx) error
+
+// Tidy compacts and deletes data until the store is within its limits of age and size.
+func (s *Store) Tidy(now time.Time) error {
+	for {
+		var next cleanup
+		err := s.view(func(tx *bbolt.Tx) error {
+			next = s.nextCleanup(tx, now)
+			return nil
+		})
+		if err != nil || next == nil {
+			return err
+		}
+		if err := s.update(next); err != nil {
+			return err
+		}
+	}
+}
+
+// nextCleanup returns the most urgent cleanup, or nil if none is needed.
+func (s *Store) nextCleanup(tx *bbolt.Tx, now time.Time) cleanup {
+	seconds := oldestHour(tx, inSeconds)
+	minutes := oldestHour(tx, inMinutes)
+	notes := oldestHour(tx, inNotes)
+	step := s.most / transactionShare
+	switch {
+	case old(seconds, secondsFor, now):
+		return compactHour(seconds, step)
+	case old(minutes, minutesFor, now):
+		return deleteHour(minutes)
+	case old(notes, minutesFor, now):
+		return deleteHour(notes)
+	case bytesInUse(tx) <= s.most:
+		return nil
+	case sizeOf(tx, inNotes) > s.most/notesShare:
+		return trimNotes(notes, step)
+	case old(seconds, 0, now), sizeOf(tx, inSeconds) > s.most/currentHourShare:
+		return compactHour(seconds, step)
+	case minutes != nil:
+		return deleteHour(minutes)
+	}
+	return nil
+}
+
+// oldestHour returns the name of the oldest bucket of a kind, or nil if there is none.
+func oldestHour(tx *bbolt.Tx, kind byte) []byte {
+	name, _ := tx.Cursor().Seek([]byte{kind})
+	if len(name) != 5 || name[0] != kind {
+		return nil
+	}
+	return bytes.Clone(name)
+}
+
+// old reports whether an hour ended so long ago.
+func old(name []byte, long time.Duration, now time.Time) bool {
+	return name != nil && hourOf(name).Add(time.Hour+long).Before(now)
+}
+
+func hourOf(name []byte) time.Time {
+	return time.Unix(int64(binary.BigEndian.Uint32(name[1:]))*3600, 0)
+}
+
+// bytesInUse returns the size of the file without its free pages.
+func bytesInUse(tx *bbolt.Tx) int64 {
+	stats := tx.DB().Stats()
+	return tx.Size() - int64(stats.FreePageN+stats.PendingPageN)*int64(tx.DB().Info().PageSize)
+}
+
+// sizeOf returns the bytes that all hours of a kind take. It visits all their pages, so call it only for a full file.
+func sizeOf(tx *bbolt.Tx, kind byte) (size int64) {
+	const lastHour = 1<<32 - 1
+	for _, hour := range hours(tx, []byte{kind}, 0, lastHour*3600) {
+		stats := tx.Bucket(hour).Stats()
+		size += int64(stats.BranchAlloc + stats.LeafAlloc + stats.InlineBucketInuse)
+	}
+	return size
+}
+
+func deleteHour(hour []byte) cleanup {
+	return func(tx *bbolt.Tx) error { return tx.DeleteBucket(hour) }
+}
+
+// trimNotes deletes the oldest notes of an hour, until it has deleted a number of bytes or all notes of the hour.
+func trimNotes(hour []byte, size int64) cleanup {
+	return func(tx *bbolt.Tx) error {
+		notes := tx.Bucket(hour)
+		if notes == nil { // The file was corrupt, and has been replaced.
+			return nil
+		}
+		var keys [][]byte
+		c := notes.Cursor()
+		key, note := c.First()
+		for remaining := size; key != nil && remaining > 0; key, note = c.Next() {
+			keys = append(keys, key)
+			remaining -= int64(len(key) + len(note))
+		}
+		if key == nil {
+			return tx.DeleteBucket(hour)
+		}
+		return deleteKeys(notes, keys)
+	}
+}
+
+// compactHour replaces about size bytes of an hour's rows per second with rows per minute. An hour can have rows of both
+// kinds, which readers add up.
+func compactHour(hour []byte, size int64) cleanup {
+	return func(tx *bbolt.Tx) error {
+		seconds := tx.Bucket(hour)
+		if seconds == nil { // The file was corrupt, and has been replaced.
+			return nil
+		}
+		minutes, err := tx.CreateBucketIfNotExists(append([]byte{inMinutes}, hour[1:]...))
+		if err != nil {
+			return err
+		}
+		var keys [][]byte
+		from, to := seconds.Cursor(), minutes.Cursor()
+		key, value := from.First()
+		for remaining := size; key != nil && remaining > 0; {
+			series := key[:len(key)-1] // The SKU and the source, without the minute.
+			var rows []Row
+			for ; bytes.HasPrefix(key, series); key, value = from.Next() {
+				more, err := decodeRows(value)
+				if err != nil {
+					return err
+				}
+				rows = append(rows, more...)
+				keys = append(keys, key)
+				remaining -= int64(len(key) + len(value))
+			}
+			if err := addRows(to, append(bytes.Clone(series), 0), rows, time.Minute); err != nil {
+				return err
+			}
+		}
+		if key == nil {
+			return tx.DeleteBucket(hour)
+		}
+		return deleteKeys(seconds, keys)
+	}
+}
+
+func deleteKeys(b *bbolt.Bucket, keys [][]byte) error {
+	for _, key := range keys {
+		if err := b.Delete(key); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,140 @@
+package history
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"go.etcd.io/bbolt"
+)
+
+// smallStore is a store with a size limit of 1 MiB, and a count of what was written to it.
+type smallStore struct {
+	*Store
+	t     *testing.T
+	notes int
+}
+
+const (
+	saleStart = int64(1_800_000_000) // The start of an hour.
+	week      = int64(7 * 24 * 3600)
+)
+
+func openSmallStore(t *testing.T) *smallStore {
+	s := openStore(t, t.TempDir())
+	t.Cleanup(func() { _ = s.Close() })
+	s.most = 1 << 20
+	s.db.Load().NoSync = true
+	return &smallStore{Store: s, t: t}
+}
+
+// write adds one sale of each of some SKUs, and some notes of 1 kB, at one second. Then it tidies the store.
+func (s *smallStore) write(at int64, skus, notes int) {
+	s.t.Helper()
+	memo := new(Memo)
+	for i := range skus {
+		memo.Rows = append(memo.Rows, Series{Key{fmt.Sprintf("sku-%04d", i), "0"}, []Row{{At: at, Held: 1, Sold: 1}}})
+	}
+	for range notes {
+		s.notes++
+		memo.Notes = append(memo.Notes, Note{ID: fmt.Sprintf("%06d", s.notes), At: at * 1000, Op: strings.Repeat("x", 1000)})
+	}
+	if err := errors.Join(s.Keep(memo, nil), s.Tidy(time.Unix(at+1, 0))); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// sold returns the sales of the first SKU in a period.
+func (s *smallStore) sold(from, to int64) (units int64) {
+	s.t.Helper()
+	rows, err := s.Rows(&Span{SKU: "sku-0000", From: from, To: to})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	for _, row := range rows["0"] {
+		units += row.Sold
+	}
+	return units
+}
+
+func (s *smallStore) auditLog() []Note {
+	s.t.Helper()
+	notes, err := s.Notes(&Notes{Before: MarkAt((saleStart + week) * 1000), Most: 1 << 20})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return notes
+}
+
+func (s *smallStore) checkSize() {
+	s.t.Helper()
+	var size int
+	err := s.view(func(tx *bbolt.Tx) error {
+		return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error {
+			size += b.Stats().LeafAlloc
+			return nil
+		})
+	})
+	if err != nil || int64(size) > s.most {
+		s.t.Errorf("the data takes %d bytes (error %v), want at most %d", size, err, s.most)
+	}
+}
+
+// TestLargeSaleIsCompactedBeforeAnythingIsDeleted writes a sale that fits only with one row per minute.
+func TestLargeSaleIsCompactedBeforeAnythingIsDeleted(t *testing.T) {
+	s := openSmallStore(t)
+	s.write(saleStart-week, 1, 1)
+	const minutes = 55
+	for minute := range int64(minutes) {
+		s.write(saleStart+60*minute+7, 300, 1)
+	}
+	if got := len(s.auditLog()); got != s.notes {
+		t.Errorf("the audit log has %d entries, want all %d", got, s.notes)
+	}
+	if got := s.sold(0, saleStart+week); got != minutes+1 {
+		t.Errorf("the history has %d sales, want all %d", got, minutes+1)
+	}
+	s.checkSize()
+}
+
+// TestLongSaleDeletesOnlyTheOldestSales writes a sale that does not fit even with one row per minute.
+func TestLongSaleDeletesOnlyTheOldestSales(t *testing.T) {
+	s := openSmallStore(t)
+	undo := Note{ID: "undo change piece", At: (saleStart - week) * 1000}
+	if err := s.Keep(&Memo{Notes: []Note{undo}}, nil); err != nil {
+		t.Fatal(err)
+	}
+	const hours = 20
+	for hour := range int64(hours) {
+		s.write(saleStart+3600*hour, 1000, 1)
+	}
+	if got := len(s.auditLog()); got != s.notes {
+		t.Errorf("the audit log has %d entries, want all %d", got, s.notes)
+	}
+	if pieces, err := s.Notes(&Notes{Before: MarkAt(saleStart * 1000), Undo: "change", Most: 9}); len(pieces) != 1 {
+		t.Errorf("found %d undo notes (error %v), want 1", len(pieces), err)
+	}
+	oldest, newest := s.sold(0, saleStart+3600), s.sold(saleStart+3600*(hours-3), saleStart+week)
+	if oldest != 0 || newest != 3 {
+		t.Errorf("the first hour has %d sales and the last three have %d, want 0 and 3", oldest, newest)
+	}
+	s.checkSize()
+}
+
+// TestFloodOfNotesDeletesOnlyTheOldestNotes writes all notes in one hour.
+func TestFloodOfNotesDeletesOnlyTheOldestNotes(t *testing.T) {
+	s := openSmallStore(t)
+	s.write(saleStart-week, 1, 0)
+	for second := range int64(30) {
+		s.write(saleStart+second, 1, 50)
+		if notes := s.auditLog(); len(notes) < min(s.notes, 100) || notes[0].ID != fmt.Sprintf("%06d", s.notes) {
+			t.Fatalf("the audit log has %d of %d entries, want at least the newest 100", len(notes), s.notes)
+		}
+	}
+	if got := s.sold(0, saleStart+week); got != 31 {
+		t.Errorf("the history has %d sales, want all 31", got)
+	}
+	s.checkSize()
+}
