@@ -73,7 +73,7 @@ func TestEvening(t *testing.T) {
 			left += 3
 		}
 		if buyers > 0 {
-			want[sku] = fmt.Sprint(min(units, buyers), buyers >= units, max(0, buyers-units), 0, 0, left)
+			want[sku] = fmt.Sprint(min(units, buyers), buyers >= units, max(0, buyers-units), 0, 0, left, 0)
 			sold, late = sold+min(units, buyers), late+max(0, buyers-units)
 		}
 		if buyers >= units {

@@ -77,7 +77,7 @@ func showHistory(w io.Writer, h *api.History) {
 
 func showSale(w io.Writer, h *api.History) {
 	codes := make(map[string]int64)
-	fmt.Fprintln(w, "TIME\tRESERVED\tSOLD\tRELEASED\tAVAILABLE\tREJECTED")
+	fmt.Fprintln(w, "TIME\tRESERVED\tSOLD\tRELEASED\tAVAILABLE\tREJECTED\tRETURNED")
 	for i := range h.Data {
 		r := &h.Data[i]
 		refused := int64(0)
@@ -86,7 +86,8 @@ func showSale(w io.Writer, h *api.History) {
 				refused += n
 			}
 		}
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\n", r.At.Time().Local().Format(time.DateTime), r.Held, r.Sold, r.Freed, r.Available, refused)
+		at := r.At.Time().Local().Format(time.DateTime)
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%d\n", at, r.Held, r.Sold, r.Freed, r.Available, refused, r.Returned)
 	}
 	if h.SoldOutAt != 0 {
 		fmt.Fprintf(w, "\nSold out at %s\n", h.SoldOutAt.Time().Local().Format(time.DateTime))

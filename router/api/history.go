@@ -30,12 +30,14 @@ type History struct {
 type HistoryRow struct {
 	// At is the start of the interval.
 	At Time `json:"at"`
-	// Held is the number of units that were reserved during the interval.
+	// Held is the number of units that were reserved during the interval. See [SKUSale] for what the totals include.
 	Held int64 `json:"held"`
 	// Sold is the number of units that were confirmed during the interval.
 	Sold int64 `json:"sold"`
-	// Freed is the number of units that were released by canceled or expired reservations during the interval.
+	// Freed is the number of reserved units that were released without a sale during the interval.
 	Freed int64 `json:"freed"`
+	// Returned is the number of sold units that were returned during the interval.
+	Returned int64 `json:"returned"`
 	// Answers is the number of reservation requests by result. Each key is an error code, or "ok" for successful
 	// requests.
 	Answers map[string]int64 `json:"answers"`
@@ -72,12 +74,17 @@ type SKUSale struct {
 	SKU string `json:"sku"`
 	// Name is the product name from the SKU's metadata. See [NameIn].
 	Name string `json:"name,omitempty"`
-	// Held is the number of units that were reserved.
+	// Held is the number of units that were reserved. It includes the units that a cart change, a waitlist offer,
+	// a late confirm or an exchange took.
 	Held int64 `json:"held"`
-	// Sold is the number of units that were confirmed.
+	// Sold is the number of units that were confirmed or were taken in an exchange. Returns do not reduce it.
 	Sold int64 `json:"sold"`
-	// Freed is the number of units that were released by canceled or expired reservations.
+	// Freed is the number of reserved units that were released by a cancellation, an expiry, a cart change or a
+	// partial confirm.
 	Freed int64 `json:"freed"`
+	// Returned is the number of sold units that were returned or were given up in an exchange. It includes units
+	// that were written off, and units that were sold before the period.
+	Returned int64 `json:"returned"`
 	// RefusedGone is the number of reservation requests that were rejected for insufficient stock.
 	RefusedGone int64 `json:"refused_gone"`
 	// RefusedOther is the number of reservation requests that failed for any other reason.

@@ -38,9 +38,10 @@ func rewound(now api.SKU, later map[string][]Row) api.SKU {
 	return now
 }
 
-// Of makes one account of what the sources tell of a SKU. now is what there is of it at present.
+// Of combines the rows of all sources into one time series with stock levels. now is the SKU's current state. The series
+// includes the rows that have only stock movements.
 func Of(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
-	at, came, asked := make(map[int64]*api.HistoryRow), make(map[int64]int64), make(map[int64]bool)
+	at, came := make(map[int64]*api.HistoryRow), make(map[int64]int64)
 	for _, series := range rows {
 		for i := range series {
 			r := &series[i]
@@ -50,7 +51,8 @@ func Of(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
 				at[r.At] = sum
 			}
 			sum.Held, sum.Sold, sum.Freed = sum.Held+r.Held, sum.Sold+r.Sold, sum.Freed+r.Freed
-			came[r.At], asked[r.At] = came[r.At]+r.Came, asked[r.At] || r.Came == 0 || r.asked()
+			sum.Returned += r.Returned
+			came[r.At] += r.Came
 			for code, n := range r.Answers {
 				sum.Answers[code] += n
 			}
@@ -73,15 +75,19 @@ func Of(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
 		r := at[t]
 		r.OnHand = cmp.Or(r.OnHand, max(0, onHand))
 		r.Available, onHand = max(0, r.OnHand+now.BackorderLimit-r.Reserved-r.Committed-now.SafetyStock), r.OnHand-came[t]
-		if asked[t] {
-			data = append(data, *r)
-		}
+		data = append(data, *r)
 	}
 	slices.Reverse(data)
 	return data
 }
 
-// Sum adds up the rows of each step, which is no shorter than theirs.
+// HasSales reports whether a row has requests, sales, releases or returns, rather than only stock movements.
+func HasSales(r api.HistoryRow) bool {
+	return r.Held+r.Sold+r.Freed+r.Returned > 0 || len(r.Answers) > 0
+}
+
+// Sum adds up the rows of each interval, and takes the stock levels from the interval's last row. It omits the intervals
+// that have only stock movements. The step must not be shorter than the step of the rows.
 func Sum(rows []api.HistoryRow, step time.Duration) []api.HistoryRow {
 	sums := []api.HistoryRow{}
 	for _, r := range rows {
@@ -89,6 +95,7 @@ func Sum(rows []api.HistoryRow, step time.Duration) []api.HistoryRow {
 		if n := len(sums); n > 0 && sums[n-1].At == r.At {
 			sum := sums[n-1]
 			r.Held, r.Sold, r.Freed = r.Held+sum.Held, r.Sold+sum.Sold, r.Freed+sum.Freed
+			r.Returned += sum.Returned
 			for code, n := range r.Answers {
 				sum.Answers[code] += n
 			}
@@ -98,7 +105,7 @@ func Sum(rows []api.HistoryRow, step time.Duration) []api.HistoryRow {
 		}
 		sums = append(sums, r)
 	}
-	return sums
+	return slices.DeleteFunc(sums, func(r api.HistoryRow) bool { return !HasSales(r) })
 }
 
 // before is what a shard had before its first row: what it had at the first look, less what had happened until then.

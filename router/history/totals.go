@@ -102,7 +102,8 @@ func (s *Sale) Suspects(left int64) (spans []Span) {
 		if r.Held > 0 {
 			holds = append(holds, r.At)
 		}
-		if r.Answers[Gone]+r.Freed+max(0, r.Came) > 0 && len(spans) < most {
+		replenished := max(0, r.Came+r.Settled) // Restocks and returns. A shipment adds up to zero.
+		if r.Answers[Gone]+r.Freed+replenished > 0 && len(spans) < most {
 			suspect(2)
 		}
 	}

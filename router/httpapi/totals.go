@@ -53,6 +53,7 @@ func (c *call) saleOf(sale *history.Sale, now *api.SKU, within history.Span) api
 	s := api.SKUSale{SKU: sale.SKU}
 	for _, r := range sale.Steps {
 		s.Held, s.Sold, s.Freed, s.RefusedGone = s.Held+r.Held, s.Sold+r.Sold, s.Freed+r.Freed, s.RefusedGone+r.Answers[history.Gone]
+		s.Returned += r.Returned
 		for code, n := range r.Answers {
 			if code != codeOK && code != history.Gone {
 				s.RefusedOther += n
@@ -75,8 +76,10 @@ func (c *call) saleOf(sale *history.Sale, now *api.SKU, within history.Span) api
 
 // soldOutAt is when there was nothing for sale for the first time; 0: never.
 func soldOutAt(rows []api.HistoryRow) api.Time {
-	if i := slices.IndexFunc(rows, func(r api.HistoryRow) bool { return r.Available == 0 && r.OnHand+r.Reserved+r.Committed > 0 }); i >= 0 {
-		return rows[i].At
+	for _, r := range rows {
+		if history.HasSales(r) && r.Available == 0 && r.OnHand+r.Reserved+r.Committed > 0 {
+			return r.At
+		}
 	}
 	return 0
 }

@@ -32,7 +32,7 @@ function filled(h) {
   let last;
   for (const r of h.data) {
     const at = Date.parse(r.at) / 1000;
-    for (let t = rows.at(-1)?.at + step; t < at; t += step) rows.push({...last, at: t, held: 0, sold: 0, freed: 0, answers: {}});
+    for (let t = rows.at(-1)?.at + step; t < at; t += step) rows.push({...last, at: t, held: 0, sold: 0, freed: 0, returned: 0, answers: {}});
     rows.push(last = {...r, at});
   }
   if (rows.length === 1) rows.push({...last, at: last.at + step}); // or there would be no area
@@ -100,7 +100,8 @@ export function after(name, query = '') {
     text(lead, h.sold_out_at ? `Sold out at ${stamp(h.sold_out_at)}${took > (h.step_seconds > 1 ? 10_000 * h.step_seconds : 0) ? `, after ${duration(took)}` : ''}.` : `${units(last.available)} ${goes ? 'available' : 'available at the end of this period'}.`);
     const step = duration(1000 * h.step_seconds);
     const most = h.data.reduce((a, b) => (b.held > a.held ? b : a));
-    const rows = [['Units sold', count(sum((r) => r.sold))], [goes ? 'Reserved' : 'Reserved at end', count(last.reserved)], ['Canceled or expired', count(sum((r) => r.freed))], [goes ? 'Available' : 'Available at end', count(last.available)],
+    const rows = [['Units sold', count(sum((r) => r.sold))], [goes ? 'Reserved' : 'Reserved at end', count(last.reserved)], ['Released', count(sum((r) => r.freed))],
+      ['Returned', count(sum((r) => r.returned ?? 0))], [goes ? 'Available' : 'Available at end', count(last.available)],
       [`Peak reserved per ${h.step_seconds === 1 ? 'second' : step}`, count(most.held)]];
     facts.replaceChildren(...rows.map(([k, v]) => el('div', {}, el('dt', {}, k), el('dd', {}, v))));
     text(steps, `Units sold and requests rejected per ${h.step_seconds === 1 ? 'second' : step}`);
@@ -119,8 +120,8 @@ export function after(name, query = '') {
     right.update(h.data.reduce((a, r) => ({sold: a.sold + r.sold, answers: {no: a.answers.no + refused(r)}}), {sold: 0, answers: {no: 0}}), 'in total');
     list.update(h.notes.filter(concernsSales));
   };
-  const save = () => shown && csv(`${name}.csv`, ['at', 'held', 'sold', 'freed', 'available', 'reserved', 'committed', 'on_hand', ...reasons.map((r) => r.heading)],
-    shown.data.map((r) => [sheetTime(r.at), r.held, r.sold, r.freed, r.available, r.reserved, r.committed, r.on_hand, ...reasons.map((why) => answered(r.answers, why))]));
+  const save = () => shown && csv(`${name}.csv`, ['at', 'held', 'sold', 'freed', 'available', 'reserved', 'committed', 'on_hand', ...reasons.map((r) => r.heading), 'returned'],
+    shown.data.map((r) => [sheetTime(r.at), r.held, r.sold, r.freed, r.available, r.reserved, r.committed, r.on_hand, ...reasons.map((why) => answered(r.answers, why)), r.returned ?? 0]));
   const copy = el('button', {onclick: () => attempt(copy, async () => {
     history.replaceState(null, '', shown ? link(name, shown.since, shown.until) : location.hash);
     await navigator.clipboard.writeText(location.href);

@@ -8,7 +8,8 @@ const SHOWN = 100; // rows, until more are asked for
 const COLUMNS = [
   {name: 'SKU', of: (s) => s.sku}, {name: 'Units sold', heading: 'Sold', of: (s) => s.sold, sum: true}, {name: 'Sold out at', heading: 'Gone at', of: (s) => s.sold_out_at ?? '', time: true},
   {name: 'Rejected: out of stock', heading: 'Refused: it was gone', of: (s) => s.refused_gone, sum: true}, {name: 'Rejected: other', heading: 'Refused otherwise', of: (s) => s.refused_other, sum: true},
-  {name: 'Canceled or expired', heading: 'Not paid', of: (s) => s.freed, sum: true}, {name: 'Available now', heading: 'Left now', of: (s) => s.available ?? 0, sum: true},
+  {name: 'Released', heading: 'Not paid', of: (s) => s.freed, sum: true}, {name: 'Available now', heading: 'Left now', of: (s) => s.available ?? 0, sum: true},
+  {name: 'Returned', heading: 'Returned', of: (s) => s.returned ?? 0, sum: true},
 ];
 const sum = (all, of) => all.reduce((n, s) => n + of(s), 0);
 
@@ -73,6 +74,6 @@ export function totals(/** @type {string} */ query = '') {
     title: 'Reports', sku: live.sku, close, update() {},
     element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Reports'), el('button', {onclick: () => print()}, 'Print'), el('button', {onclick: save}, 'Export')), period, lead, times,
       el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Sales by SKU'}, table), more,
-      el('p.note.aside', {}, 'By default, the SKUs with the most out-of-stock rejections come first. A request for more units than were available also counts as out of stock. The “Rejected” columns count requests, and the other columns count units. Bundles are counted under their components. SKUs without requests are not listed.')),
+      el('p.note.aside', {}, 'By default, the SKUs with the most out-of-stock rejections come first. A request for more units than were available also counts as out of stock. The “Rejected” columns count requests, and the other columns count units. “Released” counts units that were reserved but not bought. Returns do not reduce “Units sold”. Bundles are counted under their components. SKUs without requests, sales or returns are not listed.')),
   };
 }

@@ -1,0 +1,32 @@
+package history
+
+import (
+	"reflect"
+	"testing"
+)
+
+func TestMerge(t *testing.T) {
+	for name, c := range map[string]struct{ first, second, want []Row }{
+		"only one node has combined the seconds": {
+			first:  []Row{{At: 60, Sold: 3}},
+			second: []Row{{At: 61, Sold: 1}, {At: 62, Sold: 2}},
+			want:   []Row{{At: 61, Sold: 1}, {At: 62, Sold: 2}},
+		},
+		"the node that has the seconds missed some": {
+			first:  []Row{{At: 60, Sold: 3}, {At: 121, Sold: 4}},
+			second: []Row{{At: 60, Sold: 1}, {At: 62, Sold: 1}},
+			want:   []Row{{At: 60, Sold: 3}, {At: 121, Sold: 4}},
+		},
+		"each node missed other seconds": {
+			first:  []Row{{At: 61, Sold: 1}, {At: 62, Sold: 2, Stock: &Stock{Sold: 3}}},
+			second: []Row{{At: 62, Sold: 2}, {At: 63, Sold: 3}},
+			want:   []Row{{At: 61, Sold: 1}, {At: 62, Sold: 2, Stock: &Stock{Sold: 3}}, {At: 63, Sold: 3}},
+		},
+	} {
+		for _, nodes := range [][]map[string][]Row{{{"0": c.first}, {"0": c.second}}, {{"0": c.second}, {"0": c.first}}} {
+			if got := merge(nodes)["0"]; !reflect.DeepEqual(got, c.want) {
+				t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+			}
+		}
+	}
+}
