@@ -292,13 +292,10 @@ func (r *Recorder) follow() {
 				}
 				return nil
 			})
-			if answer.Gone {
-				answer.Next = events.Now
-			}
 			if err != nil || answer.Reason != shardrpc.ReasonNone || answer.Next == at {
 				break
 			}
-			at = answer.Next
+			at = answer.Next // If events are gone, this is the oldest position that is retained.
 			r.places[source] = at
 		}
 		next(place{})
