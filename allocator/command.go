@@ -213,6 +213,7 @@ type Restock struct {
 	Quantity  Quantity
 	Reference string
 	At        Millis // when they came in; 0: now
+	KeyTime   Millis // creation time in the key, as in Reserve. Since format 6
 }
 
 // Adjust corrects the count by Delta, on the SKU's anchor. A negative delta
@@ -225,6 +226,8 @@ type Adjust struct {
 	Reason string   // at most MaxReferenceLen bytes
 	Left   Left
 	At     Millis // since when it is like this; 0: now
+
+	KeyTime Millis // creation time in the key, as in Reserve. Since format 6
 }
 
 // Count corrects what is on hand to what was counted, on the SKU's anchor. It takes available units only: what is
@@ -266,6 +269,7 @@ type MoveStock struct {
 	Quantity Quantity
 	BackAt   Millis // a full second, when units that are not sold by then go back; 0: they stay
 	Repeat   bool   // as in a Count
+	KeyTime  Millis // creation time in the key, as in Reserve. Since format 6
 
 	// Back ends a loan of SKU from To that was until BackAt, whatever the Quantity. Left is what is not sold of SKU in all
 	// shards, and the Policy is Deleted if there is no To any more.

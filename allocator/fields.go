@@ -188,7 +188,11 @@ func (c *Restock) fields(x *coder) {
 	x.sku(&c.SKU)
 	number(x, &c.Quantity, 1, MaxQuantity)
 	x.text(&c.Reference, 0, MaxReferenceLen)
-	x.when(&c.At)
+	if x.more(c.At|c.KeyTime != 0) {
+		number(x, &c.At, 0, MaxMoment)
+		x.when(&c.KeyTime)
+		x.check(c.At|c.KeyTime != 0, "empty part")
+	}
 }
 
 func (c *Adjust) fields(x *coder) {
@@ -197,8 +201,12 @@ func (c *Adjust) fields(x *coder) {
 	x.difference(&c.Delta)
 	x.check(c.Delta != 0 && c.Delta >= -MaxQuantity && c.Delta <= MaxQuantity, "quantity out of range")
 	x.text(&c.Reason, 0, MaxReferenceLen)
-	if x.beforeLeft(c.At != 0) {
-		number(x, &c.At, 1, MaxMoment)
+	if x.beforeLeft(c.At|c.KeyTime != 0) {
+		number(x, &c.At, 0, MaxMoment)
+		if x.beforeLeft(c.KeyTime != 0) {
+			number(x, &c.KeyTime, 1, MaxMoment)
+		}
+		x.check(c.At|c.KeyTime != 0, "empty part")
 	}
 	x.left(&c.Left)
 }
@@ -229,7 +237,11 @@ func (c *MoveStock) fields(x *coder) {
 	x.policy(&c.Policy)
 	number(x, &c.Quantity, 1, MaxQuantity)
 	x.backAt(&c.BackAt)
-	x.flags(&c.Back, &c.Repeat)
+	hasKeyTime := c.KeyTime != 0
+	x.flags(&c.Back, &c.Repeat, &hasKeyTime)
+	if hasKeyTime {
+		number(x, &c.KeyTime, 1, MaxMoment)
+	}
 	x.left(&c.Left)
 }
 

@@ -40,3 +40,19 @@ type Versioned interface {
 	// RequiredRules returns the lowest rules version that supports the command, or zero if every version does.
 	RequiredRules() Rules
 }
+
+// RequiredRules implements Versioned.
+func (c *Restock) RequiredRules() Rules { return rules6If(c.KeyTime != 0) }
+
+// RequiredRules implements Versioned.
+func (c *Adjust) RequiredRules() Rules { return rules6If(c.KeyTime != 0) }
+
+// RequiredRules implements Versioned.
+func (c *MoveStock) RequiredRules() Rules { return rules6If(c.KeyTime != 0) }
+
+func rules6If(required bool) Rules {
+	if required {
+		return Rules6
+	}
+	return 0
+}

@@ -178,6 +178,25 @@ type Reservation struct {
 	StatusNow Status
 }
 
+// ReadyAt returns when a pre-order became ready to ship. It returns 0 for an order that was canceled entirely before
+// any unit shipped: such an order stops waiting, which sets Ready, but it has nothing to ship.
+func (r *Reservation) ReadyAt() Millis {
+	if r.Ready == 0 || len(r.Shipped) == 0 && !r.HasUnits() {
+		return 0
+	}
+	return r.Ready
+}
+
+// HasUnits reports whether any line has units that were not removed or returned.
+func (r *Reservation) HasUnits() bool {
+	for _, l := range r.Lines {
+		if l.Quantity > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // Receipt reports whether the reservation is a sale without a record. Nobody knows its texts any more, and instead of when it would have
 // expired it says when it was sold.
 func (r *Reservation) Receipt() bool {

@@ -32,7 +32,8 @@ func (r *skus) Move(ctx context.Context, sku, key string, req *api.MoveRequest) 
 		Key:  r.hash.key(domainMove, sku, key),
 		Body: r.hash.fingerprint(newBody(domainMove).text(sku).text(req.ToSKU).number(req.Quantity).number(int64(req.BackAt))),
 		SKU:  allocator.SKU(sku), To: allocator.SKU(req.ToSKU), Policy: to.Policy, Quantity: allocator.Quantity(req.Quantity), BackAt: backAt(req.BackAt),
-		Repeat: wrong != nil, // what was done before is answered again all the same
+		KeyTime: r.stockKeyTime(key),
+		Repeat:  wrong != nil, // what was done before is answered again all the same
 	})
 	if refusal, ok := errors.AsType[*Refusal](err); ok && refusal.Code == allocator.CodePreconditionFailed {
 		err = wrong

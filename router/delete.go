@@ -86,9 +86,9 @@ func (s *Stock) deletable() error {
 			return &Refusal{Code: allocator.CodeSKUOnSale, SKU: b.SKU}
 		}
 	}
-	held := s.Reserved()
-	if s.Shipping() {
-		held += allocator.Quantity(s.Sums().Committed) // their parcels are still to leave
+	held, sums := s.Reserved(), s.Sums()
+	if s.Shipping() || sums.Backordered > 0 {
+		held += allocator.Quantity(sums.Committed) // These units have yet to be shipped.
 	}
 	if held > 0 {
 		return &Refusal{Code: allocator.CodeBelowReserved, SKU: s.Anchor.SKU, Requested: held}

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 )
 
 // Times in keys are used only between these years. Others mean that the text
@@ -37,6 +38,15 @@ func keyTime(key string) allocator.Millis {
 		return 0
 	}
 	return t
+}
+
+// stockKeyTime is keyTime for a restock, an adjustment or a move. It returns 0 before format 6, where these commands
+// cannot carry the time.
+func (r *core) stockKeyTime(key string) allocator.Millis {
+	if r.knows(format.Rules) != nil {
+		return 0
+	}
+	return keyTime(key)
 }
 
 // uuidTime reads a UUIDv7, whose first 48 bits are milliseconds; 0 for anything else.

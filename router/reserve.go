@@ -157,7 +157,7 @@ func Document(ids allocator.IDMark, r *allocator.Reservation) api.Reservation {
 	for i, l := range r.Lines {
 		view.Lines[i] = api.Line{SKU: string(l.SKU), Quantity: int64(l.Quantity)}
 	}
-	view.Revision, view.Place, view.ReadyAt = int64(r.Revision), int64(r.Place), api.Time(r.Ready)
+	view.Revision, view.Place, view.ReadyAt = int64(r.Revision), int64(r.Place), api.Time(r.ReadyAt())
 	for _, l := range r.Shipped {
 		view.Shipped = append(view.Shipped, api.Line{SKU: string(l.SKU), Quantity: int64(l.Quantity)})
 	}

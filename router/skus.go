@@ -219,6 +219,7 @@ func (r *skus) restock(sku, key string, req *api.RestockRequest) *allocator.Rest
 		Key:  r.hash.key(domainRestock, sku, key),
 		Body: r.hash.fingerprint(newBody(domainRestock).text(sku).number(req.Quantity).text(req.Reference)),
 		SKU:  allocator.SKU(sku), Quantity: allocator.Quantity(req.Quantity), Reference: req.Reference, At: allocator.Millis(req.HappenedAt),
+		KeyTime: r.stockKeyTime(key),
 	}
 }
 
@@ -272,6 +273,7 @@ func (r *skus) Adjust(ctx context.Context, sku, key string, req *api.AdjustReque
 		Key:  r.hash.key(domainAdjust, sku, key),
 		Body: r.hash.fingerprint(newBody(domainAdjust).text(sku).number(req.Delta).text(req.Reason)),
 		SKU:  allocator.SKU(sku), Delta: allocator.Quantity(req.Delta), Reason: req.Reason, At: allocator.Millis(req.HappenedAt),
+		KeyTime: r.stockKeyTime(key),
 	})
 	if err == nil && req.Delta > 0 {
 		outdateRefusals(ctx)

@@ -29,6 +29,7 @@ func (s *State) change(v *allocator.Change) (final bool) {
 		s.refuseLine(code, &c, &c.lines[worst])
 		return s.finalize(v.Left) && !v.Choice && code != allocator.CodeSKUComposed
 	}
+	s.shortenToLimits(h, &c)
 	s.writeLines(h, s.moveUnits(&c, v.ID.Seq))
 	s.writeTexts(h, v, &c)
 	if c.asked != 0 {
@@ -37,6 +38,20 @@ func (s *State) change(v *allocator.Change) (final bool) {
 	s.event = allocator.EventChanged
 	s.show(h)
 	return true
+}
+
+// shortenToLimits brings the expiry of a reservation forward to the TTL limits of the SKUs of which a change takes more
+// units. Under the rules of format 5, such a change was rejected before it got here.
+func (s *State) shortenToLimits(h records.Handle, c *changePlan) {
+	limit := allocator.MaxTTL
+	for i := range c.lines {
+		if l := &c.lines[i]; l.Quantity > 0 {
+			limit = min(limit, maxTTL(&s.stock.at(l.bucket).policy))
+		}
+	}
+	if s.usesRules6() && s.records.Page(h.Slot).Expires(h.At) > s.clock.now+limit {
+		s.records.Expire(h, s.clock.now+limit)
+	}
 }
 
 // notOpen is why a reservation with a status can't be changed or extended.
@@ -69,6 +84,9 @@ type changeLine struct {
 func (s *State) planChange(p *records.Page, r *records.Record, at int, v *allocator.Change) (c changePlan) {
 	c.asked, c.away, c.terms.Buyer = v.TTL, r.Flags&records.FlagAway != 0, p.BuyerOf(r)
 	c.terms.TTL, c.terms.Choice = max(p.Expires(at)-s.clock.now, v.TTL), v.Choice
+	if s.usesRules6() {
+		c.terms.TTL = v.TTL // The time that is left is shortened instead of validated.
+	}
 	if v.Buyer != (allocator.Buyer{}) && v.Buyer != c.terms.Buyer {
 		c.terms.Buyer, c.moves = v.Buyer, true
 	}
@@ -155,6 +173,8 @@ func (s *data) judgeChanged(c *changePlan, l *changeLine) (code allocator.Code) 
 	}
 	b := s.stock.at(l.bucket)
 	switch {
+	case code == allocator.CodeBuyerLimitExceeded && s.usesRules6() && s.moved(&allocator.Key{}, &c.terms.Buyer):
+		return allocator.CodeBuyerElsewhere // A split has given the buyer another home shard.
 	case b.policy.MaxPerBuyer == 0 || !c.moves && !(c.away && l.Quantity > 0):
 		return code
 	case c.here:

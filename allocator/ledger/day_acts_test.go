@@ -404,6 +404,7 @@ func (h *house) hurry() {
 // taken counts as taken by the first that is told.
 func (h *house) truck() {
 	h.tellTrucks()
+	h.pass(1000) // A receipt keeps the time of its sale only to the second.
 	all, mugs := allocator.Quantity(0), make([]allocator.Quantity, len(h.shards))
 	load := map[*shopOrder]allocator.Quantity{}
 	for _, o := range h.sales {
@@ -462,6 +463,9 @@ func (h *house) spoil() {
 	o := h.drawOrder(h.fresh)
 	if o == nil {
 		return
+	}
+	if sale, _ := h.shards[o.shard].Sale(o.id()); len(sale.Backordered) > 0 {
+		return // Backordered units cannot be written off, even if their restock is only reported late.
 	}
 	broken := h.part(o.house(), "outlet", "shirt")
 	if len(broken) == 0 {

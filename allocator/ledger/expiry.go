@@ -71,6 +71,9 @@ func (s *data) NextDue() (allocator.Millis, bool) {
 	if _, at, ok := s.records.NextRelease(); ok {
 		due = min(due, at)
 	}
+	if at, ok := s.records.CloseDue(); ok && s.usesRules6() {
+		due = min(due, at)
+	}
 	if at, ok := s.records.Receipts.Due(); ok {
 		due = min(due, at)
 	}

@@ -73,6 +73,11 @@ func tellsFact(k allocator.Kind) bool {
 // forgotten reports whether an unknown key may have been used before, by the time when it was made; 0: it
 // does not tell. A change of a cart has no receipt, and a late duplicate would undo a newer one.
 func (s *data) forgotten(kind allocator.Kind, keyTime allocator.Millis) bool {
+	if kind == allocator.KindRestock || kind == allocator.KindAdjust || kind == allocator.KindMoveStock {
+		// Only the keys that were purged before format 5 are in doubt. If a restored backup lacks one of these
+		// operations, its stock levels lack the effect too, so applying it again is correct.
+		return keyTime != 0 && keyTime <= s.facts-s.cfg.Retention
+	}
 	old := (s.facts == 0 || kind == allocator.KindChange) && keyTime+s.cfg.Retention < s.clock.now
 	return keyTime != 0 && (old || keyTime <= s.restored)
 }

@@ -63,57 +63,6 @@ func (s *State) reserve(v *allocator.Reserve, holds allocator.Millis) error {
 	return s.hold(v, &place, lines)
 }
 
-// repeatReserve answers a known key. The same fingerprint means the same request, so quantities and
-// texts are taken from the retry.
-func (s *State) repeatReserve(v *allocator.Reserve, h records.Handle, waits bool) {
-	if s.records.Page(h.Slot) == nil {
-		s.repeatSold(v, h, waits)
-		return
-	}
-	p, r := s.records.At(h)
-	if r.Kind != allocator.KindReserve || r.Body != v.Body || waits != (r.Flags&records.FlagWaited != 0) {
-		s.answer.Code = allocator.CodeKeyReused
-		return
-	}
-	s.answer.Replayed = true
-	if r.Flags&(records.FlagChanged|records.FlagChosen|records.FlagWaited) != 0 { // then it is shown as it is now, but for the status
-		s.show(h)
-		s.answer.Reservation.Status, s.answer.Reservation.Ended = allocator.StatusReserved, 0
-		switch {
-		case r.Flags&records.FlagWaited != 0:
-			s.answer.Reservation.Status = allocator.StatusWaiting
-		case r.Flags&records.FlagChanged == 0:
-			s.answer.Reservation.Expires = p.Created(r) + allocator.Millis(r.TTL)
-		}
-	} else {
-		s.answerReserved(v, p.Seq(h.At), p.Created(r), allocator.Millis(r.TTL))
-		s.showMoves(p.Moves, uint8(h.At), v.Lines)
-		s.answer.Reservation.Shipped, s.answer.Reservation.Returned = nil, nil
-	}
-	s.answer.Reservation.StatusNow = r.Status
-}
-
-// repeatSold is repeatReserve for a sale that has only a receipt.
-func (s *State) repeatSold(v *allocator.Reserve, h records.Handle, waits bool) {
-	id := allocator.ReservationID{Shard: s.cfg.Shard, Seq: s.records.SeqLeft(h)}
-	page, at, ok := s.records.Receipts.Find(id.Seq)
-	if !ok || s.records.Receipts.Pages[page].Receipts[at].Body != v.Body {
-		s.answer.Code = allocator.CodeKeyReused
-		return
-	}
-	t := s.saleOfReceipt(id)
-	s.showSale(t)
-	s.answer.Replayed = true
-	r := &s.answer.Reservation
-	r.Status, r.StatusNow, r.Ended, r.Reference = allocator.StatusReserved, allocator.StatusConfirmed, 0, v.Reference
-	if t.buyer == v.Buyer { // else it is somebody's whose name is not kept
-		r.BuyerID = v.BuyerID
-	}
-	if waits {
-		r.Status = allocator.StatusWaiting
-	}
-}
-
 // answerReserved sets the answer for a new reservation.
 func (s *State) answerReserved(v *allocator.Reserve, seq uint64, created, ttl allocator.Millis) {
 	r := &s.answer.Reservation

@@ -76,7 +76,9 @@ func (s *State) takeBack(t *sale, writeOff bool, at allocator.Millis) {
 		if q == 0 {
 			continue
 		}
-		s.lessInHouse(t, i, l.take, writeOff)
+		released := s.notArrived(t, i, writeOff)
+		s.lessInHouse(t, i, l.take-released, writeOff)
+		s.lessInHouse(t, i, released, false)
 		if *l.units -= uint32(q); s.facts == 0 {
 			s.handBack(l.bucket, s.giveUp(t.moves, t.place, i, q, allocator.Quantity(*l.units)))
 		}
@@ -86,9 +88,21 @@ func (s *State) takeBack(t *sale, writeOff bool, at allocator.Millis) {
 			m.Returned += uint32(q)
 			m.Back += uint32(l.takeAway)
 		}
-		s.bookReturn(l.bucket, l.take, l.takeAway, writeOff, at)
+		s.stock.takeBack(l.bucket, released, 0, false)
+		s.bookReturn(l.bucket, l.take-released, l.takeAway, writeOff, at)
 	}
 	s.noteReady(t)
+}
+
+// notArrived returns how many units of a write-off have not arrived yet. They cannot be damaged or lost, so they are
+// released instead. The rules of format 5 write them off, which destroys units of the next restock.
+func (s *data) notArrived(t *sale, line int, writeOff bool) allocator.Quantity {
+	if !writeOff || !s.usesRules6() {
+		return 0
+	}
+	l := &t.lines[line]
+	arrived := allocator.Quantity(*l.units) - l.away - t.lacking(line)
+	return max(0, l.take-arrived)
 }
 
 // taken lists what the command at hand has returned or shipped of a sale.

@@ -125,7 +125,7 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 		to := allocator.SKU(a.text("to"))
 		return &allocator.MoveStock{
 			Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), To: to, Policy: sc.shards[int(allocator.Anchor(to, sc.n))].Bucket(to).Policy,
-			Quantity: allocator.Quantity(a.number("n")), BackAt: allocator.Millis(a.number("back_at")),
+			Quantity: allocator.Quantity(a.number("n")), BackAt: allocator.Millis(a.number("back_at")), KeyTime: allocator.Millis(a.number("keytime")),
 		}
 	},
 	"pause": func(sc *script, a *arguments) allocator.Command {
@@ -135,12 +135,12 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 		return &allocator.SetPaused{SKU: allocator.SKU(a.bare[0])}
 	},
 	"restock": func(sc *script, a *arguments) allocator.Command { // SKU key= body= n= at=
-		return &allocator.Restock{Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Quantity: allocator.Quantity(a.number("n")), At: allocator.Millis(a.number("at"))}
+		return &allocator.Restock{Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Quantity: allocator.Quantity(a.number("n")), At: allocator.Millis(a.number("at")), KeyTime: allocator.Millis(a.number("keytime"))}
 	},
 	"adjust": func(sc *script, a *arguments) allocator.Command { // SKU key= body= n= at= left=
 		return &allocator.Adjust{
 			Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Delta: allocator.Quantity(a.number("n")),
-			Reason: "counted", Left: a.left(), At: allocator.Millis(a.number("at")),
+			Reason: "counted", Left: a.left(), KeyTime: allocator.Millis(a.number("keytime")), At: allocator.Millis(a.number("at")),
 		}
 	},
 	"send": func(sc *script, a *arguments) allocator.Command { // SKU to= n= [open]
@@ -170,7 +170,7 @@ func (a *arguments) policy() allocator.Policy {
 		SafetyStock: allocator.Quantity(a.number("safety")), MaxPerReservation: allocator.Quantity(a.number("most")),
 		MaxPerBuyer: allocator.Quantity(a.number("per_buyer")), DefaultTTL: allocator.Millis(a.number("ttl")), MaxTTL: allocator.Millis(a.number("max_ttl")),
 		SaleStarts: allocator.Millis(a.number("starts")), SaleEnds: allocator.Millis(a.number("ends")), RequireToken: a.flag("tokens"),
-		Composed: a.flag("bundle"), BackorderLimit: allocator.Quantity(a.number("ahead")),
+		Composed: a.flag("bundle"), BackorderLimit: allocator.Quantity(a.number("ahead")), MaxHold: allocator.Millis(a.number("max_hold")),
 	}
 	if a.flag("reject") {
 		p.LateConfirm = allocator.LateConfirmReject

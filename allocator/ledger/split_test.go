@@ -236,3 +236,33 @@ func TestSplitCart(t *testing.T) {
 		t.Errorf("the buyer can get %d more", r.Available)
 	}
 }
+
+// A split gives the buyer of an older order another home shard. The rejection must name that cause, and not a limit
+// that the buyer has not reached.
+func TestExchangeAfterSplit(t *testing.T) {
+	s, err := ledger.New(ledger.Config{Shards: 2, InUse: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	apply := func(c allocator.Command) (r allocator.Result) {
+		out, err := s.Apply(c.AppendTo(nil), nil)
+		if err != nil || allocator.DecodeResult(out, &r) != nil {
+			t.Fatalf("cannot apply %T: %v", c, err)
+		}
+		return r
+	}
+	begin(t, s, 1000)
+	apply(&allocator.RaiseRules{To: allocator.Rules6})
+	apply(&allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: 9})
+	apply(&allocator.PutSKU{SKU: "b", HasOnHand: true, OnHand: 9, Policy: allocator.Policy{MaxPerBuyer: 3}})
+	a, b := []allocator.Line{{SKU: "a", Quantity: 1}}, []allocator.Line{{SKU: "b", Quantity: 1}}
+	buyer := allocator.Buyer(allocator.KeyAt(allocator.Key{1}, 1, 2))
+	id := apply(&allocator.Reserve{Key: allocator.Key{1}, Buyer: buyer, Lines: a}).Reservation.ID
+	apply(&allocator.Confirm{ID: id})
+	s.Split(2)
+
+	got := apply(&allocator.Exchange{Key: allocator.Key{2}, ID: id, Lines: b, InsteadOf: a})
+	if got.Code != allocator.CodeBuyerElsewhere {
+		t.Errorf("expected %v, got %v", allocator.CodeBuyerElsewhere, got.Code)
+	}
+}

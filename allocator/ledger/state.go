@@ -179,6 +179,9 @@ func (s *State) Begin(stamp allocator.Millis) error {
 	if stamp > s.clock.now {
 		s.clock = clock{now: stamp}
 		s.dropRested()
+		if s.usesRules6() {
+			s.records.CloseOldPage(stamp)
+		}
 		if err := s.allotRest(); err != nil {
 			return s.fail(err)
 		}
@@ -272,16 +275,16 @@ func (s *State) dispatch(c allocator.Command) error {
 		k := keyed{kind: allocator.KindPutSKU, key: c.Key, body: c.Body, sku: c.SKU}
 		return s.once(k, func() bool { s.putSKU(c); return s.finalize(c.Left) })
 	case *allocator.Restock:
-		k := keyed{kind: allocator.KindRestock, key: c.Key, body: c.Body, sku: c.SKU}
+		k := keyed{kind: allocator.KindRestock, key: c.Key, body: c.Body, keyTime: c.KeyTime, sku: c.SKU}
 		return s.once(k, func() bool { s.restock(c); return s.finalize(allocator.Left{}) })
 	case *allocator.Adjust:
-		k := keyed{kind: allocator.KindAdjust, key: c.Key, body: c.Body, sku: c.SKU}
+		k := keyed{kind: allocator.KindAdjust, key: c.Key, body: c.Body, keyTime: c.KeyTime, sku: c.SKU}
 		return s.once(k, func() bool { s.adjust(c); return s.finalize(c.Left) })
 	case *allocator.Count:
 		k := keyed{kind: allocator.KindCount, key: c.Key, body: c.Body, keyTime: c.KeyTime, sku: c.SKU, repeat: c.Repeat}
 		return s.once(k, func() bool { s.count(c); return s.finalize(c.Left) })
 	case *allocator.MoveStock:
-		k := keyed{kind: allocator.KindMoveStock, key: c.Key, body: c.Body, sku: c.SKU, repeat: c.Repeat}
+		k := keyed{kind: allocator.KindMoveStock, key: c.Key, body: c.Body, keyTime: c.KeyTime, sku: c.SKU, repeat: c.Repeat}
 		return s.once(k, func() bool { s.moveStock(c); return s.finalize(c.Left) })
 	case *allocator.SetPaused:
 		s.setPaused(c)

@@ -24,6 +24,9 @@ const (
 	MaxGather = allocator.Millis(3600 * 1000)
 	// MaxGathered is the largest wish for which they do. Else one buyer could keep a whole delivery from being sold.
 	MaxGathered = 20
+	// immediateOffer is the time after joining a waitlist in which an offer counts as immediate. It covers the transfers
+	// that an entry in another shard than the anchor needs.
+	immediateOffer = allocator.Millis(10_000)
 )
 
 // waitlists are those of the SKUs that are anchored here.
@@ -209,7 +212,17 @@ func (s *State) fulfil(no uint32, seq uint64, units allocator.Quantity) {
 		s.claim(allocator.MessageHeldAhead, no, seq, late)
 	}
 	r.Status = allocator.StatusReserved
-	s.records.Expire(h, s.clock.now+allocator.Millis(r.TTL))
+	s.records.Expire(h, s.clock.now+s.offerTTL(p, r))
+}
+
+// offerTTL returns how long an offer lasts. A buyer who has waited needs time to come back, so the SKU's TTL limits do
+// not apply. They do apply to an immediate offer, which would otherwise be a way around them for units in stock.
+func (s *data) offerTTL(p *records.Page, r *records.Record) allocator.Millis {
+	ttl := allocator.Millis(r.TTL)
+	if s.usesRules6() && s.clock.now-p.Created(r) <= immediateOffer {
+		return min(ttl, maxTTL(&s.stock.at(r.First.Bucket).policy))
+	}
+	return ttl
 }
 
 // tellServed adds the events of reservations that have waited and got an answer, or their units. That uses s.answer.

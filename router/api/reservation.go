@@ -145,7 +145,8 @@ type Reservation struct {
 	// only for orders that were confirmed with backordered units.
 	ReadyAt Time `json:"ready_at,omitzero"`
 	// StatusNow is the current state of the reservation. It is set only in a replay, which is the response to a
-	// reserve or waitlist request whose idempotency key was used before.
+	// reserve or waitlist request whose idempotency key was used before. It is [StatusCanceled] for a confirmed
+	// reservation of which all units were returned.
 	StatusNow Status `json:"status_now,omitempty"`
 }
 

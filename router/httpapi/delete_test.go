@@ -37,3 +37,19 @@ func TestDeletedSKU(t *testing.T) {
 		t.Errorf("restocked and sold: %+v", s)
 	}
 }
+
+// A paid pre-order prevents the deletion of its SKU, although no shipment of the SKU was ever reported. Once it is
+// canceled entirely, it was never ready to ship.
+func TestDeleteWithPreorder(t *testing.T) {
+	h := newGoods(t)
+	h.do("PUT", "/v1/skus/lamp", `{"on_hand":0,"backorder_limit":9}`).want(http.StatusCreated)
+	id := h.do("POST", "/v1/reservations", `{"sku":"lamp","quantity":1,"buyer_id":"ann"}`).reservation(http.StatusCreated).ID
+	h.do("POST", "/v1/reservations/"+id+"/confirm", "").reservation(http.StatusOK)
+	h.do("POST", "/v1/skus/lamp/pause", "").want(http.StatusOK)
+	h.do("DELETE", "/v1/skus/lamp", "").problem(http.StatusConflict, "below-reserved")
+
+	if r := h.do("POST", "/v1/reservations/"+id+"/return", "").reservation(http.StatusOK); r.ReadyAt != 0 {
+		t.Errorf("expected no ready_at for a canceled pre-order, got %v", r.ReadyAt)
+	}
+	h.do("DELETE", "/v1/skus/lamp", "").want(http.StatusNoContent)
+}

@@ -51,8 +51,8 @@ func appendReservation(b []byte, ids allocator.IDMark, r *allocator.Reservation)
 	if len(r.Backordered) > 0 {
 		b = appendLines(append(b, `,"backordered":`...), r.Backordered)
 	}
-	if r.Ready != 0 {
-		b = appendTime(b, `,"ready_at":`, r.Ready)
+	if readyAt := r.ReadyAt(); readyAt != 0 {
+		b = appendTime(b, `,"ready_at":`, readyAt)
 	}
 	if r.StatusNow != 0 {
 		b = appendString(append(b, `,"status_now":`...), r.StatusNow.String())

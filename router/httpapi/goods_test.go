@@ -31,7 +31,7 @@ func (h *harness) upgrade() {
 	defer h.shards.Mu.Unlock()
 	for shard := range allocator.ShardID(shards) {
 		h.shards.Must(shard, (&allocator.KeepReceipts{For: allocator.MaxReturnsFor}).AppendTo(nil))
-		h.shards.Must(shard, (&allocator.BeginFacts{}).AppendTo(nil))
+		h.shards.Must(shard, (&allocator.RaiseRules{To: allocator.NewestRules}).AppendTo(nil))
 	}
 }
 

@@ -179,9 +179,8 @@ func TestCartIsRefusedForTheRightReason(t *testing.T) {
 			t.Errorf("with a SKU that does not exist: %v of %s", res.Code, res.SKU)
 		}
 		res := cart(2, "other")
-		few := res.SKU == "few" && res.Requested == 5 && res.Available == 4
-		if other := res.SKU == "other" && res.Requested == 1 && res.Available == 0; res.Code != allocator.CodeInsufficientStock || few == other {
-			t.Errorf("with a SKU that exists elsewhere: %+v", res)
+		if res.Code != allocator.CodeInsufficientStock || res.SKU != "few" || res.Requested != 5 || res.Available != 4 {
+			t.Errorf("with a SKU that exists elsewhere: expected a rejection that names the first line, got %+v", res)
 		}
 	})
 }

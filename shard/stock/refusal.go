@@ -38,6 +38,10 @@ func (s *Stock) refuse(needs []line.Need, res allocator.Result, deadline time.Ti
 	}
 	end := func() {
 		res.Shortages = slices.DeleteFunc(short, func(s allocator.Shortage) bool { return s.SKU == "" })
+		if len(res.Shortages) > 0 { // Name the first line that is short, whichever shard reported first.
+			first := res.Shortages[0]
+			res.SKU, res.Requested, res.Available = first.SKU, first.Requested, first.Available
+		}
 		leave(s.unlogged(res))
 	}
 	if len(unknown) == 0 {

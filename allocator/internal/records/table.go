@@ -216,6 +216,23 @@ func (t *Table) SkipUsed(now allocator.Millis) {
 	}
 }
 
+// CloseDue returns when the page that is being filled is one retention period old. It returns false if there is no
+// such page.
+func (t *Table) CloseDue() (allocator.Millis, bool) {
+	if t.next%PerPage == 0 {
+		return 0, false
+	}
+	return t.pages[t.newest].Base + t.keep, true
+}
+
+// CloseOldPage stops filling a page once it is due. Only closed pages are dropped, and a quiet shard could otherwise
+// take weeks to fill one, keeping its buyer IDs and references all that time.
+func (t *Table) CloseOldPage(now allocator.Millis) {
+	if due, ok := t.CloseDue(); ok && due <= now {
+		t.beginPage(t.next/PerPage + 1)
+	}
+}
+
 // beginPage has the next record begin a page. The one that is being filled stays as it is.
 func (t *Table) beginPage(number uint64) {
 	partial := t.next%PerPage != 0

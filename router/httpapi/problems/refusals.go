@@ -55,7 +55,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusUnprocessableEntity,
 			Title:  "Idempotency key expired",
-			What:   "The key is a UUIDv7 or ULID, and its timestamp is too old for Stockade to know whether the key was already used. A /change request gets this error if its key is older than the retention period. After a restore from a backup, a key that was generated before the restore also gets this error. That check applies to reserve, waitlist, change, exchange and count requests, and to shipments and returns that list their lines.",
+			What:   "The key is a UUIDv7 or ULID, and its timestamp is too old for Stockade to know whether the key was already used. A /change request gets this error if its key is older than the retention period. After a restore from a backup, a key that was generated before the restore also gets this error. That check applies to reserve, waitlist, change, exchange and count requests, and to shipments and returns that list their lines. Any of these requests, and also a restock, adjustment or move, gets this error if its key may have been purged before the cluster was upgraded to format version 5.",
 			Done:   "This request changed nothing. An earlier request with the same key may have been applied.",
 			Do:     "Look up the original request in your own records, by reservation ID or reference. If you still need to send this request, use a new key. GET /v1/cluster reports the retention period as retention_seconds.",
 		},
@@ -370,7 +370,7 @@ var refusals = []problem{
 		field:   "/ttl_seconds",
 		detail:  "SKU {sku} allows a TTL of at most {limit} seconds, but the request is for {requested}.",
 		on: map[string]string{
-			"change": "SKU {sku} allows a TTL of at most {limit} seconds, but the reservation would last another {requested} seconds. Create a separate reservation for this SKU.",
+			"change": "SKU {sku} allows a TTL of at most {limit} seconds, but the reservation would last another {requested} seconds. Request a shorter TTL, or create a separate reservation for this SKU.",
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
@@ -396,12 +396,12 @@ var refusals = []problem{
 	},
 	{
 		outcome: allocator.CodeBuyerElsewhere,
-		detail:  "SKU {sku} has max_per_buyer. In a cluster with several active shards, such a SKU cannot be part of a reservation whose buyer_id changes.",
+		detail:  "SKU {sku} has max_per_buyer. The buyer's units are counted in another shard than the one that stores this reservation, because its buyer_id changes or was changed, or because more shards were activated after it was created. Create a separate reservation for this SKU.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Per-buyer limit tracked in another shard",
-			What:   "In a cluster with several active shards, each buyer's units are counted in that buyer's home shard. A reservation cannot move to another shard. You therefore cannot change the buyer of a reservation that contains a SKU with max_per_buyer, or add such a SKU after changing the buyer.",
-			Do:     "Create a separate reservation for this SKU with the new buyer_id, or have buyers log in before they reserve it.",
+			What:   "In a cluster with several active shards, each buyer's units are counted in that buyer's home shard. A reservation cannot move to another shard. You therefore cannot change the buyer of a reservation that contains a SKU with max_per_buyer, or add such a SKU after changing the buyer. Activating all shards can also give a buyer another home shard. You then cannot add such a SKU to that buyer's older reservations and orders.",
+			Do:     "Create a separate reservation for this SKU with the current buyer_id, or have buyers log in before they reserve it.",
 		},
 	},
 	{
@@ -446,7 +446,7 @@ var refusals = []problem{
 		outcome: allocator.CodeBelowReserved,
 		detail:  "Not enough available units of SKU {sku}: {requested} needed, {available} available. Reserved and committed units cannot be taken.",
 		on: map[string]string{
-			"delete_sku": "Cannot delete SKU {sku}: it still has reserved or committed units ({requested}). Release the open reservations or wait until they end, and report all shipments, for example with POST /v1/skus/{sku}/ship on the admin port.",
+			"delete_sku": "Cannot delete SKU {sku}: it still has reserved or committed units ({requested}). Release the open reservations or wait until they end, restock or return any pre-orders, and report all shipments, for example with POST /v1/skus/{sku}/ship on the admin port.",
 		},
 		advice: map[string]string{
 			anyOp:     "Use a smaller quantity, or pause the SKU and wait until its open reservations end.",
@@ -457,7 +457,7 @@ var refusals = []problem{
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Units are reserved or committed",
-			What:   "The SKU has too few available units for this adjustment, move or safety stock increase. Deleting a SKU returns this code while the SKU has reserved units. If you report shipments, committed units also prevent the deletion.",
+			What:   "The SKU has too few available units for this adjustment, move or safety stock increase. Deleting a SKU returns this code while the SKU has reserved or backordered units. If you report shipments, committed units also prevent the deletion.",
 			Do:     "Use a smaller quantity, or pause the SKU and wait until its open reservations end. A rejected adjustment does not use up its Idempotency-Key, so you can send that key again. For a move or a PUT request, use a new key.",
 		},
 	},
