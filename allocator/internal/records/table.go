@@ -57,7 +57,10 @@ const maxSlots = store.MaxIndexed/PerPage - 1
 // NewTable makes a table that keeps finished records for some time.
 func NewTable(keep allocator.Millis) Table {
 	sales := new(salesIndex)
-	return Table{byNumber: store.NewIndex(), byKey: store.NewIndex(), keep: keep, Receipts: Receipts{sales: sales}, sales: sales}
+	return Table{
+		byNumber: store.NewIndex(), byKey: store.NewIndex(), keep: keep,
+		Receipts: Receipts{sales: sales}, sales: sales,
+	}
 }
 
 // Freeze returns a read-only copy without indexes. The caller must start a new epoch.
