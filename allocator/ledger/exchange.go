@@ -130,7 +130,7 @@ func (s *State) sellMore(t *sale, c *changePlan) *sale {
 		if m.Order = was | records.OrderExchanged; more == 0 {
 			continue
 		}
-		s.stock.backlogOf(l.bucket) // so that unshipped looks at its record
+		s.stock.backlogOf(l.bucket) // The backlog is part of the replicated state, even if it stays empty.
 		late := s.handOut(l.bucket, more)
 		m.All, m.Ready = false, max(s.clock.now, 1)
 		m.Shipped, m.Backordered = uint32(l.away)+m.Back, m.Backordered+uint32(late)
