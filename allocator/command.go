@@ -37,6 +37,8 @@ const (
 	KindSetSales
 	// Since format 6.
 	KindRaiseRules
+	KindAppendBulkEntry
+	KindSealKey
 )
 
 // Command is one of the command types below. It is encoded once, where it is
@@ -203,6 +205,10 @@ type PutSKU struct {
 type SetPaused struct {
 	SKU    SKU
 	Paused bool
+	// IfMatch is the public version that the SKU must have. Zero accepts any version. Since format 6.
+	IfMatch uint64
+	// Job identifies the bulk job that makes the change, or is zero. It requires IfMatch.
+	Job uint64
 }
 
 // Restock deposits units on the SKU's anchor.
@@ -228,6 +234,9 @@ type Adjust struct {
 	At     Millis // since when it is like this; 0: now
 
 	KeyTime Millis // creation time in the key, as in Reserve. Since format 6
+	// UndoSince marks an adjustment that reverts the movement at At, and is the time of the first attempt to do so.
+	// The adjustment is rejected if the SKU was counted or created after that movement. Since format 6.
+	UndoSince Millis
 }
 
 // Count corrects what is on hand to what was counted, on the SKU's anchor. It takes available units only: what is

@@ -14,7 +14,7 @@ var commands = [...]func(old Command) Command{
 	KindShipSold: empty[ShipSold], KindCount: empty[Count], KindChange: empty[Change], KindDeleteSKU: empty[DeleteSKU],
 	KindWait: empty[Wait], KindNoteSupply: empty[NoteSupply], KindEraseBuyer: empty[EraseBuyer], KindMoveStock: empty[MoveStock],
 	KindBeginFacts: empty[BeginFacts], KindTurn: empty[Turn], KindExchange: empty[Exchange], KindSetSales: empty[SetSales],
-	KindRaiseRules: empty[RaiseRules],
+	KindRaiseRules: empty[RaiseRules], KindAppendBulkEntry: empty[AppendBulkEntry], KindSealKey: empty[SealKey],
 }
 
 // empty gives an empty command, in the memory of an old one if there is one.
@@ -177,11 +177,18 @@ func (c *PutSKU) fields(x *coder) {
 	x.check(c.HasOnHand || c.OnHand == 0, "quantity set without the on-hand flag")
 	x.check(!c.Policy.Composed || c.OnHand|c.Policy.SafetyStock|c.Policy.BackorderLimit == 0, "stock set on a SKU with components")
 	number(x, &c.IfMatch, 0, 1<<64-1)
-	x.metadata(&c.Metadata)
+	x.blob(&c.Metadata, MaxMetadataLen, "metadata too long")
 	x.left(&c.Left)
 }
 
-func (c *SetPaused) fields(x *coder) { x.sku(&c.SKU); x.flags(&c.Paused) }
+func (c *SetPaused) fields(x *coder) {
+	x.sku(&c.SKU)
+	x.flags(&c.Paused)
+	if x.more(c.IfMatch != 0) {
+		number(x, &c.IfMatch, 1, 1<<64-1)
+		x.word(&c.Job)
+	}
+}
 
 func (c *Restock) fields(x *coder) {
 	x.key(&c.Key, &c.Body)
@@ -201,12 +208,14 @@ func (c *Adjust) fields(x *coder) {
 	x.difference(&c.Delta)
 	x.check(c.Delta != 0 && c.Delta >= -MaxQuantity && c.Delta <= MaxQuantity, "quantity out of range")
 	x.text(&c.Reason, 0, MaxReferenceLen)
-	if x.beforeLeft(c.At|c.KeyTime != 0) {
+	if x.beforeLeft(c.At|c.KeyTime|c.UndoSince != 0) {
 		number(x, &c.At, 0, MaxMoment)
-		if x.beforeLeft(c.KeyTime != 0) {
-			number(x, &c.KeyTime, 1, MaxMoment)
+		if x.beforeLeft(c.KeyTime|c.UndoSince != 0) {
+			number(x, &c.KeyTime, 0, MaxMoment)
+			number(x, &c.UndoSince, 0, MaxMoment)
+			x.check(c.KeyTime|c.UndoSince != 0, "empty part")
 		}
-		x.check(c.At|c.KeyTime != 0, "empty part")
+		x.check(c.At|c.KeyTime|c.UndoSince != 0, "empty part")
 	}
 	x.left(&c.Left)
 }
@@ -416,11 +425,15 @@ func (x *coder) backAt(at *Millis) {
 	x.check(*at%BackAtUnit == 0, "back_at out of range")
 }
 
-func (x *coder) metadata(m *[]byte) {
+// blob encodes or decodes up to maxLen opaque bytes.
+func (x *coder) blob(b *[]byte, maxLen int, tooLong string) {
 	if x.writes {
-		x.out = appendText(x.out, *m)
-	} else if *m = x.cursor.text(MaxMetadataLen, "metadata too long"); x.copies {
-		*m = append([]byte(nil), *m...)
+		x.out = appendText(x.out, *b)
+		return
+	}
+	*b = x.cursor.text(maxLen, tooLong)
+	if x.copies {
+		*b = append([]byte(nil), *b...)
 	}
 }
 

@@ -36,6 +36,8 @@ type BucketReport struct {
 	Created Millis
 	Updated Millis
 
+	LastPause PauseChange `json:",omitzero"` // Only the anchor knows it. Since format 6.
+
 	Deposited Quantity // total of creation and restocks (anchor)
 	Adjusted  Quantity // total of adjustments, counts and moves from and to other SKUs, may be negative
 	Counted   Quantity // what counts have added to what was booked, may be negative (anchor)

@@ -219,6 +219,7 @@ type Result struct {
 	// Stock is what there is of a SKU after a Count, as its anchor knows it.
 	Stock SKUStock
 	// Through is the last message accepted (TransferIn) or dropped (TransferAck), or in how many parts a buyer is erased.
+	// For a SealKey, it is the time at which the key was used.
 	Through uint64
 }
 

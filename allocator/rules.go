@@ -45,7 +45,7 @@ type Versioned interface {
 func (c *Restock) RequiredRules() Rules { return rules6If(c.KeyTime != 0) }
 
 // RequiredRules implements Versioned.
-func (c *Adjust) RequiredRules() Rules { return rules6If(c.KeyTime != 0) }
+func (c *Adjust) RequiredRules() Rules { return rules6If(c.KeyTime != 0 || c.UndoSince != 0) }
 
 // RequiredRules implements Versioned.
 func (c *MoveStock) RequiredRules() Rules { return rules6If(c.KeyTime != 0) }

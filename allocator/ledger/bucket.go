@@ -58,6 +58,10 @@ type bucket struct {
 	kept    uint32             // at the anchor: reserved units that gather for the first on the list
 	pulled  allocator.Quantity // elsewhere: available units that stay although the SKU keeps its stock at the anchor, because this shard requested them
 
+	// The anchor keeps these fields since format 6, so that the undo of a bulk job can detect later changes.
+	lastPause     allocator.PauseChange
+	bookedCountAt allocator.Millis // The arrival of the last count that had no time of its own.
+
 	created  allocator.Millis
 	updated  allocator.Millis
 	flows    uint32 // first of its flows in stock.flows, plus one; 0: none
@@ -367,7 +371,7 @@ func (s *stock) checkTouched() error {
 
 // bytes estimates the memory of buckets, flows and metadata.
 func (s *stock) bytes() int64 {
-	const bucketSize, flowSize, sliceSize, journalSize, backlogSize, ticketSize = 536, 40, 24, 32, 80, 16
+	const bucketSize, flowSize, sliceSize, journalSize, backlogSize, ticketSize = 560, 40, 24, 32, 80, 16
 	backlogs := int64(s.backlogs.Cap()) * backlogSize
 	for i := range uint32(s.backlogs.Len()) {
 		l := s.backlogs.At(i)

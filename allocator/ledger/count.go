@@ -31,6 +31,8 @@ func (s *State) count(v *allocator.Count) {
 		s.correct(no, change)
 		if v.At != 0 {
 			s.stock.edit(no).countedAt = at
+		} else if s.usesRules6() {
+			s.stock.edit(no).bookedCountAt = s.clock.now
 		}
 		s.recall(no)
 		s.settle(no)

@@ -86,6 +86,10 @@ func someCommands() []allocator.Command {
 		&allocator.MoveStock{Key: allocator.Key{3}, SKU: "a", To: "b", Policy: policy, Quantity: 4, BackAt: 5000, Left: allocator.Left{SKU: "a"}}, &allocator.MoveStock{SKU: "a", To: "b", Policy: policy, Quantity: 1, BackAt: 1000, Back: true}, &allocator.MoveStock{SKU: "a", To: "b", Quantity: 1, Repeat: true},
 		&allocator.TransferIn{From: 1, First: 1, Messages: []allocator.Message{{Kind: allocator.MessageMoved, SKU: "a", Quantity: 2, From: "b", BackAt: 1000}}},
 		&allocator.TransferIn{From: 1, First: 1, Messages: []allocator.Message{{Kind: allocator.MessageBackordered, SKU: "a", Quantity: 2}}},
+		&allocator.AppendBulkEntry{Job: allocator.Key{3}, Entry: []byte("x")},
+		&allocator.AppendBulkEntry{Index: 1<<32 - 1, Entry: []byte("entry")},
+		&allocator.SealKey{Key: allocator.Key{3}, SKU: "a", Since: 1}, &allocator.SetPaused{SKU: "a", IfMatch: 7, Job: 8},
+		&allocator.Adjust{SKU: "a", Delta: -5, At: 9000, UndoSince: 9001},
 		&allocator.BeginFacts{}, &allocator.SetSales{Turn: 7}, &allocator.RaiseRules{To: allocator.Rules6},
 		&allocator.Confirm{ID: id, IfMatch: 1}, &allocator.Confirm{ID: id, Lines: lines, IfMatch: 1<<64 - 1, Left: allocator.Left{SKU: "b", Units: 3}},
 		&allocator.Return{ID: id, Late: true, At: 1}, &allocator.Return{Key: allocator.Key{3}, ID: id, Late: true, From: allocator.FromShipped, WriteOff: true, At: 1 << 50},
@@ -173,8 +177,8 @@ func TestCommandRoundTrip(t *testing.T) {
 		}
 		checkCommand(t, append(bytes.Clone(wire), 0))
 	}
-	if len(kinds) != int(allocator.KindRaiseRules) {
-		t.Errorf("%d kinds tried of %d", len(kinds), allocator.KindSetSales)
+	if len(kinds) != int(allocator.KindSealKey) {
+		t.Errorf("%d kinds tried of %d", len(kinds), allocator.KindSealKey)
 	}
 }
 

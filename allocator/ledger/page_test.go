@@ -18,7 +18,7 @@ func TestShapes(t *testing.T) {
 		of   any
 		size uintptr
 	}{
-		{records.Record{}, 64}, {records.Held{}, 12}, {bucket{}, 536}, {flow{}, 40}, {purchase{}, 40}, {outboxEntry{}, 24},
+		{records.Record{}, 64}, {records.Held{}, 12}, {bucket{}, 560}, {flow{}, 40}, {purchase{}, 40}, {outboxEntry{}, 24},
 	} {
 		typ := reflect.TypeOf(c.of)
 		if typ.Size() != c.size {

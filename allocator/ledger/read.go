@@ -198,6 +198,7 @@ func (s *stock) report(no uint32, r *allocator.BucketReport) {
 	b := s.at(no)
 	r.Known, r.Anchor, r.Policy, r.Created, r.Updated = true, b.anchor, b.policy, b.created, b.updated
 	r.Deposited, r.Adjusted, r.Gone, r.Elsewhere, r.Shipping = b.deposited, b.adjusted, b.gone, b.elsewhere, b.shipping
+	r.LastPause = b.lastPause
 	r.Counted, r.Short, r.Waiting = b.counted, b.short, int(b.waiting)
 	r.Available, r.Reserved = b.accounts[accountAvailable], b.accounts[accountReserved]
 	r.Committed, r.Safety = b.accounts[accountCommitted], b.accounts[accountSafety]
@@ -307,7 +308,7 @@ func (s *data) Stats() allocator.Stats {
 	st := allocator.Stats{
 		SKUs: s.stock.buckets.Len(), InTransit: s.stock.transit, Live: open - s.stock.waiting, Waiting: s.stock.waiting, Records: all,
 		Receipts: s.records.Receipts.Count(),
-		Bytes:    s.stock.bytes() + s.records.Bytes() + s.purchases.bytes(),
+		Bytes:    s.stock.bytes() + s.records.Bytes() + s.purchases.bytes() + s.bulkJobs.memory(),
 		EndedBy:  s.records.EndedBy, Retaken: s.records.Retaken,
 		Transfers: s.stock.sends, UnitsSent: s.stock.sent, Purchases: s.purchases.byPair.Len(),
 	}

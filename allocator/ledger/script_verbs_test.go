@@ -18,7 +18,7 @@ func init() {
 		"cluster": (*script).cluster, // shards= retention= expiries=
 		"begin":   (*script).begin,   // stamp
 		"restart": (*script).restart,
-		"bucket":  (*script).bucket, // SKU
+		"bucket":  (*script).bucket, // SKU [last_pause]
 		"get":     (*script).get,    // #id [late]
 		"place":   (*script).place,  // SKU #id of=
 		"open":    (*script).open,   // SKU preorders=
@@ -129,7 +129,7 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 		}
 	},
 	"pause": func(sc *script, a *arguments) allocator.Command {
-		return &allocator.SetPaused{SKU: allocator.SKU(a.bare[0]), Paused: true}
+		return &allocator.SetPaused{SKU: allocator.SKU(a.bare[0]), Paused: true, IfMatch: uint64(a.number("match")), Job: uint64(a.number("job"))}
 	},
 	"resume": func(sc *script, a *arguments) allocator.Command {
 		return &allocator.SetPaused{SKU: allocator.SKU(a.bare[0])}
@@ -137,11 +137,15 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 	"restock": func(sc *script, a *arguments) allocator.Command { // SKU key= body= n= at=
 		return &allocator.Restock{Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Quantity: allocator.Quantity(a.number("n")), At: allocator.Millis(a.number("at")), KeyTime: allocator.Millis(a.number("keytime"))}
 	},
-	"adjust": func(sc *script, a *arguments) allocator.Command { // SKU key= body= n= at= left=
+	"adjust": func(sc *script, a *arguments) allocator.Command { // SKU key= body= n= at= left= undo_since=
 		return &allocator.Adjust{
 			Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Delta: allocator.Quantity(a.number("n")),
 			Reason: "counted", Left: a.left(), KeyTime: allocator.Millis(a.number("keytime")), At: allocator.Millis(a.number("at")),
+			UndoSince: allocator.Millis(a.number("undo_since")),
 		}
+	},
+	"seal": func(_ *script, a *arguments) allocator.Command { // SKU key= since=
+		return &allocator.SealKey{Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), Since: allocator.Millis(a.number("since"))}
 	},
 	"send": func(sc *script, a *arguments) allocator.Command { // SKU to= n= [open]
 		return &allocator.TransferOut{SKU: allocator.SKU(a.bare[0]), To: allocator.ShardID(a.number("to")), Quantity: allocator.Quantity(a.number("n")), Open: a.flag("open")}
@@ -309,6 +313,9 @@ func (sc *script) bucket(a *arguments) string {
 	}
 	if r.Policy.Paused {
 		text += " paused"
+	}
+	if a.flag("last_pause") {
+		text += fmt.Sprintf(" last_pause=%+v", r.LastPause)
 	}
 	for _, f := range r.Flows {
 		text += fmt.Sprintf(" shard%d:sent=%d,received=%d", f.Peer, f.Sent, f.Received)

@@ -119,6 +119,10 @@ func (s *State) setPaused(v *allocator.SetPaused) {
 		return
 	}
 	policy := s.stock.at(no).policy
+	if v.IfMatch != 0 && v.IfMatch != policy.PublicVersion() {
+		s.refuseSKU(allocator.CodePreconditionFailed, v.SKU)
+		return
+	}
 	if policy.Paused == v.Paused {
 		s.showVersion(no)
 		return
@@ -128,6 +132,9 @@ func (s *State) setPaused(v *allocator.SetPaused) {
 		return
 	}
 	policy.Version, policy.Paused = policy.Version+1, v.Paused
+	if s.usesRules6() {
+		s.stock.edit(no).lastPause = allocator.PauseChange{Version: policy.PublicVersion(), Job: v.Job}
+	}
 	s.publish(no, policy)
 	s.tellSKU(allocator.EventSKUChanged, no, 0, "")
 }
@@ -228,7 +235,7 @@ func (s *State) lacks(no uint32, q allocator.Quantity) bool {
 
 func (s *State) adjust(v *allocator.Adjust) {
 	no, ok := s.stocked(v.SKU)
-	if !ok {
+	if !ok || s.rejectsUndo(no, v) {
 		return
 	}
 	if !s.counted(no, v.At) && (s.beyondOnHand(no, v.Delta) || s.lacks(no, -v.Delta)) { // else what is on hand stays as it is

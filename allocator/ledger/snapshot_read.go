@@ -24,6 +24,9 @@ func Restore(r io.Reader) (*State, error) {
 	if in.Version > 2 {
 		parts = append(parts, in.recount, in.waitlists, in.loans, in.backlogs)
 	}
+	if in.Version > 4 {
+		parts = append(parts, in.bulkJobs)
+	}
 	for _, part := range parts {
 		if part(s); in.Err != nil {
 			return nil, in.Err
@@ -151,6 +154,8 @@ func (r reader) bucket(b *bucket) {
 	}
 	if r.Version > 4 {
 		b.policy.InternalChanges = r.UpTo(b.policy.Version, "internal policy changes")
+		b.lastPause = allocator.PauseChange{Version: r.UpTo(b.policy.Version, "pause version"), Job: r.U64()}
+		b.bookedCountAt = r.moment("count arrival time")
 	}
 }
 

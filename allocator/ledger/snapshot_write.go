@@ -67,6 +67,9 @@ func (v *View) WriteTo(out io.Writer) (int64, error) {
 	if w.Version > 3 {
 		v.writeBacklogs(w)
 	}
+	if w.Version > 4 {
+		v.bulkJobs.writeTo(w)
+	}
 	w.Words(snapshotEnd)
 	w.Flush()
 	return w.N, w.Err
@@ -115,6 +118,7 @@ func (v *View) writeStock(w *store.Writer) {
 		}
 		if w.Version > 4 {
 			w.Words(b.policy.InternalChanges)
+			w.Words(b.lastPause.Version, b.lastPause.Job, uint64(b.bookedCountAt))
 		}
 	}
 	w.Words(uint64(v.stock.flows.Len()))

@@ -122,6 +122,7 @@ type data struct {
 	recount   recount
 	loans     loans
 	waits     waitlists
+	bulkJobs  bulkJobs
 	outboxes  []outbox         // by destination
 	received  []uint64         // last message taken in, by source
 	homes     int              // how many shards decide reservations, see Split
@@ -179,6 +180,7 @@ func (s *State) Begin(stamp allocator.Millis) error {
 	if stamp > s.clock.now {
 		s.clock = clock{now: stamp}
 		s.dropRested()
+		s.bulkJobs.purgeExpired(stamp)
 		if s.usesRules6() {
 			s.records.CloseOldPage(stamp)
 		}
@@ -310,6 +312,10 @@ func (s *State) dispatch(c allocator.Command) error {
 		s.keepReceipts(c.For)
 	case *allocator.SetSales:
 		s.setSales(c.Turn)
+	case *allocator.AppendBulkEntry:
+		s.appendBulkEntry(c)
+	case *allocator.SealKey:
+		return s.sealKey(c)
 	case *allocator.BeginFacts:
 		s.beginFacts()
 	}
@@ -328,6 +334,7 @@ func (s *State) fail(err error) error {
 func (s *State) Restored(at allocator.Millis) {
 	s.restored = max(at, s.clock.now)
 	s.records.SkipUsed(s.restored)
+	s.restoreBulkJobs()
 	s.turnOfSales = 0 // it was that of another cluster, or of another time
 }
 

@@ -20,6 +20,7 @@ func (s *State) Freeze() *View {
 		outboxes: slices.Clone(s.outboxes), received: slices.Clone(s.received),
 	}
 	v.rules = s.rules
+	v.bulkJobs = s.bulkJobs.freeze()
 	v.facts, v.behind, v.turnOfSales = s.facts, s.behind, s.turnOfSales
 	if s.facts != 0 || s.restored+s.cfg.Retention >= s.clock.now { // else all such keys are too old
 		v.restored = s.restored

@@ -66,6 +66,10 @@ func (n *fakeNode) Exist(_ context.Context, r ExistRequest) (ExistAnswer, error)
 	return ExistAnswer{Exist: make([]bool, len(r.SKUs))}, nil
 }
 
+func (n *fakeNode) BulkJob(context.Context, BulkJobRequest) (BulkJobAnswer, error) {
+	return BulkJobAnswer{}, nil
+}
+
 func (n *fakeNode) History(_ context.Context, question []byte) ([]byte, error) { return question, nil }
 
 func (n *fakeNode) Samples(_ context.Context, after int64) ([]byte, error) {

@@ -17,6 +17,7 @@ func Register(mux *http.ServeMux, node Node) {
 	handle(mux, "/skus", node.SKUs)
 	handle(mux, "/exist", node.Exist)
 	handle(mux, "/open", node.Open)
+	handle(mux, "/bulk-job", node.BulkJob)
 	peerhttp.Handle(mux, "/reservation", node.Reservation)
 	peerhttp.Handle(mux, "/samples", node.Samples)
 	peerhttp.Handle(mux, "/history", node.History)

@@ -1,0 +1,100 @@
+package allocator
+
+// A bulk job applies one change to many SKUs. Routers carry it out with ordinary commands, and keep its progress in
+// shard 0 as a list of entries that only grows. The ledger does not interpret the entries.
+
+// BulkJobShard is the shard that stores all bulk jobs.
+const BulkJobShard ShardID = 0
+
+// Limits of the stored bulk jobs. Replicas must agree on them, so changing one requires a new rules version.
+const (
+	// BulkJobRetention is how long a job is kept after its first entry.
+	BulkJobRetention = Millis(60 * 24 * 3600 * 1000)
+	// BulkJobBudget is the number of bytes that all jobs may use together. Beyond it, the oldest jobs are evicted.
+	BulkJobBudget = 64 << 20
+	// MaxBulkJobs is the number of jobs whose IDs are kept, including evicted jobs.
+	MaxBulkJobs = 50_000
+	// MaxBulkEntryLen is the maximum length of one entry. It leaves room for the rest of the command.
+	MaxBulkEntryLen = 192 << 10
+)
+
+// AppendBulkEntry appends an entry to a bulk job, and creates the job if Index is zero. The result is
+// CodePreconditionFailed if the job does not have exactly Index entries, and CodeKeyExpired if the job is gone.
+type AppendBulkEntry struct {
+	Job   Key
+	Index uint32
+	Entry []byte
+}
+
+// Kind implements Command.
+func (*AppendBulkEntry) Kind() Kind { return KindAppendBulkEntry }
+
+// AppendTo implements Command.
+func (c AppendBulkEntry) AppendTo(b []byte) []byte {
+	x := start(b, c.Kind())
+	c.fields(&x)
+	return x.out
+}
+
+func (c *AppendBulkEntry) fields(x *coder) {
+	x.bytes(c.Job[:])
+	number(x, &c.Index, 0, 1<<32-1)
+	x.blob(&c.Entry, MaxBulkEntryLen, "bulk entry too long")
+	x.check(len(c.Entry) > 0, "empty bulk entry")
+}
+
+// RequiredRules implements Versioned.
+func (*AppendBulkEntry) RequiredRules() Rules { return Rules6 }
+
+// BulkEntry is a stored entry of a bulk job.
+type BulkEntry struct {
+	At   Millis // The log time at which the entry was appended.
+	Data []byte
+}
+
+// BulkJobPage contains consecutive entries of a bulk job. It is the zero value if the job is unknown.
+type BulkJobPage struct {
+	Entries []BulkEntry // The entries are shared with the ledger and must not be modified.
+	More    bool        // Further entries follow.
+	Evicted bool        // The job's entries were deleted before the end of BulkJobRetention.
+}
+
+// SealKey settles the outcome of a Restock or an Adjust at the SKU's anchor. If a command with the key was applied,
+// Result.Through is the time at which that happened. Otherwise, Result.Through is zero and the key can no longer be
+// used, so that a delayed command has no effect.
+type SealKey struct {
+	Key Key
+	SKU SKU
+	// Since is the time at which the command was first sent. It is returned if the exact time is no longer known. If
+	// keys of that age may have been purged, the result is CodeKeyExpired.
+	Since Millis
+}
+
+// Kind implements Command.
+func (*SealKey) Kind() Kind { return KindSealKey }
+
+// AppendTo implements Command.
+func (c SealKey) AppendTo(b []byte) []byte {
+	x := start(b, c.Kind())
+	c.fields(&x)
+	return x.out
+}
+
+func (c *SealKey) fields(x *coder) {
+	x.bytes(c.Key[:])
+	x.check(c.Key != Key{}, "missing idempotency key")
+	x.sku(&c.SKU)
+	number(x, &c.Since, 1, MaxMoment)
+}
+
+// RequiredRules implements Versioned.
+func (*SealKey) RequiredRules() Rules { return Rules6 }
+
+// PauseChange describes the last pause or resume of a SKU. It is the zero value if there was none since format 6.
+type PauseChange struct {
+	Version uint64 // The public version that the change created.
+	Job     uint64 // The value of SetPaused.Job.
+}
+
+// RequiredRules implements Versioned.
+func (c *SetPaused) RequiredRules() Rules { return rules6If(c.IfMatch != 0) }

@@ -1,0 +1,38 @@
+package shardrpc
+
+import (
+	"context"
+
+	"stockade/allocator"
+)
+
+// BulkJobRequest asks the leader of allocator.BulkJobShard for the entries of a bulk job. The read is linearizable.
+type BulkJobRequest struct {
+	Job  allocator.Key
+	From int // The index of the first entry to return.
+}
+
+func (r BulkJobRequest) valid() bool { return r.From >= 0 }
+
+// BulkJobAnswer is the response to a BulkJobRequest.
+type BulkJobAnswer struct {
+	Page   allocator.BulkJobPage
+	Reason Reason // Page is valid only if this is ReasonNone.
+	Leader NodeID
+}
+
+// BulkJob implements Node.
+func (c *Client) BulkJob(ctx context.Context, r BulkJobRequest) (BulkJobAnswer, error) {
+	return ask[BulkJobAnswer](ctx, c, "bulk-job", r)
+}
+
+// BulkJob reads entries of a bulk job, and retries until ctx ends. The error is an *UnavailableError.
+func (d *Dispatcher) BulkJob(ctx context.Context, r BulkJobRequest) (allocator.BulkJobPage, error) {
+	var page allocator.BulkJobPage
+	err := d.read(ctx, allocator.BulkJobShard, func(n Node) (Reason, NodeID, error) {
+		answer, err := n.BulkJob(ctx, r)
+		page = answer.Page
+		return answer.Reason, answer.Leader, err
+	})
+	return page, err
+}
