@@ -29,6 +29,7 @@ const (
 	domainWait                          // the bodies of requests for a waiting list, whose keys are those of reservations
 	domainMove                          // a move's key, within the SKU that gives units
 	domainExchange                      // an exchange's key, within its reservation
+	domainBulkJob                       // the ID of a bulk job
 )
 
 // hasher computes the cluster's keyed hashes: SipHash-2-4 with 128 bits of

@@ -269,16 +269,20 @@ func (r *skus) Adjust(ctx context.Context, sku, key string, req *api.AdjustReque
 	if err := r.dated("/happened_at", req.HappenedAt); err != nil {
 		return Changed{}, err
 	}
-	res, err := r.change(ctx, sku, &allocator.Adjust{
-		Key:  r.hash.key(domainAdjust, sku, key),
-		Body: r.hash.fingerprint(newBody(domainAdjust).text(sku).number(req.Delta).text(req.Reason)),
-		SKU:  allocator.SKU(sku), Delta: allocator.Quantity(req.Delta), Reason: req.Reason, At: allocator.Millis(req.HappenedAt),
-		KeyTime: r.stockKeyTime(key),
-	})
+	res, err := r.change(ctx, sku, r.adjust(sku, key, req))
 	if err == nil && req.Delta > 0 {
 		outdateRefusals(ctx)
 	}
 	return res, err
+}
+
+func (r *skus) adjust(sku, key string, req *api.AdjustRequest) *allocator.Adjust {
+	return &allocator.Adjust{
+		Key:  r.hash.key(domainAdjust, sku, key),
+		Body: r.hash.fingerprint(newBody(domainAdjust).text(sku).number(req.Delta).text(req.Reason)),
+		SKU:  allocator.SKU(sku), Delta: allocator.Quantity(req.Delta), Reason: req.Reason, At: allocator.Millis(req.HappenedAt),
+		KeyTime: r.stockKeyTime(key),
+	}
 }
 
 // ShipSold tells all shards that what they sold of a SKU before a time has left the house. It is idempotent.
@@ -300,9 +304,13 @@ func (r *skus) ShipSold(ctx context.Context, sku string, req *api.ShipSKURequest
 // SetPaused stops or resumes the sale of a SKU. It waits until all shards have done so, and
 // names those that have not yet. It is idempotent. Refusal: CodeSKUNotFound.
 func (r *skus) SetPaused(ctx context.Context, sku string, paused bool) (Changed, error) {
-	res, err := r.change(ctx, sku, &allocator.SetPaused{SKU: allocator.SKU(sku), Paused: paused})
+	return r.setPaused(ctx, &allocator.SetPaused{SKU: allocator.SKU(sku), Paused: paused})
+}
+
+func (r *skus) setPaused(ctx context.Context, cmd *allocator.SetPaused) (Changed, error) {
+	res, err := r.change(ctx, string(cmd.SKU), cmd)
 	if err == nil {
-		res.Effect = r.takeEffect(ctx, allocator.SKU(sku), res.policyVersion)
+		res.Effect = r.takeEffect(ctx, cmd.SKU, res.policyVersion)
 	}
 	return res, err
 }

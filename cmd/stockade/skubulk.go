@@ -44,6 +44,9 @@ Select the SKUs in one of these ways:
 The node completes the change even if you interrupt the command. The change is
 recorded as one entry in the audit log. To revert it, use "stockade sku undo".
 
+If the node fails, run the same command with the --idempotency-key that the error
+message names. Any node then continues with the SKUs that were originally selected.
+
 On a terminal, the command shows how many SKUs are selected and asks for
 confirmation.`,
 		Example: `  stockade sku bulk --search sneaker --sale-starts-at 2026-11-27T20:00:00Z
@@ -85,18 +88,18 @@ confirmation.`,
 			return usagef(cmd, "invalid bulk change: select SKUs in exactly one way (by name, with --all, or with --prefix, --search and --filter), and pass exactly one kind of change (--pause, --resume, --delta, --sold-before, or policy flags)")
 		}
 		if *dry || !*yes && isTerminal(cmd.InOrStdin()) {
-			if err := lookFirst(cmd, &body, *dry); err != nil || *dry {
+			if err := lookFirst(cmd, &body, key, *dry); err != nil || *dry {
 				return err
 			}
 		}
-		return follow(cmd, "/v1/bulk", &body, key)
+		return follow(cmd, "/v1/bulk", &body, key, showBulk)
 	}
 	return cmd
 }
 
 // lookFirst shows the selection, and unless that is all asks whether to go on: with so many SKUs, and no others.
-func lookFirst(cmd *cobra.Command, body *api.BulkRequest, only bool) error {
-	text, err := fetch(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/bulk", Query: map[string]string{"dry_run": "1"}, Header: map[string]string{"Idempotency-Key": "look"}, Body: body})
+func lookFirst(cmd *cobra.Command, body *api.BulkRequest, key string, only bool) error {
+	text, err := fetch(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/bulk", Query: map[string]string{"dry_run": "1"}, Header: map[string]string{"Idempotency-Key": key}, Body: body})
 	var selected api.BulkResult
 	if err = cmp.Or(err, decode(text, &selected)); err != nil {
 		return err
@@ -125,24 +128,25 @@ audit log.
 An undo does not override later activity:
 
   - A policy setting that was changed again keeps its newer value.
-  - A pause or resume is not undone if the SKU's policy was changed afterward.
+  - A pause or resume is not undone if the SKU was paused or resumed again.
   - A stock change is not undone if the SKU was counted afterward.
   - Units that buyers have reserved or bought are not removed.
   - A SKU that was deleted and created again is not changed.
 
-A bulk change with --sold-before cannot be undone.
+You can also undo a change that was interrupted. A bulk change with --sold-before
+cannot be undone.
 
 It is safe to repeat the command. It skips SKUs that were already reverted.`,
 		Args: cobra.ExactArgs(1),
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return follow(cmd, "/v1/bulk/undo", api.UndoRequest{ID: args[0]}, "")
+		return follow(cmd, "/v1/bulk/undo", api.UndoRequest{ID: args[0]}, "", showUndo)
 	}
 	return destructive(cmd)
 }
 
 // follow sends a change of many SKUs, and shows how far it is.
-func follow(cmd *cobra.Command, path string, body any, key string) error {
+func follow(cmd *cobra.Command, path string, body any, key string, show func(io.Writer, *api.BulkResult)) error {
 	client, err := clientFor(cmd)
 	if err != nil {
 		return err
@@ -152,19 +156,35 @@ func follow(cmd *cobra.Command, path string, body any, key string) error {
 		return translate(cmd, "", err)
 	}
 	defer func() { _ = answer.Close() }()
+	retry := "run the command again"
+	if key != "" {
+		retry += " with --idempotency-key " + key
+	}
 	var r api.BulkResult
 	for lines := json.NewDecoder(answer); !r.Done; {
 		if err := lines.Decode(&r); err != nil {
-			return fmt.Errorf("the response ended early (%w); the node completes the change if it is still running; otherwise, run the command again%s", err, strings.Repeat(" with --idempotency-key "+key, min(1, len(key))))
+			return fmt.Errorf("the response ended early (%w); the node completes the change if it is still running; otherwise, %s", err, retry)
 		}
 		if done := r.Changed + r.Same + r.Refused; done > 0 && done < r.Total {
 			fmt.Fprintf(cmd.ErrOrStderr(), "Processed %d of %d SKUs\n", done, r.Total)
 		}
 	}
-	if err := output(cmd, &r, showBulk); err != nil || r.Refused == 0 {
+	if err := output(cmd, &r, show); err != nil || r.Refused == 0 {
 		return err
 	}
+	if r.Retryable > 0 {
+		return fmt.Errorf("%d of %d SKUs failed with a temporary error; to continue, %s", r.Retryable, r.Total, retry)
+	}
 	return fmt.Errorf("%d of %d SKUs were rejected", r.Refused, r.Total)
+}
+
+// showUndo prints the result of an undo.
+func showUndo(w io.Writer, r *api.BulkResult) {
+	if r.Total == 0 {
+		fmt.Fprintln(w, "The bulk change did not modify any SKU, so there is nothing to undo")
+		return
+	}
+	showBulk(w, r)
 }
 
 // showBulk prints what became of the SKUs.

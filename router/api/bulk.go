@@ -9,7 +9,8 @@ import (
 // with any combination of Prefix, Search and Filter, or with All. Set exactly one of the actions Paused,
 // Rules, Delta and SoldBefore.
 //
-// The Idempotency-Key of the request becomes the ID of the change. The key is required with Delta.
+// The Idempotency-Key of the request becomes the ID of the change. The key is required with Delta. A retry with
+// the same key continues the change for the SKUs that the first attempt selected.
 type BulkRequest struct {
 	// SKUs selects up to 100,000 SKUs by name.
 	SKUs []string `json:"skus,omitempty"`
@@ -27,7 +28,7 @@ type BulkRequest struct {
 	// Without lists SKUs to exclude from the selection.
 	Without []string `json:"without,omitempty"`
 	// Expect is the number of SKUs that you expect to be selected. If the actual number differs, the request
-	// fails with status 412 and changes nothing.
+	// fails with status 412 and changes nothing. A retry of a change that has started ignores Expect.
 	Expect *int64 `json:"expect,omitzero"`
 
 	// Paused pauses the SKUs if it points to true, and resumes them if it points to false.
@@ -76,7 +77,7 @@ type UndoRequest struct {
 type BulkResult struct {
 	// ID is the ID with which you can undo the change. It is empty if the change cannot be undone.
 	ID string `json:"id,omitempty"`
-	// Done reports whether the change is complete. It is false only in progress lines.
+	// Done reports whether the request has processed all selected SKUs. It is false only in progress lines.
 	Done bool `json:"done"`
 	// Total is the number of selected SKUs.
 	Total int `json:"total"`
@@ -86,6 +87,9 @@ type BulkResult struct {
 	Same int `json:"same"`
 	// Refused is the number of SKUs for which the change was rejected.
 	Refused int `json:"refused"`
+	// Retryable is the number of SKUs in Refused that failed with a temporary error. Send the same request with
+	// the same Idempotency-Key to continue with them.
+	Retryable int `json:"retryable,omitzero"`
 	// SKUs lists the names of the first 10 selected SKUs.
 	SKUs []string `json:"skus"`
 	// Reasons lists the rejections, grouped by error code.

@@ -9,6 +9,8 @@ import (
 	"time"
 )
 
+// Only bulk changes of format 5 and older use this file (see httpapi/bulk/legacy.go).
+//
 // What an undo needs is kept as notes, in pieces that fit into a message. They are no lines of the diary: their ids begin with a word
 // and a space, which that of no request has.
 const undoID = "undo "

@@ -1,12 +1,8 @@
 package httpapi
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
-	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,22 +13,17 @@ import (
 	"stockade/router/api"
 	"stockade/router/httpapi/bulk"
 	"stockade/router/httpapi/input"
-	"stockade/router/httpapi/problems"
 )
 
 // What is done to many SKUs, or to all.
 
 // bulkLog is what the log and the diary say of it.
 type bulkLog struct {
-	ID         string         `json:"id,omitempty"`   // to undo it with
-	Undone     string         `json:"undo,omitempty"` // the id of what was taken back
-	Paused     *bool          `json:"paused,omitzero"`
-	Rules      api.MergePatch `json:"rules,omitzero"`
-	Delta      int64          `json:"delta,omitzero"`
-	SoldBefore api.Time       `json:"sold_before,omitzero"`
-	Reference  string         `json:"reference,omitempty"`
-	Changed    int            `json:"changed"`
-	Refused    int            `json:"refused,omitzero"`
+	ID     string `json:"id,omitempty"`   // to undo it with
+	Undone string `json:"undo,omitempty"` // the id of what was taken back
+	bulk.Action
+	Changed int `json:"changed"`
+	Refused int `json:"refused,omitzero"`
 	changedSKUs
 }
 
@@ -56,7 +47,7 @@ func (c *call) many(body *api.BulkRequest) (*api.BulkResult, error) {
 	}
 	if body.Rules != nil {
 		var rules api.PatchSKURequest
-		if err := bulk.Apply(api.MergePatch(body.Rules), &rules); err != nil {
+		if err := bulk.ApplyRules(api.MergePatch(body.Rules), &rules); err != nil {
 			return nil, err
 		}
 		if at := rules.SaleStartsAt; at != 0 && at.Time().Before(c.seen.began.Add(-time.Minute)) { // such as the wrong year
@@ -64,66 +55,44 @@ func (c *call) many(body *api.BulkRequest) (*api.BulkResult, error) {
 		}
 	}
 	ctx := context.WithoutCancel(c.ctx)
-	skus, err := c.selected(ctx, body)
+	id, change, err := c.bulkChange(ctx)
 	if err != nil {
 		return nil, err
 	}
-	begun, err := c.begun(ctx, body)
+	skus, err := change.Select(ctx, body, func() ([]string, error) { return c.selected(ctx, body) })
 	if err != nil {
 		return nil, err
 	}
-	if body.Filter != "" { // what an earlier attempt has changed may have left the selection
-		skus = slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(skus, maps.Keys(begun)))))
+	if _, err := c.permitAll(skus); err != nil { // Another token may have stored the selection.
+		return nil, err
 	}
-	except := slices.Sorted(slices.Values(body.Without))
-	skus = slices.DeleteFunc(skus, func(sku string) bool { _, found := slices.BinarySearch(except, sku); return found })
-	if body.Expect != nil && *body.Expect != int64(len(skus)) {
-		return nil, &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: fmt.Sprintf("the number of selected SKUs is now %d instead of the expected %d. Nothing was changed. Review the selection and retry", len(skus), *body.Expect)}
-	}
-	log := &bulkLog{Paused: body.Paused, Rules: api.MergePatch(body.Rules), Delta: body.Delta, SoldBefore: body.SoldBefore, Reference: body.Reference}
-	run := c.newRun(cmp.Or(c.key, strings.ToLower(rand.Text()[:16])), log)
+	log := &bulkLog{Action: bulk.ActionOf(body)}
+	progress := c.newProgress(log)
 	if c.yes("dry_run") {
-		run.Begin(skus)
-		return &run.Result, nil
+		progress.Begin(skus)
+		return &progress.Result, nil
 	}
 	if c.token != nil {
 		c.token.Charge(len(skus))
 	}
 	if body.SoldBefore == 0 {
-		run.Result.ID, log.ID = run.ID, run.ID
+		progress.Result.ID, log.ID = id, id
 	}
-	run.Do(ctx, body, skus, begun)
-	return &run.Result, nil
+	if change.Finished() {
+		c.w.Header()[headerReplayed] = replayedHeader
+		progress.OnChange = func(string) {} // A request that names no SKU is not added to the audit log.
+	}
+	return &progress.Result, change.Apply(ctx, body, skus, progress)
 }
 
-// begun gives the SKUs that earlier attempts of a request have changed. A key stands for one change, so that its undo does.
-func (c *call) begun(ctx context.Context, body *api.BulkRequest) (map[string]bool, error) {
+// bulkChange returns the change that the request's idempotency key identifies, or a new change if there is no key.
+func (c *call) bulkChange(ctx context.Context) (id string, change bulk.Change, err error) {
 	if c.key == "" {
-		return nil, nil
+		id = strings.ToLower(rand.Text()[:16])
+		return id, bulk.New(c.Router, c.History, id), nil
 	}
-	pieces, _, err := c.piecesOf(ctx, c.key)
-	sum, skus := bulk.Sum(*body), make(map[string]bool)
-	for i := range pieces {
-		if pieces[i].Sum != sum {
-			return nil, &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: "this Idempotency-Key belongs to a different bulk change, or to one that was undone. Nothing was changed. Use a new key"}
-		}
-		for _, sku := range pieces[i].SKUs {
-			skus[sku] = true
-		}
-	}
-	return skus, err
-}
-
-// piecesOf reads what was written down of a change, the newest first.
-func (c *call) piecesOf(ctx context.Context, id string) (pieces []bulk.Piece, silent []string, err error) {
-	kept, silent := c.History.Undo(ctx, id)
-	pieces = make([]bulk.Piece, len(kept))
-	for i := range kept {
-		if err := json.Unmarshal(kept[i], &pieces[i]); err != nil {
-			return nil, nil, err
-		}
-	}
-	return pieces, silent, nil
+	change, err = bulk.Load(ctx, c.Router, c.History, c.key)
+	return c.key, change, err
 }
 
 // selected gives the SKUs of a request, each once.
@@ -151,38 +120,37 @@ func (c *call) selected(ctx context.Context, body *api.BulkRequest) (skus []stri
 // undoMany is POST /v1/bulk/undo.
 func undoMany(c *call, body *api.UndoRequest) error {
 	ctx := context.WithoutCancel(c.ctx)
-	pieces, silent, err := c.piecesOf(ctx, body.ID)
+	change, err := bulk.Load(ctx, c.Router, c.History, body.ID)
 	if err != nil {
 		return err
 	}
-	for i := range pieces {
-		if _, err := c.permitAll(pieces[i].SKUs); err != nil {
-			return err
-		}
+	action, skus, err := change.Undoable()
+	if err != nil {
+		return err
 	}
-	if len(pieces) == 0 {
-		wrong := "does not match any bulk change that modified a SKU in the last 60 days"
-		if len(silent) > 0 {
-			wrong += " (some nodes are unreachable and could not be checked)"
-		}
-		return &router.Invalid{Errors: []api.FieldError{api.FieldAt("/id", wrong)}}
+	if _, err := c.permitAll(skus); err != nil {
+		return err
 	}
-	act := &pieces[len(pieces)-1] // the oldest
-	run := c.newRun(body.ID, &bulkLog{Undone: body.ID, Paused: act.Paused, Rules: act.Rules, Delta: act.Delta})
-	run.Undo(ctx, pieces)
-	return c.finished(&run.Result)
+	action.Reference = "" // The reference explains the original change.
+	progress := c.newProgress(&bulkLog{Undone: body.ID, Action: action})
+	if err := change.Undo(ctx, progress); err != nil {
+		return err
+	}
+	return c.finished(&progress.Result)
 }
 
-// newRun makes a change that tells the diary what it does, and who asks for lines how far it is.
-func (c *call) newRun(id string, log *bulkLog) *bulk.Run {
+// newProgress returns a Progress that updates the request's audit log entry, and sends progress lines if the client
+// has asked for them.
+func (c *call) newProgress(log *bulkLog) *bulk.Progress {
 	c.seen.detail = log
-	run := &bulk.Run{Router: c.Router, ID: id, Each: log.add, Keep: func(p bulk.Piece) { c.History.KeepUndo(id, appendDocument(nil, &p)) }}
-	run.Round = func() {
-		if log.Changed, log.Refused = run.Result.Changed, run.Result.Refused; c.wantsLines() {
-			c.line(&run.Result)
+	progress := &bulk.Progress{OnChange: log.add}
+	progress.OnRound = func() {
+		log.Changed, log.Refused = progress.Result.Changed, progress.Result.Refused
+		if c.wantsLines() {
+			c.line(&progress.Result)
 		}
 	}
-	return run
+	return progress
 }
 
 func (c *call) wantsLines() bool {

@@ -127,7 +127,7 @@ func TestBulkUnits(t *testing.T) {
 	const body, key = `{"skus":["T-2-xl","T-4","T-4","none"],"delta":2}`, "Idempotency-Key: truck"
 	h.do("POST", "/v1/bulk", body).problem(http.StatusBadRequest, problems.Invalid)
 	done := h.bulk("", body, key)
-	if again := h.bulk("", body, key); fates(done) != [3]int{2, 0, 1} || fates(again) != [3]int{0, 2, 1} || h.sums("T-4").OnHand != 3 {
+	if again := h.bulk("", body, key); fates(done) != [3]int{2, 0, 1} || fates(again) != fates(done) || h.sums("T-4").OnHand != 3 {
 		t.Errorf("%+v, then %+v", done, again)
 	}
 	h.sold("T-2-xl", 1, "ann")
@@ -153,7 +153,7 @@ func TestUndoOfWhatHasChanged(t *testing.T) {
 	h.do("POST", "/v1/skus/T-4/pause", "").want(http.StatusOK)
 	h.do("DELETE", "/v1/skus/T-4", "").want(http.StatusNoContent)
 	h.put("T-4", 1)
-	if got := h.undo(done); got != [3]int{1, 1, 1} || h.sums("T-1-XL").OnHand != 5 || h.sums("T-4").OnHand != 1 || h.sums("T-5").OnHand != 1 {
+	if got := h.undo(done); got != [3]int{1, 0, 2} || h.sums("T-1-XL").OnHand != 5 || h.sums("T-4").OnHand != 1 || h.sums("T-5").OnHand != 1 {
 		t.Errorf("of units: %v", got)
 	}
 }
@@ -164,7 +164,7 @@ func TestBulkKey(t *testing.T) {
 	const body, key = `{"prefix":"T","filter":"not_limited","expect":3,"rules":{"max_per_buyer":4}}`, "Idempotency-Key: k"
 	done := h.bulk("", body, key)
 	h.do("PATCH", "/v1/skus/T-3", `{"max_per_buyer":7}`).want(http.StatusOK) // which a late message must not take back
-	if got := fates(h.bulk("", body, key)); got != [3]int{0, 3, 0} {
+	if got := fates(h.bulk("", body, key)); got != fates(done) {
 		t.Error(got)
 	}
 	h.do("POST", "/v1/bulk", strings.Replace(body, `"T"`, `"T-"`, 1), key).problem(http.StatusUnprocessableEntity, "idempotency-key-reused")
@@ -212,7 +212,7 @@ func TestBulkOfAWarehouse(t *testing.T) {
 // TestUndoWithAPrefix: a token takes back only what concerns its own SKUs.
 func TestUndoWithAPrefix(t *testing.T) {
 	h, headers := withTokens(t)
-	h.keepDiary()
+	h.upgrade()
 	undo := `{"id":"` + h.bulk("", `{"skus":["demo"],"paused":true}`, headers["own"]).ID + `"}`
 	h.do("POST", "/v1/bulk/undo", undo, headers["other"]).problem(http.StatusForbidden, problems.Forbidden)
 	if got := fates(h.bulk("/undo", undo, headers["own"])); got != [3]int{1, 0, 0} {

@@ -15,15 +15,15 @@ async function begin(path, body, done, key) {
   return {ended: follow(answer, done)};
 }
 
-const LOST = 'The connection was lost, so the change may be partly applied. Submit the same change again to finish it. No SKU will be changed twice.';
+const LOST = 'The change was interrupted and may be partly applied. Submit the same change again to finish it. No SKU will be changed twice.';
 
 async function follow(answer, done) {
   let r;
   try {
     for await (r of lines(answer)) if (!r.done && r.total > 1) say(`Processed ${count(r.changed + r.same + r.refused)} of ${units(r.total, 'SKU')}. The change continues if you close this page.`);
   } catch { /* see below */ }
-  if (r?.done) tell(r, done); else say(LOST, true);
-  return Boolean(r?.done);
+  if (r?.done) tell(r, done); else say(LOST, true, r?.id ? () => undo(r.id) : null);
+  return Boolean(r?.done) && !r.retryable;
 }
 
 // pendingShards returns the message for shards that have not applied a change yet.

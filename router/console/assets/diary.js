@@ -67,9 +67,12 @@ export function notes() {
   }};
 }
 
+// onSaleWarning returns a warning if restoring the previous values of these rules can open a sale.
+const onSaleWarning = (rules) => ('sale_starts_at' in rules || 'sale_ends_at' in rules ? ' SKUs go on sale immediately if their previous start and end times allow it. To prevent this, pause them first.' : '');
+
 // back offers to undo a change of many.
 const back = (n) => (/^(change_skus|stop_sales)$/.test(n.operation) && n.detail?.id ? el('button.no-print.as-admin', {onclick: () => ask({
-  title: 'Undo this change?', text: `${told(n)} at ${stamp(n.at)}. ${n.detail.rules ? 'Undo restores the previous values. It skips any SKU where these values have been changed again.' : n.detail.delta ? 'Undo reverses the stock change. It skips any SKU that was counted afterward or has too few units available.' : `Undo ${n.detail.paused ? 'resumes' : 'pauses'} each affected SKU, unless that SKU has been changed again.`}`, send: 'Undo change', done: () => undo(n.detail.id),
+  title: 'Undo this change?', text: `${told(n)} at ${stamp(n.at)}. ${n.detail.rules ? `Undo restores the previous values. It skips any SKU where these values have been changed again.${onSaleWarning(n.detail.rules)}` : n.detail.delta ? 'Undo reverses the stock change. It skips any SKU that was counted afterward or has too few units available.' : `Undo ${n.detail.paused ? 'resumes' : 'pauses'} each affected SKU, unless that SKU has been paused or resumed again.`}`, send: 'Undo change', done: () => undo(n.detail.id),
 })}, 'Undo') : null);
 
 // named is the first SKU of a note, and how many others there are.

@@ -1,290 +1,128 @@
-// Package bulk does one thing with many SKUs, and takes it back. Nothing of it is replicated: the node that has the request makes an
-// ordinary change of each SKU, so that the same request does the rest if that node dies.
+// Package bulk applies one change to many SKUs, and undoes it.
 //
-// What the SKUs were like before is written down in pieces as it goes. An undo reads them, and leaves alone what somebody has changed since.
+// The node that receives the request changes each SKU with an ordinary command. It stores the selection and its
+// progress in shard 0 (see job.go), so that any node can continue or undo the change. Each SKU goes through these
+// states, and each transition is stored before the next one starts:
+//
+//	pending ──plan──▶ planned ──apply──▶ changed ──revert──▶ reverted
+//	   ▲  │              │  └──────────▶ rejected
+//	   │  └▶ same        │
+//	   └─────cancel──────┘
+//
+// A plan holds the SKU's previous values, and allows one command that can take effect at most once. Concurrent
+// attempts therefore send the same command. If an attempt is interrupted, the SKU itself shows whether that command was
+// applied. Canceling a plan makes its command invalid, so a node that resumes after a long stall cannot change a SKU
+// after the undo. action.go describes how each kind of change achieves this.
+//
+// Clusters that use format 5 or older cannot store jobs. They use the code in legacy.go.
 package bulk
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
-	"maps"
+	"fmt"
 	"slices"
 
 	"stockade/allocator"
 	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/input"
+	"stockade/router/history"
 	"stockade/router/httpapi/problems"
 )
 
-// A round changes so many SKUs at the same time: enough to share log entries, few enough to leave room for sales. The names of a piece
-// have so many bytes, which the history takes.
-const (
-	round      = 1000
-	pieceBytes = 24 << 10
-)
+// roundSize is the number of SKUs that are changed concurrently. It is large enough to share log entries, and small
+// enough to leave room for sales.
+const roundSize = 1000
 
-// Piece is an act, and some of the SKUs that it has changed.
-type Piece struct {
-	Paused *bool          `json:"paused,omitzero"`
-	Rules  api.MergePatch `json:"rules,omitzero"`
-	Delta  int64          `json:"delta,omitzero"`
-	Sum    string         `json:"sum,omitzero"` // of the request
-	Trace
-	At     api.Time `json:"at"`              // when they were done
-	Undone bool     `json:"undone,omitzero"` // it was taken back for these
-	SKUs   []string `json:"skus"`
+// Change is a bulk change with a given ID. It may not have started yet. A Change serves one request, and is not safe
+// for concurrent use.
+type Change interface {
+	// Select returns the sorted SKUs to which a request applies. It calls match if it needs the SKUs that currently
+	// match the request's selectors, sorted and without duplicates.
+	Select(ctx context.Context, req *api.BulkRequest, match func() ([]string, error)) ([]string, error)
+	// Finished reports whether an earlier attempt has completed the change.
+	Finished() bool
+	// Apply starts or continues the change, for the SKUs that Select returned. If it returns an error, it has not
+	// changed any SKU. Errors of single SKUs are reported to progress.
+	Apply(ctx context.Context, req *api.BulkRequest, skus []string, progress *Progress) error
+	// Undoable returns the action and the SKUs that Undo may change. It returns an error if there is nothing to undo.
+	Undoable() (Action, []string, error)
+	// Undo reverts the change, and reports errors in the same way as Apply. It is safe to repeat.
+	Undo(ctx context.Context, progress *Progress) error
 }
 
-// Trace is what an undo has to know of a SKU.
-type Trace struct {
-	Was     api.MergePatch `json:"was,omitzero"`     // takes the rules back
-	Version uint64         `json:"version,omitzero"` // that its pause or resumption has made
+// Action is what a bulk change does with each SKU. Exactly one of Paused, Rules, Delta and SoldBefore is set.
+type Action struct {
+	Paused     *bool          `json:"paused,omitzero"`
+	Rules      api.MergePatch `json:"rules,omitzero"`
+	Delta      int64          `json:"delta,omitzero"`
+	SoldBefore api.Time       `json:"sold_before,omitzero"`
+	Reference  string         `json:"reference,omitempty"`
 }
 
-// Sum is a hash of what a request selects and does.
-func Sum(req api.BulkRequest) string {
+// ActionOf returns the action of a request.
+func ActionOf(req *api.BulkRequest) Action {
+	return Action{
+		Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta, SoldBefore: req.SoldBefore,
+		Reference: req.Reference,
+	}
+}
+
+// New returns the change for an ID that has never been used.
+func New(r *router.Router, audit *history.Recorder, id string) Change {
+	if r.Agreed().Format < format.Rules {
+		return &legacyChange{router: r, audit: audit, id: id}
+	}
+	return newJob(r, id)
+}
+
+// Load returns the change with the given ID, including the progress of earlier attempts.
+func Load(ctx context.Context, r *router.Router, audit *history.Recorder, id string) (Change, error) {
+	if r.Agreed().Format < format.Rules {
+		return loadLegacy(ctx, r, audit, id)
+	}
+	stored := newJob(r, id)
+	if err := stored.catchUp(ctx); err != nil || stored.length > 0 {
+		return stored, err
+	}
+	legacy, err := loadLegacy(ctx, r, audit, id)
+	if err != nil || len(legacy.pieces) > 0 { // The change is from before the upgrade.
+		return legacy, err
+	}
+	return stored, nil
+}
+
+// fingerprint returns a hash of what a request selects and does. It ignores expect, which a retry may omit.
+func fingerprint(req api.BulkRequest) string {
 	req.Expect = nil
-	text, _ := json.Marshal(req) // it was JSON
+	text, _ := json.Marshal(req) // The request was decoded from JSON.
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:8])
 }
 
-// Run is a change under way.
-type Run struct {
-	Router *router.Router
-	ID     string
-	Keep   func(Piece)      // is told what an undo needs
-	Each   func(sku string) // is told of each SKU that was changed
-	Round  func()           // is called when Result has changed
-	Result api.BulkResult
+// narrow removes the SKUs that a request excludes, and checks that the expected number is left.
+func narrow(req *api.BulkRequest, skus []string) ([]string, error) {
+	excluded := slices.Sorted(slices.Values(req.Without))
+	skus = slices.DeleteFunc(skus, func(sku string) bool {
+		_, found := slices.BinarySearch(excluded, sku)
+		return found
+	})
+	if req.Expect != nil && *req.Expect != int64(len(skus)) {
+		return nil, conflict(fmt.Sprintf("the number of selected SKUs is now %d instead of the expected %d. "+
+			"Nothing was changed. Review the selection and retry", len(skus), *req.Expect))
+	}
+	return skus, nil
 }
 
-// outcome is what became of one SKU.
-type outcome struct {
-	changed bool
-	undo    bool // it is so by this change, maybe by an earlier attempt
-	trace   Trace
-	effect  api.Effect
-	err     error
-}
-
-// Do does what a request says with SKUs, but for those that an earlier attempt is done with.
-func (r *Run) Do(ctx context.Context, req *api.BulkRequest, skus []string, done map[string]bool) {
-	act := Piece{Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta, Sum: Sum(*req)}
-	r.Begin(skus)
-	for some := range slices.Chunk(skus, round) {
-		all := r.each(ctx, some, func(sku string, o *outcome) error {
-			switch {
-			case done[sku]:
-				return nil
-			case req.Paused != nil:
-				return r.pause(ctx, sku, *req.Paused, o)
-			case req.Delta != 0:
-				return r.add(ctx, sku, "change "+r.ID, &api.AdjustRequest{Delta: req.Delta, Reason: req.Reference}, o)
-			case req.SoldBefore != 0:
-				_, err := r.Router.ShipSold(ctx, sku, &api.ShipSKURequest{SoldBefore: req.SoldBefore})
-				o.changed = true
-				return err
-			}
-			return r.patch(ctx, sku, api.MergePatch(req.Rules), "", o)
-		})
-		r.keep(act, some, all)
-	}
-}
-
-// Undo takes back what pieces say, the newest first. It can be repeated: what it has taken back once it leaves alone.
-func (r *Run) Undo(ctx context.Context, pieces []Piece) {
-	of := make(map[string]*Piece)
-	for i := range pieces {
-		for _, sku := range pieces[i].SKUs {
-			if of[sku] == nil || !of[sku].Undone { // of a request that was repeated the first time counts
-				of[sku] = &pieces[i]
-			}
-		}
-	}
-	skus := slices.Sorted(maps.Keys(of))
-	r.Begin(skus)
-	for some := range slices.Chunk(skus, round) {
-		all := r.each(ctx, some, func(sku string, o *outcome) error { return r.takeBack(ctx, sku, of[sku], o) })
-		for i := range all {
-			all[i].undo, all[i].trace = !of[some[i]].Undone, Trace{}
-		}
-		r.keep(Piece{Undone: true}, some, all)
-	}
-}
-
-// takeBack undoes a piece for one SKU.
-func (r *Run) takeBack(ctx context.Context, sku string, p *Piece, o *outcome) error {
-	if p.Undone {
-		return nil
-	}
-	now, err := r.Router.AtAnchor(ctx, sku)
-	switch {
-	case err != nil:
-		return err
-	case api.Time(now.Created) > p.At:
-		return changedSince("SKU " + sku + " was deleted and re-created after the bulk change, so it was not reverted")
-	case p.Paused != nil && now.Policy.Paused == *p.Paused && now.Policy.PublicVersion() != p.Version:
-		return changedSince("SKU " + sku + " was modified after the bulk change, so it was not reverted. Pause or resume it manually")
-	case p.Paused != nil:
-		return r.pause(ctx, sku, !*p.Paused, o)
-	case p.Delta == 0:
-		return r.patch(ctx, sku, p.Was, p.Rules, o)
-	}
-	back := api.AdjustRequest{Delta: -p.Delta, Reason: "undone"}
-	if r.Router.Agreed().Format >= format.Facts {
-		back.HappenedAt = p.At // so that a later count stands
-	}
-	done, err := r.Router.Adjust(ctx, sku, "undo "+r.ID, &back)
-	if err == nil && !done.Replayed {
-		after, unknown := r.Router.AtAnchor(ctx, sku)
-		o.changed = unknown != nil || after.Counted == now.Counted
-	}
-	return err
-}
-
-func changedSince(detail string) error {
+// conflict returns an error with the code precondition-failed.
+func conflict(detail string) error {
 	return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: detail}
 }
 
-// Begin tells which SKUs are selected.
-func (r *Run) Begin(skus []string) {
-	const some = 10
-	r.Result.Total, r.Result.SKUs, r.Result.Reasons = len(skus), append([]string{}, skus[:min(len(skus), some)]...), []api.BulkReason{}
-	r.Round()
-}
-
-// each changes some SKUs at the same time, and counts. An attempt whose outcome is unknown leaves what it knew for the next one.
-func (r *Run) each(ctx context.Context, skus []string, do func(sku string, o *outcome) error) []outcome {
-	all := make([]outcome, len(skus))
-	_ = router.InParallel(round, len(skus), func(i int) error {
-		all[i].err = router.Insist(ctx, func() error { return do(skus[i], &all[i]) })
-		return nil
-	})
-	s := &r.Result
-	for i, o := range all {
-		switch s.PendingShards = append(s.PendingShards, o.effect.PendingShards...); {
-		case o.err != nil:
-			s.Refused++
-			r.refuse(skus[i], o.err)
-		case o.changed:
-			s.Changed++
-			r.Each(skus[i])
-		default:
-			s.Same++
-		}
-	}
-	slices.Sort(s.PendingShards)
-	s.PendingShards = slices.Compact(s.PendingShards)
-	r.Round()
-	return all
-}
-
-func (r *Run) refuse(sku string, err error) {
-	p := problems.Describe(err, problems.Origin{Keyed: true})
-	i := slices.IndexFunc(r.Result.Reasons, func(had api.BulkReason) bool { return had.Code == p.Code })
-	if i < 0 {
-		i, r.Result.Reasons = len(r.Result.Reasons), append(r.Result.Reasons, api.BulkReason{Code: p.Code, SKU: sku, Detail: p.Detail})
-	}
-	r.Result.Reasons[i].Count++
-}
-
-// keep writes down the SKUs that were changed, together with those that were alike.
-func (r *Run) keep(act Piece, skus []string, all []outcome) {
-	act.At = api.TimeOf(r.Router.Now())
-	alike, size := make(map[Trace][]string), make(map[Trace]int)
-	flush := func(t Trace) {
-		act.Trace, act.SKUs = t, alike[t]
-		r.Keep(act)
-		delete(alike, t)
-		delete(size, t)
-	}
-	for i, o := range all {
-		if !o.undo || o.err != nil {
-			continue
-		}
-		if alike[o.trace], size[o.trace] = append(alike[o.trace], skus[i]), size[o.trace]+len(skus[i]); size[o.trace] > pieceBytes {
-			flush(o.trace)
-		}
-	}
-	for t := range alike {
-		flush(t)
-	}
-}
-
-func (r *Run) pause(ctx context.Context, sku string, paused bool, o *outcome) error {
-	now, err := r.Router.AtAnchor(ctx, sku)
-	if err != nil || now.Policy.Paused == paused && !o.changed {
-		return err
-	}
-	o.changed, o.undo = true, true
-	done, err := r.Router.SetPaused(ctx, sku, paused)
-	o.effect, o.trace.Version = done.Effect, done.Version
-	return err
-}
-
-// add restocks, or corrects downwards.
-func (r *Run) add(ctx context.Context, sku, key string, by *api.AdjustRequest, o *outcome) (err error) {
-	var done router.Changed
-	if by.Delta > 0 {
-		done, err = r.Router.Restock(ctx, sku, key, &api.RestockRequest{Quantity: by.Delta, Reference: by.Reason})
-	} else {
-		done, err = r.Router.Adjust(ctx, sku, key, &api.AdjustRequest{Delta: by.Delta, Reason: cmp.Or(by.Reason, "corrected")})
-	}
-	o.changed, o.undo = o.changed || !done.Replayed, true
-	return err
-}
-
-var errSame = errors.New("nothing would change")
-
-// patch changes rules. With only, that is done only if the SKU is still as that patch has made it.
-func (r *Run) patch(ctx context.Context, sku string, rules, only api.MergePatch, o *outcome) error {
-	done, err := r.Router.PatchSKU(ctx, sku, 0, func(policy *api.PatchSKURequest) error {
-		before := *policy
-		if err := Apply(rules, policy); err != nil {
-			return err
-		}
-		was := router.Difference(policy, &before)
-		if was == "" {
-			return errSame
-		}
-		if since := before; only != "" && (Apply(only, &since) != nil || router.Difference(&before, &since) != "") {
-			return changedSince("the same policy fields of SKU " + sku + " were modified after the bulk change, so they were not reverted")
-		}
-		o.changed, o.undo, o.trace.Was = true, true, was
-		return nil
-	})
-	if o.effect = done.Effect; errors.Is(err, errSame) {
-		return nil
-	}
-	return err
-}
-
-// Apply reads rules onto a policy. The error is a *router.Invalid.
-func Apply(rules api.MergePatch, policy *api.PatchSKURequest) error {
-	var fields map[string]json.RawMessage
-	_ = json.Unmarshal([]byte(rules), &fields) // else the document tells
-	d := input.Document{Patch: true}
-	for _, own := range []string{"components", "metadata"} {
-		if fields[own] != nil {
-			d.Errors = append(d.Errors, api.FieldAt("/"+own, "cannot be set in a bulk change: set it on each SKU individually"))
-		}
-	}
-	if d.Errors == nil {
-		d.Read([]byte(rules), policy)
-	}
-	for i := range d.Errors {
-		*d.Errors[i].Pointer = "/rules" + *d.Errors[i].Pointer
-	}
-	if d.Errors != nil {
-		return &router.Invalid{Errors: d.Errors}
-	}
-	router.FillDefaults(policy)
-	return nil
+// invalidID returns an error about the ID in an undo request.
+func invalidID(detail string) error {
+	return &router.Invalid{Errors: []api.FieldError{api.FieldAt("/id", detail)}}
 }

@@ -1,0 +1,67 @@
+package bulk
+
+import (
+	"context"
+
+	"stockade/router"
+	"stockade/router/api"
+)
+
+// action implements the transitions of a step for one kind of change.
+//
+//	Kind         A plan takes effect at most once because      A plan is canceled by
+//	paused       its command requires the planned version      raising the SKU's version
+//	rules        its command requires the planned version      raising the SKU's version
+//	delta        its command has an idempotency key            sealing that key
+//	sold_before  repeating its command has no effect           nothing, as it cannot be undone
+type action interface {
+	// plan moves a pending step to planned or same. It does not modify the SKU.
+	plan(ctx context.Context, t *task) error
+	// apply moves a planned step to changed, or back to pending if the plan is outdated. If it returns a rejection,
+	// no other attempt can apply the plan either.
+	apply(ctx context.Context, t *task) error
+	// cancel moves a planned step to changed if the plan was applied. Otherwise, it invalidates the plan and moves the
+	// step to pending.
+	cancel(ctx context.Context, t *task) error
+	// revert moves a changed step to reverted. It returns an error if that would override a later change.
+	revert(ctx context.Context, t *task) error
+}
+
+// action returns the implementation of the job's action.
+func (j *job) action() action {
+	switch a := &j.header.Action; {
+	case a.Paused != nil:
+		return editAction{j.router, pauseEdit{j.router, j.id, *a.Paused}}
+	case a.Delta != 0:
+		return deltaAction{router: j.router, job: j.id, delta: a.Delta, reference: a.Reference, undoSince: j.undoSince}
+	case a.SoldBefore != 0:
+		return shipAction{j.router, a.SoldBefore}
+	default:
+		return editAction{j.router, rulesEdit{j.router, j.id, a.Rules}}
+	}
+}
+
+// shipAction marks the units that were sold before a time as shipped.
+type shipAction struct {
+	router     *router.Router
+	soldBefore api.Time
+}
+
+func (shipAction) plan(_ context.Context, t *task) error {
+	t.step.State = planned
+	return nil
+}
+
+func (a shipAction) apply(ctx context.Context, t *task) error {
+	_, err := a.router.ShipSold(ctx, t.sku, &api.ShipSKURequest{SoldBefore: a.soldBefore})
+	if err == nil {
+		t.step.State = changed
+	}
+	return err
+}
+
+func (shipAction) cancel(context.Context, *task) error { return errNoUndo }
+
+func (shipAction) revert(context.Context, *task) error { return errNoUndo }
+
+var errNoUndo = invalidID("belongs to a bulk change with sold_before, which cannot be undone")

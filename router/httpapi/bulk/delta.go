@@ -1,0 +1,115 @@
+package bulk
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"time"
+
+	"stockade/allocator"
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/httpapi/problems"
+)
+
+// maxPlanAge is the age up to which a plan's idempotency key is certain to be retained. It is half of the shortest
+// return window. An older plan is canceled and replaced.
+const maxPlanAge = 30 * time.Second
+
+// deltaAction adds units to a SKU or removes units from it.
+type deltaAction struct {
+	router    *router.Router
+	job       string
+	delta     int64
+	reference string
+	undoSince api.Time
+}
+
+func (a deltaAction) plan(_ context.Context, t *task) error {
+	t.step.State = planned
+	t.step.Version++
+	return nil
+}
+
+// key returns the idempotency key of a plan. The first key is the one that legacy.go uses, so that a change that was
+// interrupted before an upgrade is not applied twice.
+func (a deltaAction) key(s *step) string {
+	if s.Version == 1 {
+		return "change " + a.job
+	}
+	return "change " + a.job + " " + strconv.FormatUint(s.Version, 10)
+}
+
+// apply also seals the key. That yields the time of the movement, and it makes a rejection final: the ledger does not
+// store a rejected movement, so a concurrent attempt could otherwise still succeed.
+func (a deltaAction) apply(ctx context.Context, t *task) error {
+	if a.router.Now().Sub(t.step.At.Time()) > maxPlanAge {
+		return a.cancel(ctx, t)
+	}
+	_, sendErr := addUnits(ctx, a.router, t.sku, a.key(&t.step), a.delta, a.reference)
+	if sendErr != nil && !isRejection(sendErr) {
+		return sendErr
+	}
+	if err := a.cancel(ctx, t); err != nil {
+		return err
+	}
+	applied := t.step.State == changed
+	reused := hasCode(sendErr, allocator.CodeKeyReused)
+	switch {
+	case reused && applied: // The key belongs to an older change that is no longer stored.
+		return sendErr
+	case reused, applied: // Another attempt has canceled the plan, or the units were moved.
+		return nil
+	}
+	return sendErr
+}
+
+func (a deltaAction) cancel(ctx context.Context, t *task) error {
+	appliedAt, err := a.router.SealKey(ctx, t.sku, a.key(&t.step), a.delta > 0, t.step.At)
+	switch {
+	case hasCode(err, allocator.CodeKeyExpired):
+		return outcomePurged("the bulk change", t.sku)
+	case err != nil:
+		return err
+	case appliedAt == 0:
+		t.step.State = pending
+	default:
+		t.step.State = changed
+		t.step.At = appliedAt
+	}
+	return nil
+}
+
+// revert gives the opposite movement the time of the original one. A count that is reported afterward then includes
+// either both movements or neither.
+func (a deltaAction) revert(ctx context.Context, t *task) error {
+	opposite := &api.AdjustRequest{Delta: -a.delta, Reason: "undone", HappenedAt: t.step.At}
+	result, err := a.router.UndoMovement(ctx, t.sku, "undo "+a.job, opposite, a.undoSince)
+	t.undid = t.undid || !result.Replayed
+	switch {
+	case hasCode(err, allocator.CodePreconditionFailed):
+		return conflict("SKU " + t.sku + " was counted or re-created after the bulk change, so its stock was not reverted")
+	case hasCode(err, allocator.CodeKeyExpired):
+		return outcomePurged("an earlier undo", t.sku)
+	case err == nil:
+		t.step.State = reverted
+	}
+	return err
+}
+
+// outcomePurged returns the error for a movement whose idempotency key may have been purged.
+func outcomePurged(request, sku string) error {
+	return &problems.Error{
+		Code: allocator.CodeKeyExpired.String(),
+		Detail: "it is no longer known whether " + request + " was applied to SKU " + sku +
+			", because the return window has passed. Count the SKU to correct its stock",
+	}
+}
+
+// addUnits restocks a SKU if delta is positive, and adjusts it otherwise.
+func addUnits(ctx context.Context, r *router.Router, sku, key string, delta int64, reference string) (router.Changed, error) {
+	if delta > 0 {
+		return r.Restock(ctx, sku, key, &api.RestockRequest{Quantity: delta, Reference: reference})
+	}
+	return r.Adjust(ctx, sku, key, &api.AdjustRequest{Delta: delta, Reason: cmp.Or(reference, "corrected")})
+}

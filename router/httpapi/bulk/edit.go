@@ -1,0 +1,127 @@
+package bulk
+
+import (
+	"context"
+
+	"stockade/allocator"
+	"stockade/router"
+)
+
+// edit is a change that raises the public version of a SKU. Its methods get the SKU as its anchor has just reported it.
+// Their commands must require that version, which makes the check and the change atomic.
+type edit interface {
+	// plan stores the previous values in the step. It reports whether the SKU needs the change.
+	plan(sku *allocator.BucketReport, s *step) (needed bool, err error)
+	// send sends the command that makes the change.
+	send(ctx context.Context, sku *allocator.BucketReport) (router.Changed, error)
+	// wasApplied reports whether the plan took effect, for a SKU that no longer has the planned version.
+	wasApplied(sku *allocator.BucketReport, s *step) bool
+	// isReverted reports whether the SKU has its previous values.
+	isReverted(sku *allocator.BucketReport, s *step) bool
+	// sendRevert sends the command that restores the previous values, unless that would override a later change.
+	sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.Changed, error)
+}
+
+// editAction is the action for an edit.
+type editAction struct {
+	router *router.Router
+	edit   edit
+}
+
+func (a editAction) plan(ctx context.Context, t *task) error {
+	sku, err := a.router.AtAnchor(ctx, t.sku)
+	if err != nil {
+		return err
+	}
+	plan := step{Index: t.index, State: planned, Version: sku.Policy.PublicVersion(), Born: sku.Policy.Born}
+	needed, err := a.edit.plan(&sku, &plan)
+	switch {
+	case err != nil:
+		return err
+	case needed:
+		t.step = plan
+	default:
+		t.step = step{Index: t.index, State: same}
+	}
+	return nil
+}
+
+func (a editAction) apply(ctx context.Context, t *task) error {
+	return a.settle(ctx, t, changed, a.edit.send)
+}
+
+func (a editAction) cancel(ctx context.Context, t *task) error {
+	return a.settle(ctx, t, pending, func(ctx context.Context, sku *allocator.BucketReport) (router.Changed, error) {
+		return putPolicy(ctx, a.router, sku, "", "{}") // This raises only the version.
+	})
+}
+
+// settle ends a plan. If the SKU still has the planned version, settle sends a command and moves the step to the given
+// state. Otherwise, it finds out whether the plan was applied.
+func (a editAction) settle(ctx context.Context, t *task, next state,
+	send func(context.Context, *allocator.BucketReport) (router.Changed, error),
+) error {
+	err := a.withSKU(ctx, t, func(sku *allocator.BucketReport) error {
+		switch {
+		case sku.Policy.Born != t.step.Born:
+			t.step.State = pending
+		case sku.Policy.PublicVersion() == t.step.Version:
+			result, err := send(ctx, sku)
+			if err != nil {
+				return err
+			}
+			t.effect = result.Effect
+			t.step.State = next
+		case a.edit.wasApplied(sku, &t.step):
+			t.effect = a.router.AwaitPolicy(ctx, sku)
+			t.step.State = changed
+		default:
+			t.step.State = pending
+		}
+		return nil
+	})
+	if hasCode(err, allocator.CodeSKUNotFound) { // The SKU was deleted, so the plan can have no effect.
+		t.step.State = pending
+		return nil
+	}
+	return err
+}
+
+func (a editAction) revert(ctx context.Context, t *task) error {
+	return a.withSKU(ctx, t, func(sku *allocator.BucketReport) error {
+		switch {
+		case sku.Policy.Born != t.step.Born:
+			return recreated(t.sku)
+		case a.edit.isReverted(sku, &t.step):
+			t.effect = a.router.AwaitPolicy(ctx, sku)
+		default:
+			t.undid = true
+			result, err := a.edit.sendRevert(ctx, sku, &t.step)
+			if err != nil {
+				return err
+			}
+			t.effect = result.Effect
+		}
+		t.step.State = reverted
+		return nil
+	})
+}
+
+// withSKU reads a SKU and calls do. It starts over if a command fails because the SKU has been edited since the read.
+func (a editAction) withSKU(ctx context.Context, t *task, do func(*allocator.BucketReport) error) error {
+	for range maxConflicts {
+		sku, err := a.router.AtAnchor(ctx, t.sku)
+		if err == nil {
+			err = do(&sku)
+		}
+		if !hasCode(err, allocator.CodePreconditionFailed) {
+			return err
+		}
+	}
+	return errContended
+}
+
+// recreated returns the error for a SKU that is not the one that a bulk change modified.
+func recreated(sku string) error {
+	return conflict("SKU " + sku + " was deleted and re-created after the bulk change, so it was not reverted")
+}

@@ -1,0 +1,185 @@
+package bulk
+
+import (
+	"bytes"
+	"compress/flate"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"stockade/allocator"
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/httpapi/problems"
+)
+
+// job is a node's copy of a bulk job. Shard 0 stores the job as a list of entries, and the copy is the result of
+// applying them in order. An entry is accepted only from a node that has seen all earlier entries. Concurrent attempts
+// therefore agree on the selection and on the outcome for each SKU.
+type job struct {
+	router *router.Router
+	id     string
+	length int  // The number of entries that this copy includes.
+	gone   bool // Shard 0 no longer stores the entries.
+
+	uploads   map[string][]string // The selections that attempts have stored before the start, by attempt.
+	header    *header             // It is nil until the job has started.
+	skus      []string            // The selection, sorted.
+	steps     []step              // The step of each SKU in skus.
+	undoSince api.Time            // The time of the first undo, or zero.
+
+	// writeErr is the error with which an entry could not be stored. The attempt changes no further SKUs after that.
+	writeErr error
+}
+
+// entry is one entry of a job. It is stored as compressed JSON, which is part of format 6.
+type entry struct {
+	Attempt string   `json:"attempt,omitempty"` // A random name for the attempt that stores SKUs or Header.
+	SKUs    []string `json:"skus,omitempty"`    // The next part of that attempt's selection.
+	Header  *header  `json:"header,omitempty"`  // It starts the job with that attempt's selection.
+
+	Steps []step `json:"steps,omitempty"` // They replace the stored steps with the same index.
+	Undo  bool   `json:"undo,omitzero"`   // It starts the undo. No plan is stored afterward.
+}
+
+// header describes the request that started a job.
+type header struct {
+	Fingerprint string `json:"fingerprint"`
+	Action
+}
+
+// state is the progress of a job for one SKU. The package comment shows the transitions.
+type state string
+
+const (
+	pending  state = ""         // No command for the SKU has taken effect, and none can.
+	planned  state = "planned"  // The planned command may have taken effect, or may still do so.
+	changed  state = "changed"  // The job changed the SKU.
+	same     state = "same"     // The SKU needed no change.
+	rejected state = "rejected" // The change was rejected, and will not be retried.
+	reverted state = "reverted" // The job changed the SKU, and there is nothing left to undo.
+)
+
+// step is everything that a job stores about one SKU.
+type step struct {
+	Index int   `json:"i"`
+	State state `json:"state,omitempty"`
+
+	// Version identifies the plan. For a pause or a policy change, it is the public version of the SKU that the plan
+	// applies to. For a stock change, it counts the plans.
+	Version uint64           `json:"version,omitzero"`
+	Born    allocator.Millis `json:"born,omitzero"`   // It distinguishes SKUs of the same name.
+	Before  api.MergePatch   `json:"before,omitzero"` // The previous values of the policy fields that change.
+	After   api.MergePatch   `json:"after,omitzero"`  // The new values of those fields.
+	At      api.Time         `json:"at,omitzero"`     // When the plan was stored, or when a stock change was applied.
+
+	Code   string `json:"code,omitempty"`   // The error code of a rejection.
+	Detail string `json:"detail,omitempty"` // Its message, only for the first step with that code in an entry.
+}
+
+// errGone is the error for a job that was evicted.
+var errGone = &problems.Error{
+	Code: allocator.CodeKeyExpired.String(),
+	Detail: "the data of this bulk change is no longer stored, so the change cannot be continued or undone. " +
+		"Check the SKUs, and use a new bulk change to correct them",
+}
+
+func newJob(r *router.Router, id string) *job {
+	return &job{router: r, id: id, uploads: make(map[string][]string)}
+}
+
+// catchUp applies the stored entries that this copy does not include yet.
+func (j *job) catchUp(ctx context.Context) error {
+	for page := (allocator.BulkJobPage{More: true}); page.More; {
+		err := router.Insist(ctx, func() (err error) {
+			page, err = j.router.BulkJob(ctx, j.id, j.length)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		j.gone = page.Evicted
+		for _, stored := range page.Entries {
+			var e entry
+			if err := json.NewDecoder(flate.NewReader(bytes.NewReader(stored.Data))).Decode(&e); err != nil {
+				return fmt.Errorf("decode entry %d of bulk job %q: %w", j.length, j.id, err)
+			}
+			j.include(&e, api.Time(stored.At))
+		}
+	}
+	return nil
+}
+
+// include applies the next entry to this copy. It takes all times from the log, because a node's clock may be wrong.
+func (j *job) include(e *entry, at api.Time) {
+	j.length++
+	if len(e.SKUs) > 0 {
+		j.uploads[e.Attempt] = append(j.uploads[e.Attempt], e.SKUs...)
+	}
+	if e.Header != nil {
+		j.header = e.Header
+		j.skus = j.uploads[e.Attempt]
+		j.steps = make([]step, len(j.skus))
+		for i := range j.steps {
+			j.steps[i].Index = i
+		}
+		clear(j.uploads)
+	}
+	for _, s := range e.Steps {
+		if s.State == planned {
+			s.At = at
+		}
+		j.steps[s.Index] = s
+	}
+	if e.Undo {
+		j.undoSince = at
+	}
+}
+
+// write stores the entries that next returns, until next returns nil. next must derive each entry from the current
+// state of the job, because another attempt may have stored entries in the meantime.
+func (j *job) write(ctx context.Context, next func() *entry) error {
+	for e := next(); e != nil && j.writeErr == nil; e = next() {
+		j.writeErr = j.tryAppend(ctx, e)
+	}
+	return j.writeErr
+}
+
+// tryAppend stores an entry. If another entry was stored first, it catches up instead.
+func (j *job) tryAppend(ctx context.Context, e *entry) error {
+	encoded := e.encode()
+	if len(encoded) > allocator.MaxBulkEntryLen {
+		return fmt.Errorf("entry %d of bulk job %q is too long: %d bytes", j.length, j.id, len(encoded))
+	}
+	var at api.Time
+	err := router.Insist(ctx, func() (err error) {
+		at, err = j.router.AppendBulkEntry(ctx, j.id, j.length, encoded)
+		return err
+	})
+	switch {
+	case err == nil:
+		j.include(e, at)
+	case hasCode(err, allocator.CodePreconditionFailed):
+		return j.catchUp(ctx)
+	case hasCode(err, allocator.CodeKeyExpired):
+		return errGone
+	}
+	return err
+}
+
+// encode returns the stored form of an entry.
+func (e *entry) encode() []byte {
+	var encoded bytes.Buffer
+	// The level is valid, every entry can be marshaled, and a buffer does not fail.
+	w, _ := flate.NewWriter(&encoded, flate.DefaultCompression)
+	_ = json.NewEncoder(w).Encode(e)
+	_ = w.Close()
+	return encoded.Bytes()
+}
+
+// hasCode reports whether a shard rejected a command with the given code.
+func hasCode(err error, code allocator.Code) bool {
+	refusal, ok := errors.AsType[*router.Refusal](err)
+	return ok && refusal.Code == code
+}

@@ -1,0 +1,291 @@
+package bulk
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/go-json-experiment/json"
+
+	"stockade/allocator"
+	"stockade/raftfsm/format"
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/history"
+	"stockade/router/httpapi/problems"
+)
+
+// This file implements the bulk changes of format 5 and older. It serves clusters whose upgrade is not finalized, and
+// changes that were started before the upgrade. The undo data is written to the audit log after each round, so a crash
+// can lose it. A retry selects the SKUs again.
+
+// pieceBytes limits the SKU names of one piece, so that the piece fits into a note of the audit log.
+const pieceBytes = 24 << 10
+
+// piece is an action together with some of the SKUs that it has changed. Released versions read this encoding.
+type piece struct {
+	Paused      *bool          `json:"paused,omitzero"`
+	Rules       api.MergePatch `json:"rules,omitzero"`
+	Delta       int64          `json:"delta,omitzero"`
+	Fingerprint string         `json:"sum,omitzero"`
+	undoData
+	At     api.Time `json:"at"`              // The end of the round.
+	Undone bool     `json:"undone,omitzero"` // The change was reverted for these SKUs.
+	SKUs   []string `json:"skus"`
+}
+
+// undoData is what an undo needs to know about a SKU.
+type undoData struct {
+	Before  api.MergePatch `json:"was,omitzero"`     // The previous values of the policy fields.
+	Version uint64         `json:"version,omitzero"` // The version that the pause or resume created.
+}
+
+// legacyChange is a Change whose undo data is in the audit log.
+type legacyChange struct {
+	router *router.Router
+	audit  *history.Recorder
+	id     string
+	pieces []piece  // The newest piece is first.
+	silent []string // The nodes that did not respond when the pieces were read.
+}
+
+// legacyOutcome is the outcome for one SKU. It keeps what is known when a command is retried.
+type legacyOutcome struct {
+	changed bool
+	store   bool // The SKU belongs in a piece.
+	data    undoData
+	effect  api.Effect
+	err     error
+}
+
+func loadLegacy(ctx context.Context, r *router.Router, audit *history.Recorder, id string) (*legacyChange, error) {
+	notes, silent := audit.Undo(ctx, id)
+	c := &legacyChange{router: r, audit: audit, id: id, pieces: make([]piece, len(notes)), silent: silent}
+	for i := range notes {
+		if err := json.Unmarshal(notes[i], &c.pieces[i]); err != nil {
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// bySKU returns the deciding piece for each SKU: one that marks it as undone, or else the oldest one.
+func (c *legacyChange) bySKU() map[string]*piece {
+	pieces := make(map[string]*piece)
+	for i := range c.pieces {
+		for _, sku := range c.pieces[i].SKUs {
+			if pieces[sku] == nil || !pieces[sku].Undone {
+				pieces[sku] = &c.pieces[i]
+			}
+		}
+	}
+	return pieces
+}
+
+// Select implements Change.
+func (c *legacyChange) Select(_ context.Context, req *api.BulkRequest, match func() ([]string, error)) ([]string, error) {
+	skus, err := match()
+	if err != nil {
+		return nil, err
+	}
+	sum := fingerprint(*req)
+	if slices.ContainsFunc(c.pieces, func(p piece) bool { return p.Fingerprint != sum }) {
+		return nil, &problems.Error{
+			Code: allocator.CodeKeyReused.String(),
+			Detail: "this Idempotency-Key belongs to a different bulk change, or to one that was undone. " +
+				"Nothing was changed. Use a new key",
+		}
+	}
+	if req.Filter != "" { // The SKUs that an earlier attempt has changed may no longer match.
+		skus = slices.AppendSeq(skus, maps.Keys(c.bySKU()))
+		slices.Sort(skus)
+		skus = slices.Compact(skus)
+	}
+	return narrow(req, skus)
+}
+
+// Finished implements Change. The pieces do not show whether a change is complete.
+func (*legacyChange) Finished() bool { return false }
+
+// Apply implements Change.
+func (c *legacyChange) Apply(ctx context.Context, req *api.BulkRequest, skus []string, progress *Progress) error {
+	template := piece{Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta, Fingerprint: fingerprint(*req)}
+	done := c.bySKU()
+	progress.Begin(skus)
+	for round := range slices.Chunk(skus, roundSize) {
+		outcomes := runLegacyRound(ctx, round, progress, func(sku string, o *legacyOutcome) error {
+			if done[sku] != nil {
+				return nil
+			}
+			return c.change(ctx, sku, req, o)
+		})
+		c.storePieces(template, round, outcomes)
+	}
+	return nil
+}
+
+func (c *legacyChange) change(ctx context.Context, sku string, req *api.BulkRequest, o *legacyOutcome) error {
+	switch {
+	case req.Paused != nil:
+		return c.pause(ctx, sku, *req.Paused, o)
+	case req.Delta != 0:
+		result, err := addUnits(ctx, c.router, sku, "change "+c.id, req.Delta, req.Reference)
+		o.changed = o.changed || !result.Replayed
+		o.store = true
+		return err
+	case req.SoldBefore != 0:
+		_, err := c.router.ShipSold(ctx, sku, &api.ShipSKURequest{SoldBefore: req.SoldBefore})
+		o.changed = true
+		return err
+	}
+	return c.patch(ctx, sku, api.MergePatch(req.Rules), "", o)
+}
+
+// Undoable implements Change.
+func (c *legacyChange) Undoable() (Action, []string, error) {
+	if len(c.pieces) == 0 {
+		detail := "does not match any bulk change that modified a SKU in the last 60 days"
+		if len(c.silent) > 0 {
+			detail += " (some nodes are unreachable and could not be checked)"
+		}
+		return Action{}, nil, invalidID(detail)
+	}
+	oldest := &c.pieces[len(c.pieces)-1]
+	action := Action{Paused: oldest.Paused, Rules: oldest.Rules, Delta: oldest.Delta}
+	return action, slices.Collect(maps.Keys(c.bySKU())), nil
+}
+
+// Undo implements Change.
+func (c *legacyChange) Undo(ctx context.Context, progress *Progress) error {
+	pieces := c.bySKU()
+	skus := slices.Sorted(maps.Keys(pieces))
+	progress.Begin(skus)
+	for round := range slices.Chunk(skus, roundSize) {
+		outcomes := runLegacyRound(ctx, round, progress, func(sku string, o *legacyOutcome) error {
+			return c.revert(ctx, sku, pieces[sku], o)
+		})
+		for i, sku := range round {
+			outcomes[i].store = !pieces[sku].Undone
+			outcomes[i].data = undoData{}
+		}
+		c.storePieces(piece{Undone: true}, round, outcomes)
+	}
+	return nil
+}
+
+func (c *legacyChange) revert(ctx context.Context, sku string, p *piece, o *legacyOutcome) error {
+	if p.Undone {
+		return nil
+	}
+	current, err := c.router.AtAnchor(ctx, sku)
+	switch {
+	case err != nil:
+		return err
+	case api.Time(current.Created) > p.At:
+		return recreated(sku)
+	case p.Paused != nil && current.Policy.Paused == *p.Paused && current.Policy.PublicVersion() != p.Version:
+		return conflict("SKU " + sku + " was modified after the bulk change, so it was not reverted. Pause or resume it manually")
+	case p.Paused != nil:
+		return c.pause(ctx, sku, !*p.Paused, o)
+	case p.Delta == 0:
+		return c.patch(ctx, sku, p.Before, p.Rules, o)
+	}
+	opposite := api.AdjustRequest{Delta: -p.Delta, Reason: "undone"}
+	if c.router.Agreed().Format >= format.Facts {
+		opposite.HappenedAt = p.At // A later count with counted_at then includes the adjustment.
+	}
+	result, err := c.router.Adjust(ctx, sku, "undo "+c.id, &opposite)
+	if err == nil && !result.Replayed {
+		after, readErr := c.router.AtAnchor(ctx, sku)
+		o.changed = readErr != nil || after.Counted == current.Counted
+	}
+	return err
+}
+
+// runLegacyRound calls do concurrently for some SKUs, and reports the outcomes.
+func runLegacyRound(ctx context.Context, skus []string, progress *Progress, do func(string, *legacyOutcome) error) []legacyOutcome {
+	outcomes := make([]legacyOutcome, len(skus))
+	_ = router.InParallel(roundSize, len(skus), func(i int) error {
+		outcomes[i].err = router.Insist(ctx, func() error { return do(skus[i], &outcomes[i]) })
+		return nil
+	})
+	for i, o := range outcomes {
+		progress.addEffect(o.effect)
+		if o.err != nil {
+			progress.addError(skus[i], o.err)
+		} else {
+			progress.addDone(skus[i], o.changed)
+		}
+	}
+	progress.OnRound()
+	return outcomes
+}
+
+// storePieces writes the changed SKUs to the audit log. SKUs with the same undo data share a piece.
+func (c *legacyChange) storePieces(template piece, skus []string, outcomes []legacyOutcome) {
+	template.At = api.TimeOf(c.router.Now())
+	groups := make(map[undoData][]string)
+	sizes := make(map[undoData]int)
+	flush := func(data undoData) {
+		template.undoData = data
+		template.SKUs = groups[data]
+		note, _ := json.Marshal(&template) // Every piece can be marshaled.
+		c.audit.KeepUndo(c.id, note)
+		delete(groups, data)
+		delete(sizes, data)
+	}
+	for i, o := range outcomes {
+		if !o.store || o.err != nil {
+			continue
+		}
+		groups[o.data] = append(groups[o.data], skus[i])
+		sizes[o.data] += len(skus[i])
+		if sizes[o.data] > pieceBytes {
+			flush(o.data)
+		}
+	}
+	for data := range groups {
+		flush(data)
+	}
+}
+
+func (c *legacyChange) pause(ctx context.Context, sku string, paused bool, o *legacyOutcome) error {
+	current, err := c.router.AtAnchor(ctx, sku)
+	if err != nil || current.Policy.Paused == paused && !o.changed {
+		return err
+	}
+	o.changed, o.store = true, true
+	result, err := c.router.SetPaused(ctx, sku, paused)
+	o.effect = result.Effect
+	o.data.Version = result.Version
+	return err
+}
+
+var errSame = errors.New("nothing would change")
+
+// patch applies rules to a SKU's policy. If expected is not empty, the SKU must still have the values of that patch.
+func (c *legacyChange) patch(ctx context.Context, sku string, rules, expected api.MergePatch, o *legacyOutcome) error {
+	result, err := c.router.PatchSKU(ctx, sku, 0, func(policy *api.PatchSKURequest) error {
+		before := *policy
+		if err := ApplyRules(rules, policy); err != nil {
+			return err
+		}
+		previous := router.Difference(policy, &before)
+		if previous == "" {
+			return errSame
+		}
+		wanted := before
+		if expected != "" && (ApplyRules(expected, &wanted) != nil || router.Difference(&before, &wanted) != "") {
+			return fieldsModified(sku)
+		}
+		o.changed, o.store = true, true
+		o.data.Before = previous
+		return nil
+	})
+	o.effect = result.Effect
+	if errors.Is(err, errSame) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,45 @@
+package bulk
+
+import (
+	"context"
+
+	"stockade/allocator"
+	"stockade/router"
+)
+
+// pauseEdit pauses or resumes a SKU. The anchor records the last pause or resume, so other edits do not affect the undo.
+type pauseEdit struct {
+	router *router.Router
+	job    string
+	paused bool
+}
+
+func (e pauseEdit) plan(sku *allocator.BucketReport, _ *step) (bool, error) {
+	return sku.Policy.Paused != e.paused, nil
+}
+
+func (e pauseEdit) send(ctx context.Context, sku *allocator.BucketReport) (router.Changed, error) {
+	return e.router.SetPausedByJob(ctx, sku, e.paused, e.job)
+}
+
+// wasApplied also reports true if a later pause or resume hides the outcome, so that a retry does not override it.
+func (e pauseEdit) wasApplied(sku *allocator.BucketReport, s *step) bool {
+	return e.isLastChange(sku, s) || sku.LastPause.Version > s.Version+1
+}
+
+// isLastChange reports whether the step's plan is the last pause or resume of the SKU.
+func (e pauseEdit) isLastChange(sku *allocator.BucketReport, s *step) bool {
+	return sku.LastPause.Version == s.Version+1 && e.router.PausedByJob(sku, e.job)
+}
+
+func (e pauseEdit) isReverted(sku *allocator.BucketReport, _ *step) bool {
+	return sku.Policy.Paused != e.paused
+}
+
+func (e pauseEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.Changed, error) {
+	if !e.isLastChange(sku, s) {
+		return router.Changed{}, conflict("SKU " + string(sku.SKU) + " was paused or resumed again after the bulk " +
+			"change, so it was not reverted. Pause or resume it manually")
+	}
+	return e.router.SetPausedByJob(ctx, sku, !e.paused, e.job)
+}

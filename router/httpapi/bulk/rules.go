@@ -1,0 +1,112 @@
+package bulk
+
+import (
+	"context"
+	"encoding/json"
+	"strconv"
+
+	"stockade/allocator"
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/httpapi/input"
+)
+
+// rulesEdit changes fields of a SKU's policy. It compares only the fields that it changed, so other edits do not affect
+// the undo.
+type rulesEdit struct {
+	router *router.Router
+	job    string
+	rules  api.MergePatch
+}
+
+func (e rulesEdit) plan(sku *allocator.BucketReport, s *step) (bool, error) {
+	before := router.Wanted(sku)
+	after, err := patched(sku, e.rules)
+	if err != nil {
+		return false, err
+	}
+	s.Before = router.Difference(&after, &before)
+	s.After = router.Difference(&before, &after)
+	return s.After != "", nil
+}
+
+// send uses an idempotency key, under which the ledger stores a rejection. Concurrent attempts then get the same result.
+func (e rulesEdit) send(ctx context.Context, sku *allocator.BucketReport) (router.Changed, error) {
+	key := "change " + e.job + " " + strconv.FormatUint(sku.Policy.PublicVersion(), 10)
+	return putPolicy(ctx, e.router, sku, key, e.rules)
+}
+
+// wasApplied also reports true if the fields have been edited again, so that a retry does not override that edit.
+func (rulesEdit) wasApplied(sku *allocator.BucketReport, s *step) bool {
+	severalEdits := sku.Policy.PublicVersion() > s.Version+1
+	return hasValues(sku, s.After) || severalEdits && !hasValues(sku, s.Before)
+}
+
+func (rulesEdit) isReverted(sku *allocator.BucketReport, s *step) bool {
+	return hasValues(sku, s.Before)
+}
+
+func (e rulesEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.Changed, error) {
+	if !hasValues(sku, s.After) {
+		return router.Changed{}, fieldsModified(string(sku.SKU))
+	}
+	return putPolicy(ctx, e.router, sku, "", s.Before)
+}
+
+// fieldsModified returns the error for policy fields that were edited after a bulk change.
+func fieldsModified(sku string) error {
+	return conflict("the same policy fields of SKU " + sku + " were modified after the bulk change, so they were not reverted")
+}
+
+// hasValues reports whether a SKU's policy already has the values of a patch.
+func hasValues(sku *allocator.BucketReport, patch api.MergePatch) bool {
+	current := router.Wanted(sku)
+	wanted, err := patched(sku, patch)
+	return err == nil && router.Difference(&current, &wanted) == ""
+}
+
+// putPolicy applies a patch to a SKU that still has the reported version.
+func putPolicy(ctx context.Context, r *router.Router, sku *allocator.BucketReport, key string, patch api.MergePatch) (router.Changed, error) {
+	policy, err := patched(sku, patch)
+	if err != nil {
+		return router.Changed{}, err
+	}
+	req := &router.PutSKURequest{SKU: string(sku.SKU), Key: key, IfMatch: sku.Policy.PublicVersion()}
+	req.PatchSKURequest = policy
+	return r.PutSKU(ctx, req)
+}
+
+// patched returns a SKU's policy with a patch applied. The error is a *router.Invalid.
+func patched(sku *allocator.BucketReport, patch api.MergePatch) (api.PatchSKURequest, error) {
+	policy := router.Wanted(sku)
+	if err := ApplyRules(patch, &policy); err != nil {
+		return policy, err
+	}
+	if errs := policy.Validate(); len(errs) > 0 {
+		return policy, &router.Invalid{Errors: errs}
+	}
+	return policy, nil
+}
+
+// ApplyRules applies the rules of a bulk request to a policy. The error is a *router.Invalid.
+func ApplyRules(rules api.MergePatch, policy *api.PatchSKURequest) error {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal([]byte(rules), &fields) // The document reports any syntax error.
+	d := input.Document{Patch: true}
+	for _, own := range []string{"components", "metadata"} {
+		if fields[own] != nil {
+			d.Errors = append(d.Errors, api.FieldAt("/"+own, "cannot be set in a bulk change: set it on each SKU individually"))
+		}
+	}
+	if d.Errors == nil {
+		d.Read([]byte(rules), policy)
+	}
+	for i := range d.Errors {
+		*d.Errors[i].Pointer = "/rules" + *d.Errors[i].Pointer
+	}
+	if d.Errors != nil {
+		return &router.Invalid{Errors: d.Errors}
+	}
+	router.FillDefaults(policy)
+	return nil
+}

@@ -1,0 +1,316 @@
+package bulk
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+
+	"stockade/allocator"
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/httpapi/problems"
+)
+
+const (
+	// maxConflicts limits how often an attempt starts over with a SKU that other requests are editing.
+	maxConflicts = 8
+	// bytesPerSKU estimates the stored size of all steps of one SKU, including those of the undo.
+	bytesPerSKU = 24
+)
+
+var (
+	errOtherRequest = &problems.Error{
+		Code:   allocator.CodeKeyReused.String(),
+		Detail: "this Idempotency-Key belongs to a different bulk change. Nothing was changed. Use a new key",
+	}
+	errUndone = &problems.Error{
+		Code:   allocator.CodeKeyReused.String(),
+		Detail: "the bulk change with this Idempotency-Key was undone. To apply the change again, use a new key",
+	}
+	errContended = &problems.Error{
+		Code:   problems.Overloaded,
+		Detail: "other requests kept modifying the SKU. Retry the request",
+	}
+	errUnsettled = &problems.Error{
+		Code: problems.UnknownOutcome,
+		Detail: "a shard did not respond, so the SKU may or may not have been changed. " +
+			"Retry the request, with the same Idempotency-Key if it had one",
+	}
+	errTooLarge = &problems.Error{
+		Code:   problems.Invalid,
+		Detail: "the selection is too large to store. Nothing was changed. Split the change, for example by prefix",
+	}
+)
+
+// task is one attempt's work on one SKU.
+type task struct {
+	sku    string
+	index  int
+	step   step       // The step that a transition reads and updates.
+	err    error      // Why the attempt gave up on the SKU. A retry may succeed.
+	effect api.Effect // Whether all shards have acknowledged the SKU's new policy.
+	undid  bool       // This attempt has sent the command that reverts the SKU.
+}
+
+// transition moves a task's step to its next state. It is called again after a temporary error.
+type transition func(ctx context.Context, t *task) error
+
+// Select implements Change. Once the job has started, it returns the stored selection.
+func (j *job) Select(ctx context.Context, req *api.BulkRequest, match func() ([]string, error)) ([]string, error) {
+	if j.header != nil || j.gone {
+		return j.skus, j.checkRetry(req)
+	}
+	skus, err := match()
+	if err != nil {
+		return nil, err
+	}
+	skus, err = narrow(req, skus)
+	if err != nil && j.catchUp(ctx) == nil && j.header != nil { // A concurrent attempt has changed what matches.
+		return j.skus, j.checkRetry(req)
+	}
+	return skus, err
+}
+
+// checkRetry returns an error unless the request may continue or replay the job.
+func (j *job) checkRetry(req *api.BulkRequest) error {
+	switch {
+	case j.gone:
+		return errGone
+	case j.header.Fingerprint != fingerprint(*req):
+		return errOtherRequest
+	case j.undoSince != 0:
+		return errUndone
+	}
+	return nil
+}
+
+// Finished implements Change.
+func (j *job) Finished() bool {
+	return j.header != nil && !slices.ContainsFunc(j.steps, func(s step) bool { return s.unfinished() })
+}
+
+func (s *step) unfinished() bool { return s.State == pending || s.State == planned }
+
+// Apply implements Change. The result includes the SKUs that earlier attempts have finished.
+func (j *job) Apply(ctx context.Context, req *api.BulkRequest, skus []string, progress *Progress) error {
+	if err := j.start(ctx, req, skus); err != nil {
+		return err
+	}
+	if err := j.checkRetry(req); err != nil { // A concurrent request may have started the job first.
+		return err
+	}
+	progress.Begin(j.skus)
+	for round := range slices.Chunk(j.tasks(func(*step) bool { return true }), roundSize) {
+		j.applyRound(ctx, round)
+		for _, t := range round {
+			j.reportApplied(t, progress)
+		}
+		progress.OnRound()
+	}
+	return nil
+}
+
+// start stores the selection and then the header, unless the job has already started.
+func (j *job) start(ctx context.Context, req *api.BulkRequest, skus []string) error {
+	if j.header != nil {
+		return nil
+	}
+	size := len(skus) * bytesPerSKU
+	for part := range slices.Chunk(skus, roundSize) {
+		size += len((&entry{SKUs: part}).encode())
+	}
+	if size > allocator.BulkJobBudget {
+		return errTooLarge
+	}
+	attempt := rand.Text()
+	return j.write(ctx, func() *entry {
+		if j.header != nil {
+			return nil
+		}
+		rest := skus[len(j.uploads[attempt]):]
+		if len(rest) > roundSize {
+			return &entry{Attempt: attempt, SKUs: rest[:roundSize]}
+		}
+		return &entry{Attempt: attempt, SKUs: rest, Header: &header{fingerprint(*req), ActionOf(req)}}
+	})
+}
+
+// applyRound plans and applies the change for the unfinished SKUs of one round.
+func (j *job) applyRound(ctx context.Context, round []*task) {
+	act := j.action()
+	for range maxConflicts {
+		if j.undoSince != 0 {
+			return
+		}
+		j.advance(ctx, round, pending, storingRejections(act.plan))
+		if j.undoSince == 0 {
+			j.advance(ctx, round, planned, storingRejections(act.apply))
+		}
+	}
+}
+
+// storingRejections returns a transition that makes a rejection final. Any other error leaves the step for a retry.
+func storingRejections(next transition) transition {
+	return func(ctx context.Context, t *task) error {
+		err := next(ctx, t)
+		if !isRejection(err) {
+			return err
+		}
+		problem := describe(err)
+		t.step = step{Index: t.index, State: rejected, Code: problem.Code, Detail: problem.Detail}
+		return nil
+	}
+}
+
+// isRejection reports whether an error says that the change is not possible for a SKU.
+func isRejection(err error) bool {
+	_, refused := errors.AsType[*router.Refusal](err)
+	_, invalid := errors.AsType[*router.Invalid](err)
+	return refused || invalid
+}
+
+// reportApplied adds the stored outcome of a SKU to the result.
+func (j *job) reportApplied(t *task, progress *Progress) {
+	progress.addEffect(t.effect)
+	switch s := &j.steps[t.index]; {
+	case s.State == rejected:
+		progress.addRejected(t.sku, s.Code, s.Detail)
+	case !s.unfinished():
+		progress.addDone(t.sku, s.State != same)
+	case j.undoSince != 0:
+		progress.addError(t.sku, errUndone)
+	default:
+		progress.addError(t.sku, j.failure(t))
+	}
+}
+
+// failure returns the reason why an attempt has not finished a SKU.
+func (j *job) failure(t *task) error {
+	err := cmp.Or[error](t.err, j.writeErr, errContended)
+	mayBeApplied := j.steps[t.index].State == planned || t.undid
+	if mayBeApplied && router.Passing(err) { // The error would claim that nothing was changed.
+		return errUnsettled
+	}
+	return err
+}
+
+// Undoable implements Change.
+func (j *job) Undoable() (Action, []string, error) {
+	switch {
+	case j.gone:
+		return Action{}, nil, invalidID("belongs to a bulk change that can no longer be undone. Its undo data was " +
+			"deleted to make room for newer bulk changes, or could not be restored from a backup")
+	case j.header == nil:
+		return Action{}, nil, invalidID("does not match any stored bulk change. Bulk changes are stored for up to 60 days")
+	case j.header.SoldBefore != 0:
+		return Action{}, nil, errNoUndo
+	}
+	return j.header.Action, j.skus, nil
+}
+
+// Undo implements Change. It first stops the job and cancels its open plans, which settles the set of changed SKUs.
+// The result covers those SKUs, and every SKU whose plan could not be canceled.
+func (j *job) Undo(ctx context.Context, progress *Progress) error {
+	err := j.write(ctx, func() *entry {
+		if j.undoSince != 0 {
+			return nil
+		}
+		return &entry{Undo: true}
+	})
+	if errors.Is(err, errGone) {
+		j.gone = true
+		_, _, err = j.Undoable()
+	}
+	if err != nil {
+		return err
+	}
+	act := j.action()
+	tasks := j.tasks(func(s *step) bool { return s.State == planned || s.State == changed || s.State == reverted })
+	for round := range slices.Chunk(tasks, roundSize) {
+		j.advance(ctx, round, planned, act.cancel)
+	}
+	tasks = slices.DeleteFunc(tasks, func(t *task) bool {
+		s := j.steps[t.index].State
+		return s == pending || s == rejected
+	})
+	skus := make([]string, len(tasks))
+	for i, t := range tasks {
+		skus[i] = t.sku
+	}
+	progress.Begin(skus)
+	for round := range slices.Chunk(tasks, roundSize) {
+		j.advance(ctx, round, changed, act.revert)
+		for _, t := range round {
+			j.reportReverted(t, progress)
+		}
+		progress.OnRound()
+	}
+	return nil
+}
+
+// reportReverted adds the stored outcome of a SKU to the result of an undo.
+func (j *job) reportReverted(t *task, progress *Progress) {
+	progress.addEffect(t.effect)
+	if s := j.steps[t.index].State; s == planned || s == changed {
+		progress.addError(t.sku, j.failure(t))
+		return
+	}
+	progress.addDone(t.sku, t.undid)
+}
+
+// tasks returns a task for each SKU whose step meets a condition.
+func (j *job) tasks(wanted func(*step) bool) []*task {
+	var tasks []*task
+	for i := range j.steps {
+		if wanted(&j.steps[i]) {
+			tasks = append(tasks, &task{sku: j.skus[i], index: i})
+		}
+	}
+	return tasks
+}
+
+// advance runs a transition concurrently for the SKUs that are in the given state, and stores their new steps.
+func (j *job) advance(ctx context.Context, round []*task, from state, next transition) {
+	if j.writeErr != nil {
+		return
+	}
+	var due []*task
+	var before []step
+	for _, t := range round {
+		t.step = j.steps[t.index]
+		if t.err == nil && t.step.State == from {
+			due = append(due, t)
+			before = append(before, t.step)
+		}
+	}
+	_ = router.InParallel(roundSize, len(due), func(i int) error {
+		due[i].err = router.Insist(ctx, func() error { return next(ctx, due[i]) })
+		return nil
+	})
+	_ = j.write(ctx, func() *entry { return j.newSteps(due, before) }) // The job keeps the error for the result.
+}
+
+// newSteps returns an entry with the steps that the tasks have produced, or nil if none is left to store. It skips a
+// step if the stored step is no longer the one that the task started from, because the first outcome is binding.
+func (j *job) newSteps(tasks []*task, before []step) *entry {
+	var e entry
+	hasDetail := make(map[string]bool)
+	for i, t := range tasks {
+		s := t.step
+		tooLate := s.State == planned && j.undoSince != 0
+		if t.err != nil || s == before[i] || j.steps[t.index] != before[i] || tooLate {
+			continue
+		}
+		if hasDetail[s.Code] {
+			s.Detail = ""
+		}
+		hasDetail[s.Code] = true
+		e.Steps = append(e.Steps, s)
+	}
+	if len(e.Steps) == 0 {
+		return nil
+	}
+	return &e
+}
