@@ -14,6 +14,7 @@ import (
 // made is what keeps SKUs of the same name apart.
 type made struct {
 	version uint64           // the highest of a policy that was deleted here
+	public  uint64           // the highest public version of them
 	born    allocator.Millis // the latest of them
 }
 
@@ -51,6 +52,7 @@ func (s *State) deleteSKU(v *allocator.DeleteSKU) {
 
 func (m *made) note(p allocator.Policy) {
 	m.version, m.born = max(m.version, p.Version), max(m.born, p.Born)
+	m.public = max(m.public, p.PublicVersion())
 }
 
 // next gives a new SKU its first version and the time by which it is told from earlier ones. Until something was

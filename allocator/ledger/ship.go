@@ -160,7 +160,10 @@ func (s *State) hearGone(no uint32, change allocator.Quantity, at allocator.Mill
 		s.beginFacts()
 	}
 	b := s.stock.edit(no)
-	b.elsewhere, b.shipping = b.elsewhere+change, true
+	b.elsewhere += change
+	if !s.usesRules6() { // A write-off sends the same message as a shipment. The sender's own flag tells them apart.
+		b.shipping = true
+	}
 	s.goods(allocator.EventSKUShipped, no, -change, at, "")
 }
 

@@ -69,7 +69,8 @@ func (s *State) createSKU(v *allocator.PutSKU) {
 	policy := v.Policy
 	policy.Paused, policy.Short, policy.Deleted = v.Paused, false, false
 	policy.Version, policy.Born = s.stock.deleted.next(s.clock.now)
-	if s.stock.setPolicy(no, policy); policy.Born != 0 { // others may still have one of that name
+	policy.InternalChanges = s.stock.deleted.version - s.stock.deleted.public // The public version continues without them.
+	if s.stock.setPolicy(no, policy); policy.Born != 0 {                      // others may still have one of that name
 		s.announce(no, policy)
 	}
 	s.stock.deposit(no, v.OnHand)

@@ -54,3 +54,27 @@ func TestUnusedUnitsOfSKUWithBackorderLimitGoBack(t *testing.T) {
 		expectInStock(t, res)
 	})
 }
+
+// A request that waits for more units than exist must not keep the ones it pulled. The anchor would take the SKU for
+// sold out, and set the next restock aside for the waitlist.
+func TestWaitingRequestKeepsNoUnitsFromAnchor(t *testing.T) {
+	withLevels(t, 3, 1, func(t *testing.T, c *simCluster) {
+		sku := createWithBackorders(t, c, 1, 0)
+		entry := reserve(1, sku, 5)
+		entry.Buyer, entry.TTL = allocator.Buyer{1}, 600_000
+		c.shards[0].do(t, (*allocator.Wait)(entry), time.Minute)
+		waiting := c.shards[1].propose(reserve(2, sku, 2), time.Minute, 30*time.Second)
+		<-time.After(time.Second)
+
+		before := c.applied()
+		<-time.After(5 * time.Second)
+		if commands := c.applied() - before; commands != 0 {
+			t.Errorf("expected the unit to stay at the anchor while the request waits, but %d commands were applied", commands)
+		}
+
+		c.shards[0].do(t, &allocator.Restock{SKU: sku, Quantity: 1}, time.Minute)
+		if code := allocator.ResultCode((<-waiting).Result); code != allocator.CodeOK {
+			t.Errorf("expected the waiting request to get both units, got %v", code)
+		}
+	})
+}

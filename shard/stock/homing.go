@@ -45,12 +45,19 @@ func (h *homing) look() {
 	h.Replica.Read(func(s *ledger.State) { rests, h.next = s.Rests(h.next, homingSKUs, fewUnits) })
 	deadline := time.Now().Add(homingTimeout)
 	for _, l := range rests {
-		inDemand := !l.BelongsAtAnchor && h.demand.rate(l.SKU) >= busyRate
-		if inDemand || h.lines.waiting(l.SKU, func() {}) > 0 {
+		if h.neededHere(l) {
 			continue
 		}
 		out := allocator.TransferOut{SKU: l.SKU, To: allocator.Anchor(l.SKU, h.Anchors()), Quantity: l.Quantity}
 		h.Metrics.homed.Inc()
 		h.commit(nil, out.AppendTo(nil), deadline, func(raftfsm.Completion) {})
 	}
+}
+
+// neededHere reports whether units should stay in this shard for now.
+func (h *homing) neededHere(rest ledger.Rest) bool {
+	if rest.BelongsAtAnchor {
+		return h.lines.claimed(rest.SKU)
+	}
+	return h.demand.rate(rest.SKU) >= busyRate || h.lines.waiting(rest.SKU, func() {}) > 0
 }

@@ -233,6 +233,13 @@ func (l *lines) waiting(sku allocator.SKU, look func()) int {
 	return l.desk.Waiting(sku)
 }
 
+// claimed reports whether a waiting request has a claim on the units of a SKU. See line.Desk.Claimed.
+func (l *lines) claimed(sku allocator.SKU) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.desk.Claimed(sku)
+}
+
 // lastWait is until when somebody waits in line for units of a SKU to come back; zero: nobody does.
 func (l *lines) lastWait(sku allocator.SKU) time.Time {
 	l.mu.Lock()

@@ -118,6 +118,13 @@ func (d *Desk) Waiting(sku allocator.SKU) (n int) {
 	return n
 }
 
+// Claimed reports whether a request in the line of a SKU may yet be served with the units that exist. A request that
+// waits for more units than all shards have together has no claim on them.
+func (d *Desk) Claimed(sku allocator.SKU) bool {
+	q := d.lines[sku]
+	return q != nil && slices.ContainsFunc(q.entries, func(e *entry) bool { return !e.gone && (e.proposed || e.satisfiable()) })
+}
+
 // LastWait is the latest WaitUntil in the line of a SKU.
 func (d *Desk) LastWait(sku allocator.SKU) (until time.Time) {
 	if q := d.lines[sku]; q != nil {

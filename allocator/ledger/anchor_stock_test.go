@@ -1,0 +1,27 @@
+package ledger
+
+import (
+	"testing"
+)
+
+// Counts and deletions are guarded by whether shipments are reported for a SKU. A write-off at another shard is not a
+// shipment, although it reaches the anchor in the same kind of message.
+func TestWriteOffElsewhereIsNoShipment(t *testing.T) {
+	sc := &script{shards: map[int]*State{}}
+	sc.run(`cluster shards=2
+rules to=6
+@1 rules to=6
+begin 1000
+@1 begin 1000
+put a on_hand=2
+send a to=1 n=2
+deliver to=1
+@1 reserve key=k1 a=2
+@1 confirm #1
+@1 return #1 key=r1 late writeoff a=1
+@1 deliver to=0`)
+	anchor := sc.shards[0].Bucket("a")
+	if anchor.Elsewhere != 1 || anchor.Shipping {
+		t.Errorf("expected one unit gone and no shipment at the anchor, got %d units and Shipping=%v", anchor.Elsewhere, anchor.Shipping)
+	}
+}
