@@ -4,13 +4,17 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -188,7 +192,7 @@ func goCall(t *testing.T, call *conformanceCall, id *string) (answer any, err er
 	var r *api.Reservation
 	switch call.Call {
 	case "reserve":
-		r, err = c.Reserve(t.Context(), with.Key, with.ReserveRequest)
+		r, err = reserveConcurrently(t, c, call.Concurrent, with.Key, with.ReserveRequest)
 	case "confirm":
 		revision, _ := strconv.ParseInt(strings.Trim(with.IfMatch, `"`), 10, 64) // 0: any
 		r, err = c.ConfirmRevision(t.Context(), with.ID, revision, with.Lines...)
@@ -223,9 +227,48 @@ func goCall(t *testing.T, call *conformanceCall, id *string) (answer any, err er
 	return r, err
 }
 
+// reserveConcurrently makes at least one reserve call, and returns the first error or else the first reservation.
+func reserveConcurrently(t *testing.T, c *client.Client, calls int, key string, r api.ReserveRequest) (*api.Reservation, error) {
+	items := slices.Repeat([]api.ReserveBatchItem{{IdempotencyKey: key, ReserveRequest: r}}, max(1, calls))
+	results := c.ReserveAll(t.Context(), items)
+	for _, result := range results {
+		if result.Err != nil {
+			return nil, result.Err
+		}
+	}
+	return results[0].Reservation, nil
+}
+
+// TestPythonWatchSurvivesLongOutage fails more reconnects than a float has exponents, without the pauses between them.
+func TestPythonWatchSurvivesLongOutage(t *testing.T) {
+	needClients(t)
+	const failedReconnects = 1100
+	var requests atomic.Int64
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		switch n := requests.Add(1); {
+		case n == 1:
+			fmt.Fprintln(w, `{"cursor":"before"}`)
+		case n <= 1+failedReconnects:
+			w.WriteHeader(http.StatusServiceUnavailable)
+		default:
+			fmt.Fprintln(w, `{"cursor":"after","type":"sku.created"}`)
+		}
+	}))
+	defer node.Close()
+	const script = `
+import os, time, stockade
+time.sleep = lambda seconds: None
+print(next(stockade.Stockade(os.environ["NODE"]).watch())["cursor"], end="")
+`
+	f := folder{t: t, dir: filepath.Join(clientsDir, "python"), env: []string{"NODE=" + node.URL}}
+	if got := string(f.run("python3 -B -", []byte(script))); got != "after" {
+		t.Errorf("the first event has the cursor %q, want %q", got, "after")
+	}
+}
+
 // stockCall makes a call at the ops port.
 func stockCall(t *testing.T, call *conformanceCall, sku string, given []byte) (any, error) {
-	s, err := client.NewStock(client.Config{Nodes: call.Nodes})
+	s, err := client.NewStock(client.Config{Nodes: call.Nodes, Timeout: time.Duration(call.Seconds * float64(time.Second))})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -44,7 +44,7 @@ func TestOpenAPIClients(t *testing.T) {
 		page := template.New(filepath.Base(path) + ".tmpl").Funcs(template.FuncMap{
 			"type": func(s *schema) string { return d.typeIn(w, s) }, "camel": camel, "pascal": pascal, "python": pythonName, "php": d.phpType,
 			"wrap": wrapIndented, "commentLines": commentLines, "blockComment": blockComment,
-			"docstring": docstring, "escapePython": pythonEscaper.Replace,
+			"docstring": docstring, "escapePython": pythonEscaper.Replace, "list": stringList,
 			"reserved": func(fields []field) bool { // some are words of Python, which can't be fields of a class
 				return slices.ContainsFunc(fields, func(f field) bool { return pythonName(f.Name) != f.Name })
 			},
@@ -102,6 +102,35 @@ type request struct {
 	Keyed            bool    // it has an Idempotency-Key
 	Stream           bool    // its answer is a document a line
 	Answer           *schema // nil: none
+
+	// ResponseFields are the fields by which a client recognizes the response as one from Stockade.
+	ResponseFields []string
+}
+
+// maxResponseFields limits request.ResponseFields. Older nodes can lack the required fields that follow.
+const maxResponseFields = 2
+
+// requiredFields returns the fields that every variant of an object has.
+func (d *apiDoc) requiredFields(s *schema) []string {
+	object := d.at(s)
+	if len(object.AnyOf) == 0 {
+		return slices.Clone(object.Required)
+	}
+	common := d.requiredFields(object.AnyOf[0])
+	for _, variant := range object.AnyOf[1:] {
+		required := d.requiredFields(variant)
+		common = slices.DeleteFunc(common, func(name string) bool { return !slices.Contains(required, name) })
+	}
+	return common
+}
+
+// stringList formats names as a list literal that is valid in JavaScript, Python and PHP.
+func stringList(quote string, names []string) string {
+	quoted := make([]string, len(names))
+	for i, name := range names {
+		quoted[i] = quote + name + quote
+	}
+	return "[" + strings.Join(quoted, ", ") + "]"
 }
 
 // Subject is what a request is about, which may be given first and without its name: the first field of its path.
@@ -206,6 +235,10 @@ func (d *apiDoc) request(method, path string, text []byte) (op request, err erro
 				op.Answer, op.Stream = c.Schema, kind == "application/x-ndjson"
 			}
 		}
+	}
+	if op.Answer != nil {
+		required := d.requiredFields(op.Answer)
+		op.ResponseFields = required[:min(len(required), maxResponseFields)]
 	}
 	if op.Stream {
 		op.Doc = "Yields the same events as `watch`, and also checkpoints.\n\n" +

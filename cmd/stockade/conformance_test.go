@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -32,12 +34,16 @@ type conformanceCall struct {
 	With     any      `json:"with"`
 	Take     int      `json:"take"`     // so many events, each about something else
 	Seconds  float64  `json:"seconds"`  // the client's timeout
-	Nodes    []string `json:"nodes"`    // gone, proxy or without http; for the client their addresses
+	Nodes    []string `json:"nodes"`    // gone, frozen, proxy, second proxy or without http; for the client their addresses
 	Faults   []string `json:"faults"`   // see faultyProxy
 	Times    int      `json:"times"`    // how many such calls there are
 	Requests int      `json:"requests"` // that it must send; 0: any number
 	Answer   any      `json:"answer"`
 	Error    any      `json:"error"`
+
+	// Concurrent is the number of copies of the call that one client starts together. The outcome is the first
+	// error, or the first response if all copies succeed. Zero means a single call.
+	Concurrent int `json:"concurrent"`
 
 	proxy *faultyProxy
 	gone  string // the only node, which refuses connections: the error must name it
@@ -80,6 +86,7 @@ func (c *conformance) prepare(client string) {
 		c.t.Fatal(err)
 	}
 	gone := goneNode(c.t)
+	frozen := frozenNode(c.t)
 	for i := range c.cases {
 		one := &c.cases[i]
 		one.sku = fmt.Sprintf("%s-%d", client, i)
@@ -96,8 +103,17 @@ func (c *conformance) prepare(client string) {
 			if slices.Equal(call.Nodes, []string{"gone"}) {
 				call.gone = strings.TrimPrefix(gone, "http://")
 			}
+			addresses := map[string]string{
+				"gone": gone, "frozen": frozen, "proxy": call.proxy.URL,
+				"without http": strings.TrimPrefix(call.proxy.URL, "http://"),
+			}
+			if slices.Contains(call.Nodes, "second proxy") { // It shares the faults and the request count of the first.
+				second := httptest.NewServer(call.proxy)
+				c.t.Cleanup(second.Close)
+				addresses["second proxy"] = second.URL
+			}
 			for k, node := range call.Nodes {
-				call.Nodes[k] = map[string]string{"gone": gone, "proxy": call.proxy.URL, "without http": strings.TrimPrefix(call.proxy.URL, "http://")}[node]
+				call.Nodes[k] = addresses[node]
 			}
 			if kind, ok := call.With.(string); ok {
 				call.With = c.hook.given(kind)
@@ -123,6 +139,16 @@ func goneNode(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return fmt.Sprintf("http://127.0.0.1:%d", at.(*syscall.SockaddrInet4).Port)
+}
+
+// frozenNode returns the address of a node whose kernel accepts connections while the process never responds.
+func frozenNode(t *testing.T) string {
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = listener.Close() })
+	return "http://" + listener.Addr().String()
 }
 
 // named copies a call with the names of its SKU and key, and what is usual.

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"stockade/router/api"
+	"stockade/shard/sleep"
 )
 
 // faultyProxy is before the nodes, and does the next of its faults to each request. When none is left, requests
@@ -32,6 +33,8 @@ import (
 //	cut     the answer ends after its first line
 //	kill    the leader of shard 0 is killed first, if that was not done yet
 //	503     this answer comes instead, by a node or by another proxy; "503 for 2" has Retry-After
+//	200 B   the request is lost, and the response has status 200 and the body B
+//	slow    the request is delayed by slowRequest
 //	again   the fault before this one, for ever
 type faultyProxy struct {
 	*httptest.Server
@@ -44,6 +47,9 @@ type faultyProxy struct {
 	faults []string
 	random []string // what happens when none is left
 }
+
+// slowRequest is longer than a client needs to detect an unresponsive node.
+const slowRequest = 600 * time.Millisecond
 
 func newFaultyProxy(t *testing.T, nodes []*process, ops bool, faults []string) *faultyProxy {
 	p := &faultyProxy{t: t, nodes: nodes, ops: ops, faults: faults, random: []string{""}}
@@ -82,6 +88,10 @@ func (p *faultyProxy) next() (fault string) {
 
 // ServeHTTP implements http.Handler.
 func (p *faultyProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.Method == http.MethodHead { // The probes of a client meet no faults, and do not count as requests.
+		p.pass(w, r)
+		return
+	}
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		panic(http.ErrAbortHandler) // the client has left
@@ -104,7 +114,15 @@ func (p *faultyProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "kill":
 		p.killLeader()
 		p.pass(w, r)
+	case "slow":
+		if sleep.For(r.Context(), slowRequest) {
+			p.pass(w, r)
+		}
 	default:
+		if foreignBody, ok := strings.CutPrefix(fault, "200 "); ok {
+			_, _ = io.WriteString(w, foreignBody)
+			return
+		}
 		fault, late := strings.CutPrefix(fault, "late ")
 		if late {
 			p.pass(httptest.NewRecorder(), r)

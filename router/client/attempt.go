@@ -52,9 +52,13 @@ type answer struct {
 }
 
 // send does an exchange for a call, and records whether the node answers, unless
-// the caller canceled it.
-func (c *Client) send(ctx context.Context, n *node, r *request) answer {
-	a := c.exchange(ctx, n, r)
+// the caller canceled it. It checks the node if there is no response after probeDelay.
+func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.Duration) answer {
+	attempt, abandon := context.WithCancelCause(ctx)
+	defer abandon(nil)
+	stopMonitor := c.monitor(n, probeDelay, abandon)
+	a := c.exchange(attempt, n, r)
+	stopMonitor()
 	switch {
 	case a.status != 0:
 		c.nodes.works(n)

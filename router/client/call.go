@@ -112,10 +112,15 @@ func (k *call) left() time.Duration {
 	return min(time.Until(k.deadline), k.c.attemptTimeout)
 }
 
+// probeDelay returns how long an attempt of the call waits for a response before it checks the node.
+func (k *call) probeDelay() time.Duration {
+	return probeDelay(k.deadline.Sub(k.began))
+}
+
 // once makes one attempt as a request of its own, and returns the body of the
 // answer.
 func (k *call) once(r *request) (verdict, []byte) {
 	n := k.c.nodes.pick(time.Now(), k.last.node)
-	a := k.c.send(k.ctx, n, r)
+	a := k.c.send(k.ctx, n, r, k.probeDelay())
 	return a.judge(n), a.body
 }

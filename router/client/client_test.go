@@ -164,7 +164,7 @@ func TestItemsAreJudgedAlone(t *testing.T) {
 		var a api.BatchAnswer
 		for _, key := range q.keys {
 			seen[key]++
-			r := api.BatchResult{Status: http.StatusCreated, Reservation: &api.Reservation{ID: key}}
+			r := api.BatchResult{Status: http.StatusCreated, Reservation: &api.Reservation{ID: key, Status: api.StatusReserved}}
 			switch {
 			case key == "sold-out":
 				r = api.BatchResult{Status: 409, Problem: &api.Problem{Status: 409, Code: "insufficient-stock"}}
@@ -369,7 +369,7 @@ func TestReadsHaveNoUnknownOutcome(t *testing.T) {
 		}
 	})
 	f = &fakeNodes{reply: func(q *fakeRequest) fakeReply {
-		return fakeReply{status: 200, body: api.Availability{SKU: q.path, Available: 7}}
+		return fakeReply{status: 200, body: api.Availability{SKU: q.path, Status: "on_sale", Available: 7}}
 	}}
 	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
 		a, err := c.Availability(t.Context(), "a b")
@@ -385,7 +385,7 @@ func TestWaitingRoom(t *testing.T) {
 		if q.method == "GET" {
 			return fakeReply{status: 200, body: api.Admission{SKU: q.path, Admit: 7}}
 		}
-		return fakeReply{status: 201, body: api.PurchaseToken{Token: q.path + string(q.body)}}
+		return fakeReply{status: 201, body: api.PurchaseToken{Token: q.path + string(q.body), ExpiresAt: 1000}}
 	}}
 	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
 		if a, err := c.Admission(t.Context(), "demo"); err != nil || a.Admit != 7 || a.SKU != "/v1/skus/demo/admission" {

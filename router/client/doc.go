@@ -30,6 +30,10 @@
 //     and honors Retry-After. If time runs out, the error matches [ErrNothingDone].
 //   - If the response is lost, Stockade returns 500 or 504, or a proxy returns 408, 429 or 5xx, the outcome
 //     is unknown. The client retries. If time runs out, the error matches [ErrUnknown].
+//   - If a response has a success status but does not come from Stockade, such as an empty body or an HTML
+//     page, the outcome is unknown too.
+//   - If a node accepts the connection but is unresponsive while another node responds, the client abandons
+//     the attempt early and retries on another node. See docs/client-failover.md.
 //   - If a proxy rejects the request, for example with 403, the call fails immediately with ErrUnknown,
 //     because the proxy may have forwarded the request.
 //   - If Stockade returns 401 or 403 after an attempt with an unknown outcome, the call also fails with

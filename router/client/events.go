@@ -57,9 +57,11 @@ func (c *Client) Watch(ctx context.Context, after string) iter.Seq2[api.Event, e
 func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, error] {
 	return func(yield func(api.Event, error) bool) {
 		first := after
+		var n *node
 		for failures := 0; ; failures++ {
 			began := after
-			more, err := readEvents(ctx, c, &after, yield)
+			n = c.nodes.pick(time.Now(), n)
+			more, err := readEvents(ctx, c, n, &after, yield)
 			if !more {
 				return
 			}
@@ -81,12 +83,11 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 
 // readEvents reads from one node as long as it can, and moves the cursor. more is false when yield wants
 // no more.
-func readEvents(ctx context.Context, c *Client, after *string, yield func(api.Event, error) bool) (more bool, err error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	silent := time.AfterFunc(silence, cancel)
+func readEvents(ctx context.Context, c *Client, n *node, after *string, yield func(api.Event, error) bool) (more bool, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	silent := time.AfterFunc(silence, func() { cancel(errUnresponsive) })
 	defer silent.Stop()
-	n := c.nodes.pick(time.Now(), nil)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.base+"/v1/events?after="+url.QueryEscape(*after), nil)
 	if err != nil {
 		return true, err
@@ -95,7 +96,9 @@ func readEvents(ctx context.Context, c *Client, after *string, yield func(api.Ev
 	if c.authorization != nil {
 		req.Header["Authorization"] = c.authorization
 	}
+	stopMonitor := c.monitor(n, probeDelay(c.timeout), cancel)
 	res, err := c.http.Do(req)
+	stopMonitor()
 	if err != nil {
 		c.nodes.failed(n, time.Now())
 		c.wake()
@@ -116,6 +119,9 @@ func readEvents(ctx context.Context, c *Client, after *string, yield func(api.Ev
 		var e api.Event
 		if err := json.Unmarshal(bytes.TrimSpace(line), &e); err != nil {
 			return true, fmt.Errorf("read events from %s: %w", n.base, err)
+		}
+		if !hasRequiredFields(&e) {
+			return true, fmt.Errorf("read events from %s: unexpected line %.200q: %w", n.base, line, errMissingFields)
 		}
 		if !yield(e, nil) {
 			return false, nil

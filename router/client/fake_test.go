@@ -2,6 +2,8 @@ package client
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -10,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -26,6 +29,9 @@ type fakeNodes struct {
 	got   []*fakeRequest
 	lists map[string]api.NodeList // by host; the others do not answer
 	asked map[string]int          // requests for lists, by host
+
+	frozen atomic.Value // The host that accepts requests and never responds.
+	probes atomic.Int64 // The number of probes that the other hosts have received.
 }
 
 // fakeRequest is a request received by a node.
@@ -52,9 +58,19 @@ func refusedDial() error {
 
 // RoundTrip implements http.RoundTripper.
 func (f *fakeNodes) RoundTrip(r *http.Request) (*http.Response, error) {
-	body, err := io.ReadAll(r.Body)
-	if err != nil {
+	var body []byte
+	if r.Body != nil {
+		var err error
+		if body, err = io.ReadAll(r.Body); err != nil {
+			return nil, err
+		}
+	}
+	if err := f.hangIfFrozen(r); err != nil {
 		return nil, err
+	}
+	if r.Method == http.MethodHead {
+		f.probes.Add(1)
+		return response(fakeReply{status: http.StatusOK, body: ""})
 	}
 	if r.URL.Path == "/v1/nodes" {
 		f.mu.Lock()
@@ -98,7 +114,19 @@ func (f *fakeNodes) RoundTrip(r *http.Request) (*http.Response, error) {
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	}
+	if err := f.hangIfFrozen(r); err != nil {
+		return nil, err
+	}
 	return response(f.reply(q))
+}
+
+// hangIfFrozen blocks a request to the frozen host until the client gives up.
+func (f *fakeNodes) hangIfFrozen(r *http.Request) error {
+	if r.URL.Host != f.frozen.Load() {
+		return nil
+	}
+	<-r.Context().Done()
+	return context.Cause(r.Context())
 }
 
 func response(a fakeReply) (*http.Response, error) {
@@ -130,7 +158,7 @@ func (f *fakeNodes) requests() []*fakeRequest {
 // reserved answers every item with a reservation whose ID is its key.
 func reserved(q *fakeRequest) fakeReply {
 	if !strings.HasSuffix(q.path, "/batch") {
-		return fakeReply{status: http.StatusCreated, body: api.Reservation{ID: q.keys[0], Status: api.StatusReserved}}
+		return fakeReply{status: http.StatusCreated, body: api.Reservation{ID: cmp.Or(q.keys[0], "r-1"), Status: api.StatusReserved}}
 	}
 	var a api.BatchAnswer
 	for _, key := range q.keys {

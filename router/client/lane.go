@@ -44,10 +44,13 @@ type item[T any] struct {
 	answered chan struct{} // closed once the following fields are set
 	verdict  verdict
 	result   *api.Reservation
+
+	probeDelay time.Duration // The probe delay of the call. A batch uses the shortest of its items.
 }
 
 func (l *lane[T]) do(k *call, value T) (verdict, *api.Reservation) {
 	it := &item[T]{value: value, deadline: time.Now().Add(k.left()), avoid: k.last.node, answered: make(chan struct{})}
+	it.probeDelay = k.probeDelay()
 	l.add(it)
 	select {
 	case <-it.answered:
@@ -122,7 +125,11 @@ func (l *lane[T]) send(batch []*item[T]) {
 		return
 	}
 	n := l.c.nodes.pick(time.Now(), batch[0].avoid)
-	a := l.c.send(l.c.life, n, r)
+	delay := maxProbeDelay
+	for _, it := range batch {
+		delay = min(delay, it.probeDelay)
+	}
+	a := l.c.send(l.c.life, n, r, delay)
 	v := a.judge(n)
 	switch {
 	case v.kind != done:
@@ -165,22 +172,13 @@ func (l *lane[T]) answerAll(batch []*item[T], v verdict) {
 // answer evaluates the answer to a request of one item.
 func (it *item[T]) answer(v verdict, a *answer) {
 	it.verdict = v
-	it.result = new(api.Reservation)
-	it.verdict.take(a.body, it.result)
+	it.result = decodeResponse[api.Reservation](&it.verdict, a.body)
 	close(it.answered)
-}
-
-// take decodes an answer. If it is invalid, the outcome is unknown.
-func (v *verdict) take(body []byte, into any) {
-	if err := json.Unmarshal(body, into); err != nil {
-		v.kind, v.err = unknown, fmt.Errorf("decode response: %w", err)
-	}
 }
 
 // distribute gives each item of a batch its own result.
 func (l *lane[T]) distribute(batch []*item[T], v verdict, a *answer) {
-	var all api.BatchAnswer
-	v.take(a.body, &all)
+	all := decodeResponse[api.BatchAnswer](&v, a.body)
 	if v.kind == done && len(all.Results) != len(batch) {
 		v.kind, v.err = unknown, fmt.Errorf("invalid batch response: got %d results for %d items", len(all.Results), len(batch))
 	}
@@ -194,7 +192,7 @@ func (l *lane[T]) distribute(batch []*item[T], v verdict, a *answer) {
 		switch {
 		case r.Status/100 != 2 && r.Problem != nil:
 			it.verdict.kind, it.verdict.problem = kindOf(r.Status), r.Problem
-		case r.Status/100 != 2 || r.Reservation == nil:
+		case r.Status/100 != 2 || !hasRequiredFields(r.Reservation):
 			it.verdict.kind, it.verdict.err = unknown, fmt.Errorf("invalid batch response: a result with status %d has no reservation or problem", r.Status)
 		}
 		close(it.answered)

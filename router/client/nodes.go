@@ -29,6 +29,7 @@ type node struct {
 	base     string // scheme and authority
 	failures int    // in a row
 	rests    time.Time
+	check    *nodeCheck // The latest check, or nil. It is guarded by nodeList.mu.
 }
 
 // nodeList chooses nodes for requests. It is safe for concurrent use.
@@ -102,7 +103,37 @@ func (l *nodeList) failed(n *node, now time.Time) {
 		rest = min(rest, firstRest<<n.failures)
 	}
 	n.failures++
-	n.rests = now.Add(rest)
+	if until := now.Add(rest); until.After(n.rests) { // A failure must not shorten a suspension.
+		n.rests = until
+	}
+}
+
+// suspend pauses an unresponsive node for the longest time, because each attempt there delays a call.
+func (l *nodeList) suspend(n *node, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n.rests = now.Add(longestRest)
+}
+
+// hasAlternative reports whether there is a node with another address than n.
+func (l *nodeList) hasAlternative(n *node) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	differs := func(other *node) bool { return other.base != n.base }
+	return slices.ContainsFunc(l.known, differs) || slices.ContainsFunc(l.seeds, differs)
+}
+
+// alternatives returns the nodes with another address than n.
+func (l *nodeList) alternatives(n *node) []*node {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var others []*node
+	for _, other := range slices.Concat(l.known, l.seeds) {
+		if other.base != n.base && !slices.Contains(others, other) {
+			others = append(others, other)
+		}
+	}
+	return others
 }
 
 // works resets a node's failures.

@@ -63,21 +63,24 @@ func (c *Client) JoinWaitlist(ctx context.Context, key string, r api.WaitlistReq
 
 // alone sends a change that no batch can have.
 func alone[T any](ctx context.Context, c *Client, op string, q *request) (*T, error) {
-	k, changed := c.begin(ctx, op, q.key), new(T)
+	k := c.begin(ctx, op, q.key)
 	defer k.end()
 	k.patches = q.method == http.MethodPatch
+	return fetch[T](k, q)
+}
+
+// fetch sends a request until the call ends, and returns the decoded response.
+func fetch[T any](k *call, q *request) (*T, error) {
+	var document *T
 	err := k.insist(func(k *call) verdict {
 		q.timeout = k.left()
 		v, body := k.once(q)
 		if v.kind == done {
-			v.take(body, changed)
+			document = decodeResponse[T](&v, body)
 		}
 		return v
 	})
-	if err != nil {
-		return nil, err
-	}
-	return changed, nil
+	return document, err
 }
 
 // ReserveAll calls [Client.Reserve] concurrently for each item. The reservations succeed or fail
@@ -253,22 +256,19 @@ func (c *Client) act(ctx context.Context, a api.Action) (r *api.Reservation, err
 // write that was acknowledged before the call. It fails with [ReservationNotFound] if the reservation does
 // not exist or has been purged.
 func (c *Client) Reservation(ctx context.Context, id string) (*api.Reservation, error) {
-	r := new(api.Reservation)
-	return r, c.get(ctx, "reservation", reservations+"/"+url.PathEscape(id), r)
+	return get[api.Reservation](ctx, c, "reservation", reservations+"/"+url.PathEscape(id))
 }
 
 // Availability returns whether a SKU is on sale and how many units are available. The result can be slightly
 // stale, and its AsOf field reports when it was read. It fails with [SKUNotFound] if the SKU does not exist.
 func (c *Client) Availability(ctx context.Context, sku string) (*api.Availability, error) {
-	a := new(api.Availability)
-	return a, c.get(ctx, "availability", availability(sku), a)
+	return get[api.Availability](ctx, c, "availability", availability(sku))
 }
 
 // StrongAvailability is like [Client.Availability], but reflects every write that was acknowledged before the
 // call. It is more expensive, because it queries every shard.
 func (c *Client) StrongAvailability(ctx context.Context, sku string) (*api.Availability, error) {
-	a := new(api.Availability)
-	return a, c.get(ctx, "availability", availability(sku)+"?consistency=strong", a)
+	return get[api.Availability](ctx, c, "availability", availability(sku)+"?consistency=strong")
 }
 
 func availability(sku string) string { return skuPath(sku) + "/availability" }
@@ -283,34 +283,30 @@ func (c *Client) PurchaseToken(ctx context.Context, sku, buyerID string) (*api.P
 	if err != nil {
 		return nil, err
 	}
-	made := new(api.PurchaseToken)
-	return made, c.read(ctx, "purchase token", r, made)
+	return read[api.PurchaseToken](ctx, c, "purchase token", r)
 }
 
 // Admission returns how many visitors a waiting room can admit to the sale of a SKU. It fails with
 // [SKUNotFound] if the SKU does not exist.
 func (c *Client) Admission(ctx context.Context, sku string) (*api.Admission, error) {
-	a := new(api.Admission)
-	return a, c.get(ctx, "admission", skuPath(sku)+"/admission", a)
+	return get[api.Admission](ctx, c, "admission", skuPath(sku)+"/admission")
 }
 
-func (c *Client) get(ctx context.Context, op, path string, into any) error {
-	return c.read(ctx, op, &request{method: http.MethodGet, path: path}, into)
+func get[T any](ctx context.Context, c *Client, op, path string) (*T, error) {
+	return read[T](ctx, c, op, &request{method: http.MethodGet, path: path})
 }
 
-// read reads a document.
-func (c *Client) read(ctx context.Context, op string, r *request, into any) error {
+// read reads a document. It returns an empty document with an error, because callers may rely on a result that is
+// never nil.
+func read[T any](ctx context.Context, c *Client, op string, r *request) (*T, error) {
 	k := c.begin(ctx, op, "")
 	defer k.end()
 	k.reads = true
-	return k.insist(func(k *call) verdict {
-		r.timeout = k.left()
-		v, body := k.once(r)
-		if v.kind == done {
-			v.take(body, into)
-		}
-		return v
-	})
+	document, err := fetch[T](k, r)
+	if err != nil {
+		return new(T), err
+	}
+	return document, nil
 }
 
 // waitInLine attempts a reservation that may wait for units.
@@ -321,9 +317,9 @@ func (k *call) waitInLine(r *api.ReserveRequest) (verdict, *api.Reservation) {
 	}
 	q.timeout = min(time.Until(k.deadline), k.c.attemptTimeout+time.Duration(r.WaitMS)*time.Millisecond, longestTimeout)
 	v, body := k.once(q)
-	held := new(api.Reservation)
+	var held *api.Reservation
 	if v.kind == done {
-		v.take(body, held)
+		held = decodeResponse[api.Reservation](&v, body)
 	}
 	return v, held
 }

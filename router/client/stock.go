@@ -34,8 +34,7 @@ func (s *Stock) Close() { s.c.Close() }
 // SKU returns the stock levels and policy of a SKU. The read is strongly consistent. It fails with
 // [SKUNotFound] if the SKU does not exist.
 func (s *Stock) SKU(ctx context.Context, sku string) (*api.SKU, error) {
-	read := new(api.SKU)
-	return read, s.c.get(ctx, "sku", skuPath(sku)+"?consistency=strong", read)
+	return get[api.SKU](ctx, s.c, "sku", skuPath(sku)+"?consistency=strong")
 }
 
 // Create creates a SKU. It fails with [PreconditionFailed] if the SKU already exists.
@@ -71,10 +70,20 @@ func (s *Stock) Adjust(ctx context.Context, key, sku string, r api.AdjustRequest
 }
 
 // Count records an inventory count. It returns an error without sending a request if both r.CountedAt and
-// r.Booked are zero.
+// r.Booked are zero, because it cannot distinguish a Booked value of 0 from a missing one. Use
+// [Stock.CountByBooked] if the value can be 0.
 func (s *Stock) Count(ctx context.Context, key, sku string, r api.CountRequest) (*api.SKUVersion, error) {
 	if r.CountedAt == 0 && r.Booked == 0 { // it would be a count from before the first delivery, and all since would be added
-		return nil, errors.New("count: the time of the count is missing: set CountedAt or Booked")
+		return nil, errors.New("count: the time of the count is missing: set CountedAt, or call CountByBooked if Booked is 0")
+	}
+	return s.do(ctx, "count", key, sku, &r)
+}
+
+// CountByBooked is like [Stock.Count], but always takes r.Booked as the SKU's Booked value at the time of the count,
+// even if it is 0. That is the value of a SKU that has shipped every unit it received. r.CountedAt must be zero.
+func (s *Stock) CountByBooked(ctx context.Context, key, sku string, r api.CountRequest) (*api.SKUVersion, error) {
+	if r.CountedAt != 0 {
+		return nil, errors.New("count: CountByBooked does not accept CountedAt: call Count instead")
 	}
 	return s.do(ctx, "count", key, sku, &r)
 }

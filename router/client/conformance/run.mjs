@@ -19,11 +19,12 @@ async function make({ call, with: given, take }, client) {
 
 const outcomes = []
 let id
-for (const { nodes, seconds, ...call } of JSON.parse(readFileSync(0, 'utf8'))) {
+for (const { nodes, seconds, concurrent, ...call } of JSON.parse(readFileSync(0, 'utf8'))) {
   if (call.with.id === '$id') call.with.id = id
   try {
-    const answer = await make(call, new Stockade(nodes, { timeout: 1000 * seconds }))
-    id = answer.id ?? id
+    const client = new Stockade(nodes, { timeout: 1000 * seconds })
+    const [answer] = await Promise.all(Array.from({ length: concurrent || 1 }, () => make(call, client)))
+    id = answer?.id ?? id
     outcomes.push({ answer })
   } catch (error) {
     const { code, unknown, key, message } = error

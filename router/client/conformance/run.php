@@ -35,7 +35,11 @@ foreach (json_decode(stream_get_contents(STDIN), true) as $one) {
         $one['with']['id'] = $id;
     }
     try {
-        $answer = make(new Stockade($one['nodes'], timeout: $one['seconds']), $one['call'], $one['with'], $one['take']);
+        $client = new Stockade($one['nodes'], timeout: $one['seconds']);
+        // A PHP client makes one call at a time, so concurrent calls run in sequence.
+        for ($copy = 0; $copy < max(1, $one['concurrent']); $copy++) {
+            $answer = make($client, $one['call'], $one['with'], $one['take']);
+        }
         $id = $answer['id'] ?? $id;
         $outcomes[] = compact('answer');
     } catch (StockadeError $error) {

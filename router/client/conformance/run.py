@@ -4,6 +4,7 @@ import asyncio
 import itertools
 import json
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import stockade
 
@@ -34,10 +35,16 @@ async def make_async(client, call, given, take):
             return subjects
 
 
+async def gather(calls):
+    return await asyncio.gather(*calls)
+
+
 def main():
     outcomes, last = [], None
     for one in json.load(sys.stdin):
         given = one["with"]
+        arguments = (one["call"], given, one["take"])
+        copies = range(one["concurrent"] or 1)
         if given.get("id") == "$id":
             given["id"] = last
         try:
@@ -46,10 +53,12 @@ def main():
                 answer = stockade.webhook_event(secret, stockade.sign_webhook(secret, given["reference"]), given["reference"])
             elif sys.argv[1:] == ["async"]:
                 client = stockade.AsyncStockade(*one["nodes"], timeout=one["seconds"])
-                answer = asyncio.run(make_async(client, one["call"], given, one["take"]))
+                answer = asyncio.run(gather(make_async(client, *arguments) for _ in copies))[0]
             else:
                 client = stockade.Stockade(*one["nodes"], timeout=one["seconds"])
-                answer = make(client, one["call"], given, one["take"])
+                with ThreadPoolExecutor(len(copies)) as threads:
+                    calls = [threads.submit(make, client, *arguments) for _ in copies]
+                answer = [call.result() for call in calls][0]
             last = answer.get("id", last) if isinstance(answer, dict) else last
             outcomes.append({"answer": answer})
         except stockade.StockadeError as error:

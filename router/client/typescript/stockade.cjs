@@ -5,8 +5,21 @@
 /** The deadline of one attempt, and the extra time for its response to arrive, in milliseconds. */
 const attemptTime = 2_000
 const slack = 500
+/** The part of the slack that a call can use for retries after it has lost time on an unresponsive node. */
+const failoverGrace = 400
 /** Nodes send a checkpoint every 15 seconds, so a stream that is silent for this long is dead. */
 const silence = 45_000
+
+// These constants control the detection of unresponsive nodes, which docs/client-failover.md describes.
+/** The probe delay is the timeout divided by probeDelayDivisor, and at most maxProbeDelay. */
+const probeDelayDivisor = 5
+const maxProbeDelay = 250
+/** The time between the checks of a node during a long attempt. */
+const recheckInterval = 1_000
+/** The time limit of a check in which no node responds. */
+const checkTimeout = 2_000
+/** Both ports serve this small static page without a token. */
+const probePath = '/problems/overloaded'
 
 /**
  * @typedef {object} Answer The response of a node, or the reason why there is none.
@@ -17,6 +30,7 @@ const silence = 45_000
  * @property {number} [retryAfter]
  * @property {string} [requestId]
  * @property {unknown} [cause]
+ * @property {boolean} [unresponsive] Whether the attempt was abandoned because the node is unresponsive.
  */
 
 class StockadeError extends Error {
@@ -24,6 +38,8 @@ class StockadeError extends Error {
   name = 'StockadeError'
   unknown = false
 }
+
+class UnresponsiveError extends Error {}
 
 /** @type {typeof api.newKey} */
 const newKey = () => {
@@ -34,9 +50,13 @@ const newKey = () => {
 /** Sends requests, and retries them according to the API's retry rules. */
 class Client {
   #nodes
-  #next = 0
+  /** The node for the next attempt. */
+  #current
+  /** @type {Map<string, { started: number, firstToRespond: Promise<string> }>} The latest check of each node. */
+  #checks = new Map()
   #token
   #timeout
+  #probeDelay
 
   /**
    * @param {string | string[]} nodes
@@ -44,57 +64,149 @@ class Client {
    */
   constructor(nodes, { token = '', timeout = 10_000 } = {}) {
     if (![nodes].flat()[0]) throw new TypeError("at least one node address is required")
-    this.#nodes = [nodes].flat().map((node) => (node.includes('://') ? node : `http://${node}`).replace(/\/$/, ''))
+    const urls = [nodes].flat().map((node) => (node.includes('://') ? node : `http://${node}`).replace(/\/$/, ''))
+    this.#nodes = [...new Set(urls)]
+    this.#current = urls[0] ?? ''
     this.#token = token.trim()
     this.#timeout = timeout
+    this.#probeDelay = Math.min(timeout / probeDelayDivisor, maxProbeDelay)
   }
 
-  /** @type {<T>(method: string, path: string, request: object) => Promise<T>} */
-  async send(method, path, request) {
+  /**
+   * Makes a call. The response must be an object with responseFields, or have no content if responseFields is null.
+   *
+   * @type {<T>(method: string, path: string, request: object, responseFields?: string[] | null) => Promise<T>}
+   */
+  async send(method, path, request, responseFields = []) {
     const { url, headers, body, wait } = compose(method, path, request)
     const end = Date.now() + this.#timeout + wait
+    let grace = 0
     for (let attempt = 0, unknown = false; ; attempt++) {
-      const time = Math.max(1, Math.min(end - Date.now(), attemptTime + wait, 30_000))
+      const node = this.#current
+      const time = Math.max(1, Math.min(end + grace - Date.now(), attemptTime + wait, 30_000))
+      const limit = Math.min(time, end - Date.now()) + slack
       headers.set('X-Timeout-Ms', `${time}`)
-      const answer = await this.#exchange(url, time, { method, headers, ...(body && { body }) })
+      const answer = await this.#exchange(node, url, limit, { method, headers, ...(body && { body }) }, responseFields)
       if ('body' in answer) return /** @type {never} */ (answer.body)
       const ours = Boolean(failure(answer).problem) // A proxy may have forwarded the request despite its error.
       const later = [408, 429, 503].includes(answer.status)
-      const refused = answer.status > 0 && answer.status < 500 && !later
+      const refused = answer.status >= 300 && answer.status < 500 && !later
       unknown ||= method !== 'GET' && !unsent(answer.cause) && !(ours && (later || refused))
       // A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
       if (ours && refused && ![401, 403].includes(answer.status) && !['PATCH', 'DELETE'].includes(method)) unknown = false
-      const pause = answer.retryAfter ? answer.retryAfter * (1000 + Math.random() * 500) : backoff(attempt)
-      if (refused || Date.now() + pause > end) throw failure(answer, { unknown, key: headers.get('Idempotency-Key') ?? undefined })
-      this.#next++
+      if (!refused) this.#leave(node)
+      if (answer.unresponsive) grace = failoverGrace
+      const { retryAfter = 0 } = answer
+      const pause = retryAfter > 0 ? retryAfter * (1000 + Math.random() * 500) : backoff(attempt)
+      if (refused || Date.now() + pause > end + grace) throw failure(answer, { unknown, key: headers.get('Idempotency-Key') ?? undefined })
       await sleep(pause)
     }
   }
 
-  /** @type {(url: string, time: number, init: RequestInit) => Promise<Answer>} */
-  async #exchange(url, time, init) {
-    const node = this.#node()
+  /** @type {(node: string, url: string, limit: number, init: RequestInit, responseFields: string[] | null) => Promise<Answer>} */
+  async #exchange(node, url, limit, init, responseFields) {
+    const attempt = new AbortController()
+    const timer = setTimeout(() => attempt.abort(new DOMException('the attempt timed out', 'TimeoutError')), Math.max(1, limit))
+    const stopMonitor = this.#monitor(node, attempt)
     try {
-      const answer = await this.#fetch(url, { ...init, signal: AbortSignal.timeout(time + slack) })
+      const answer = await this.#fetch(node, url, { ...init, signal: attempt.signal })
+      const { status, headers } = answer
       const text = await answer.text()
-      if (answer.ok) return { status: answer.status, body: text ? JSON.parse(text) : undefined }
-      return { status: answer.status, text, retryAfter: Number(answer.headers.get('Retry-After')), requestId: answer.headers.get('Request-Id') ?? undefined }
+      if (status === 204 && !responseFields) return { status, body: undefined }
+      const body = answer.ok && responseFields && parseDocument(text, responseFields)
+      if (body) return { status, body }
+      return { status, text, retryAfter: Number(headers.get('Retry-After')), requestId: headers.get('Request-Id') ?? undefined }
     } catch (cause) {
       if (cause instanceof Error && 'digest' in cause) throw cause // Next.js throws this to opt out of static rendering.
-      return { status: 0, node, cause }
+      return { status: 0, node, cause, unresponsive: attempt.signal.reason instanceof UnresponsiveError }
+    } finally {
+      clearTimeout(timer)
+      stopMonitor()
     }
   }
 
-  /** @type {(url: string, init: RequestInit) => Promise<Response>} */
-  #fetch(url, init) {
+  /** @type {(node: string, url: string, init: RequestInit) => Promise<Response>} */
+  #fetch(node, url, init) {
     const headers = new Headers(init.headers)
     if (this.#token) headers.set('Authorization', `Bearer ${this.#token}`)
-    return fetch(this.#node() + url, { ...init, headers, redirect: 'manual', cache: 'no-store' })
+    return fetch(node + url, { ...init, headers, redirect: 'manual', cache: 'no-store' })
   }
 
-  /** Returns the node for the next attempt. */
-  #node() {
-    return this.#nodes[this.#next % this.#nodes.length] ?? ''
+  /**
+   * Moves on from a node that failed, by default to the next one. Calls that fail together move on only once.
+   *
+   * @type {(node: string, next?: string) => void}
+   */
+  #leave(node, next = this.#nodes[(this.#nodes.indexOf(node) + 1) % this.#nodes.length] ?? node) {
+    if (this.#current === node) this.#current = next
+  }
+
+  /**
+   * Aborts an attempt if its node turns out to be unresponsive. Returns a function that stops the monitoring.
+   *
+   * @type {(node: string, attempt: AbortController) => () => void}
+   */
+  #monitor(node, attempt) {
+    if (this.#nodes.length === 1) return () => {}
+    let stopped = false
+    /** @param {number} since */
+    const check = async (since) => {
+      const first = await this.#checkSince(node, since)
+      if (stopped) return
+      if (first === node) {
+        timer = setTimeout(check, recheckInterval, performance.now())
+        return
+      }
+      this.#leave(node, first)
+      attempt.abort(new UnresponsiveError('the node is unresponsive'))
+    }
+    let timer = setTimeout(check, this.#probeDelay, performance.now())
+    return () => {
+      stopped = true
+      clearTimeout(timer)
+    }
+  }
+
+  /**
+   * Returns the result of a check that started after the given time, so that concurrent attempts share one check.
+   *
+   * @type {(node: string, since: number) => Promise<string>}
+   */
+  #checkSince(node, since) {
+    let check = this.#checks.get(node)
+    if (!check || check.started <= since) {
+      check = { started: performance.now(), firstToRespond: this.#firstToRespond(node) }
+      this.#checks.set(node, check)
+    }
+    return check.firstToRespond
+  }
+
+  /**
+   * Probes a node, and after the probe delay also the other nodes. Returns the node that responds first, or the
+   * given node if no node responds. The response time of another node counts twice, as a margin that grows when
+   * everything is slow.
+   *
+   * @type {(node: string) => Promise<string>}
+   */
+  async #firstToRespond(node) {
+    const probes = new AbortController()
+    const timer = setTimeout(() => probes.abort(), checkTimeout)
+    /** @param {string} target */
+    const probe = async (target) => {
+      if (target !== node) await sleep(this.#probeDelay)
+      const started = performance.now()
+      await this.#fetch(target, probePath, { method: 'HEAD', signal: probes.signal })
+      if (target !== node) await sleep(performance.now() - started)
+      return target
+    }
+    try {
+      return await Promise.any(this.#nodes.map(probe))
+    } catch {
+      return node
+    } finally {
+      clearTimeout(timer)
+      probes.abort()
+    }
   }
 
   /**
@@ -105,31 +217,32 @@ class Client {
   async *follow(method, path, request) {
     let after = request.after
     for (let failures = 0, began = false; ; failures++) {
-      const node = this.#node()
+      const node = this.#current
       try {
-        for await (const event of this.#stream(compose(method, path, { ...request, after }).url)) {
+        for await (const event of this.#stream(node, compose(method, path, { ...request, after }).url)) {
           began = true
           failures = 0
           yield event
           after = event.cursor ?? after
         }
+        throw new Error('the event stream ended')
       } catch (error) {
         const refused = ((/** @type {api.StockadeError} */ (error)).problem?.status ?? 500) < 500
+        if (!refused) this.#leave(node)
         if (refused || (!began && failures + 1 >= this.#nodes.length)) {
           throw error instanceof StockadeError ? error : failure({ status: 0, node, cause: error })
         }
       }
-      this.#next++
       await sleep(backoff(failures))
     }
   }
 
-  /** @type {(url: string) => AsyncGenerator<api.Event>} */
-  async *#stream(url) {
+  /** @type {(node: string, url: string) => AsyncGenerator<api.Event>} */
+  async *#stream(node, url) {
     const dead = new AbortController()
     let timer = setTimeout(() => dead.abort(), silence)
     try {
-      const answer = await this.#fetch(url, { signal: dead.signal })
+      const answer = await this.#fetch(node, url, { signal: dead.signal }).finally(this.#monitor(node, dead))
       if (!answer.ok || !answer.body) throw failure({ status: answer.status, text: await answer.text() })
       let rest = ''
       for await (const part of answer.body.pipeThrough(new TextDecoderStream())) {
@@ -137,7 +250,11 @@ class Client {
         timer = setTimeout(() => dead.abort(), silence)
         const lines = (rest + part).split('\n')
         rest = lines.pop() ?? ''
-        for (const line of lines) yield JSON.parse(line)
+        for (const line of lines) {
+          const event = parseDocument(line, ['cursor'])
+          if (!event) throw failure({ status: answer.status, text: line })
+          yield event
+        }
       }
     } finally {
       clearTimeout(timer)
@@ -148,102 +265,102 @@ class Client {
 class Stockade extends Client {
   /** @param {api.ReserveRequest} request */
   reserve(request) {
-    return this.send('POST', '/v1/reservations', keyed(request))
+    return this.send('POST', '/v1/reservations', keyed(request), ['id', 'status'])
   }
 
   /** @param {api.FindReservationsRequest} request */
   findReservations(request = {}) {
-    return this.send('GET', '/v1/reservations', request)
+    return this.send('GET', '/v1/reservations', request, ['data', 'next_cursor'])
   }
 
   /** @param {Given} request */
   getReservation(...request) {
-    return this.send('GET', '/v1/reservations/{id}', about('id', request))
+    return this.send('GET', '/v1/reservations/{id}', about('id', request), ['id', 'status'])
   }
 
   /** @param {Given} request */
   extend(...request) {
-    return this.send('POST', '/v1/reservations/{id}/extend', keyed(about('id', request)))
+    return this.send('POST', '/v1/reservations/{id}/extend', keyed(about('id', request)), ['id', 'status'])
   }
 
   /** @param {Given} request */
   change(...request) {
-    return this.send('POST', '/v1/reservations/{id}/change', keyed(about('id', request)))
+    return this.send('POST', '/v1/reservations/{id}/change', keyed(about('id', request)), ['id', 'status'])
   }
 
   /** @param {Given} request */
   confirm(...request) {
-    return this.send('POST', '/v1/reservations/{id}/confirm', keyed(about('id', request)))
+    return this.send('POST', '/v1/reservations/{id}/confirm', keyed(about('id', request)), ['id', 'status'])
   }
 
   /** @param {Given} request */
   cancel(...request) {
-    return this.send('POST', '/v1/reservations/{id}/cancel', keyed(about('id', request)))
+    return this.send('POST', '/v1/reservations/{id}/cancel', keyed(about('id', request)), ['id', 'status'])
   }
 
   /** @param {api.CancelKeyRequest} request */
   cancelKey(request) {
-    return this.send('POST', '/v1/reservations/cancel', request)
+    return this.send('POST', '/v1/reservations/cancel', request, ['id', 'status'])
   }
 
   /** @param {Given} request */
   listReservations(...request) {
-    return this.send('GET', '/v1/skus/{sku}/reservations', about('sku', request))
+    return this.send('GET', '/v1/skus/{sku}/reservations', about('sku', request), ['data', 'next_cursor'])
   }
 
   /** @param {Given} request */
   release(...request) {
-    return this.send('POST', '/v1/skus/{sku}/reservations/{id}/release', keyed(about('sku', request)))
+    return this.send('POST', '/v1/skus/{sku}/reservations/{id}/release', keyed(about('sku', request)), ['id', 'status'])
   }
 
   /** @param {Given} request */
   exchange(...request) {
-    return this.send('POST', '/v1/reservations/{id}/exchange', keyed(about('id', request)))
+    return this.send('POST', '/v1/reservations/{id}/exchange', keyed(about('id', request)), ['id', 'status'])
   }
 
   /** @param {Given} request */
   ship(...request) {
-    return this.send('POST', '/v1/reservations/{id}/ship', keyed(about('id', request)))
+    return this.send('POST', '/v1/reservations/{id}/ship', keyed(about('id', request)), ['id', 'status'])
   }
 
   /** @param {Given} request */
   return(...request) {
-    return this.send('POST', '/v1/reservations/{id}/return', keyed(about('id', request)))
+    return this.send('POST', '/v1/reservations/{id}/return', keyed(about('id', request)), ['id', 'status'])
   }
 
   /** @param {Given} request */
   shipSku(...request) {
-    return this.send('POST', '/v1/skus/{sku}/ship', about('sku', request))
+    return this.send('POST', '/v1/skus/{sku}/ship', about('sku', request), ['sku', 'version'])
   }
 
   /** @param {api.JoinWaitlistRequest} request */
   joinWaitlist(request) {
-    return this.send('POST', '/v1/waitlist', keyed(request))
+    return this.send('POST', '/v1/waitlist', keyed(request), ['id', 'status'])
   }
 
   /** @param {Given} request */
   availability(...request) {
-    return this.send('GET', '/v1/skus/{sku}/availability', about('sku', request))
+    return this.send('GET', '/v1/skus/{sku}/availability', about('sku', request), ['sku', 'status'])
   }
 
   /** @param {api.ListAvailabilityRequest} request */
   listAvailability(request = {}) {
-    return this.send('GET', '/v1/availability', request)
+    return this.send('GET', '/v1/availability', request, ['data', 'next_cursor'])
   }
 
   /** @param {api.AvailabilitiesRequest} request */
   availabilities(request) {
-    return this.send('POST', '/v1/availability', request)
+    return this.send('POST', '/v1/availability', request, ['data', 'unknown'])
   }
 
   /** @param {Given} request */
   admission(...request) {
-    return this.send('GET', '/v1/skus/{sku}/admission', about('sku', request))
+    return this.send('GET', '/v1/skus/{sku}/admission', about('sku', request), ['sku', 'admit'])
   }
 
   /** @param {api.CreatePurchaseTokenRequest} request */
   createPurchaseToken(request) {
-    return this.send('POST', '/v1/tokens', request)
+    return this.send('POST', '/v1/tokens', request, ['token', 'expires_at'])
   }
 
   /** @param {api.EventsRequest} request */
@@ -253,102 +370,102 @@ class Stockade extends Client {
 
   /** @param {api.ListSkusRequest} request */
   listSkus(request = {}) {
-    return this.send('GET', '/v1/skus', request)
+    return this.send('GET', '/v1/skus', request, ['data', 'next_cursor'])
   }
 
   /** @param {Given} request */
   getSku(...request) {
-    return this.send('GET', '/v1/skus/{sku}', about('sku', request))
+    return this.send('GET', '/v1/skus/{sku}', about('sku', request), ['sku', 'version'])
   }
 
   /** @param {Given} request */
   putSku(...request) {
-    return this.send('PUT', '/v1/skus/{sku}', keyed(about('sku', request)))
+    return this.send('PUT', '/v1/skus/{sku}', keyed(about('sku', request)), ['sku', 'version'])
   }
 
   /** @param {Given} request */
   patchSku(...request) {
-    return this.send('PATCH', '/v1/skus/{sku}', about('sku', request))
+    return this.send('PATCH', '/v1/skus/{sku}', about('sku', request), ['sku', 'version'])
   }
 
   /** @param {Given} request */
   deleteSku(...request) {
-    return this.send('DELETE', '/v1/skus/{sku}', about('sku', request))
+    return this.send('DELETE', '/v1/skus/{sku}', about('sku', request), null)
   }
 
   /** @param {api.GetSkusRequest} request */
   getSkus(request) {
-    return this.send('POST', '/v1/stock', request)
+    return this.send('POST', '/v1/stock', request, ['data'])
   }
 
   /** @param {Given} request */
   pause(...request) {
-    return this.send('POST', '/v1/skus/{sku}/pause', keyed(about('sku', request)))
+    return this.send('POST', '/v1/skus/{sku}/pause', keyed(about('sku', request)), ['sku', 'version'])
   }
 
   /** @param {Given} request */
   resume(...request) {
-    return this.send('POST', '/v1/skus/{sku}/resume', keyed(about('sku', request)))
+    return this.send('POST', '/v1/skus/{sku}/resume', keyed(about('sku', request)), ['sku', 'version'])
   }
 
   /** @param {Given} request */
   restock(...request) {
-    return this.send('POST', '/v1/skus/{sku}/restock', keyed(about('sku', request)))
+    return this.send('POST', '/v1/skus/{sku}/restock', keyed(about('sku', request)), ['sku', 'version'])
   }
 
   /** @param {Given} request */
   adjust(...request) {
-    return this.send('POST', '/v1/skus/{sku}/adjust', keyed(about('sku', request)))
+    return this.send('POST', '/v1/skus/{sku}/adjust', keyed(about('sku', request)), ['sku', 'version'])
   }
 
   /** @param {Given} request */
   count(...request) {
-    return this.send('POST', '/v1/skus/{sku}/count', keyed(about('sku', request)))
+    return this.send('POST', '/v1/skus/{sku}/count', keyed(about('sku', request)), ['sku', 'version'])
   }
 
   /** @param {Given} request */
   move(...request) {
-    return this.send('POST', '/v1/skus/{sku}/move', keyed(about('sku', request)))
+    return this.send('POST', '/v1/skus/{sku}/move', keyed(about('sku', request)), ['sku', 'version'])
   }
 
   /** @param {api.ChangeSkusRequest} request */
   changeSkus(request) {
-    return this.send('POST', '/v1/bulk', keyed(request))
+    return this.send('POST', '/v1/bulk', keyed(request), ['done', 'total'])
   }
 
   /** @param {api.UndoChangeRequest} request */
   undoChange(request) {
-    return this.send('POST', '/v1/bulk/undo', keyed(request))
+    return this.send('POST', '/v1/bulk/undo', keyed(request), ['done', 'total'])
   }
 
   /** @param {Given} request */
   getBuyer(...request) {
-    return this.send('GET', '/v1/skus/{sku}/buyers/{buyer}', about('sku', request))
+    return this.send('GET', '/v1/skus/{sku}/buyers/{buyer}', about('sku', request), ['sku', 'buyer_id'])
   }
 
   /** @param {Given} request */
   resetBuyer(...request) {
-    return this.send('DELETE', '/v1/skus/{sku}/buyers/{buyer}', about('sku', request))
+    return this.send('DELETE', '/v1/skus/{sku}/buyers/{buyer}', about('sku', request), null)
   }
 
   /** @param {api.EraseBuyerRequest} request */
   eraseBuyer(request) {
-    return this.send('POST', '/v1/buyers/erase', request)
+    return this.send('POST', '/v1/buyers/erase', request, ['erased', 'silent'])
   }
 
   /** @param {api.ListSalesRequest} request */
   listSales(request = {}) {
-    return this.send('GET', '/v1/sales', request)
+    return this.send('GET', '/v1/sales', request, ['since', 'until'])
   }
 
   /** @param {Given} request */
   getHistory(...request) {
-    return this.send('GET', '/v1/skus/{sku}/history', about('sku', request))
+    return this.send('GET', '/v1/skus/{sku}/history', about('sku', request), ['sku', 'since'])
   }
 
   /** @param {api.ListNotesRequest} request */
   listNotes(request = {}) {
-    return this.send('GET', '/v1/diary', request)
+    return this.send('GET', '/v1/diary', request, ['data', 'next_cursor'])
   }
 
   /** @param {api.EventsRequest} request */
@@ -406,6 +523,21 @@ function segment(name, value) {
   return encodeURIComponent(value)
 }
 
+/**
+ * Parses a JSON object that has the given fields. Returns undefined for any other text, such as the login page of
+ * a proxy.
+ *
+ * @type {(text: string, fields: string[]) => object | undefined}
+ */
+const parseDocument = (text, fields) => {
+  try {
+    const parsed = JSON.parse(text)
+    return parsed && typeof parsed === 'object' && fields.every((field) => field in parsed) ? parsed : undefined
+  } catch {
+    return undefined
+  }
+}
+
 /** @type {(answer: Answer, fields?: { unknown?: boolean, key?: string }) => api.StockadeError} */
 const failure = ({ status, text = '', node, cause, requestId }, fields = {}) => {
   /** @type {api.Problem | undefined} */
@@ -416,7 +548,7 @@ const failure = ({ status, text = '', node, cause, requestId }, fields = {}) => 
   } catch {
     // The body is empty or comes from a proxy.
   }
-  const reason = problem ? `${problem.code}: ${problem.detail}` : status ? `unexpected HTTP status ${status}: ${text.slice(0, 200)}` : `no response from ${node}: ${why(cause)}`
+  const reason = problem ? `${problem.code}: ${problem.detail}` : status ? `unexpected response with HTTP status ${status}: ${text.slice(0, 200)}` : `no response from ${node}: ${why(cause)}`
   const again = fields.unknown && fields.key ? `; outcome unknown: retry with idempotency key ${fields.key}` : ''
   return Object.assign(new StockadeError(reason + again, { cause }), { code: problem?.code, problem, requestId, ...fields })
 }

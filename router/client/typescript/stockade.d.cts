@@ -627,8 +627,8 @@ export interface Reservation {
    */
   ready_at?: string
   /**
-   * The current state of the reservation, present only in a replay of the request that created it. In a replay,
-   * `status` is always `reserved` or `waiting`, as in the original response.
+   * The current state of the reservation, present only in a replay of the request that created it. It is `canceled` for
+   * a confirmed reservation of which all units were returned. In a replay, `status` is always `reserved` or `waiting`.
    */
   status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting'
 }
@@ -1203,7 +1203,10 @@ export interface JoinWaitlistRequest {
   buyer_id: string
   /** Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged. */
   reference?: string | undefined
-  /** How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds` does not apply. */
+  /**
+   * How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds` and `max_hold_seconds` apply
+   * only to an offer that is made within 10 seconds of joining.
+   */
   ttl_seconds?: number | undefined
   /**
    * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
@@ -1902,6 +1905,9 @@ export class Stockade {
    * are never released, so no other buyer can take them. Only new lines and increased quantities need available stock
    * and are checked against the SKU's policy. You can therefore reduce a quantity even while the SKU is paused.
    *
+   * If the change adds units of a SKU whose `max_ttl_seconds` or `max_hold_seconds` is less than the time left, the
+   * reservation is shortened to that limit. Read `expires_at` in the response.
+   *
    * Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
    * toward the new buyer's per-buyer limits.
    *
@@ -1930,6 +1936,9 @@ export class Stockade {
    * `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the cart
    * are never released, so no other buyer can take them. Only new lines and increased quantities need available stock
    * and are checked against the SKU's policy. You can therefore reduce a quantity even while the SKU is paused.
+   *
+   * If the change adds units of a SKU whose `max_ttl_seconds` or `max_hold_seconds` is less than the time left, the
+   * reservation is shortened to that limit. Read `expires_at` in the response.
    *
    * Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
    * toward the new buyer's per-buyer limits.
@@ -2261,8 +2270,8 @@ export class Stockade {
    * reservation.
    *
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are scoped
-   * to `buyer_id`. A replay repeats the original `status`, so read `status_now` for the current state. If the request
-   * is rejected, you can try again with the same key.
+   * to `buyer_id`. In a replay, `status` is `waiting` until the entry has received its offer, and `reserved` afterward.
+   * Read `status_now` for the current state. If the request is rejected, you can try again with the same key.
    */
   joinWaitlist(request: JoinWaitlistRequest): Promise<Reservation>
 

@@ -10,14 +10,20 @@ abstract class Client
     /** The deadline of one attempt, and the extra time for its response to arrive, in seconds. */
     private const ATTEMPT = 2.0;
     private const SLACK = 0.5;
+    /** The part of SLACK that a call can use for retries after it has lost time on an unresponsive node. */
+    private const FAILOVER_GRACE = 0.4;
     /** Nodes send a checkpoint every 15 seconds, so a stream that is silent for this long is dead. */
     private const SILENCE = 45;
+    private const UNRESPONSIVE = 'the node is unresponsive';
     private const HEADERS = ['key' => 'Idempotency-Key', 'if_match' => 'If-Match', 'if_none_match' => 'If-None-Match'];
 
     /** @var list<string> */
     private array $nodes;
-    private int $next = 0;
+    /** The index of the node for the next attempt. */
+    private int $current = 0;
     private \CurlHandle $curl;
+    /** Runs the monitored attempts, and keeps their connections open. */
+    private ?\CurlMultiHandle $transfers = null;
 
     /**
      * @param string|list<string> $nodes The address of a node or load balancer, such as http://10.0.0.1:8400, or a
@@ -33,7 +39,7 @@ abstract class Client
         private ?string $ca = null,
         private float $timeout = 10,
     ) {
-        $this->nodes = (array) $nodes;
+        $this->nodes = array_values(array_unique(array_map(fn ($node) => rtrim($node, '/'), (array) $nodes)));
         $this->curl = curl_init();
     }
 
@@ -109,37 +115,55 @@ abstract class Client
     /**
      * @param array<string, mixed> $given The fields of the request. Null means that a field is omitted.
      * @param array<string, mixed> $changes Additional body fields, whose null values are sent.
+     * @param list<string>|null $responseFields The fields that the response must have. Null means that the response
+     *     must have no content.
      */
-    final protected function send(string $method, string $path, array $given, array $changes = []): mixed
-    {
+    final protected function send(
+        string $method,
+        string $path,
+        array $given,
+        array $changes = [],
+        ?array $responseFields = [],
+    ): mixed {
         [$url, $headers, $body] = $this->compose($method, $path, $given, $changes);
         $wait = ($given['wait_ms'] ?? 0) / 1000;
         $end = microtime(true) + $this->timeout + $wait;
+        $grace = 0.0;
         for ($attempt = 0, $unknown = false;; $attempt++) {
-            $limit = max(0.001, min($end - microtime(true), self::ATTEMPT + $wait, 30));
-            $answer = $this->roundTrip($url, $limit, [
+            $remaining = $end - microtime(true);
+            $limit = max(0.001, min($remaining + $grace, self::ATTEMPT + $wait, 30));
+            $node = $this->current;
+            $answer = $this->roundTrip($url, max(0.001, min($limit, $remaining) + self::SLACK), [
                 CURLOPT_CUSTOMREQUEST => $method,
                 CURLOPT_POSTFIELDS => $body,
                 CURLOPT_HTTPHEADER => [...$headers, 'X-Timeout-Ms: ' . (int) ($limit * 1000)],
             ]);
-            if (intdiv($answer['status'], 100) === 2) {
+            $succeeded = $responseFields === null
+                ? $answer['status'] === 204
+                : intdiv($answer['status'], 100) === 2 && self::hasFields($answer['body'], $responseFields);
+            if ($succeeded) {
                 return $answer['body'];
             }
             // A proxy may have forwarded the request despite its error.
             $ours = self::problem($answer) !== null;
             $later = in_array($answer['status'], [408, 429, 503], true);
-            $refused = $answer['status'] > 0 && $answer['status'] < 500 && !$later;
+            $refused = $answer['status'] >= 300 && $answer['status'] < 500 && !$later;
             $unknown = $unknown || $method !== 'GET' && !$answer['unsent'] && !($ours && ($later || $refused));
             // A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
             $same = !in_array($answer['status'], [401, 403], true) && !in_array($method, ['PATCH', 'DELETE'], true);
             if ($ours && $refused && $same) {
                 $unknown = false;
             }
-            $pause = $answer['retryAfter'] * random_int(100, 150) / 100 ?: self::backoff($attempt);
-            if ($refused || microtime(true) + $pause > $end) {
+            if (!$refused) {
+                $this->leave($node);
+            }
+            if ($answer['unresponsive'] ?? false) {
+                $grace = self::FAILOVER_GRACE;
+            }
+            $pause = max(0, $answer['retryAfter']) * random_int(100, 150) / 100 ?: self::backoff($attempt);
+            if ($refused || microtime(true) + $pause > $end + $grace) {
                 throw self::error($answer, $unknown, $given['key'] ?? null);
             }
-            $this->next++;
             usleep((int) ($pause * 1e6));
         }
     }
@@ -153,9 +177,13 @@ abstract class Client
     {
         for ($failures = 0, $began = false;; $failures++) {
             [$url, $headers] = $this->compose($method, $path, $given);
+            $node = $this->current;
             foreach ($this->stream($url, $headers) as $event) {
                 if ($event instanceof StockadeError) {
                     $refused = ($event->problem['status'] ?? 500) < 500;
+                    if (!$refused) {
+                        $this->leave($node);
+                    }
                     if ($refused || !$began && $failures + 1 >= count($this->nodes)) {
                         throw $event;
                     }
@@ -165,7 +193,6 @@ abstract class Client
                 yield $event;
                 $given['after'] = $event['cursor'];
             }
-            $this->next++;
             usleep((int) (self::backoff($failures) * 1e6));
         }
     }
@@ -221,54 +248,115 @@ abstract class Client
      * Sends a request to one node. The status is 0 if there is no response.
      *
      * @param array<int, mixed> $options
-     * @return array{status: int, text: string, body: mixed, retryAfter: int, unsent: bool, id?: ?string}
+     * @return array{status: int, text: string, body: mixed, retryAfter: int, unsent: bool, unresponsive?: bool,
+     *     id?: ?string}
      */
-    private function roundTrip(string $url, float $limit, array $options): array
+    private function roundTrip(string $url, float $timeout, array $options): array
     {
         [$retryAfter, $id] = [0, null];
-        curl_setopt_array($this->curl, $options + $this->options($url) + [
+        $node = $this->current;
+        curl_setopt_array($this->curl, $options + $this->options($node, $url) + [
             CURLOPT_RETURNTRANSFER => true,
-            CURLOPT_TIMEOUT_MS => (int) (($limit + self::SLACK) * 1000),
+            CURLOPT_TIMEOUT_MS => (int) ceil($timeout * 1000),
             CURLOPT_HEADERFUNCTION => function (\CurlHandle $curl, string $line) use (&$retryAfter, &$id): int {
                 $id = preg_match('/^request-id: *(\S+)/i', $line, $found) ? $found[1] : $id;
                 sscanf(strtolower($line), 'retry-after: %d', $retryAfter);
                 return strlen($line);
             },
         ]);
-        $text = curl_exec($this->curl);
-        $status = $text === false ? 0 : curl_getinfo($this->curl, CURLINFO_RESPONSE_CODE);
-        $body = json_decode((string) $text, true);
-        if ($status === 0 || intdiv($status, 100) === 2 && $text !== '' && $body === null) {
-            $unsent = $status === 0 && curl_getinfo($this->curl, CURLINFO_PRETRANSFER_TIME) == 0;
-            $text = $this->unanswered(curl_error($this->curl) ?: 'the body is not valid JSON');
-            return ['status' => 0, 'text' => $text, 'body' => null, 'retryAfter' => 0, 'unsent' => $unsent];
+        $failure = $this->execute();
+        if ($failure !== null) {
+            $unsent = curl_getinfo($this->curl, CURLINFO_PRETRANSFER_TIME) == 0;
+            $text = $this->unanswered($node, $failure);
+            $unresponsive = $failure === self::UNRESPONSIVE;
+            return compact('text', 'unsent', 'unresponsive') + ['status' => 0, 'body' => null, 'retryAfter' => 0];
         }
+        $status = curl_getinfo($this->curl, CURLINFO_RESPONSE_CODE);
+        $text = (string) curl_multi_getcontent($this->curl);
+        $body = json_decode($text, true);
         return compact('status', 'text', 'body', 'id') + ['retryAfter' => (int) $retryAfter, 'unsent' => false];
     }
 
-    /** Returns the node for the next attempt. */
-    private function node(): string
+    /** Runs the prepared request. Returns null if a complete response arrived, and the reason otherwise. */
+    private function execute(): ?string
     {
-        return rtrim($this->nodes[$this->next % count($this->nodes)], '/');
+        if (count($this->nodes) === 1) {
+            return curl_exec($this->curl) === false ? curl_error($this->curl) : null;
+        }
+        $this->transfers ??= curl_multi_init();
+        curl_multi_add_handle($this->transfers, $this->curl);
+        $monitor = $this->monitor($this->transfers);
+        try {
+            while (($result = self::advance($this->transfers, $this->curl)) === null) {
+                if (!$this->waitOrLeave($monitor)) {
+                    return self::UNRESPONSIVE;
+                }
+            }
+            return $result === CURLE_OK ? null : curl_error($this->curl);
+        } finally {
+            $monitor->stop();
+            curl_multi_remove_handle($this->transfers, $this->curl);
+        }
     }
 
-    private function unanswered(string $reason): string
+    /** Advances all transfers. Returns the cURL result code of the attempt if it has ended, and null otherwise. */
+    private static function advance(\CurlMultiHandle $transfers, \CurlHandle $attempt): ?int
     {
-        return 'no response from ' . $this->node() . ": $reason";
+        curl_multi_exec($transfers, $running);
+        while ($ended = curl_multi_info_read($transfers)) {
+            if ($ended['handle'] === $attempt) {
+                return $ended['result'];
+            }
+        }
+        return null;
+    }
+
+    /** Returns a monitor for an attempt at the current node. */
+    private function monitor(\CurlMultiHandle $transfers): NodeMonitor
+    {
+        return new NodeMonitor($transfers, $this->nodes, $this->current, $this->timeout, $this->tlsOptions());
+    }
+
+    /** Waits briefly for a monitored attempt. If its node is unresponsive, switches nodes and returns false. */
+    private function waitOrLeave(NodeMonitor $monitor): bool
+    {
+        $replacement = $monitor->wait();
+        $this->current = $replacement ?? $this->current;
+        return $replacement === null;
+    }
+
+    /** Moves on from a node that failed to the next one, unless the client has already left that node. */
+    private function leave(int $node): void
+    {
+        if ($this->current === $node) {
+            $this->current = ($node + 1) % count($this->nodes);
+        }
+    }
+
+    private function unanswered(int $node, string $reason): string
+    {
+        return "no response from {$this->nodes[$node]}: $reason";
     }
 
     /** @return array<int, mixed> */
-    private function options(string $url): array
+    private function options(int $node, string $url): array
     {
-        return [CURLOPT_URL => $this->node() . $url] + ($this->ca === null ? [] : [CURLOPT_CAINFO => $this->ca]);
+        return [CURLOPT_URL => $this->nodes[$node] . $url] + $this->tlsOptions();
+    }
+
+    /** @return array<int, mixed> */
+    private function tlsOptions(): array
+    {
+        return $this->ca === null ? [] : [CURLOPT_CAINFO => $this->ca];
     }
 
     /** Yields the lines of a stream, followed by a StockadeError that describes why the stream ended. */
     private function stream(string $url, array $headers): \Generator
     {
         $text = '';
+        $node = $this->current;
         $curl = curl_init();
-        curl_setopt_array($curl, $this->options($url) + [
+        curl_setopt_array($curl, $this->options($node, $url) + [
             CURLOPT_HTTPHEADER => $headers,
             CURLOPT_CONNECTTIMEOUT_MS => (int) (1000 * (self::ATTEMPT + self::SLACK)),
             CURLOPT_LOW_SPEED_LIMIT => 1,
@@ -280,27 +368,48 @@ abstract class Client
         ]);
         $transfer = curl_multi_init();
         curl_multi_add_handle($transfer, $curl);
+        $monitor = count($this->nodes) > 1 ? $this->monitor($transfer) : null;
         do {
-            curl_multi_exec($transfer, $running);
+            $running = self::advance($transfer, $curl) === null;
             $status = curl_getinfo($curl, CURLINFO_RESPONSE_CODE);
             while ($status === 200 && ($end = strpos($text, "\n")) !== false) {
                 $line = substr($text, 0, $end);
                 $text = substr($text, $end + 1);
-                yield json_decode($line, true, flags: JSON_THROW_ON_ERROR);
+                $event = json_decode($line, true);
+                if (!self::hasFields($event, ['cursor'])) {
+                    yield self::error(['status' => $status, 'text' => $line, 'body' => null], false, null);
+                    return;
+                }
+                yield $event;
             }
-            curl_multi_select($transfer);
+            if ($status !== 0 || !$running || $monitor === null) {
+                $monitor?->stop();
+                curl_multi_select($transfer);
+            } elseif (!$this->waitOrLeave($monitor)) {
+                yield new StockadeError($this->unanswered($node, self::UNRESPONSIVE));
+                return;
+            }
         } while ($running);
-        curl_multi_info_read($transfer); // This call makes the error available to curl_error.
-        $reason = $text ?: $this->unanswered(curl_error($curl));
+        $reason = $text ?: $this->unanswered($node, curl_error($curl) ?: 'the event stream ended');
         $answer = ['status' => $status, 'text' => $reason, 'body' => json_decode($text, true)];
         yield self::error($answer, false, null);
+    }
+
+    /**
+     * Reports whether a decoded body is an object with the given fields, rather than a proxy's login page, for example.
+     *
+     * @param list<string> $fields
+     */
+    private static function hasFields(mixed $body, array $fields): bool
+    {
+        return is_array($body) && !array_diff($fields, array_keys($body));
     }
 
     /** @param array{status: int, text: string, body: mixed, ...} $answer */
     private static function error(array $answer, bool $unknown, ?string $key): StockadeError
     {
         $problem = self::problem($answer);
-        $reason = ($answer['status'] ? "unexpected HTTP status $answer[status]: " : '')
+        $reason = ($answer['status'] ? "unexpected response with HTTP status $answer[status]: " : '')
             . substr($answer['text'], 0, 200);
         if ($problem) {
             $reason = "$problem[code]: $problem[detail]";

@@ -121,7 +121,7 @@ class Stockade extends Client
         ?int $at_least = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations', get_defined_vars());
+        return $this->send('POST', '/v1/reservations', get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -167,7 +167,7 @@ class Stockade extends Client
         ?string $ended = null,
         ?string $spelling = null,
     ): array {
-        return $this->send('GET', '/v1/reservations', get_defined_vars());
+        return $this->send('GET', '/v1/reservations', get_defined_vars(), responseFields: ['data', 'next_cursor']);
     }
 
     /**
@@ -191,7 +191,7 @@ class Stockade extends Client
     public function getReservation(
         string $id,
     ): array {
-        return $this->send('GET', '/v1/reservations/{id}', get_defined_vars());
+        return $this->send('GET', '/v1/reservations/{id}', get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -218,7 +218,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/extend', get_defined_vars());
+        return $this->send('POST', '/v1/reservations/{id}/extend', get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -231,6 +231,9 @@ class Stockade extends Client
      * `lines` is the complete new cart. To remove a line, omit it or set its quantity to 0. Units that stay in the cart
      * are never released, so no other buyer can take them. Only new lines and increased quantities need available stock
      * and are checked against the SKU's policy. You can therefore reduce a quantity even while the SKU is paused.
+     *
+     * If the change adds units of a SKU whose `max_ttl_seconds` or `max_hold_seconds` is less than the time left, the
+     * reservation is shortened to that limit. Read `expires_at` in the response.
      *
      * Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
      * toward the new buyer's per-buyer limits.
@@ -271,7 +274,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/change', get_defined_vars());
+        return $this->send('POST', '/v1/reservations/{id}/change', get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -311,7 +314,7 @@ class Stockade extends Client
         ?string $if_match = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/confirm', get_defined_vars());
+        return $this->send('POST', '/v1/reservations/{id}/confirm', get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -335,7 +338,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/cancel', get_defined_vars());
+        return $this->send('POST', '/v1/reservations/{id}/cancel', get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -360,7 +363,7 @@ class Stockade extends Client
         string $idempotency_key,
         ?string $buyer_id = null,
     ): array {
-        return $this->send('POST', '/v1/reservations/cancel', get_defined_vars());
+        return $this->send('POST', '/v1/reservations/cancel', get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -393,7 +396,7 @@ class Stockade extends Client
         ?string $cursor = null,
         ?string $key = null,
     ): array {
-        return $this->send('GET', '/v1/skus/{sku}/reservations', get_defined_vars());
+        return $this->send('GET', '/v1/skus/{sku}/reservations', get_defined_vars(), responseFields: ['data', 'next_cursor']);
     }
 
     /**
@@ -420,7 +423,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/reservations/{id}/release', get_defined_vars());
+        return $this->send('POST', '/v1/skus/{sku}/reservations/{id}/release', get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -458,7 +461,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/exchange', get_defined_vars());
+        return $this->send('POST', '/v1/reservations/{id}/exchange', get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -498,7 +501,7 @@ class Stockade extends Client
         ?string $happened_at = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/ship', get_defined_vars());
+        return $this->send('POST', '/v1/reservations/{id}/ship', get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -544,7 +547,7 @@ class Stockade extends Client
         ?string $happened_at = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/return', get_defined_vars());
+        return $this->send('POST', '/v1/reservations/{id}/return', get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -574,7 +577,7 @@ class Stockade extends Client
         string $sold_before,
         ?string $happened_at = null,
     ): array {
-        return $this->send('POST', '/v1/skus/{sku}/ship', get_defined_vars());
+        return $this->send('POST', '/v1/skus/{sku}/ship', get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -601,8 +604,9 @@ class Stockade extends Client
      * reservation.
      *
      * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are
-     * scoped to `buyer_id`. A replay repeats the original `status`, so read `status_now` for the current state. If the
-     * request is rejected, you can try again with the same key.
+     * scoped to `buyer_id`. In a replay, `status` is `waiting` until the entry has received its offer, and `reserved`
+     * afterward. Read `status_now` for the current state. If the request is rejected, you can try again with the same
+     * key.
      *
      * @param string $sku The SKU to wait for.
      * @param int $quantity The number of units to wait for. They count toward the SKU's `max_per_buyer` while the buyer
@@ -611,7 +615,7 @@ class Stockade extends Client
      * @param string|null $reference Your own reference, such as an order number, up to 255 bytes. Stockade returns it
      *     unchanged.
      * @param int|null $ttl_seconds How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds`
-     *     does not apply.
+     *     and `max_hold_seconds` apply only to an offer that is made within 10 seconds of joining.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
      * @return Reservation
@@ -625,7 +629,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/waitlist', get_defined_vars());
+        return $this->send('POST', '/v1/waitlist', get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -650,7 +654,7 @@ class Stockade extends Client
         string $sku,
         ?string $consistency = null,
     ): array {
-        return $this->send('GET', '/v1/skus/{sku}/availability', get_defined_vars());
+        return $this->send('GET', '/v1/skus/{sku}/availability', get_defined_vars(), responseFields: ['sku', 'status']);
     }
 
     /**
@@ -671,7 +675,7 @@ class Stockade extends Client
         ?int $limit = null,
         ?string $cursor = null,
     ): array {
-        return $this->send('GET', '/v1/availability', get_defined_vars());
+        return $this->send('GET', '/v1/availability', get_defined_vars(), responseFields: ['data', 'next_cursor']);
     }
 
     /**
@@ -688,7 +692,7 @@ class Stockade extends Client
     public function availabilities(
         array $skus,
     ): array {
-        return $this->send('POST', '/v1/availability', get_defined_vars());
+        return $this->send('POST', '/v1/availability', get_defined_vars(), responseFields: ['data', 'unknown']);
     }
 
     /**
@@ -712,7 +716,7 @@ class Stockade extends Client
     public function admission(
         string $sku,
     ): array {
-        return $this->send('GET', '/v1/skus/{sku}/admission', get_defined_vars());
+        return $this->send('GET', '/v1/skus/{sku}/admission', get_defined_vars(), responseFields: ['sku', 'admit']);
     }
 
     /**
@@ -740,7 +744,7 @@ class Stockade extends Client
         string $sku,
         ?string $buyer_id = null,
     ): array {
-        return $this->send('POST', '/v1/tokens', get_defined_vars());
+        return $this->send('POST', '/v1/tokens', get_defined_vars(), responseFields: ['token', 'expires_at']);
     }
 
     /**
@@ -800,7 +804,7 @@ class Stockade extends Client
         ?string $filter = null,
         ?string $time_zone = null,
     ): array {
-        return $this->send('GET', '/v1/skus', get_defined_vars());
+        return $this->send('GET', '/v1/skus', get_defined_vars(), responseFields: ['data', 'next_cursor']);
     }
 
     /**
@@ -822,7 +826,7 @@ class Stockade extends Client
         string $sku,
         ?string $consistency = null,
     ): array {
-        return $this->send('GET', '/v1/skus/{sku}', get_defined_vars());
+        return $this->send('GET', '/v1/skus/{sku}', get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -925,7 +929,7 @@ class Stockade extends Client
         ?int $max_hold_seconds = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('PUT', '/v1/skus/{sku}', get_defined_vars());
+        return $this->send('PUT', '/v1/skus/{sku}', get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -958,7 +962,7 @@ class Stockade extends Client
         ?string $if_match = null,
         mixed ...$changes,
     ): array {
-        return $this->send('PATCH', '/v1/skus/{sku}', compact('sku', 'if_match'), $changes);
+        return $this->send('PATCH', '/v1/skus/{sku}', compact('sku', 'if_match'), $changes, responseFields: ['sku', 'version']);
     }
 
     /**
@@ -988,7 +992,7 @@ class Stockade extends Client
         string $sku,
         ?string $if_match = null,
     ): void {
-        $this->send('DELETE', '/v1/skus/{sku}', get_defined_vars());
+        $this->send('DELETE', '/v1/skus/{sku}', get_defined_vars(), responseFields: null);
     }
 
     /**
@@ -1007,7 +1011,7 @@ class Stockade extends Client
     public function getSkus(
         array $skus,
     ): array {
-        return $this->send('POST', '/v1/stock', get_defined_vars());
+        return $this->send('POST', '/v1/stock', get_defined_vars(), responseFields: ['data']);
     }
 
     /**
@@ -1035,7 +1039,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/pause', get_defined_vars());
+        return $this->send('POST', '/v1/skus/{sku}/pause', get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -1063,7 +1067,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/resume', get_defined_vars());
+        return $this->send('POST', '/v1/skus/{sku}/resume', get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -1099,7 +1103,7 @@ class Stockade extends Client
         ?string $happened_at = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/restock', get_defined_vars());
+        return $this->send('POST', '/v1/skus/{sku}/restock', get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -1139,7 +1143,7 @@ class Stockade extends Client
         ?string $happened_at = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/adjust', get_defined_vars());
+        return $this->send('POST', '/v1/skus/{sku}/adjust', get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -1195,7 +1199,7 @@ class Stockade extends Client
         ?string $counted_at = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/count', get_defined_vars());
+        return $this->send('POST', '/v1/skus/{sku}/count', get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -1244,7 +1248,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/move', get_defined_vars());
+        return $this->send('POST', '/v1/skus/{sku}/move', get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -1323,7 +1327,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/bulk', get_defined_vars());
+        return $this->send('POST', '/v1/bulk', get_defined_vars(), responseFields: ['done', 'total']);
     }
 
     /**
@@ -1354,7 +1358,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/bulk/undo', get_defined_vars());
+        return $this->send('POST', '/v1/bulk/undo', get_defined_vars(), responseFields: ['done', 'total']);
     }
 
     /**
@@ -1377,7 +1381,7 @@ class Stockade extends Client
         string $sku,
         string $buyer,
     ): array {
-        return $this->send('GET', '/v1/skus/{sku}/buyers/{buyer}', get_defined_vars());
+        return $this->send('GET', '/v1/skus/{sku}/buyers/{buyer}', get_defined_vars(), responseFields: ['sku', 'buyer_id']);
     }
 
     /**
@@ -1401,7 +1405,7 @@ class Stockade extends Client
         string $sku,
         string $buyer,
     ): void {
-        $this->send('DELETE', '/v1/skus/{sku}/buyers/{buyer}', get_defined_vars());
+        $this->send('DELETE', '/v1/skus/{sku}/buyers/{buyer}', get_defined_vars(), responseFields: null);
     }
 
     /**
@@ -1427,7 +1431,7 @@ class Stockade extends Client
     public function eraseBuyer(
         string $buyer_id,
     ): array {
-        return $this->send('POST', '/v1/buyers/erase', get_defined_vars());
+        return $this->send('POST', '/v1/buyers/erase', get_defined_vars(), responseFields: ['erased', 'silent']);
     }
 
     /**
@@ -1455,7 +1459,7 @@ class Stockade extends Client
         ?int $limit = null,
         ?string $cursor = null,
     ): array {
-        return $this->send('GET', '/v1/sales', get_defined_vars());
+        return $this->send('GET', '/v1/sales', get_defined_vars(), responseFields: ['since', 'until']);
     }
 
     /**
@@ -1489,7 +1493,7 @@ class Stockade extends Client
         ?string $until = null,
         ?int $step = null,
     ): array {
-        return $this->send('GET', '/v1/skus/{sku}/history', get_defined_vars());
+        return $this->send('GET', '/v1/skus/{sku}/history', get_defined_vars(), responseFields: ['sku', 'since']);
     }
 
     /**
@@ -1518,7 +1522,7 @@ class Stockade extends Client
         ?int $limit = null,
         ?string $cursor = null,
     ): array {
-        return $this->send('GET', '/v1/diary', get_defined_vars());
+        return $this->send('GET', '/v1/diary', get_defined_vars(), responseFields: ['data', 'next_cursor']);
     }
 
     /**

@@ -635,8 +635,9 @@ class Reservation(TypedDict):
     confirmed with backordered units.
     """
     status_now: NotRequired[Literal["reserved", "confirmed", "canceled", "expired", "waiting"]]
-    """The current state of the reservation, present only in a replay of the request that created it. In a replay,
-    `status` is always `reserved` or `waiting`, as in the original response.
+    """The current state of the reservation, present only in a replay of the request that created it. It is `canceled`
+    for a confirmed reservation of which all units were returned. In a replay, `status` is always `reserved` or
+    `waiting`.
     """
 
 
@@ -1218,7 +1219,9 @@ class JoinWaitlistRequest(TypedDict):
     reference: NotRequired[str]
     """Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged."""
     ttl_seconds: NotRequired[int]
-    """How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds` does not apply."""
+    """How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds` and `max_hold_seconds` apply
+    only to an offer that is made within 10 seconds of joining.
+    """
     key: NotRequired[str]
     """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
     generates one for its own retries.
@@ -1804,7 +1807,7 @@ class Stockade(Client):
             at_least: The minimum number of units to accept if fewer than `quantity` are available. Stockade then
                 reserves as many units as it can. Cannot be combined with `wait_ms`.
         """
-        return self._send("POST", "/v1/reservations", {**request}, keyed=True)
+        return self._send("POST", "/v1/reservations", {**request}, ["id", "status"], keyed=True)
 
     def find_reservations(self, **request: Unpack[FindReservationsRequest]) -> ReservationPage:
         """Search for reservations.
@@ -1834,7 +1837,7 @@ class Stockade(Client):
                 finds `#AB12`. `part` finds values that contain all the words of your search, ignoring case, accents and
                 punctuation. After its retention period, a confirmed reservation is found only by the exact `buyer`.
         """
-        return self._send("GET", "/v1/reservations", {**request})
+        return self._send("GET", "/v1/reservations", {**request}, ["data", "next_cursor"])
 
     def get_reservation(self, id: str, **request: Unpack[GetReservationOptions]) -> Reservation:
         """Get a reservation.
@@ -1854,7 +1857,7 @@ class Stockade(Client):
         Args:
             id: The ID of the reservation.
         """
-        return self._send("GET", "/v1/reservations/{id}", {**request, "id": id})
+        return self._send("GET", "/v1/reservations/{id}", {**request, "id": id}, ["id", "status"])
 
     def extend(self, id: str, **request: Unpack[ExtendOptions]) -> Reservation:
         """Extend a reservation.
@@ -1874,7 +1877,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/reservations/{id}/extend", {**request, "id": id}, keyed=True)
+        return self._send("POST", "/v1/reservations/{id}/extend", {**request, "id": id}, ["id", "status"], keyed=True)
 
     def change(self, id: str, **request: Unpack[ChangeOptions]) -> Reservation:
         """Change a reservation.
@@ -1887,6 +1890,9 @@ class Stockade(Client):
         cart are never released, so no other buyer can take them. Only new lines and increased quantities need available
         stock and are checked against the SKU's policy. You can therefore reduce a quantity even while the SKU is
         paused.
+
+        If the change adds units of a SKU whose `max_ttl_seconds` or `max_hold_seconds` is less than the time left, the
+        reservation is shortened to that limit. Read `expires_at` in the response.
 
         Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
         toward the new buyer's per-buyer limits.
@@ -1916,7 +1922,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/reservations/{id}/change", {**request, "id": id}, keyed=True)
+        return self._send("POST", "/v1/reservations/{id}/change", {**request, "id": id}, ["id", "status"], keyed=True)
 
     def confirm(self, id: str, **request: Unpack[ConfirmOptions]) -> Reservation:
         """Confirm a reservation.
@@ -1948,7 +1954,7 @@ class Stockade(Client):
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
         """
-        return self._send("POST", "/v1/reservations/{id}/confirm", {**request, "id": id}, keyed=True)
+        return self._send("POST", "/v1/reservations/{id}/confirm", {**request, "id": id}, ["id", "status"], keyed=True)
 
     def cancel(self, id: str, **request: Unpack[CancelOptions]) -> Reservation:
         """Cancel a reservation.
@@ -1966,7 +1972,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/reservations/{id}/cancel", {**request, "id": id}, keyed=True)
+        return self._send("POST", "/v1/reservations/{id}/cancel", {**request, "id": id}, ["id", "status"], keyed=True)
 
     def cancel_key(self, **request: Unpack[CancelKeyRequest]) -> Reservation:
         """Cancel a reservation by idempotency key.
@@ -1985,7 +1991,7 @@ class Stockade(Client):
             idempotency_key: The idempotency key of the request that created the reservation.
             buyer_id: The `buyer_id` of the request that created the reservation. Omit it if that request had none.
         """
-        return self._send("POST", "/v1/reservations/cancel", {**request})
+        return self._send("POST", "/v1/reservations/cancel", {**request}, ["id", "status"])
 
     def list_reservations(self, sku: str, **request: Unpack[ListReservationsOptions]) -> ReservationPage:
         """List the open reservations of a SKU.
@@ -2008,7 +2014,7 @@ class Stockade(Client):
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
         """
-        return self._send("GET", "/v1/skus/{sku}/reservations", {**request, "sku": sku})
+        return self._send("GET", "/v1/skus/{sku}/reservations", {**request, "sku": sku}, ["data", "next_cursor"])
 
     def release(self, sku: str, **request: Unpack[ReleaseOptions]) -> Reservation:
         """Release a buyer's reservation.
@@ -2027,7 +2033,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/skus/{sku}/reservations/{id}/release", {**request, "sku": sku}, keyed=True)
+        return self._send("POST", "/v1/skus/{sku}/reservations/{id}/release", {**request, "sku": sku}, ["id", "status"], keyed=True)
 
     def exchange(self, id: str, **request: Unpack[ExchangeOptions]) -> Reservation:
         """Exchange units of a confirmed reservation.
@@ -2057,7 +2063,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/reservations/{id}/exchange", {**request, "id": id}, keyed=True)
+        return self._send("POST", "/v1/reservations/{id}/exchange", {**request, "id": id}, ["id", "status"], keyed=True)
 
     def ship(self, id: str, **request: Unpack[ShipOptions]) -> Reservation | LateReturn:
         """Record a shipment.
@@ -2089,7 +2095,7 @@ class Stockade(Client):
                 client generates one for its own retries.
             happened_at: When the units left the warehouse. The default is now.
         """
-        return self._send("POST", "/v1/reservations/{id}/ship", {**request, "id": id}, keyed=True)
+        return self._send("POST", "/v1/reservations/{id}/ship", {**request, "id": id}, ["id", "status"], keyed=True)
 
     def return_(self, id: str, **request: Unpack[ReturnOptions]) -> Reservation | LateReturn:
         """Record a return.
@@ -2123,7 +2129,7 @@ class Stockade(Client):
                 client generates one for its own retries.
             happened_at: When the units came back. The default is now.
         """
-        return self._send("POST", "/v1/reservations/{id}/return", {**request, "id": id}, keyed=True)
+        return self._send("POST", "/v1/reservations/{id}/return", {**request, "id": id}, ["id", "status"], keyed=True)
 
     def ship_sku(self, sku: str, **request: Unpack[ShipSkuOptions]) -> SKU | SKUVersion:
         """Mark earlier sales of a SKU as shipped.
@@ -2147,7 +2153,7 @@ class Stockade(Client):
                 this time stay on hand.
             happened_at: When the units left the warehouse. The default is now.
         """
-        return self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku})
+        return self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku}, ["sku", "version"])
 
     def join_waitlist(self, **request: Unpack[JoinWaitlistRequest]) -> Reservation:
         """Join the waitlist of a SKU.
@@ -2173,8 +2179,9 @@ class Stockade(Client):
         reservation.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are
-        scoped to `buyer_id`. A replay repeats the original `status`, so read `status_now` for the current state. If the
-        request is rejected, you can try again with the same key.
+        scoped to `buyer_id`. In a replay, `status` is `waiting` until the entry has received its offer, and `reserved`
+        afterward. Read `status_now` for the current state. If the request is rejected, you can try again with the same
+        key.
 
         Args:
             sku: The SKU to wait for.
@@ -2182,12 +2189,12 @@ class Stockade(Client):
                 waits.
             buyer_id: Your identifier for the buyer, up to 128 bytes.
             reference: Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged.
-            ttl_seconds: How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds` does not
-                apply.
+            ttl_seconds: How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds` and
+                `max_hold_seconds` apply only to an offer that is made within 10 seconds of joining.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/waitlist", {**request}, keyed=True)
+        return self._send("POST", "/v1/waitlist", {**request}, ["id", "status"], keyed=True)
 
     def availability(self, sku: str, **request: Unpack[AvailabilityOptions]) -> Availability:
         """Get the availability of a SKU.
@@ -2207,7 +2214,7 @@ class Stockade(Client):
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
-        return self._send("GET", "/v1/skus/{sku}/availability", {**request, "sku": sku})
+        return self._send("GET", "/v1/skus/{sku}/availability", {**request, "sku": sku}, ["sku", "status"])
 
     def list_availability(self, **request: Unpack[ListAvailabilityRequest]) -> AvailabilityPage:
         """List availability by SKU prefix.
@@ -2222,7 +2229,7 @@ class Stockade(Client):
             limit: The maximum number of SKUs per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
         """
-        return self._send("GET", "/v1/availability", {**request})
+        return self._send("GET", "/v1/availability", {**request}, ["data", "next_cursor"])
 
     def availabilities(self, **request: Unpack[AvailabilitiesRequest]) -> AvailabilityList:
         """Get the availability of several SKUs.
@@ -2235,7 +2242,7 @@ class Stockade(Client):
         Args:
             skus: The names of the SKUs, from 1 to 1,000.
         """
-        return self._send("POST", "/v1/availability", {**request})
+        return self._send("POST", "/v1/availability", {**request}, ["data", "unknown"])
 
     def admission(self, sku: str, **request: Unpack[AdmissionOptions]) -> Admission:
         """Get the number of visitors to admit.
@@ -2255,7 +2262,7 @@ class Stockade(Client):
                 contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
                 base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
         """
-        return self._send("GET", "/v1/skus/{sku}/admission", {**request, "sku": sku})
+        return self._send("GET", "/v1/skus/{sku}/admission", {**request, "sku": sku}, ["sku", "admit"])
 
     def create_purchase_token(self, **request: Unpack[CreatePurchaseTokenRequest]) -> PurchaseToken:
         """Create a purchase token.
@@ -2278,7 +2285,7 @@ class Stockade(Client):
             buyer_id: The buyer who can use the token, up to 128 bytes. If omitted, the token is valid only for a
                 reservation without `buyer_id`.
         """
-        return self._send("POST", "/v1/tokens", {**request})
+        return self._send("POST", "/v1/tokens", {**request}, ["token", "expires_at"])
 
     def events(self, **request: Unpack[EventsRequest]) -> Iterator[Event]:
         """Yields the same events as `watch`, and also checkpoints.
@@ -2321,7 +2328,7 @@ class Stockade(Client):
                 SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
             time_zone: The IANA time zone of the times in a CSV export, such as `Europe/Berlin`. The default is UTC.
         """
-        return self._send("GET", "/v1/skus", {**request})
+        return self._send("GET", "/v1/skus", {**request}, ["data", "next_cursor"])
 
     def get_sku(self, sku: str, **request: Unpack[GetSkuOptions]) -> SKU:
         """Get a SKU.
@@ -2338,7 +2345,7 @@ class Stockade(Client):
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
-        return self._send("GET", "/v1/skus/{sku}", {**request, "sku": sku})
+        return self._send("GET", "/v1/skus/{sku}", {**request, "sku": sku}, ["sku", "version"])
 
     def put_sku(self, sku: str, **request: Unpack[PutSkuOptions]) -> SKU | SKUVersion:
         """Create or replace a SKU.
@@ -2411,7 +2418,7 @@ class Stockade(Client):
             max_hold_seconds: The maximum total lifetime of a reservation in seconds, from `created_at` and including
                 all extensions. 0 means no limit.
         """
-        return self._send("PUT", "/v1/skus/{sku}", {**request, "sku": sku}, keyed=True)
+        return self._send("PUT", "/v1/skus/{sku}", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
     def patch_sku(self, sku: str, **request: Unpack[PatchSkuOptions]) -> SKU | SKUVersion:
         """Update a SKU's policy.
@@ -2469,7 +2476,7 @@ class Stockade(Client):
             max_hold_seconds: The maximum total lifetime of a reservation in seconds, from `created_at` and including
                 all extensions. 0 means no limit.
         """
-        return self._send("PATCH", "/v1/skus/{sku}", {**request, "sku": sku})
+        return self._send("PATCH", "/v1/skus/{sku}", {**request, "sku": sku}, ["sku", "version"])
 
     def delete_sku(self, sku: str, **request: Unpack[DeleteSkuOptions]) -> None:
         """Delete a SKU.
@@ -2494,7 +2501,7 @@ class Stockade(Client):
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
         """
-        return self._send("DELETE", "/v1/skus/{sku}", {**request, "sku": sku})
+        return self._send("DELETE", "/v1/skus/{sku}", {**request, "sku": sku}, None)
 
     def get_skus(self, **request: Unpack[GetSkusRequest]) -> SKUList:
         """Get several SKUs.
@@ -2509,7 +2516,7 @@ class Stockade(Client):
         Args:
             skus: The names of the SKUs, from 1 to 1,000.
         """
-        return self._send("POST", "/v1/stock", {**request})
+        return self._send("POST", "/v1/stock", {**request}, ["data"])
 
     def pause(self, sku: str, **request: Unpack[PauseOptions]) -> SKU | SKUVersion:
         """Pause the sale of a SKU.
@@ -2531,7 +2538,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/skus/{sku}/pause", {**request, "sku": sku}, keyed=True)
+        return self._send("POST", "/v1/skus/{sku}/pause", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
     def resume(self, sku: str, **request: Unpack[ResumeOptions]) -> SKU | SKUVersion:
         """Resume the sale of a SKU.
@@ -2553,7 +2560,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/skus/{sku}/resume", {**request, "sku": sku}, keyed=True)
+        return self._send("POST", "/v1/skus/{sku}/resume", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
     def restock(self, sku: str, **request: Unpack[RestockOptions]) -> SKU | SKUVersion:
         """Restock a SKU.
@@ -2580,7 +2587,7 @@ class Stockade(Client):
                 client generates one for its own retries.
             happened_at: When the units were received. The default is now.
         """
-        return self._send("POST", "/v1/skus/{sku}/restock", {**request, "sku": sku}, keyed=True)
+        return self._send("POST", "/v1/skus/{sku}/restock", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
     def adjust(self, sku: str, **request: Unpack[AdjustOptions]) -> SKU | SKUVersion:
         """Adjust the stock of a SKU.
@@ -2611,7 +2618,7 @@ class Stockade(Client):
                 client generates one for its own retries.
             happened_at: When the stock actually changed. The default is now.
         """
-        return self._send("POST", "/v1/skus/{sku}/adjust", {**request, "sku": sku}, keyed=True)
+        return self._send("POST", "/v1/skus/{sku}/adjust", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
     def count(self, sku: str, **request: Unpack[CountOptions]) -> SKU | SKUVersion:
         """Record an inventory count.
@@ -2656,7 +2663,7 @@ class Stockade(Client):
                 client generates one for its own retries.
             counted_at: When the units were counted, accurate to the second. The time can be up to three days ago.
         """
-        return self._send("POST", "/v1/skus/{sku}/count", {**request, "sku": sku}, keyed=True)
+        return self._send("POST", "/v1/skus/{sku}/count", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
     def move(self, sku: str, **request: Unpack[MoveOptions]) -> SKU | SKUVersion:
         """Move units to another SKU.
@@ -2696,7 +2703,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/skus/{sku}/move", {**request, "sku": sku}, keyed=True)
+        return self._send("POST", "/v1/skus/{sku}/move", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
     def change_skus(self, **request: Unpack[ChangeSkusRequest]) -> BulkResult:
         """Change SKUs in bulk.
@@ -2754,7 +2761,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/bulk", {**request}, keyed=True)
+        return self._send("POST", "/v1/bulk", {**request}, ["done", "total"], keyed=True)
 
     def undo_change(self, **request: Unpack[UndoChangeRequest]) -> BulkResult:
         """Undo a bulk change.
@@ -2779,7 +2786,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/bulk/undo", {**request}, keyed=True)
+        return self._send("POST", "/v1/bulk/undo", {**request}, ["done", "total"], keyed=True)
 
     def get_buyer(self, sku: str, **request: Unpack[GetBuyerOptions]) -> Buyer:
         """Get a buyer's limit usage.
@@ -2797,7 +2804,7 @@ class Stockade(Client):
             buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
                 slash as `%2F`.
         """
-        return self._send("GET", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku})
+        return self._send("GET", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku}, ["sku", "buyer_id"])
 
     def reset_buyer(self, sku: str, **request: Unpack[ResetBuyerOptions]) -> None:
         """Reset a buyer's limit usage.
@@ -2816,7 +2823,7 @@ class Stockade(Client):
             buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
                 slash as `%2F`.
         """
-        return self._send("DELETE", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku})
+        return self._send("DELETE", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku}, None)
 
     def erase_buyer(self, **request: Unpack[EraseBuyerRequest]) -> ErasedBuyer:
         """Erase a buyer's personal data.
@@ -2838,7 +2845,7 @@ class Stockade(Client):
         Args:
             buyer_id: The `buyer_id` to erase, exactly as you sent it with reservations.
         """
-        return self._send("POST", "/v1/buyers/erase", {**request})
+        return self._send("POST", "/v1/buyers/erase", {**request}, ["erased", "silent"])
 
     def list_sales(self, **request: Unpack[ListSalesRequest]) -> SalesPage:
         """List sales totals by SKU.
@@ -2859,7 +2866,7 @@ class Stockade(Client):
             limit: The maximum number of SKUs per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
         """
-        return self._send("GET", "/v1/sales", {**request})
+        return self._send("GET", "/v1/sales", {**request}, ["since", "until"])
 
     def get_history(self, sku: str, **request: Unpack[GetHistoryOptions]) -> History:
         """Get the history of a SKU.
@@ -2886,7 +2893,7 @@ class Stockade(Client):
             step: The length of each interval, in seconds. The period can contain at most 100,000 intervals. By default,
                 Stockade chooses a length that suits the period.
         """
-        return self._send("GET", "/v1/skus/{sku}/history", {**request, "sku": sku})
+        return self._send("GET", "/v1/skus/{sku}/history", {**request, "sku": sku}, ["sku", "since"])
 
     def list_notes(self, **request: Unpack[ListNotesRequest]) -> Notes:
         """List audit log entries.
@@ -2907,7 +2914,7 @@ class Stockade(Client):
             limit: The maximum number of entries per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
         """
-        return self._send("GET", "/v1/diary", {**request})
+        return self._send("GET", "/v1/diary", {**request}, ["data", "next_cursor"])
 
     def watch(self, **request: Unpack[EventsRequest]) -> Iterator[TypedEvent]:
         """Yields events as they happen, and resumes on another node if a node fails. Checkpoints are omitted."""
@@ -2964,7 +2971,7 @@ class AsyncStockade(AsyncClient):
             at_least: The minimum number of units to accept if fewer than `quantity` are available. Stockade then
                 reserves as many units as it can. Cannot be combined with `wait_ms`.
         """
-        return await self._send("POST", "/v1/reservations", {**request}, keyed=True)
+        return await self._send("POST", "/v1/reservations", {**request}, ["id", "status"], keyed=True)
 
     async def find_reservations(self, **request: Unpack[FindReservationsRequest]) -> ReservationPage:
         """Search for reservations.
@@ -2994,7 +3001,7 @@ class AsyncStockade(AsyncClient):
                 finds `#AB12`. `part` finds values that contain all the words of your search, ignoring case, accents and
                 punctuation. After its retention period, a confirmed reservation is found only by the exact `buyer`.
         """
-        return await self._send("GET", "/v1/reservations", {**request})
+        return await self._send("GET", "/v1/reservations", {**request}, ["data", "next_cursor"])
 
     async def get_reservation(self, id: str, **request: Unpack[GetReservationOptions]) -> Reservation:
         """Get a reservation.
@@ -3014,7 +3021,7 @@ class AsyncStockade(AsyncClient):
         Args:
             id: The ID of the reservation.
         """
-        return await self._send("GET", "/v1/reservations/{id}", {**request, "id": id})
+        return await self._send("GET", "/v1/reservations/{id}", {**request, "id": id}, ["id", "status"])
 
     async def extend(self, id: str, **request: Unpack[ExtendOptions]) -> Reservation:
         """Extend a reservation.
@@ -3034,7 +3041,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/reservations/{id}/extend", {**request, "id": id}, keyed=True)
+        return await self._send("POST", "/v1/reservations/{id}/extend", {**request, "id": id}, ["id", "status"], keyed=True)
 
     async def change(self, id: str, **request: Unpack[ChangeOptions]) -> Reservation:
         """Change a reservation.
@@ -3047,6 +3054,9 @@ class AsyncStockade(AsyncClient):
         cart are never released, so no other buyer can take them. Only new lines and increased quantities need available
         stock and are checked against the SKU's policy. You can therefore reduce a quantity even while the SKU is
         paused.
+
+        If the change adds units of a SKU whose `max_ttl_seconds` or `max_hold_seconds` is less than the time left, the
+        reservation is shortened to that limit. Read `expires_at` in the response.
 
         Set `buyer_id` to give the reservation to another buyer, for example when a guest logs in. The units then count
         toward the new buyer's per-buyer limits.
@@ -3076,7 +3086,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/reservations/{id}/change", {**request, "id": id}, keyed=True)
+        return await self._send("POST", "/v1/reservations/{id}/change", {**request, "id": id}, ["id", "status"], keyed=True)
 
     async def confirm(self, id: str, **request: Unpack[ConfirmOptions]) -> Reservation:
         """Confirm a reservation.
@@ -3108,7 +3118,7 @@ class AsyncStockade(AsyncClient):
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
         """
-        return await self._send("POST", "/v1/reservations/{id}/confirm", {**request, "id": id}, keyed=True)
+        return await self._send("POST", "/v1/reservations/{id}/confirm", {**request, "id": id}, ["id", "status"], keyed=True)
 
     async def cancel(self, id: str, **request: Unpack[CancelOptions]) -> Reservation:
         """Cancel a reservation.
@@ -3126,7 +3136,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/reservations/{id}/cancel", {**request, "id": id}, keyed=True)
+        return await self._send("POST", "/v1/reservations/{id}/cancel", {**request, "id": id}, ["id", "status"], keyed=True)
 
     async def cancel_key(self, **request: Unpack[CancelKeyRequest]) -> Reservation:
         """Cancel a reservation by idempotency key.
@@ -3145,7 +3155,7 @@ class AsyncStockade(AsyncClient):
             idempotency_key: The idempotency key of the request that created the reservation.
             buyer_id: The `buyer_id` of the request that created the reservation. Omit it if that request had none.
         """
-        return await self._send("POST", "/v1/reservations/cancel", {**request})
+        return await self._send("POST", "/v1/reservations/cancel", {**request}, ["id", "status"])
 
     async def list_reservations(self, sku: str, **request: Unpack[ListReservationsOptions]) -> ReservationPage:
         """List the open reservations of a SKU.
@@ -3168,7 +3178,7 @@ class AsyncStockade(AsyncClient):
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
         """
-        return await self._send("GET", "/v1/skus/{sku}/reservations", {**request, "sku": sku})
+        return await self._send("GET", "/v1/skus/{sku}/reservations", {**request, "sku": sku}, ["data", "next_cursor"])
 
     async def release(self, sku: str, **request: Unpack[ReleaseOptions]) -> Reservation:
         """Release a buyer's reservation.
@@ -3187,7 +3197,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/skus/{sku}/reservations/{id}/release", {**request, "sku": sku}, keyed=True)
+        return await self._send("POST", "/v1/skus/{sku}/reservations/{id}/release", {**request, "sku": sku}, ["id", "status"], keyed=True)
 
     async def exchange(self, id: str, **request: Unpack[ExchangeOptions]) -> Reservation:
         """Exchange units of a confirmed reservation.
@@ -3217,7 +3227,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/reservations/{id}/exchange", {**request, "id": id}, keyed=True)
+        return await self._send("POST", "/v1/reservations/{id}/exchange", {**request, "id": id}, ["id", "status"], keyed=True)
 
     async def ship(self, id: str, **request: Unpack[ShipOptions]) -> Reservation | LateReturn:
         """Record a shipment.
@@ -3249,7 +3259,7 @@ class AsyncStockade(AsyncClient):
                 client generates one for its own retries.
             happened_at: When the units left the warehouse. The default is now.
         """
-        return await self._send("POST", "/v1/reservations/{id}/ship", {**request, "id": id}, keyed=True)
+        return await self._send("POST", "/v1/reservations/{id}/ship", {**request, "id": id}, ["id", "status"], keyed=True)
 
     async def return_(self, id: str, **request: Unpack[ReturnOptions]) -> Reservation | LateReturn:
         """Record a return.
@@ -3283,7 +3293,7 @@ class AsyncStockade(AsyncClient):
                 client generates one for its own retries.
             happened_at: When the units came back. The default is now.
         """
-        return await self._send("POST", "/v1/reservations/{id}/return", {**request, "id": id}, keyed=True)
+        return await self._send("POST", "/v1/reservations/{id}/return", {**request, "id": id}, ["id", "status"], keyed=True)
 
     async def ship_sku(self, sku: str, **request: Unpack[ShipSkuOptions]) -> SKU | SKUVersion:
         """Mark earlier sales of a SKU as shipped.
@@ -3307,7 +3317,7 @@ class AsyncStockade(AsyncClient):
                 this time stay on hand.
             happened_at: When the units left the warehouse. The default is now.
         """
-        return await self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku})
+        return await self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku}, ["sku", "version"])
 
     async def join_waitlist(self, **request: Unpack[JoinWaitlistRequest]) -> Reservation:
         """Join the waitlist of a SKU.
@@ -3333,8 +3343,9 @@ class AsyncStockade(AsyncClient):
         reservation.
 
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are
-        scoped to `buyer_id`. A replay repeats the original `status`, so read `status_now` for the current state. If the
-        request is rejected, you can try again with the same key.
+        scoped to `buyer_id`. In a replay, `status` is `waiting` until the entry has received its offer, and `reserved`
+        afterward. Read `status_now` for the current state. If the request is rejected, you can try again with the same
+        key.
 
         Args:
             sku: The SKU to wait for.
@@ -3342,12 +3353,12 @@ class AsyncStockade(AsyncClient):
                 waits.
             buyer_id: Your identifier for the buyer, up to 128 bytes.
             reference: Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged.
-            ttl_seconds: How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds` does not
-                apply.
+            ttl_seconds: How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds` and
+                `max_hold_seconds` apply only to an offer that is made within 10 seconds of joining.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/waitlist", {**request}, keyed=True)
+        return await self._send("POST", "/v1/waitlist", {**request}, ["id", "status"], keyed=True)
 
     async def availability(self, sku: str, **request: Unpack[AvailabilityOptions]) -> Availability:
         """Get the availability of a SKU.
@@ -3367,7 +3378,7 @@ class AsyncStockade(AsyncClient):
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
-        return await self._send("GET", "/v1/skus/{sku}/availability", {**request, "sku": sku})
+        return await self._send("GET", "/v1/skus/{sku}/availability", {**request, "sku": sku}, ["sku", "status"])
 
     async def list_availability(self, **request: Unpack[ListAvailabilityRequest]) -> AvailabilityPage:
         """List availability by SKU prefix.
@@ -3382,7 +3393,7 @@ class AsyncStockade(AsyncClient):
             limit: The maximum number of SKUs per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
         """
-        return await self._send("GET", "/v1/availability", {**request})
+        return await self._send("GET", "/v1/availability", {**request}, ["data", "next_cursor"])
 
     async def availabilities(self, **request: Unpack[AvailabilitiesRequest]) -> AvailabilityList:
         """Get the availability of several SKUs.
@@ -3395,7 +3406,7 @@ class AsyncStockade(AsyncClient):
         Args:
             skus: The names of the SKUs, from 1 to 1,000.
         """
-        return await self._send("POST", "/v1/availability", {**request})
+        return await self._send("POST", "/v1/availability", {**request}, ["data", "unknown"])
 
     async def admission(self, sku: str, **request: Unpack[AdmissionOptions]) -> Admission:
         """Get the number of visitors to admit.
@@ -3415,7 +3426,7 @@ class AsyncStockade(AsyncClient):
                 contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
                 base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
         """
-        return await self._send("GET", "/v1/skus/{sku}/admission", {**request, "sku": sku})
+        return await self._send("GET", "/v1/skus/{sku}/admission", {**request, "sku": sku}, ["sku", "admit"])
 
     async def create_purchase_token(self, **request: Unpack[CreatePurchaseTokenRequest]) -> PurchaseToken:
         """Create a purchase token.
@@ -3438,7 +3449,7 @@ class AsyncStockade(AsyncClient):
             buyer_id: The buyer who can use the token, up to 128 bytes. If omitted, the token is valid only for a
                 reservation without `buyer_id`.
         """
-        return await self._send("POST", "/v1/tokens", {**request})
+        return await self._send("POST", "/v1/tokens", {**request}, ["token", "expires_at"])
 
     def events(self, **request: Unpack[EventsRequest]) -> AsyncIterator[Event]:
         """Yields the same events as `watch`, and also checkpoints.
@@ -3481,7 +3492,7 @@ class AsyncStockade(AsyncClient):
                 SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
             time_zone: The IANA time zone of the times in a CSV export, such as `Europe/Berlin`. The default is UTC.
         """
-        return await self._send("GET", "/v1/skus", {**request})
+        return await self._send("GET", "/v1/skus", {**request}, ["data", "next_cursor"])
 
     async def get_sku(self, sku: str, **request: Unpack[GetSkuOptions]) -> SKU:
         """Get a SKU.
@@ -3498,7 +3509,7 @@ class AsyncStockade(AsyncClient):
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
-        return await self._send("GET", "/v1/skus/{sku}", {**request, "sku": sku})
+        return await self._send("GET", "/v1/skus/{sku}", {**request, "sku": sku}, ["sku", "version"])
 
     async def put_sku(self, sku: str, **request: Unpack[PutSkuOptions]) -> SKU | SKUVersion:
         """Create or replace a SKU.
@@ -3571,7 +3582,7 @@ class AsyncStockade(AsyncClient):
             max_hold_seconds: The maximum total lifetime of a reservation in seconds, from `created_at` and including
                 all extensions. 0 means no limit.
         """
-        return await self._send("PUT", "/v1/skus/{sku}", {**request, "sku": sku}, keyed=True)
+        return await self._send("PUT", "/v1/skus/{sku}", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
     async def patch_sku(self, sku: str, **request: Unpack[PatchSkuOptions]) -> SKU | SKUVersion:
         """Update a SKU's policy.
@@ -3629,7 +3640,7 @@ class AsyncStockade(AsyncClient):
             max_hold_seconds: The maximum total lifetime of a reservation in seconds, from `created_at` and including
                 all extensions. 0 means no limit.
         """
-        return await self._send("PATCH", "/v1/skus/{sku}", {**request, "sku": sku})
+        return await self._send("PATCH", "/v1/skus/{sku}", {**request, "sku": sku}, ["sku", "version"])
 
     async def delete_sku(self, sku: str, **request: Unpack[DeleteSkuOptions]) -> None:
         """Delete a SKU.
@@ -3654,7 +3665,7 @@ class AsyncStockade(AsyncClient):
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
         """
-        return await self._send("DELETE", "/v1/skus/{sku}", {**request, "sku": sku})
+        return await self._send("DELETE", "/v1/skus/{sku}", {**request, "sku": sku}, None)
 
     async def get_skus(self, **request: Unpack[GetSkusRequest]) -> SKUList:
         """Get several SKUs.
@@ -3669,7 +3680,7 @@ class AsyncStockade(AsyncClient):
         Args:
             skus: The names of the SKUs, from 1 to 1,000.
         """
-        return await self._send("POST", "/v1/stock", {**request})
+        return await self._send("POST", "/v1/stock", {**request}, ["data"])
 
     async def pause(self, sku: str, **request: Unpack[PauseOptions]) -> SKU | SKUVersion:
         """Pause the sale of a SKU.
@@ -3691,7 +3702,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/skus/{sku}/pause", {**request, "sku": sku}, keyed=True)
+        return await self._send("POST", "/v1/skus/{sku}/pause", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
     async def resume(self, sku: str, **request: Unpack[ResumeOptions]) -> SKU | SKUVersion:
         """Resume the sale of a SKU.
@@ -3713,7 +3724,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/skus/{sku}/resume", {**request, "sku": sku}, keyed=True)
+        return await self._send("POST", "/v1/skus/{sku}/resume", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
     async def restock(self, sku: str, **request: Unpack[RestockOptions]) -> SKU | SKUVersion:
         """Restock a SKU.
@@ -3740,7 +3751,7 @@ class AsyncStockade(AsyncClient):
                 client generates one for its own retries.
             happened_at: When the units were received. The default is now.
         """
-        return await self._send("POST", "/v1/skus/{sku}/restock", {**request, "sku": sku}, keyed=True)
+        return await self._send("POST", "/v1/skus/{sku}/restock", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
     async def adjust(self, sku: str, **request: Unpack[AdjustOptions]) -> SKU | SKUVersion:
         """Adjust the stock of a SKU.
@@ -3771,7 +3782,7 @@ class AsyncStockade(AsyncClient):
                 client generates one for its own retries.
             happened_at: When the stock actually changed. The default is now.
         """
-        return await self._send("POST", "/v1/skus/{sku}/adjust", {**request, "sku": sku}, keyed=True)
+        return await self._send("POST", "/v1/skus/{sku}/adjust", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
     async def count(self, sku: str, **request: Unpack[CountOptions]) -> SKU | SKUVersion:
         """Record an inventory count.
@@ -3816,7 +3827,7 @@ class AsyncStockade(AsyncClient):
                 client generates one for its own retries.
             counted_at: When the units were counted, accurate to the second. The time can be up to three days ago.
         """
-        return await self._send("POST", "/v1/skus/{sku}/count", {**request, "sku": sku}, keyed=True)
+        return await self._send("POST", "/v1/skus/{sku}/count", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
     async def move(self, sku: str, **request: Unpack[MoveOptions]) -> SKU | SKUVersion:
         """Move units to another SKU.
@@ -3856,7 +3867,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/skus/{sku}/move", {**request, "sku": sku}, keyed=True)
+        return await self._send("POST", "/v1/skus/{sku}/move", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
     async def change_skus(self, **request: Unpack[ChangeSkusRequest]) -> BulkResult:
         """Change SKUs in bulk.
@@ -3914,7 +3925,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/bulk", {**request}, keyed=True)
+        return await self._send("POST", "/v1/bulk", {**request}, ["done", "total"], keyed=True)
 
     async def undo_change(self, **request: Unpack[UndoChangeRequest]) -> BulkResult:
         """Undo a bulk change.
@@ -3939,7 +3950,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/bulk/undo", {**request}, keyed=True)
+        return await self._send("POST", "/v1/bulk/undo", {**request}, ["done", "total"], keyed=True)
 
     async def get_buyer(self, sku: str, **request: Unpack[GetBuyerOptions]) -> Buyer:
         """Get a buyer's limit usage.
@@ -3957,7 +3968,7 @@ class AsyncStockade(AsyncClient):
             buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
                 slash as `%2F`.
         """
-        return await self._send("GET", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku})
+        return await self._send("GET", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku}, ["sku", "buyer_id"])
 
     async def reset_buyer(self, sku: str, **request: Unpack[ResetBuyerOptions]) -> None:
         """Reset a buyer's limit usage.
@@ -3976,7 +3987,7 @@ class AsyncStockade(AsyncClient):
             buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
                 slash as `%2F`.
         """
-        return await self._send("DELETE", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku})
+        return await self._send("DELETE", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku}, None)
 
     async def erase_buyer(self, **request: Unpack[EraseBuyerRequest]) -> ErasedBuyer:
         """Erase a buyer's personal data.
@@ -3998,7 +4009,7 @@ class AsyncStockade(AsyncClient):
         Args:
             buyer_id: The `buyer_id` to erase, exactly as you sent it with reservations.
         """
-        return await self._send("POST", "/v1/buyers/erase", {**request})
+        return await self._send("POST", "/v1/buyers/erase", {**request}, ["erased", "silent"])
 
     async def list_sales(self, **request: Unpack[ListSalesRequest]) -> SalesPage:
         """List sales totals by SKU.
@@ -4019,7 +4030,7 @@ class AsyncStockade(AsyncClient):
             limit: The maximum number of SKUs per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
         """
-        return await self._send("GET", "/v1/sales", {**request})
+        return await self._send("GET", "/v1/sales", {**request}, ["since", "until"])
 
     async def get_history(self, sku: str, **request: Unpack[GetHistoryOptions]) -> History:
         """Get the history of a SKU.
@@ -4046,7 +4057,7 @@ class AsyncStockade(AsyncClient):
             step: The length of each interval, in seconds. The period can contain at most 100,000 intervals. By default,
                 Stockade chooses a length that suits the period.
         """
-        return await self._send("GET", "/v1/skus/{sku}/history", {**request, "sku": sku})
+        return await self._send("GET", "/v1/skus/{sku}/history", {**request, "sku": sku}, ["sku", "since"])
 
     async def list_notes(self, **request: Unpack[ListNotesRequest]) -> Notes:
         """List audit log entries.
@@ -4067,7 +4078,7 @@ class AsyncStockade(AsyncClient):
             limit: The maximum number of entries per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
         """
-        return await self._send("GET", "/v1/diary", {**request})
+        return await self._send("GET", "/v1/diary", {**request}, ["data", "next_cursor"])
 
     def watch(self, **request: Unpack[EventsRequest]) -> AsyncIterator[TypedEvent]:
         """Yields events as they happen, and resumes on another node if a node fails. Checkpoints are omitted."""

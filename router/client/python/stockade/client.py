@@ -17,18 +17,24 @@ import threading
 import time
 import uuid
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import partial
-from http.client import HTTPConnection, HTTPException, HTTPSConnection
-from typing import TYPE_CHECKING, Any, AsyncIterator, Iterator, Mapping, NamedTuple, Optional, Sequence, Union
+from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
+from typing import TYPE_CHECKING, Any, AsyncIterator, Iterator, Mapping, NamedTuple, Optional, Sequence, Union, cast
 from urllib.parse import quote, urlencode, urlsplit
+
+from .failover import Failover, UnresponsiveError
 
 if TYPE_CHECKING:
     from .api import Event, Problem
 
 ATTEMPT = 2.0  # The deadline of one attempt, in seconds.
 SLACK = 0.5  # The extra time for a response to arrive.
+FAILOVER_GRACE = 0.4  # The part of SLACK that a call can use for retries after it has lost time on an unresponsive node.
 SILENCE = 45.0  # Nodes send a checkpoint every 15 seconds, so a stream that is silent for this long is dead.
+MAX_BACKOFF_DOUBLINGS = 6  # The backoff has reached its maximum by then, and a larger exponent could overflow.
+PROBE_PATH = "/problems/overloaded"  # Both ports serve this small static page without a token.
+NETWORK_ERRORS = (OSError, HTTPException, ValueError)
 HOLDS = ("/v1/reservations", "/v1/waitlist")  # The paths that create reservations.
 HEADERS = {"key": "Idempotency-Key", "if_match": "If-Match", "if_none_match": "If-None-Match"}
 
@@ -104,7 +110,7 @@ class Answer(NamedTuple):
     request_id: Optional[str] = None
 
     def error(self, unknown: bool = False, key: Optional[str] = None) -> StockadeError:
-        reason = f"unexpected HTTP status {self.status}: {self.text[:200]!r}" if self.status else f"no response from {self.node}: {self.cause!r}"
+        reason = f"unexpected response with HTTP status {self.status}: {self.text[:200]!r}" if self.status else f"no response from {self.node}: {self.cause!r}"
         try:
             problem = json.loads(self.text)
             if problem["status"] == self.status:
@@ -114,8 +120,51 @@ class Answer(NamedTuple):
         return StockadeError(reason, None, unknown, key)
 
 
+def parse_document(text: bytes, fields: Sequence[str]) -> Any:
+    """Parses a JSON object that has the given fields. Returns None for any other text, such as a proxy's login page."""
+    try:
+        parsed = json.loads(text)
+    except ValueError:
+        return None
+    if not isinstance(parsed, dict):
+        return None
+    document = cast("dict[str, Any]", parsed)
+    return document if all(field in document for field in fields) else None
+
+
+class Attempt:
+    """One request to one node, which another thread can abort."""
+
+    def __init__(self, connection: HTTPConnection) -> None:
+        self.connection = connection
+        self.sent = False  # Whether the request may have reached the node.
+        self._aborted = False
+        self._socket: Optional[socket.socket] = None
+
+    def send(self, method: str, url: str, body: Optional[bytes], headers: Mapping[str, str], timeout: float) -> HTTPResponse:
+        """Sends the request, and returns when the response headers have arrived."""
+        if not self.connection.sock:
+            self.connection.timeout = min(timeout, ATTEMPT + SLACK)
+            self.connection.connect()
+        self._socket = self.connection.sock
+        self.connection.sock.settimeout(timeout)
+        self.sent = True  # It is set first, so that a request is never sent after abort has left it false.
+        if self._aborted:
+            raise ConnectionAbortedError("the attempt was aborted")
+        self.connection.request(method, url, body, headers)
+        return self.connection.getresponse()
+
+    def abort(self) -> None:
+        """Makes the thread that waits for the response fail. That thread closes the connection."""
+        self._aborted = True
+        if self._socket:
+            with suppress(OSError):  # The socket is already closed.
+                # SSLSocket.shutdown would turn off encryption while the other thread may still be sending.
+                socket.socket.shutdown(self._socket, socket.SHUT_RDWR)
+
+
 class Connections(threading.local):
-    """The open connections of one thread."""
+    """The idle connections of one thread."""
 
     def __init__(self) -> None:
         self.open: dict[tuple[int, int], HTTPConnection] = {}  # Keyed by process and node, because a fork copies the dict.
@@ -137,8 +186,8 @@ class Client:
         if not node:
             raise ValueError("at least one node address is required")
         nodes = (node, *more) if isinstance(node, str) else (*node, *more)
-        self._nodes = [urlsplit(one if "://" in one else f"http://{one}") for one in nodes]
-        self._next = 0
+        self._nodes = [urlsplit(one if "://" in one else f"http://{one}") for one in dict.fromkeys(nodes)]
+        self._failover = Failover(len(self._nodes), timeout, self._probe)
         self._headers = {"Content-Type": "application/json"}
         if token:
             self._headers["Authorization"] = f"Bearer {token.strip()}"
@@ -147,49 +196,73 @@ class Client:
         self._timeout = timeout
         self._connections = Connections()
 
-    def _send(self, method: str, path: str, given: Mapping[str, Any], keyed: bool = False) -> Any:
-        return self._insist(compose(method, path, given, keyed))
+    def _send(self, method: str, path: str, given: Mapping[str, Any], response_fields: Optional[Sequence[str]], keyed: bool = False) -> Any:
+        return self._insist(compose(method, path, given, keyed), response_fields)
 
-    def _insist(self, request: Request) -> Any:
+    def _insist(self, request: Request, response_fields: Optional[Sequence[str]]) -> Any:
+        """Makes a call. The response must be an object with response_fields, or have no content if that is None."""
         end = time.monotonic() + self._timeout + request.wait
         unknown = False
+        grace = 0.0
         for attempt in itertools.count():
-            answer = self._exchange(request, max(0.001, min(end - time.monotonic(), ATTEMPT + request.wait, 30)))
-            if answer.status // 100 == 2:
-                return json.loads(answer.text) if answer.text else None
+            at = self._failover.current
+            remaining = end - time.monotonic()
+            limit = max(0.001, min(remaining + grace, ATTEMPT + request.wait, 30))
+            answer = self._exchange(at, request, limit, max(0.001, min(limit, remaining) + SLACK))
+            if answer.status == 204 and response_fields is None:
+                return None
+            if answer.status // 100 == 2 and response_fields is not None:
+                document = parse_document(answer.text, response_fields)
+                if document is not None:
+                    return document
             ours = answer.error().problem is not None  # A proxy may have forwarded the request despite its error.
             later = answer.status in (408, 429, 503)
-            refused = 0 < answer.status < 500 and not later
+            refused = 300 <= answer.status < 500 and not later
             unknown = unknown or request.method != "GET" and not answer.unsent and not (ours and (later or refused))
             # A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
             if ours and refused and answer.status not in (401, 403) and request.method not in ("PATCH", "DELETE"):
                 unknown = False
+            if not refused:
+                self._failover.leave(at)
+            if isinstance(answer.cause, UnresponsiveError):
+                grace = FAILOVER_GRACE
             pause = answer.retry_after * random.uniform(1, 1.5) or backoff(attempt)
-            if refused or time.monotonic() + pause > end:
+            if refused or time.monotonic() + pause > end + grace:
                 raise answer.error(unknown, request.headers.get("Idempotency-Key")) from answer.cause
-            self._next += 1
             time.sleep(pause)
 
-    def _exchange(self, request: Request, limit: float) -> Answer:
-        at = self._next % len(self._nodes)
-        connection = self._connections.open.get((os.getpid(), at)) or self._connection(at)
-        self._connections.open[os.getpid(), at] = connection
-        connection.timeout = limit + SLACK
-        sent = False
+    def _exchange(self, at: int, request: Request, limit: float, timeout: float) -> Answer:
+        """Makes one attempt. The node has limit seconds for the request, and the client waits for timeout seconds."""
+        attempt = Attempt(self._connections.open.pop((os.getpid(), at), None) or self._connection(at))
+        headers = {**self._headers, **request.headers, "X-Timeout-Ms": str(int(limit * 1000))}
+
+        def round_trip() -> Answer:
+            try:
+                with attempt.send(request.method, self._url(at, request.url), request.body, headers, timeout) as answer:
+                    after = answer.headers.get("Retry-After", "")  # A proxy may send a date instead of seconds.
+                    return Answer(answer.status, answer.read(), float(after) if after.isdecimal() else 0, request_id=answer.headers.get("Request-Id"))
+            except NETWORK_ERRORS:
+                attempt.connection.close()
+                raise
+
         try:
-            if connection.sock:
-                connection.sock.settimeout(connection.timeout)
-            else:
-                connection.connect()
-            sent = True
-            headers = {**self._headers, **request.headers, "X-Timeout-Ms": str(int(limit * 1000))}
-            connection.request(request.method, self._nodes[at].path.rstrip("/") + request.url, request.body, headers)
-            with connection.getresponse() as answer:
-                after = answer.headers.get("Retry-After", "")  # A proxy may send a date instead of seconds.
-                return Answer(answer.status, answer.read(), float(after) if after.isdecimal() else 0, request_id=answer.headers.get("Request-Id"))
-        except (OSError, HTTPException, ValueError) as cause:
-            connection.close()
-            return Answer(0, cause=cause, node=self._nodes[at].geturl(), unsent=not sent)
+            answer = self._failover.monitor(at, round_trip, attempt.abort)
+        except NETWORK_ERRORS as cause:
+            return Answer(0, cause=cause, node=self._nodes[at].geturl(), unsent=not attempt.sent)
+        self._connections.open[os.getpid(), at] = attempt.connection
+        return answer
+
+    def _probe(self, at: int, timeout: float) -> bool:
+        """Reports whether a node responds, with any status."""
+        try:
+            with closing(self._connection(at)) as connection:
+                Attempt(connection).send("HEAD", self._url(at, PROBE_PATH), None, self._headers, timeout).close()
+        except NETWORK_ERRORS:
+            return False
+        return True
+
+    def _url(self, at: int, path: str) -> str:
+        return self._nodes[at].path.rstrip("/") + path
 
     def _connection(self, at: int) -> HTTPConnection:
         node = self._nodes[at]
@@ -204,22 +277,41 @@ class Client:
         """Reads the event stream, and resumes from the last cursor when a node fails."""
         after, began, failures = given.get("after"), False, 0
         while not stream.over:
-            at = self._next % len(self._nodes)
+            at = self._failover.current
             try:
-                url = self._nodes[at].path.rstrip("/") + compose(method, path, {**given, "after": after} if after else given).url
-                for event in stream.read(self._connection(at), url, self._headers):
+                url = self._url(at, compose(method, path, {**given, "after": after} if after else given).url)
+                for event in self._read_node(stream, at, url):
                     began, failures = True, 0
                     yield event
                     after = event["cursor"]
-            except (OSError, HTTPException, ValueError, StockadeError) as error:
+            except (*NETWORK_ERRORS, StockadeError) as error:
+                if stream.over:
+                    return
                 refused = isinstance(error, StockadeError) and error.problem and error.problem["status"] < 500
+                if not refused:
+                    self._failover.leave(at)
                 if refused or not began and failures + 1 >= len(self._nodes):
                     if isinstance(error, StockadeError):
                         raise
                     raise Answer(0, cause=error, node=self._nodes[at].geturl()).error() from error
-            self._next += 1
             time.sleep(backoff(failures))
             failures += 1
+
+    def _read_node(self, stream: Stream, at: int, url: str) -> Iterator[Any]:
+        """Yields the events of one connection, and then raises the reason why the connection ended."""
+        attempt = Attempt(self._connection(at))
+        stream.attempt = attempt
+        with closing(attempt.connection):
+            send = partial(attempt.send, "GET", url, None, self._headers, SILENCE)
+            with self._failover.monitor(at, send, attempt.abort) as answer:
+                if answer.status != 200:
+                    raise Answer(answer.status, answer.read()).error()
+                for line in answer:
+                    event = parse_document(line, ["cursor"])
+                    if event is None:
+                        raise Answer(answer.status, line).error()
+                    yield event
+        raise ConnectionError("the event stream ended")
 
 
 class Stream:
@@ -227,27 +319,12 @@ class Stream:
 
     def __init__(self) -> None:
         self.over = False
-        self.socket: Optional[socket.socket] = None
-
-    def read(self, connection: HTTPConnection, url: str, headers: Mapping[str, str]) -> Iterator[Any]:
-        connection.timeout = ATTEMPT + SLACK
-        try:
-            connection.connect()
-            self.socket = connection.sock
-            connection.sock.settimeout(SILENCE)
-            connection.request("GET", url, headers=headers)
-            answer = connection.getresponse()
-            if answer.status != 200:
-                raise Answer(answer.status, answer.read()).error()
-            for line in answer:
-                yield json.loads(line)
-        finally:
-            connection.close()
+        self.attempt: Optional[Attempt] = None
 
     def end(self) -> None:
         self.over = True
-        if self.socket and self.socket.fileno() >= 0:
-            self.socket.shutdown(socket.SHUT_RDWR)
+        if self.attempt:
+            self.attempt.abort()
 
 
 class AsyncClient(Client):
@@ -257,9 +334,9 @@ class AsyncClient(Client):
         super().__init__(node, *more, token=token, ca=ca, timeout=timeout)
         self._threads = ThreadPoolExecutor(threads, "stockade")
 
-    async def _send(self, method: str, path: str, given: Mapping[str, Any], keyed: bool = False) -> Any:
+    async def _send(self, method: str, path: str, given: Mapping[str, Any], response_fields: Optional[Sequence[str]], keyed: bool = False) -> Any:
         request = compose(method, path, given, keyed)
-        call = self._threads.submit(self._insist, request)
+        call = self._threads.submit(self._insist, request, response_fields)
         try:
             return await asyncio.wrap_future(call)
         except asyncio.CancelledError:
@@ -278,7 +355,7 @@ class AsyncClient(Client):
         error = call.exception()
         if not isinstance(error, StockadeError) or error.unknown:
             with suppress(StockadeError):
-                self._insist(compose("POST", "/v1/reservations/cancel", {"idempotency_key": key, **({"buyer_id": buyer} if buyer else {})}))
+                self._insist(compose("POST", "/v1/reservations/cancel", {"idempotency_key": key, **({"buyer_id": buyer} if buyer else {})}), [])
 
     async def _follow(self, method: str, path: str, given: Mapping[str, Any]) -> AsyncIterator[Any]:
         stream = Stream()
@@ -291,7 +368,7 @@ class AsyncClient(Client):
 
 
 def backoff(attempt: int) -> float:
-    return random.uniform(0, min(1, 0.02 * 2**attempt))
+    return random.uniform(0, min(1, 0.02 * 2 ** min(attempt, MAX_BACKOFF_DOUBLINGS)))
 
 
 def webhook_event(secret: str, headers: Mapping[str, str], body: Union[bytes, str]) -> Event:

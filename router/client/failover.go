@@ -1,0 +1,136 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+)
+
+// This file detects a node that accepts connections but does not respond. The other clients follow the same rule,
+// which docs/client-failover.md describes.
+
+const (
+	// The probe delay of a call is its timeout divided by probeDelayDivisor, and at most maxProbeDelay. Detecting an
+	// unresponsive node takes two probe delays, which leaves most of the timeout for the retry.
+	probeDelayDivisor = 5
+	maxProbeDelay     = 250 * time.Millisecond
+	// minHeadStart keeps a call that has almost no time left from suspending a healthy node for all other calls.
+	minHeadStart = 20 * time.Millisecond
+	// recheckInterval is the time between the checks of a node during a long attempt.
+	recheckInterval = time.Second
+	// checkTimeout limits a check in which no node responds.
+	checkTimeout = 2 * time.Second
+	// probePath is a small static page that both ports serve without a token.
+	probePath = "/problems/overloaded"
+)
+
+var errUnresponsive = errors.New("the node is unresponsive")
+
+// probeDelay returns how long a call with the given timeout waits for a response before it checks the node.
+func probeDelay(timeout time.Duration) time.Duration {
+	return min(timeout/probeDelayDivisor, maxProbeDelay)
+}
+
+// nodeCheck is one check of a node, which concurrent attempts share.
+type nodeCheck struct {
+	started      time.Time
+	done         chan struct{} // It is closed when the check has ended.
+	unresponsive bool          // It may be read after done is closed.
+}
+
+// monitor calls abandon if the node of an attempt turns out to be unresponsive. The caller must call stop when the
+// attempt has its response, which ends the monitoring goroutine.
+func (c *Client) monitor(n *node, delay time.Duration, abandon context.CancelCauseFunc) (stop func()) {
+	if !c.nodes.hasAlternative(n) {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	since := time.Now()
+	timer := time.AfterFunc(delay, func() {
+		for {
+			check := c.checkSince(n, since, max(delay, minHeadStart))
+			select {
+			case <-ctx.Done():
+				return
+			case <-check.done:
+			}
+			if check.unresponsive {
+				abandon(errUnresponsive)
+				return
+			}
+			since = time.Now()
+			if !pause(ctx, recheckInterval) {
+				return
+			}
+		}
+	})
+	return func() {
+		timer.Stop()
+		cancel()
+	}
+}
+
+// checkSince returns a check of the node that started after since, and starts one if there is none. The check
+// outlives the attempt that started it, so that later calls avoid the node. It ends within checkTimeout.
+func (c *Client) checkSince(n *node, since time.Time, headStart time.Duration) *nodeCheck {
+	c.nodes.mu.Lock()
+	defer c.nodes.mu.Unlock()
+	if n.check != nil && n.check.started.After(since) {
+		return n.check
+	}
+	check := &nodeCheck{started: time.Now(), done: make(chan struct{})}
+	n.check = check
+	go func() {
+		defer close(check.done)
+		check.unresponsive = c.isUnresponsive(n, headStart)
+		if check.unresponsive {
+			c.nodes.suspend(n, time.Now())
+			c.wake()
+		}
+	}()
+	return check
+}
+
+// isUnresponsive probes n, and after headStart also the other nodes. It reports whether another node responds, and n
+// still has not responded after twice the time that the other node needed. This margin grows when everything is slow.
+func (c *Client) isUnresponsive(n *node, headStart time.Duration) bool {
+	ctx, cancel := context.WithTimeout(c.life, checkTimeout)
+	defer cancel()
+	others := c.nodes.alternatives(n)
+	nodeResponded := make(chan struct{}, 1)
+	otherResponded := make(chan struct{}, len(others))
+	go c.probe(ctx, n, nodeResponded)
+	select {
+	case <-nodeResponded:
+		return false
+	case <-time.After(headStart):
+	}
+	started := time.Now()
+	for _, other := range others {
+		go c.probe(ctx, other, otherResponded)
+	}
+	select {
+	case <-nodeResponded:
+		return false
+	case <-ctx.Done():
+		return false
+	case <-otherResponded:
+	}
+	select {
+	case <-nodeResponded:
+		return false
+	case <-ctx.Done():
+		return false
+	case <-time.After(time.Since(started)):
+		return true
+	}
+}
+
+// probe signals on responded if the node responds, with any status.
+func (c *Client) probe(ctx context.Context, n *node, responded chan<- struct{}) {
+	response := c.exchange(ctx, n, &request{method: http.MethodHead, path: probePath, timeout: checkTimeout})
+	if response.status != 0 {
+		responded <- struct{}{}
+	}
+}

@@ -1,0 +1,52 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/go-json-experiment/json"
+
+	"stockade/router/api"
+)
+
+var errMissingFields = errors.New("required fields are missing")
+
+// decodeResponse decodes the body of a successful attempt. If the body is not a document from Stockade, such as the
+// login page of a proxy, decodeResponse changes the verdict to an unknown outcome and returns nil.
+func decodeResponse[T any](v *verdict, body []byte) *T {
+	document := new(T)
+	err := json.Unmarshal(body, document)
+	if err == nil && !hasRequiredFields(document) {
+		err = errMissingFields
+	}
+	if err != nil {
+		v.kind = unknown
+		v.err = fmt.Errorf("unexpected response %.200q: %w", body, err)
+		return nil
+	}
+	return document
+}
+
+// hasRequiredFields reports whether a decoded document has the fields that identify its type. Decoding alone does not
+// show that, because null and unrelated JSON objects decode without an error.
+func hasRequiredFields(document any) bool {
+	switch d := document.(type) {
+	case *api.Reservation:
+		return d != nil && d.ID != "" && d.Status != ""
+	case *api.BatchAnswer:
+		return len(d.Results) > 0
+	case *api.Availability:
+		return d.SKU != "" && d.Status != ""
+	case *api.Admission:
+		return d.SKU != ""
+	case *api.PurchaseToken:
+		return d.Token != "" && d.ExpiresAt != 0
+	case *api.SKU:
+		return d.SKU != ""
+	case *api.SKUVersion:
+		return d.SKU != ""
+	case *api.Event:
+		return d.Cursor != ""
+	}
+	return false
+}
