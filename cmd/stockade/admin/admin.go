@@ -128,14 +128,17 @@ func (c *Client) Do(ctx context.Context, r Request) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the response from %s: %w", c, err)
 	}
-	return body, nil
+	if _, empty := answer.(noContent); empty {
+		return nil, nil
+	}
+	return body, checkDocument(r.Path, body)
 }
 
 // Stream sends a request and returns its answer while that comes, however long it takes. The caller
 // closes it.
 func (c *Client) Stream(ctx context.Context, r Request) (io.ReadCloser, error) {
 	var silent error // ports that can't be reached
-	for _, base := range c.bases {
+	for _, base := range c.responsiveFirst(ctx) {
 		answer, err := c.send(ctx, base, r)
 		if !Unreached(err) {
 			return answer, err
@@ -157,6 +160,9 @@ func (c *Client) send(ctx context.Context, base string, r Request) (io.ReadClose
 	answer, err := c.http.Do(req)
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach the admin API at %s (%s): %w", base, cmp.Or(WrongSetting(err), "check that the node is running and that --ops-url is correct"), err)
+	}
+	if answer.StatusCode == http.StatusNoContent {
+		return noContent{answer.Body}, nil
 	}
 	if answer.StatusCode/100 == 2 {
 		return answer.Body, nil

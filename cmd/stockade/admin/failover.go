@@ -1,0 +1,49 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+)
+
+const (
+	// A port has maxProbeTime to respond to a probe, or the command's remaining time divided by probeTimeDivisor if
+	// that is shorter.
+	maxProbeTime     = time.Second
+	probeTimeDivisor = 5
+)
+
+// responsiveFirst returns the base URLs in the order in which to try them. Leading ports that do not respond to a
+// probe in time go last. The probe precedes the request, because many commands are not safe to send twice.
+func (c *Client) responsiveFirst(ctx context.Context) []string {
+	if len(c.bases) < 2 {
+		return c.bases
+	}
+	for i, base := range c.bases {
+		if c.responds(ctx, base) {
+			return slices.Concat(c.bases[i:], c.bases[:i])
+		}
+	}
+	return c.bases
+}
+
+// responds reports whether a port responds to a probe in time, with any status.
+func (c *Client) responds(ctx context.Context, base string) bool {
+	limit := maxProbeTime
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/probeTimeDivisor)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	probe, err := http.NewRequestWithContext(ctx, http.MethodHead, base+"/livez", http.NoBody)
+	if err != nil {
+		return false
+	}
+	response, err := c.http.Do(probe)
+	if err != nil {
+		return false
+	}
+	_ = response.Body.Close()
+	return true
+}

@@ -1,0 +1,52 @@
+package admin
+
+import (
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"stockade/shard/bubble"
+)
+
+// fakePorts is a transport whose host "frozen" never responds. The other hosts return status 200 and body.
+type fakePorts struct {
+	body   string
+	writes []string // The hosts that have received a POST.
+}
+
+// RoundTrip implements http.RoundTripper.
+func (p *fakePorts) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method == http.MethodPost {
+		p.writes = append(p.writes, r.URL.Host)
+	}
+	if r.URL.Host == "frozen" {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(p.body))}, nil
+}
+
+// TestFrozenPortIsSkipped checks that a write goes only to a port that responds.
+func TestFrozenPortIsSkipped(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		ports := &fakePorts{body: `{"sku":"a"}`}
+		c := Client{bases: []string{"http://frozen", "http://healthy"}, http: &http.Client{Transport: ports}}
+		_, err := c.Do(t.Context(), Request{Method: http.MethodPost, Path: "/v1/skus/a/pause"})
+		if want := []string{"healthy"}; err != nil || !slices.Equal(ports.writes, want) {
+			t.Errorf("got error %v and writes to %v, want no error and writes to %v", err, ports.writes, want)
+		}
+	})
+}
+
+// TestForeignSuccess checks that a command does not report success for a response from somewhere else.
+func TestForeignSuccess(t *testing.T) {
+	for _, body := range []string{"", "<html>Sign in</html>", "null", "[]", `{"sku":`} {
+		c := New("http://proxy", &http.Client{Transport: &fakePorts{body: body}})
+		_, err := c.Do(t.Context(), Request{Method: http.MethodDelete, Path: "/v1/skus/a"})
+		if err == nil || !strings.Contains(err.Error(), "outcome is unknown") {
+			t.Errorf("body %q: got %v, want an unknown outcome", body, err)
+		}
+	}
+}
