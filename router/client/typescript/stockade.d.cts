@@ -142,7 +142,7 @@ export interface BulkReason {
 export interface BulkResult {
   /** The ID with which you can undo the change. Absent if the change cannot be undone. */
   id?: string
-  /** Whether the change is complete. It is `false` only in progress lines. */
+  /** Whether the request has processed all selected SKUs. It is `false` only in progress lines. */
   done: boolean
   /** The number of selected SKUs. */
   total: number
@@ -152,6 +152,11 @@ export interface BulkResult {
   same: number
   /** The number of SKUs for which the change was rejected. */
   refused: number
+  /**
+   * The number of SKUs in `refused` that failed with a temporary error. Send the same request with the same key to
+   * continue with them. Absent if there are none.
+   */
+  retryable?: number
   /** The names of the first 10 selected SKUs. */
   skus: string[]
   /** The rejections, grouped by error code. */
@@ -333,10 +338,15 @@ export interface HistoryRow {
   at: string
   /** The number of units that were newly reserved during the interval. */
   held: number
-  /** The number of units that were confirmed during the interval. */
+  /** The number of units that were confirmed or taken in an exchange during the interval. */
   sold: number
-  /** The number of units that were released by canceled or expired reservations during the interval. */
+  /**
+   * The number of reserved units that were released by a cancellation, an expiry, a cart change or a partial confirm
+   * during the interval.
+   */
   freed: number
+  /** The number of sold units that were returned or given up in an exchange during the interval. */
+  returned: number
   /** The number of reservation requests by result. Each key is an error code, or `ok` for successful requests. */
   answers: Record<string, unknown>
   /** The on-hand units at the end of the interval. */
@@ -780,12 +790,25 @@ export interface SKUSale {
   sku: string
   /** The product name, taken from `name` in the SKU's `metadata`. */
   name?: string
-  /** The number of units that were reserved during the period. */
+  /**
+   * The number of units that were reserved during the period. This includes the units that a cart change, a waitlist
+   * offer, a late confirm or an exchange took.
+   */
   held: number
-  /** The number of units that were confirmed during the period, including units that have since shipped. */
+  /**
+   * The number of units that were confirmed or taken in an exchange during the period, including units that have since
+   * been shipped or returned.
+   */
   sold: number
-  /** The number of units that were released by canceled or expired reservations. */
+  /**
+   * The number of reserved units that were released by a cancellation, an expiry, a cart change or a partial confirm.
+   */
   freed: number
+  /**
+   * The number of sold units that were returned or given up in an exchange during the period. This includes units that
+   * were written off, and units that were sold before the period.
+   */
+  returned: number
   /** The number of reservation requests that were rejected for insufficient stock. */
   refused_gone: number
   /** The number of reservation requests that failed for any other reason. */
@@ -2826,8 +2849,10 @@ export class Stockade {
    * To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` cannot be undone.
    *
    * **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id` of
-   * the change. If the node fails partway through, send the same request with the same key to change the remaining
-   * SKUs. Use a new key for each new change. You also need a new key to apply a change again after you have undone it.
+   * the change. The cluster stores the selection and the progress of the change. If the node fails, or if `retryable`
+   * is not zero, send the same request with the same key to any node. The retry continues with the original selection
+   * and ignores `expect`. A retry of a finished change returns the original counts and changes nothing. Use a new key
+   * for each new change. You also need a new key to apply a change again after you have undone it.
    */
   changeSkus(request: ChangeSkusRequest): Promise<BulkResult>
 
@@ -2840,12 +2865,13 @@ export class Stockade {
    * An undo does not overwrite later activity. It leaves a SKU unchanged in these cases:
    *
    * - The bulk change updated a policy field, and someone changed that field again afterward.
-   * - The bulk change paused or resumed the SKU, and the SKU's policy was changed afterward.
+   * - The bulk change paused or resumed the SKU, and someone paused or resumed it again afterward.
    * - The bulk change added units that buyers have since reserved or bought.
    * - The bulk change added or removed units, and the SKU has been counted since.
    * - The SKU was deleted and created again.
    *
-   * After you restore a backup, you cannot undo bulk changes from before the restore.
+   * You can also undo a change that was interrupted or is still running. The undo stops that change. The undo is
+   * complete if `refused` is zero.
    *
    * **Idempotency.** No key is needed. A retry reverts only the SKUs that have not been reverted yet.
    */
@@ -2916,15 +2942,15 @@ export class Stockade {
   /**
    * List sales totals by SKU.
    *
-   * Returns how many units of each SKU were reserved, sold and released in a period. It also reports how many requests
-   * were rejected. The result includes only SKUs with reservation activity in the period. The default period is the
-   * last 24 hours.
+   * Returns how many units of each SKU were reserved, sold, released and returned in a period. It also reports how many
+   * requests were rejected. The result includes only SKUs with reservation activity in the period. The default period
+   * is the last 24 hours.
    *
    * A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
    *
-   * Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose that
-   * you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved (`held`)
-   * and two units sold (`sold`).
+   * The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old units,
+   * and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are `sold` minus
+   * `returned`.
    */
   listSales(request?: ListSalesRequest): Promise<SalesPage>
 
@@ -2936,13 +2962,13 @@ export class Stockade {
    *
    * Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
    *
-   * Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose that
-   * you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved (`held`)
-   * and two units sold (`sold`).
+   * The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old units,
+   * and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are `sold` minus
+   * `returned`.
    *
-   * The period is divided into intervals of `step` seconds. The stock levels are approximate. A shipment, return or
-   * other stock movement may first show in a later interval. For the exact current levels, use `GET /v1/skus/{sku}`
-   * with `consistency=strong`.
+   * The period is divided into intervals of `step` seconds. An interval that has only restocks, shipments or other
+   * stock movements has no row. The stock levels are approximate, because each shard reports them separately. For the
+   * exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
    */
   getHistory(sku: string, request?: Omit<GetHistoryRequest, 'sku'>): Promise<History>
   /**
@@ -2953,13 +2979,13 @@ export class Stockade {
    *
    * Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
    *
-   * Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose that
-   * you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved (`held`)
-   * and two units sold (`sold`).
+   * The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old units,
+   * and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are `sold` minus
+   * `returned`.
    *
-   * The period is divided into intervals of `step` seconds. The stock levels are approximate. A shipment, return or
-   * other stock movement may first show in a later interval. For the exact current levels, use `GET /v1/skus/{sku}`
-   * with `consistency=strong`.
+   * The period is divided into intervals of `step` seconds. An interval that has only restocks, shipments or other
+   * stock movements has no row. The stock levels are approximate, because each shard reports them separately. For the
+   * exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
    */
   getHistory(request: GetHistoryRequest): Promise<History>
 

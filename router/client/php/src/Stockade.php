@@ -25,7 +25,7 @@ namespace Stockade;
  * @phpstan-type Borrowed array{from: string, quantity: int, back_at: string}
  * @phpstan-type Bucket array{shard: int, available: int, reserved: int, committed: int}
  * @phpstan-type BulkReason array{code: ProblemCode, sku: string, detail: string, count: int}
- * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, skus: list<string>, reasons: list<BulkReason>, pending_shards?: list<int>}
+ * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, pending_shards?: list<int>}
  * @phpstan-type Buyer array{sku: string, buyer_id: string, counted: int, max_per_buyer: int}
  * @phpstan-type CartLine array{sku?: string, any_of?: list<string>, quantity: int, split?: bool, at_least?: int}
  * @phpstan-type Component array{sku: string, quantity: int}
@@ -35,7 +35,7 @@ namespace Stockade;
  * @phpstan-type FieldError array{pointer?: string, column?: string, header?: string, parameter?: string, detail: string}
  * @phpstan-type HeldLine array{sku: string, quantity: int}
  * @phpstan-type History array{sku: string, since: string, until: string, step_seconds: int, sold_out_at?: string, data: list<HistoryRow>, notes: list<Note>, silent: list<string>}
- * @phpstan-type HistoryRow array{at: string, held: int, sold: int, freed: int, answers: array<string, mixed>, on_hand: int, available: int, reserved: int, committed: int}
+ * @phpstan-type HistoryRow array{at: string, held: int, sold: int, freed: int, returned: int, answers: array<string, mixed>, on_hand: int, available: int, reserved: int, committed: int}
  * @phpstan-type ImportColumn array{heading: string, field?: string, example?: string}
  * @phpstan-type ImportOption array{value: string, result?: string}
  * @phpstan-type ImportPart array{parameter: string, value: string, reason: string, asked?: bool, options?: list<ImportOption>}
@@ -52,7 +52,7 @@ namespace Stockade;
  * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, as_of: string, effective_at?: string, pending_shards?: list<int>}
  * @phpstan-type SKUList array{data: list<SKU>}
  * @phpstan-type SKUPage array{data: list<SKUSummary>, next_cursor: string | null, total?: int}
- * @phpstan-type SKUSale array{sku: string, name?: string, held: int, sold: int, freed: int, refused_gone: int, refused_other: int, sold_out_at?: string, available?: int}
+ * @phpstan-type SKUSale array{sku: string, name?: string, held: int, sold: int, freed: int, returned: int, refused_gone: int, refused_other: int, sold_out_at?: string, available?: int}
  * @phpstan-type SKUSummary array{sku: string, name?: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available?: int, rate?: float, safety_stock: int, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, created_at: string, updated_at: string}
  * @phpstan-type SKUVersion array{sku: string, version: int, effective_at?: string, pending_shards?: list<int>}
  * @phpstan-type SalesPage array{since: string, until: string, data: list<SKUSale>, next_cursor: string | null, silent: list<string>}
@@ -1280,8 +1280,10 @@ class Stockade extends Client
      * To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` cannot be undone.
      *
      * **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id`
-     * of the change. If the node fails partway through, send the same request with the same key to change the remaining
-     * SKUs. Use a new key for each new change. You also need a new key to apply a change again after you have undone
+     * of the change. The cluster stores the selection and the progress of the change. If the node fails, or if
+     * `retryable` is not zero, send the same request with the same key to any node. The retry continues with the
+     * original selection and ignores `expect`. A retry of a finished change returns the original counts and changes
+     * nothing. Use a new key for each new change. You also need a new key to apply a change again after you have undone
      * it.
      *
      * @param '' | '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see how many SKUs are selected without
@@ -1339,12 +1341,13 @@ class Stockade extends Client
      * An undo does not overwrite later activity. It leaves a SKU unchanged in these cases:
      *
      * - The bulk change updated a policy field, and someone changed that field again afterward.
-     * - The bulk change paused or resumed the SKU, and the SKU's policy was changed afterward.
+     * - The bulk change paused or resumed the SKU, and someone paused or resumed it again afterward.
      * - The bulk change added units that buyers have since reserved or bought.
      * - The bulk change added or removed units, and the SKU has been counted since.
      * - The SKU was deleted and created again.
      *
-     * After you restore a backup, you cannot undo bulk changes from before the restore.
+     * You can also undo a change that was interrupted or is still running. The undo stops that change. The undo is
+     * complete if `refused` is zero.
      *
      * **Idempotency.** No key is needed. A retry reverts only the SKUs that have not been reverted yet.
      *
@@ -1437,15 +1440,15 @@ class Stockade extends Client
     /**
      * List sales totals by SKU.
      *
-     * Returns how many units of each SKU were reserved, sold and released in a period. It also reports how many
-     * requests were rejected. The result includes only SKUs with reservation activity in the period. The default period
-     * is the last 24 hours.
+     * Returns how many units of each SKU were reserved, sold, released and returned in a period. It also reports how
+     * many requests were rejected. The result includes only SKUs with reservation activity in the period. The default
+     * period is the last 24 hours.
      *
      * A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
      *
-     * Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose
-     * that you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved
-     * (`held`) and two units sold (`sold`).
+     * The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old units,
+     * and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are `sold` minus
+     * `returned`.
      *
      * @param string|null $since The start of the period. The default is 24 hours before `until`.
      * @param string|null $until The end of the period. The default is now.
@@ -1470,13 +1473,13 @@ class Stockade extends Client
      *
      * Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
      *
-     * Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose
-     * that you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved
-     * (`held`) and two units sold (`sold`).
+     * The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old units,
+     * and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are `sold` minus
+     * `returned`.
      *
-     * The period is divided into intervals of `step` seconds. The stock levels are approximate. A shipment, return or
-     * other stock movement may first show in a later interval. For the exact current levels, use `GET /v1/skus/{sku}`
-     * with `consistency=strong`.
+     * The period is divided into intervals of `step` seconds. An interval that has only restocks, shipments or other
+     * stock movements has no row. The stock levels are approximate, because each shard reports them separately. For the
+     * exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in

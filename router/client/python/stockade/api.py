@@ -222,7 +222,7 @@ class BulkResult(TypedDict):
     id: NotRequired[str]
     """The ID with which you can undo the change. Absent if the change cannot be undone."""
     done: bool
-    """Whether the change is complete. It is `false` only in progress lines."""
+    """Whether the request has processed all selected SKUs. It is `false` only in progress lines."""
     total: int
     """The number of selected SKUs."""
     changed: int
@@ -231,6 +231,10 @@ class BulkResult(TypedDict):
     """The number of SKUs that needed no change."""
     refused: int
     """The number of SKUs for which the change was rejected."""
+    retryable: NotRequired[int]
+    """The number of SKUs in `refused` that failed with a temporary error. Send the same request with the same key to
+    continue with them. Absent if there are none.
+    """
     skus: list[str]
     """The names of the first 10 selected SKUs."""
     reasons: list[BulkReason]
@@ -407,9 +411,13 @@ class HistoryRow(TypedDict):
     held: int
     """The number of units that were newly reserved during the interval."""
     sold: int
-    """The number of units that were confirmed during the interval."""
+    """The number of units that were confirmed or taken in an exchange during the interval."""
     freed: int
-    """The number of units that were released by canceled or expired reservations during the interval."""
+    """The number of reserved units that were released by a cancellation, an expiry, a cart change or a partial confirm
+    during the interval.
+    """
+    returned: int
+    """The number of sold units that were returned or given up in an exchange during the interval."""
     answers: dict[str, Any]
     """The number of reservation requests by result. Each key is an error code, or `ok` for successful requests."""
     on_hand: int
@@ -782,11 +790,20 @@ class SKUSale(TypedDict):
     name: NotRequired[str]
     """The product name, taken from `name` in the SKU's `metadata`."""
     held: int
-    """The number of units that were reserved during the period."""
+    """The number of units that were reserved during the period. This includes the units that a cart change, a waitlist
+    offer, a late confirm or an exchange took.
+    """
     sold: int
-    """The number of units that were confirmed during the period, including units that have since shipped."""
+    """The number of units that were confirmed or taken in an exchange during the period, including units that have
+    since been shipped or returned.
+    """
     freed: int
-    """The number of units that were released by canceled or expired reservations."""
+    """The number of reserved units that were released by a cancellation, an expiry, a cart change or a partial confirm.
+    """
+    returned: int
+    """The number of sold units that were returned or given up in an exchange during the period. This includes units
+    that were written off, and units that were sold before the period.
+    """
     refused_gone: int
     """The number of reservation requests that were rejected for insufficient stock."""
     refused_other: int
@@ -2734,9 +2751,11 @@ class Stockade(Client):
         To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` cannot be undone.
 
         **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id`
-        of the change. If the node fails partway through, send the same request with the same key to change the
-        remaining SKUs. Use a new key for each new change. You also need a new key to apply a change again after you
-        have undone it.
+        of the change. The cluster stores the selection and the progress of the change. If the node fails, or if
+        `retryable` is not zero, send the same request with the same key to any node. The retry continues with the
+        original selection and ignores `expect`. A retry of a finished change returns the original counts and changes
+        nothing. Use a new key for each new change. You also need a new key to apply a change again after you have
+        undone it.
 
         Args:
             dry_run: Set to `1` to see how many SKUs are selected without changing them.
@@ -2772,12 +2791,13 @@ class Stockade(Client):
         An undo does not overwrite later activity. It leaves a SKU unchanged in these cases:
 
         - The bulk change updated a policy field, and someone changed that field again afterward.
-        - The bulk change paused or resumed the SKU, and the SKU's policy was changed afterward.
+        - The bulk change paused or resumed the SKU, and someone paused or resumed it again afterward.
         - The bulk change added units that buyers have since reserved or bought.
         - The bulk change added or removed units, and the SKU has been counted since.
         - The SKU was deleted and created again.
 
-        After you restore a backup, you cannot undo bulk changes from before the restore.
+        You can also undo a change that was interrupted or is still running. The undo stops that change. The undo is
+        complete if `refused` is zero.
 
         **Idempotency.** No key is needed. A retry reverts only the SKUs that have not been reverted yet.
 
@@ -2850,15 +2870,15 @@ class Stockade(Client):
     def list_sales(self, **request: Unpack[ListSalesRequest]) -> SalesPage:
         """List sales totals by SKU.
 
-        Returns how many units of each SKU were reserved, sold and released in a period. It also reports how many
-        requests were rejected. The result includes only SKUs with reservation activity in the period. The default
+        Returns how many units of each SKU were reserved, sold, released and returned in a period. It also reports how
+        many requests were rejected. The result includes only SKUs with reservation activity in the period. The default
         period is the last 24 hours.
 
         A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
 
-        Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose
-        that you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved
-        (`held`) and two units sold (`sold`).
+        The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old
+        units, and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are
+        `sold` minus `returned`.
 
         Args:
             since: The start of the period. The default is 24 hours before `until`.
@@ -2876,13 +2896,13 @@ class Stockade(Client):
 
         Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
 
-        Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose
-        that you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved
-        (`held`) and two units sold (`sold`).
+        The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old
+        units, and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are
+        `sold` minus `returned`.
 
-        The period is divided into intervals of `step` seconds. The stock levels are approximate. A shipment, return or
-        other stock movement may first show in a later interval. For the exact current levels, use `GET /v1/skus/{sku}`
-        with `consistency=strong`.
+        The period is divided into intervals of `step` seconds. An interval that has only restocks, shipments or other
+        stock movements has no row. The stock levels are approximate, because each shard reports them separately. For
+        the exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
@@ -3898,9 +3918,11 @@ class AsyncStockade(AsyncClient):
         To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` cannot be undone.
 
         **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id`
-        of the change. If the node fails partway through, send the same request with the same key to change the
-        remaining SKUs. Use a new key for each new change. You also need a new key to apply a change again after you
-        have undone it.
+        of the change. The cluster stores the selection and the progress of the change. If the node fails, or if
+        `retryable` is not zero, send the same request with the same key to any node. The retry continues with the
+        original selection and ignores `expect`. A retry of a finished change returns the original counts and changes
+        nothing. Use a new key for each new change. You also need a new key to apply a change again after you have
+        undone it.
 
         Args:
             dry_run: Set to `1` to see how many SKUs are selected without changing them.
@@ -3936,12 +3958,13 @@ class AsyncStockade(AsyncClient):
         An undo does not overwrite later activity. It leaves a SKU unchanged in these cases:
 
         - The bulk change updated a policy field, and someone changed that field again afterward.
-        - The bulk change paused or resumed the SKU, and the SKU's policy was changed afterward.
+        - The bulk change paused or resumed the SKU, and someone paused or resumed it again afterward.
         - The bulk change added units that buyers have since reserved or bought.
         - The bulk change added or removed units, and the SKU has been counted since.
         - The SKU was deleted and created again.
 
-        After you restore a backup, you cannot undo bulk changes from before the restore.
+        You can also undo a change that was interrupted or is still running. The undo stops that change. The undo is
+        complete if `refused` is zero.
 
         **Idempotency.** No key is needed. A retry reverts only the SKUs that have not been reverted yet.
 
@@ -4014,15 +4037,15 @@ class AsyncStockade(AsyncClient):
     async def list_sales(self, **request: Unpack[ListSalesRequest]) -> SalesPage:
         """List sales totals by SKU.
 
-        Returns how many units of each SKU were reserved, sold and released in a period. It also reports how many
-        requests were rejected. The result includes only SKUs with reservation activity in the period. The default
+        Returns how many units of each SKU were reserved, sold, released and returned in a period. It also reports how
+        many requests were rejected. The result includes only SKUs with reservation activity in the period. The default
         period is the last 24 hours.
 
         A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
 
-        Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose
-        that you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved
-        (`held`) and two units sold (`sold`).
+        The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old
+        units, and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are
+        `sold` minus `returned`.
 
         Args:
             since: The start of the period. The default is 24 hours before `until`.
@@ -4040,13 +4063,13 @@ class AsyncStockade(AsyncClient):
 
         Stockade keeps per-second data for one day and per-minute data for 60 days. The data lags by about 10 seconds.
 
-        Cart changes, exchanges and returns do not update the reserved, sold and released totals. For example, suppose
-        that you reserve one unit, add a second with `/change`, and then confirm. The report shows one unit reserved
-        (`held`) and two units sold (`sold`).
+        The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old
+        units, and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are
+        `sold` minus `returned`.
 
-        The period is divided into intervals of `step` seconds. The stock levels are approximate. A shipment, return or
-        other stock movement may first show in a later interval. For the exact current levels, use `GET /v1/skus/{sku}`
-        with `consistency=strong`.
+        The period is divided into intervals of `step` seconds. An interval that has only restocks, shipments or other
+        stock movements has no row. The stock levels are approximate, because each shard reports them separately. For
+        the exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
