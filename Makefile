@@ -14,6 +14,7 @@ FUZZTIME ?= 30s
 # For make sim: the number of protocol runs, whole-cluster runs and power failures, and the timeout of each simulator.
 SEEDS    ?= 10000
 CLUSTERS ?= 50
+BULK_SKUS ?= 20000
 MOMENTS  ?= 500
 TIMEOUT  ?= 10h
 
@@ -60,7 +61,7 @@ check-waiting:
 	@$(MAKE) -o deps console
 
 check-computing:
-	@nice -n 19 $(MAKE) -o deps lint-go manifests sim systems SEEDS=1500 MOMENTS=40 CLUSTERS=4 TIMEOUT=15m
+	@nice -n 19 $(MAKE) -o deps lint-go manifests sim systems SEEDS=1500 MOMENTS=40 CLUSTERS=4 BULK_SKUS=2100 TIMEOUT=15m
 	@nice -n 19 $(TEST) -timeout 15m ./allocator/...
 	@cd shard/model && sha256sum --quiet --check checked 2>/dev/null || nice -n 19 $(MAKE) -o deps -C ../.. model
 
@@ -114,11 +115,11 @@ model: deps ## Check the protocol models with Spin (3 minutes)
 
 # Simulated disks sync nothing by themselves, but what is beside them is real: on a
 # file system in memory it is twice as fast.
-sim: ## Run the simulators: SEEDS protocol runs (default 10000), MOMENTS power failures (default 500), CLUSTERS whole clusters (default 50) and fixed scenarios (several minutes)
+sim: ## Run the simulators: SEEDS protocol runs (default 10000), MOMENTS power failures (default 500), CLUSTERS whole clusters (default 50), bulk jobs of BULK_SKUS SKUs (default 20000) and fixed scenarios (several minutes)
 	@STOCKADE_SIM_SEEDS=$(SEEDS) $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestProtocol$$' -v ./shard/stock/line
 	@[ ! -w /dev/shm ] || export TMPDIR=/dev/shm; \
 	  POWERLOSS_MOMENTS=$(MOMENTS) $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestPowerLoss$$' -v ./shard && \
-	  CLUSTERSIM_SEEDS=$(CLUSTERS) CLUSTERSIM_FAULTS=60 $(TEST) -timeout $(TIMEOUT) -count 1 -v ./bench/clustersim
+	  CLUSTERSIM_SEEDS=$(CLUSTERS) CLUSTERSIM_FAULTS=60 CLUSTERSIM_BULK_SKUS=$(BULK_SKUS) $(TEST) -timeout $(TIMEOUT) -count 1 -v ./bench/clustersim
 
 # It has networks and disks of its own, which end with it.
 chaos: deps ## Inject faults under load for MINUTES (default 10) and check responses and alerts; 60 minutes cover each fault several times (requires root)

@@ -26,9 +26,9 @@ const (
 // TestBulkJobSurvivesKills kills the node that runs a bulk job or its undo at random points, and retries on a random
 // node. Afterward, exactly the selected SKUs have changed exactly once, or no SKU has changed.
 func TestBulkJobSurvivesKills(t *testing.T) {
-	size := uint64(20_000)
+	size := uint64(2100) // The job has three rounds. "make sim" uses 20,000 SKUs.
 	if testing.Short() {
-		size = 1100 // The job then has two rounds.
+		size = 100
 	}
 	size = number(t, bulkSKUsEnv, size)
 	seed := number(t, seedEnv, rand.Uint64())

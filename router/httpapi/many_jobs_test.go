@@ -268,6 +268,7 @@ func TestBulkChangesFromFormat5(t *testing.T) {
 		h.bulk("", `{"skus":["mug"],"rules":{"max_per_buyer":2}}`),
 		h.bulk("", `{"skus":["mug"],"paused":true}`),
 	}
+	counted := h.bulk("", `{"skus":["demo"],"delta":-1}`, "Idempotency-Key: counted")
 	h.wantCounts("retry in format 5", fates(h.bulk("", restock, jobKey)), 0, 1, 0)
 	if rules := h.shards.States[allocator.BulkJobShard].Rules(); rules != 0 {
 		t.Errorf("a cluster in format 5 uses the rules of format %d", rules)
@@ -279,4 +280,7 @@ func TestBulkChangesFromFormat5(t *testing.T) {
 		h.wantCounts("undo", h.undo(changes[len(changes)-1-i]), 1, 0, 0)
 	}
 	h.wantMug("after the undos", 10, false, 0)
+	h.shards.Pass(60_000)
+	h.do("POST", "/v1/skus/demo/count", `{"counted":1000,"booked":999}`, "Idempotency-Key: c").want(http.StatusOK)
+	h.wantCounts("undo after a count", h.undo(counted), 0, 0, 1)
 }

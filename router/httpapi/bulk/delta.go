@@ -88,13 +88,18 @@ func (a deltaAction) revert(ctx context.Context, t *task) error {
 	t.undid = t.undid || !result.Replayed
 	switch {
 	case hasCode(err, allocator.CodePreconditionFailed):
-		return conflict("SKU " + t.sku + " was counted or re-created after the bulk change, so its stock was not reverted")
+		return counted(t.sku)
 	case hasCode(err, allocator.CodeKeyExpired):
 		return outcomePurged("an earlier undo", t.sku)
 	case err == nil:
 		t.step.State = reverted
 	}
 	return err
+}
+
+// counted returns the error for a SKU whose stock was replaced after a bulk change.
+func counted(sku string) error {
+	return conflict("SKU " + sku + " was counted or re-created after the bulk change, so its stock was not reverted")
 }
 
 // outcomePurged returns the error for a movement whose idempotency key may have been purged.

@@ -195,6 +195,14 @@ func (c *legacyChange) revert(ctx context.Context, sku string, p *piece, o *lega
 	if c.router.Agreed().Format >= format.Facts {
 		opposite.HappenedAt = p.At // A later count with counted_at then includes the adjustment.
 	}
+	if c.router.Agreed().Format >= format.Rules { // The ledger can also detect a count with booked.
+		result, err := c.router.UndoMovement(ctx, sku, "undo "+c.id, &opposite, api.TimeOf(c.router.Now()))
+		o.changed = o.changed || !result.Replayed
+		if hasCode(err, allocator.CodePreconditionFailed) {
+			return counted(sku)
+		}
+		return err
+	}
 	result, err := c.router.Adjust(ctx, sku, "undo "+c.id, &opposite)
 	if err == nil && !result.Replayed {
 		after, readErr := c.router.AtAnchor(ctx, sku)
