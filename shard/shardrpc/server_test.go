@@ -51,6 +51,8 @@ func TestDocumentFixtures(t *testing.T) {
 		StatusAnswer     Status
 		Levels           levelsPoll
 		LevelsReply      LevelsReply
+		BulkJob          BulkJobRequest
+		BulkJobAnswer    BulkJobAnswer
 	}](t, "documents")
 }
 

@@ -212,7 +212,9 @@ func (c *legacyChange) revert(ctx context.Context, sku string, p *piece, o *lega
 }
 
 // runLegacyRound calls do concurrently for some SKUs, and reports the outcomes.
-func runLegacyRound(ctx context.Context, skus []string, progress *Progress, do func(string, *legacyOutcome) error) []legacyOutcome {
+func runLegacyRound(ctx context.Context, skus []string, progress *Progress,
+	do func(string, *legacyOutcome) error,
+) []legacyOutcome {
 	outcomes := make([]legacyOutcome, len(skus))
 	_ = router.InParallel(roundSize, len(skus), func(i int) error {
 		outcomes[i].err = router.Insist(ctx, func() error { return do(skus[i], &outcomes[i]) })

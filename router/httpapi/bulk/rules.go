@@ -66,7 +66,9 @@ func hasValues(sku *allocator.BucketReport, patch api.MergePatch) bool {
 }
 
 // putPolicy applies a patch to a SKU that still has the reported version.
-func putPolicy(ctx context.Context, r *router.Router, sku *allocator.BucketReport, key string, patch api.MergePatch) (router.Changed, error) {
+func putPolicy(ctx context.Context, r *router.Router, sku *allocator.BucketReport, key string,
+	patch api.MergePatch,
+) (router.Changed, error) {
 	policy, err := patched(sku, patch)
 	if err != nil {
 		return router.Changed{}, err
