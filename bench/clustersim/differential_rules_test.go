@@ -98,12 +98,18 @@ func delayedEffects(c *comparison, m *mismatch) bool {
 	return m.onlyIn(delayed...)
 }
 
-// choiceOfError allows insufficient-stock instead of buyer-limit-exceeded if the stock really is insufficient.
+// choiceOfError allows two alternatives to a buyer-limit-exceeded error: the same error for another limited SKU, and
+// insufficient-stock if the stock really is insufficient.
 func choiceOfError(c *comparison, m *mismatch) bool {
+	if m.one["code"] != "buyer-limit-exceeded" {
+		return false
+	}
 	sku := m.several["sku"]
+	if m.several["code"] == "buyer-limit-exceeded" {
+		return sku != m.one["sku"] && c.everLimited[sku] && m.onlyIn("sku", "requested", "available", "limit")
+	}
 	available := min(c.before.sku(sku).number("available"), c.after.sku(sku).number("available"))
-	return m.one["code"] == "buyer-limit-exceeded" && m.several["code"] == "insufficient-stock" &&
-		m.several.number("requested") > available
+	return m.several["code"] == "insufficient-stock" && m.several.number("requested") > available
 }
 
 // figuresInErrors allows other figures in an error about stock, if the cluster had no time to settle before the call.
@@ -118,13 +124,22 @@ func waitlistResponse(_ *comparison, m *mismatch) bool {
 		m.onlyIn("status", "place", "backordered")
 }
 
-// overstatedBackorders allows the response to a request from the wait queue to list too many backordered units. The
-// comparison of the settled states checks that these units are filled.
-func overstatedBackorders(_ *comparison, m *mismatch) bool {
-	understated := slices.ContainsFunc(m.fields, func(field string) bool {
-		return m.several.number(field) < m.one.number(field)
-	})
-	return isWaiter(m.call) && m.onlyIn("backordered") && !understated
+// overstatedBackorders allows a response to list too many backordered units in the two cases that a script can cause.
+// One is a request from the wait queue. The other is a SKU with a waitlist after the activation of the shards: its
+// first transfer also announces the waitlist, which can send the transferred units back. The comparison of the settled
+// states checks that the backorders are filled.
+func overstatedBackorders(c *comparison, m *mismatch) bool {
+	if m.phase != inResponse || m.sku() != "" || !m.onlyIn("backordered") {
+		return false
+	}
+	for _, sku := range shopSKUs {
+		excess := m.several.units("backordered", sku) - m.one.units("backordered", sku)
+		expected := isWaiter(m.call) || c.script.splits() && c.before.sku(sku).number("waiting") > 0
+		if excess < 0 || excess > 0 && !expected {
+			return false
+		}
+	}
+	return true
 }
 
 // backorderSequence allows incoming units to fill the backorders of another open reservation. The stock levels of the
