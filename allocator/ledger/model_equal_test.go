@@ -30,7 +30,7 @@ func sameReservation(a, b allocator.Reservation) bool {
 
 func sameReport(a, b *allocator.BucketReport) bool {
 	return a.Shard == b.Shard && a.Shards == b.Shards && a.SKU == b.SKU && a.Known == b.Known && a.Anchor == b.Anchor &&
-		a.Policy == b.Policy && a.Counting == b.Counting && a.Facts == b.Facts && a.Missing == b.Missing && a.Created == b.Created && a.Updated == b.Updated &&
+		a.Policy == b.Policy && a.LastPause == b.LastPause && a.Counting == b.Counting && a.Facts == b.Facts && a.Missing == b.Missing && a.Created == b.Created && a.Updated == b.Updated &&
 		a.Deposited == b.Deposited && a.Adjusted == b.Adjusted && a.Gone == b.Gone && a.Elsewhere == b.Elsewhere && a.Counted == b.Counted && a.Short == b.Short && a.Waiting == b.Waiting && a.Shipping == b.Shipping && a.Available == b.Available &&
 		a.Reserved == b.Reserved && a.Committed == b.Committed && a.Safety == b.Safety &&
 		slices.Equal(a.Flows, b.Flows) && slices.Equal(a.Outbox, b.Outbox) && slices.Equal(a.Loans, b.Loans) && bytes.Equal(a.Metadata, b.Metadata) &&

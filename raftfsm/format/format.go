@@ -25,7 +25,8 @@ type Version uint8
 //	      orders that lack units, and their turns; the first of a waiting list gathers units;
 //	      exchanges; limits that SKUs share; the longest hold; SKUs that begin paused;
 //	      all sales can be stopped
-//	6     the ledger has a rules version (allocator.Rules)
+//	6     the ledger has a rules version, and the rules that ledger/rules.go lists; shard 0 stores bulk jobs;
+//	      the cluster configuration stores idempotency keys and a version of the sales state
 const Newest Version = 6
 
 // First is the first format that was released. Every program reads it, so it is for processes that don't

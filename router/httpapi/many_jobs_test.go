@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
@@ -13,6 +12,7 @@ import (
 	"stockade/router/api"
 	"stockade/router/fakeshards"
 	"stockade/router/httpapi/problems"
+	"stockade/shard/bubble"
 	"stockade/shard/shardrpc"
 )
 
@@ -216,7 +216,7 @@ func TestEditDuringBulkChange(t *testing.T) {
 func TestBulkChangeDuringOutage(t *testing.T) {
 	for name, kind := range map[string]allocator.Kind{"restock": allocator.KindRestock, "seal": allocator.KindSealKey} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				h := newGoods(t)
 				const body = `{"skus":["mug"],"delta":3}`
 				duringOutage := func(lost allocator.Kind, path, body string) {

@@ -75,7 +75,7 @@ func TestCommitNoticeContent(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				var mu sync.Mutex
 				var sent []*raft.AppendEntriesRequest
 				state := c.states[0]

@@ -1618,7 +1618,10 @@ export interface CountRequest {
    * one for its own retries.
    */
   key?: string | undefined
-  /** When the units were counted, accurate to the second. The time can be up to three days ago. */
+  /**
+   * When the units were counted, accurate to the millisecond. A time without a fraction means the end of its second.
+   * The time can be up to three days ago.
+   */
   counted_at?: string | undefined
 }
 

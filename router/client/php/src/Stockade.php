@@ -1186,8 +1186,8 @@ class Stockade extends Client
      * @param string|null $reason A note on the count for events and the audit log, up to 255 bytes.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
-     * @param string|null $counted_at When the units were counted, accurate to the second. The time can be up to three
-     *     days ago.
+     * @param string|null $counted_at When the units were counted, accurate to the millisecond. A time without a
+     *     fraction means the end of its second. The time can be up to three days ago.
      * @return SKU | SKUVersion
      */
     public function count(

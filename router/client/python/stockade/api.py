@@ -1603,7 +1603,9 @@ class CountOptions(TypedDict):
     generates one for its own retries.
     """
     counted_at: NotRequired[str]
-    """When the units were counted, accurate to the second. The time can be up to three days ago."""
+    """When the units were counted, accurate to the millisecond. A time without a fraction means the end of its second.
+    The time can be up to three days ago.
+    """
 
 
 class CountRequest(CountOptions):
@@ -2678,7 +2680,8 @@ class Stockade(Client):
             reason: A note on the count for events and the audit log, up to 255 bytes.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
-            counted_at: When the units were counted, accurate to the second. The time can be up to three days ago.
+            counted_at: When the units were counted, accurate to the millisecond. A time without a fraction means the
+                end of its second. The time can be up to three days ago.
         """
         return self._send("POST", "/v1/skus/{sku}/count", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
@@ -3845,7 +3848,8 @@ class AsyncStockade(AsyncClient):
             reason: A note on the count for events and the audit log, up to 255 bytes.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
-            counted_at: When the units were counted, accurate to the second. The time can be up to three days ago.
+            counted_at: When the units were counted, accurate to the millisecond. A time without a fraction means the
+                end of its second. The time can be up to three days ago.
         """
         return await self._send("POST", "/v1/skus/{sku}/count", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
