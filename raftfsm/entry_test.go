@@ -147,7 +147,7 @@ func TestEntryFormat(t *testing.T) {
 	}
 }
 
-// Entries of each format. Those before format.Facts have only the first two commands.
+// Entries of each format. Those before format.Facts have only the first two commands, and those before format.Rules five.
 func TestEntryFixtures(t *testing.T) {
 	const stamp = 1_767_225_600_123
 	all := [][]byte{
@@ -156,11 +156,22 @@ func TestEntryFixtures(t *testing.T) {
 		(&allocator.BeginFacts{}).AppendTo(nil),
 		(&allocator.Count{Key: key(1), Body: 1, SKU: "tee-black-m", Counted: 5, At: stamp - 1000, Reason: "shelf 3"}).AppendTo(nil),
 		(&allocator.Restock{Key: key(2), Body: 1, SKU: "tee-black-m", Quantity: 5, Reference: "truck", At: stamp - 2000}).AppendTo(nil),
+		(&allocator.RaiseRules{To: allocator.Rules6}).AppendTo(nil),
+		(&allocator.AppendBulkEntry{Job: key(3), Index: 1, Entry: []byte("entry")}).AppendTo(nil),
+		(&allocator.SealKey{Key: key(4), SKU: "tee-black-m", Since: stamp}).AppendTo(nil),
+		(&allocator.SetPaused{SKU: "tee-black-m", IfMatch: 2, Job: 7}).AppendTo(nil),
+		(&allocator.Adjust{Key: key(5), SKU: "tee-black-m", Delta: -1, At: stamp - 3, KeyTime: stamp - 2, UndoSince: stamp - 1}).AppendTo(nil),
+		(&allocator.TransferIn{From: 1, First: 1, Messages: []allocator.Message{
+			{Kind: allocator.MessageFreed, SKU: "tee-black-m", Quantity: 1},
+			{Kind: allocator.MessageReturned, SKU: "tee-black-m", Quantity: 1, Ticket: stamp},
+		}}).AppendTo(nil),
 	}
 	formattest.Fixtures(t, "entry", func() []byte { return encode(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
 		commands := all
 		if written < format.Facts {
 			commands = all[:2]
+		} else if written < format.Rules {
+			commands = all[:5]
 		}
 		got, decoded := decodeAll(t, b)
 		if got != stamp || len(decoded) != len(commands) {

@@ -214,7 +214,7 @@ func TestSnapshotFixtures(t *testing.T) {
 }
 
 // TestReceiptFixtures: what a snapshot has of a sale whose record was dropped, which there is since format 4. Since format.Facts
-// it also has what was told of the SKU, so that nothing of it counts again.
+// it also has what was told of the SKU, so that nothing of it counts again. Since format.Rules it has a rules version and a bulk job.
 func TestReceiptFixtures(t *testing.T) {
 	sale := allocator.ReservationID{Seq: 1}
 	first, dropped := millis(testEpoch), millis(testEpoch)+allocator.DefaultRetention+1
@@ -225,7 +225,7 @@ func TestReceiptFixtures(t *testing.T) {
 		m.Apply(command(1, 1, first, (&allocator.KeepReceipts{For: allocator.MaxReturnsFor}).AppendTo(nil), (&allocator.BeginFacts{}).AppendTo(nil),
 			(&allocator.PutSKU{SKU: testSKU, HasOnHand: true, OnHand: testStock}).AppendTo(nil), reserve(0), (&allocator.Confirm{ID: sale}).AppendTo(nil), restock))
 		m.state.SkipUsedIDs() // the page of records is not full
-		m.Apply(command(2, 1, dropped, count))
+		m.Apply(command(2, 1, dropped, count, (&allocator.AppendBulkEntry{Job: key(3), Entry: []byte("entry")}).AppendTo(nil)))
 		m.healthy(t)
 		return snapshotOf(t, m)
 	}
@@ -241,6 +241,9 @@ func TestReceiptFixtures(t *testing.T) {
 				t.Fatal(err)
 			}
 			return decodeResult(t, out)
+		}
+		if job := state.BulkJob(key(3), 0); written >= format.Rules && (state.Rules() < allocator.Rules6 || len(job.Entries) != 1) {
+			t.Errorf("expected the rules of format 6 and a bulk job with one entry, got rules %d and %+v", state.Rules(), job)
 		}
 		if written >= format.Facts {
 			for i, again := range [][]byte{reserve(0), restock, count} {
