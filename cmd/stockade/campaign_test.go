@@ -79,6 +79,9 @@ type campaign struct {
 	clients  sync.WaitGroup
 	sale     atomic.Int64 // the present one
 
+	// selling is read-locked during each request. A test locks it to hold the clients back.
+	selling sync.RWMutex
+
 	mu     sync.Mutex
 	recent map[string]time.Time // reservations by when a client last had an answer about them
 }
@@ -223,6 +226,8 @@ func (b *buyer) reserve(call history.Call, body any) history.Answer {
 // insist sends a request to one node after the other until it has a final answer. Each
 // attempt is a call in the history.
 func (c *campaign) insist(first int, call history.Call, path string, body any) (got history.Answer) {
+	c.selling.RLock()
+	defer c.selling.RUnlock()
 	_, err := insist(c.doors, first, 2*startTimeout, func(p *process) (answer, error) {
 		call.Server = p.id
 		attempt := c.recorder.Begin(call)

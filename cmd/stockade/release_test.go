@@ -14,7 +14,7 @@ import (
 // "cluster recover" saves of a directory. What that version has sold and forgotten is returned by totals; what is
 // forgotten later has left a receipt.
 func TestDataOfRelease(t *testing.T) {
-	old := needReleased(t)
+	old := firstRelease.program(t)
 	t.Parallel()
 	dir := t.TempDir()
 	early, late := startAlone(t, dir, "early", old), startAlone(t, dir, "late", old)

@@ -2,9 +2,11 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"net/http"
 	"os"
@@ -12,7 +14,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -21,105 +22,92 @@ import (
 	"stockade/router/api"
 )
 
-// released is the commit of the first version that was released.
-const released = "37099e1"
-
-var errNotInHistory = errors.New("the released version is not in the history here")
-
-// releasedProgram builds the released version from the history of this repository.
-var releasedProgram = sync.OnceValues(func() (string, error) {
-	dir, err := os.MkdirTemp("", "released-*")
-	if err != nil {
-		return "", err
+// TestUpgradeFromRelease upgrades a cluster with six active shards while it sells, as docs/operations/upgrades.md
+// describes. It starts from the latest release, and from the first one because users may skip versions. The checks
+// after each restart are described at [upgrade.check].
+func TestUpgradeFromRelease(t *testing.T) {
+	t.Parallel()
+	for _, from := range []*release{firstRelease, releases[len(releases)-1]} {
+		t.Run(from.commit, func(t *testing.T) {
+			t.Parallel()
+			upgradeFrom(t, from)
+		})
 	}
-	source := filepath.Join(dir, "source.tar")
-	if out, err := exec.Command("git", "-C", "../..", "archive", "--output", source, released).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%w: git archive: %w: %s", errNotInHistory, err, out)
-	}
-	build := exec.Command("sh", "-c", "tar -xf source.tar && go build -trimpath -o stockade ./cmd/stockade")
-	build.Dir = dir
-	out, err := build.CombinedOutput()
-	if err != nil {
-		err = fmt.Errorf("build the released version: %w: %s", err, out)
-	}
-	return filepath.Join(dir, "stockade"), err
-})
-
-func needReleased(t *testing.T) string {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
-	path, err := releasedProgram()
-	if errors.Is(err, errNotInHistory) {
-		t.Skip(err)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
 }
 
-// TestUpgradeFromRelease sells while a cluster of the released version is restarted with this one, as
-// docs/operations.md says: first the router, then one node after the other. Two nodes go back once
-// more, one when all had it. After each step all processes repeat their earlier answers. In the end clients of the released version still
-// work, and its nodes refuse to start.
-func TestUpgradeFromRelease(t *testing.T) {
-	old := needReleased(t)
-	t.Parallel()
-	u := startReleased(t, old)
-	campaign := newCampaign(t, 1, u.nodes, false)
-	campaign.start()
+func upgradeFrom(t *testing.T, from *release) {
+	old := from.program(t)
+	u := startReleased(t, from)
+	u.campaign.start()
 	u.shop.open()
 	events := u.shop.read(old)
-	u.shop.visit()
+	for range longestScenario() - 1 {
+		u.scenarios.advance(u.format)
+	}
+	u.check()
 
 	u.restart(u.router, "")
+	upgraded := time.Now()
 	u.restart(u.nodes[0], "")
 	u.restart(u.nodes[1], "")
+	u.restart(u.nodes[1], old)
+	u.restart(u.nodes[2], "")
+	early := runArgs(t, "cluster", "upgrade", "--ops-url", "http://"+u.nodes[0].Ops)
+	early.want(t, exitError, "(waiting for "+u.nodes[1].id+")")
+	u.restart(u.nodes[1], "")
+
+	// A rollback is possible even after all nodes were upgraded, and from snapshots that the new version wrote.
+	waitForSnapshots(t, u.nodes[0], upgraded, 1)
 	u.restart(u.nodes[0], old)
 	u.restart(u.nodes[0], "")
-	agreeMeanwhile(t, u.nodes)
-	if r := runArgs(t, "cluster", "upgrade", "--ops-url", "http://"+u.nodes[0].Ops); r.code != exitError || !strings.Contains(r.stderr, "(waiting for "+u.nodes[2].id+")") {
-		t.Errorf("an early upgrade: %d %s", r.code, r.stderr)
-	}
-	u.restart(u.nodes[2], "")
-	u.restart(u.nodes[1], old) // there is a way back
-	u.restart(u.nodes[1], "")
-	uses(t, u.nodes[0], format.First)
-	finishUpgrade(t, u.nodes...)
-	u.shop.visit()
+	uses(t, u.nodes[0], from.format)
 
-	campaign.stop()
-	campaign.verify(u.healed)
+	u.whileSalesStopped(func() { finishUpgrade(t, u.shop.all...) })
+	u.format = format.Newest
+	u.shop.finalized = true
+	u.check()
+	u.restart(u.nodes[2], "") // The node replays a log that has entries of both formats.
+	u.scenarios.finish()
+	u.scenarios.retryAll()
+
+	u.campaign.stop()
+	u.campaign.verify(u.healed)
 	u.shop.close(events)
-	if out, err := exec.Command(old, "bench", "mix", "--client", "--warmup", "0s", "--duration", "3s", "--quiet", "--ops-url", "http://"+u.router.Ops).CombinedOutput(); err != nil {
-		t.Errorf("its bench: %v: %s", err, out)
+	bench := exec.Command(old, "bench", "mix", "--client", "--warmup", "0s", "--duration", "3s", "--quiet",
+		"--ops-url", "http://"+u.router.Ops)
+	if out, err := bench.CombinedOutput(); err != nil {
+		t.Errorf("the benchmark of the release failed against the upgraded cluster: %v: %s", err, out)
 	}
 	late := u.nodes[0]
 	late.stop(t)
 	late.program = old
 	late.start(t)
-	if code := late.wait(t); code != exitError || !strings.Contains(late.logTail(), fmt.Sprintf("uses format %d, and this version of Stockade knows formats up to %d", format.Newest, format.First)) {
-		t.Errorf("the released version ended with %d: %s", code, late.logTail())
+	reason := fmt.Sprintf("uses format %d, and this version of Stockade knows formats up to %d", format.Newest, from.format)
+	if code := late.wait(t); code == exitOK || !strings.Contains(late.logTail(), reason) {
+		t.Errorf("want the release to reject the upgraded data, but it exited with %d: %s", code, late.logTail())
 	}
 }
 
 // upgrade is a cluster whose processes change their version.
 type upgrade struct {
-	t      *testing.T
-	nodes  []*process
-	router *process
-	shop   *shop
-	healed []time.Time // the end of each restart
+	t         *testing.T
+	format    format.Version // that the cluster uses
+	nodes     []*process
+	router    *process
+	shop      *shop
+	campaign  *campaign
+	scenarios *scenarioDriver
+	healed    []time.Time // the end of each restart
 }
 
-func startReleased(t *testing.T, old string) *upgrade {
+// startReleased starts three nodes and a router of a release.
+func startReleased(t *testing.T, from *release) *upgrade {
 	t.Helper()
-	u := &upgrade{t: t, nodes: newNodes(t.TempDir())}
+	args := append(from.activeShards(6), "--snapshot-entries", "100")
+	u := &upgrade{t: t, format: from.format, nodes: newNodes(t.TempDir(), args...)}
 	begin := func(all ...*process) {
 		for _, p := range all {
-			p.program = old
+			p.program = from.program(t)
 			p.startFor(t)
 		}
 		startAll(t, all)
@@ -128,17 +116,119 @@ func startReleased(t *testing.T, old string) *upgrade {
 	u.router = newRouter(t, "r1", "--join", u.nodes[0].Gossip)
 	begin(u.router)
 	u.shop = &shop{t: t, all: append([]*process{u.router}, u.nodes...)}
+	u.campaign = newCampaign(t, 1, u.nodes, from.format >= format.Receipts)
+	u.scenarios = &scenarioDriver{t: t, client: caller}
+	for _, p := range u.shop.all {
+		u.scenarios.servers = append(u.scenarios.servers, p.addresses)
+	}
 	return u
 }
 
-// restart restarts a process with a version, and waits as an operator should.
+// restart restarts a process with a version, waits as an operator should, and checks the cluster.
 func (u *upgrade) restart(p *process, program string) {
 	u.t.Helper()
+	u.t.Logf("restarting %s with %s", p.id, cmp.Or(program, "the current version"))
 	p.stop(u.t)
 	p.begin(u.t, program)
 	runArgs(u.t, "health", "--wait", startTimeout.String(), "--ops-url", "http://"+p.Ops).want(u.t, exitOK)
 	u.healed = append(u.healed, time.Now())
+	if p != u.router {
+		u.lead(p)
+	}
+	u.check()
+}
+
+// lead makes a node the leader of the even shards, so that both versions lead some shards and follow in others.
+func (u *upgrade) lead(node *process) {
+	u.t.Helper()
+	for shard := 0; shard < len(clusterOf(u.t, node).Shards); shard += 2 {
+		path := fmt.Sprintf("/v1/cluster/shards/%d/handoff?to=%s", shard, node.id)
+		eventually(u.t, "POST "+path+" succeeds", startTimeout, func() error {
+			a, err := call(http.MethodPost, node.Ops, path, "", nil)
+			if err == nil && a.status >= http.StatusMultipleChoices {
+				return fmt.Errorf("%d %s", a.status, a.body)
+			}
+			return err
+		})
+	}
+}
+
+// check runs every step of every scenario, and checks that:
+//   - all processes replay their earlier responses
+//   - all processes report the same events
+//   - sales can be stopped and resumed
+//   - the replicas of each shard have the same hash
+func (u *upgrade) check() {
+	u.t.Helper()
 	u.shop.visit()
+	cursor := eventCursor(u.t, u.router)
+	u.scenarios.advance(u.format)
+	expectSameEvents(u.t, u.shop.all, cursor)
+	u.whileSalesStopped(func() { agree(u.t, u.nodes) })
+}
+
+// whileSalesStopped holds the campaign's clients back while it calls f. If the format supports it, it also stops all
+// sales through one process, and resumes them through another.
+func (u *upgrade) whileSalesStopped(f func()) {
+	u.t.Helper()
+	u.campaign.selling.Lock()
+	defer u.campaign.selling.Unlock()
+	if u.format < format.Facts {
+		f()
+		return
+	}
+	u.switchSales("stop-sales", http.StatusConflict)
+	f()
+	u.expectSales(http.StatusConflict)
+	u.switchSales("resume-sales", http.StatusCreated)
+}
+
+// switchSales stops or resumes sales, and then expects reserve requests to return a status.
+func (u *upgrade) switchSales(action string, want int) {
+	u.t.Helper()
+	c := u.scenarios.send(recordedCall{Admin: true, Method: http.MethodPost, Path: "/v1/cluster/" + action})
+	if c.Status != http.StatusOK {
+		u.t.Fatalf("want 200, but %v", c)
+	}
+	u.expectSales(want)
+}
+
+// expectSales waits until a series of reserve requests, spread over the processes and shards, all return a status.
+func (u *upgrade) expectSales(want int) {
+	u.t.Helper()
+	body := []byte(`{"sku":"` + shopProbe + `","quantity":1}`)
+	eventually(u.t, fmt.Sprintf("reserve requests return %d", want), startTimeout, func() error {
+		for range 12 {
+			c := u.scenarios.send(recordedCall{Method: http.MethodPost, Path: "/v1/reservations", Body: body})
+			if c.Status != want {
+				return fmt.Errorf("%v", c)
+			}
+		}
+		return nil
+	})
+}
+
+// waitForSnapshots waits until a node has written snapshots of the given number of shards since a time.
+// A shard checks every 30 to 60 seconds whether a snapshot is due.
+func waitForSnapshots(t *testing.T, node *process, since time.Time, shards int) {
+	t.Helper()
+	eventually(t, node.id+" writes snapshots", 3*startTimeout, func() error {
+		written := make(map[string]bool)
+		err := filepath.WalkDir(node.data(), func(path string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.Name() != "state.bin" || strings.HasSuffix(filepath.Dir(path), ".tmp") {
+				return err
+			}
+			info, err := entry.Info()
+			if err == nil && info.ModTime().After(since) {
+				written[filepath.Dir(filepath.Dir(path))] = true
+			}
+			return err
+		})
+		if err == nil && len(written) < shards {
+			return fmt.Errorf("%d shards have a new snapshot, want %d", len(written), shards)
+		}
+		return err
+	})
 }
 
 // finishUpgrade has the cluster of some nodes use the newest format.
@@ -184,36 +274,14 @@ func clusterOf(t *testing.T, p *process) (c api.Cluster) {
 	return c
 }
 
-// agreeMeanwhile compares the replicas while they sell, each shard's when they have applied equally many commands.
-func agreeMeanwhile(t *testing.T, nodes []*process) {
-	t.Helper()
-	compared := make(map[int]bool)
-	eventually(t, "all replicas of each shard have applied the same commands", startTimeout, func() error {
-		now := clusterOf(t, nodes[0])
-		for _, s := range now.Shards {
-			if one := (api.Cluster{Shards: []api.Shard{s}}); sameCount(&one, len(nodes)) != nil {
-				continue
-			}
-			compared[s.Shard] = true
-			for _, r := range s.Replicas {
-				if r.Hash != s.Replicas[0].Hash {
-					t.Fatalf("replicas differ: %+v", s)
-				}
-			}
-		}
-		if len(compared) < len(now.Shards) {
-			return fmt.Errorf("compared: %v", compared)
-		}
-		return nil
-	})
-}
-
 // shop buys, and remembers what it was told.
 type shop struct {
 	t     *testing.T
 	all   []*process
 	asked []question
 	sold  []string // ids of reservations
+
+	finalized bool // whether the cluster uses the newest format
 }
 
 // question is a request with a key, and the first answer.
@@ -226,12 +294,15 @@ type question struct {
 const (
 	shopTee = "upgrade-tee" // each buyer may have one
 	shopMug = "upgrade-mug"
+
+	shopProbe = "upgrade-probe" // shows whether sales are stopped
 )
 
 func (s *shop) open() {
 	s.t.Helper()
 	must(s.t, http.StatusCreated, http.MethodPut, s.all[0].Ops, "/v1/skus/"+shopTee, "", map[string]any{"on_hand": 1000, "max_per_buyer": 1})
 	must(s.t, http.StatusCreated, http.MethodPut, s.all[0].Ops, "/v1/skus/"+shopMug, "", map[string]any{"on_hand": 1000})
+	must(s.t, http.StatusCreated, http.MethodPut, s.all[0].Ops, "/v1/skus/"+shopProbe, "", map[string]any{"on_hand": 1_000_000})
 }
 
 // visit has a new buyer buy a cart and return a part. Then it repeats all that was ever asked.
@@ -279,9 +350,16 @@ func (s *shop) same(q question, a answer) {
 	s.t.Helper()
 	var now map[string]any
 	a.into(s.t, &now)
+	want := maps.Clone(q.first)
+	if now["status_now"] == string(api.StatusConfirmed) && s.finalized {
+		// Since format 6, the replay of a reserve request shows what remains of the sale.
+		delete(want, "lines")
+		delete(now, "lines")
+		delete(now, "returned")
+	}
 	delete(now, "status_now")
-	if !reflect.DeepEqual(now, q.first) {
-		s.t.Errorf("%s, key %s: first %v, now %v", q.path, q.key, q.first, now)
+	if !reflect.DeepEqual(now, want) {
+		s.t.Errorf("%s, key %s: first %v, now %v", q.path, q.key, want, now)
 	}
 }
 
