@@ -68,6 +68,8 @@ type comparison struct {
 	before, after, afterSeveral shopState
 	// displaced contains the reservations whose shard may not be the home shard of their buyer, with the reason.
 	displaced map[int]displacement
+	// backorderedTogether contains the groups of reservations that got backordered units between the same two states.
+	backorderedTogether [][]int
 	// stayed contains the buyers who stayed on shard 0 when the other shards were activated.
 	stayed map[string]bool
 	// everLimited contains the SKUs for which the script has set max_per_buyer.
@@ -212,6 +214,20 @@ func (c *comparison) settle() {
 		<-time.After(settleTime)
 		c.afterSeveral = c.several.readAll()
 	}
+	c.recordBackorders()
+}
+
+// recordBackorders notes which reservations have got backordered units since the previous state.
+func (c *comparison) recordBackorders() {
+	var group []int
+	for _, number := range c.after.reservations() {
+		before, after := c.before.reservation(number), c.after.reservation(number)
+		grew := func(sku string) bool { return after.units("backordered", sku) > before.units("backordered", sku) }
+		if slices.ContainsFunc(shopSKUs, grew) {
+			group = append(group, number)
+		}
+	}
+	c.backorderedTogether = append(c.backorderedTogether, group)
 }
 
 // awaitExpiries waits for the reservations that could expire during the next step. Otherwise, a call could arrive

@@ -142,15 +142,26 @@ func overstatedBackorders(c *comparison, m *mismatch) bool {
 	return true
 }
 
-// backorderSequence allows incoming units to fill the backorders of another open reservation. The stock levels of the
-// SKUs were compared first, so the total is the same.
+// backorderSequence allows incoming units to fill the backorders of other open reservations, if all reservations that
+// differ got backordered units at the same time. The stock levels of the SKUs were compared first, so the total is the
+// same.
 func backorderSequence(c *comparison, m *mismatch) bool {
 	if m.phase != whenSettled || m.one["status"] != "reserved" || !m.onlyIn("backordered") {
 		return false
 	}
-	return !slices.ContainsFunc(c.after.reservations(), func(number int) bool {
+	var differing []int
+	for _, number := range c.after.reservations() {
 		one, several := c.after.reservation(number), c.afterSeveral.reservation(number)
-		return one["status"] != "reserved" && !maps.Equal(one, several)
+		if maps.Equal(one, several) {
+			continue
+		}
+		if one["status"] != "reserved" {
+			return false
+		}
+		differing = append(differing, number)
+	}
+	return len(differing) > 1 && slices.ContainsFunc(c.backorderedTogether, func(group []int) bool {
+		return !slices.ContainsFunc(differing, func(number int) bool { return !slices.Contains(group, number) })
 	})
 }
 

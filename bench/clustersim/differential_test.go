@@ -16,15 +16,19 @@ const (
 	shortScripts = 2
 	// threeNodesEvery says how often a script runs the shards on three nodes, which is four times as slow as on one.
 	threeNodesEvery = 8
-	// scriptsForCoverage is the number of scripts in which each of the coveredOperations must succeed at least once.
-	scriptsForCoverage = 40
 	// maxShrinkRuns bounds the attempts to shorten a failing script.
 	maxShrinkRuns = 150
 )
 
-var coveredOperations = []string{
-	"reservations", "waitlist", "confirm", "cancel", "extend", "change", "exchange", "ship", "return",
-	"restock", "adjust", "count", "move", "pause", "resume", "PUT", "PATCH", "DELETE",
+// expectedCoverage lists the operations that must succeed at least once in a run of at least so many scripts. CI
+// runs 16 scripts.
+var expectedCoverage = []struct {
+	scripts    uint64
+	operations []string
+}{
+	{16, []string{"reservations", "waitlist", "confirm", "cancel", "change", "ship", "return"}},
+	{16, []string{"restock", "adjust", "count", "PUT", "PATCH"}},
+	{48, []string{"extend", "exchange", "move", "pause", "resume", "DELETE"}},
 }
 
 // TestDifferential sends the same random calls to a cluster with one active shard and to a cluster with several. It
@@ -62,9 +66,11 @@ func TestDifferential(t *testing.T) {
 		}
 	}
 	t.Logf("%d scripts from seed %d\nsuccessful calls: %v\ndocumented differences: %v", count, first, succeeded, allowed)
-	for _, operation := range coveredOperations {
-		if count >= scriptsForCoverage && succeeded[operation] == 0 {
-			t.Errorf("no call of the kind %q succeeded in %d scripts, so the generator does not cover it", operation, count)
+	for _, expected := range expectedCoverage {
+		for _, operation := range expected.operations {
+			if count >= expected.scripts && succeeded[operation] == 0 {
+				t.Errorf("expected a successful %q call in %d scripts, but there was none", operation, count)
+			}
 		}
 	}
 }
