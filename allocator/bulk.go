@@ -59,7 +59,7 @@ type BulkJobPage struct {
 	Evicted bool        // The job's entries were deleted before the end of BulkJobRetention.
 }
 
-// SealKey settles the outcome of a Restock or an Adjust at the SKU's anchor. If a command with the key was applied,
+// SealKey settles the outcome of a Restock, an Adjust or a PutSKU at the SKU's anchor. If a command with the key was applied,
 // Result.Through is the time at which that happened. Otherwise, Result.Through is zero and the key can no longer be
 // used, so that a delayed command has no effect.
 type SealKey struct {

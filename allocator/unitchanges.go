@@ -41,8 +41,9 @@ const unitChangesKind EventKind = 0xff
 
 // AppendUnitChanges appends the record of a log entry's unit changes to the entry's encoded events. It ignores the
 // field At of the changes. It omits changes that are zero, and appends nothing if all are zero.
-func AppendUnitChanges(events []byte, at Millis, changes []UnitChange) []byte {
-	b := append(events, byte(unitChangesKind), 0, 0, 0, 0)
+func AppendUnitChanges(b []byte, at Millis, changes []UnitChange) []byte {
+	start := len(b)
+	b = append(b, byte(unitChangesKind), 0, 0, 0, 0)
 	body := len(b)
 	b = binary.LittleEndian.AppendUint64(b, uint64(at))
 	firstChange := len(b)
@@ -50,7 +51,7 @@ func AppendUnitChanges(events []byte, at Millis, changes []UnitChange) []byte {
 		b = changes[i].appendTo(b)
 	}
 	if len(b) == firstChange {
-		return b[:len(events)]
+		return b[:start]
 	}
 	binary.LittleEndian.PutUint32(b[body-4:], uint32(len(b)-body))
 	return b

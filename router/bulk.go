@@ -48,15 +48,18 @@ func (r *skus) jobMark(job string) uint64 {
 	return uint64(r.hash.fingerprint(newBody(domainBulkJob).text(job)))
 }
 
-// SealKey settles the outcome of a Restock, or of an Adjust if restock is false, that was first sent at the given
+// keyDomains are the domains of the idempotency keys that SealKey supports.
+var keyDomains = map[allocator.Kind]domain{
+	allocator.KindRestock: domainRestock,
+	allocator.KindAdjust:  domainAdjust,
+	allocator.KindPutSKU:  domainPut,
+}
+
+// SealKey settles the outcome of a Restock, an Adjust or a PutSKU that was first sent at the given
 // time. It returns the time at which the request was applied. If it returns zero, the request was not applied and
 // never will be. It is rejected with CodeKeyExpired if the outcome is no longer known.
-func (r *skus) SealKey(ctx context.Context, sku, key string, restock bool, since api.Time) (api.Time, error) {
-	scope := domainAdjust
-	if restock {
-		scope = domainRestock
-	}
-	command := &allocator.SealKey{Key: r.hash.key(scope, sku, key), SKU: allocator.SKU(sku), Since: allocator.Millis(since)}
+func (r *skus) SealKey(ctx context.Context, sku, key string, kind allocator.Kind, since api.Time) (api.Time, error) {
+	command := &allocator.SealKey{Key: r.hash.key(keyDomains[kind], sku, key), SKU: allocator.SKU(sku), Since: allocator.Millis(since)}
 	result, err := r.propose(ctx, allocator.Anchor(command.SKU, r.inUse), command)
 	return api.Time(result.Through), err
 }

@@ -101,7 +101,8 @@ func (j *journal) mergeSeconds(countedAt allocator.Millis) {
 		last.at = next.at
 		last.units += next.units
 	}
-	j.all = append(merged, exact...)
+	merged = append(merged, exact...)
+	j.all = merged
 }
 
 // goods tells that units of a SKU have come into the house or left it, and when; 0: now.

@@ -16,8 +16,10 @@ func (s *State) sealKey(c *allocator.SealKey) error {
 	case s.records.Page(handle.Slot) == nil: // Only a receipt is left, and it has no time.
 		s.answer.Through = uint64(c.Since)
 	default:
-		_, record := s.records.At(handle)
-		s.answer.Through = uint64(record.Ended)
+		page, record := s.records.At(handle)
+		if page.AnswerOf(record).OK() { // A PutSKU also records its rejection.
+			s.answer.Through = uint64(record.Ended)
+		}
 	}
 	return nil
 }

@@ -36,41 +36,45 @@ stay paused.`,
 	return all
 }
 
-const (
-	// maxStopAttempts limits how often stop-sales is sent when other requests change the sales state concurrently.
-	maxStopAttempts = 3
-	// salesVersionTimeoutMs keeps an unresponsive node from delaying a stop. The cluster status includes the sales
-	// version even if some nodes do not respond in time.
-	salesVersionTimeoutMs = "250"
-)
+// salesVersionTimeoutMs keeps an unresponsive node from delaying a stop. The cluster status includes the sales version
+// even if some nodes do not respond in time.
+const salesVersionTimeoutMs = "250"
 
-// runSalesCommand runs stop-sales or resume-sales. Only a stop is retried after a concurrent change, because a resume
-// must not end a stop that its user has not seen.
+// runSalesCommand runs stop-sales or resume-sales. It makes the request conditional on the current sales state. If the
+// request times out and reaches the cluster later, it then cannot override a newer request.
 func runSalesCommand(cmd *cobra.Command) error {
-	for attempt := 1; ; attempt++ {
-		err := sendSalesRequest(cmd)
-		problem, isProblem := errors.AsType[*admin.Problem](err)
-		outdated := isProblem && problem.Status == http.StatusPreconditionFailed
-		if !outdated || cmd.Name() != "stop-sales" || attempt == maxStopAttempts {
-			return err
-		}
+	stop := cmd.Name() == "stop-sales"
+	version, err := readSalesVersion(cmd)
+	if err != nil && !stop {
+		return err
 	}
+	err = sendSalesRequest(cmd, version)
+	problem, isProblem := errors.AsType[*admin.Problem](err)
+	if stop && isProblem && problem.Status == http.StatusPreconditionFailed {
+		// A stop is urgent whatever happened before it. A resume must not end a stop that its user has not seen.
+		return sendSalesRequest(cmd, 0)
+	}
+	return err
 }
 
-// sendSalesRequest makes the request conditional on the current sales state. If the request times out and reaches the
-// cluster later, it then cannot override a newer request.
-func sendSalesRequest(cmd *cobra.Command) error {
+// readSalesVersion returns the version of the sales state. It returns 0 if the version is not known.
+func readSalesVersion(cmd *cobra.Command) (uint64, error) {
 	cluster, err := answerTo[api.Cluster](cmd, admin.Request{
 		Method: http.MethodGet,
 		Path:   "/v1/cluster",
 		Header: map[string]string{"X-Timeout-Ms": salesVersionTimeoutMs},
 	})
 	if err != nil {
-		return err
+		return 0, err
 	}
+	return cluster.SalesVersion, nil
+}
+
+// sendSalesRequest stops or resumes sales if the sales state has the given version. Version 0 matches any state.
+func sendSalesRequest(cmd *cobra.Command, version uint64) error {
 	request := admin.Request{Method: http.MethodPost, Path: "/v1/cluster/" + cmd.Name()}
-	if cluster.SalesVersion != 0 {
-		request.Header = map[string]string{"If-Match": fmt.Sprintf(`"%d"`, cluster.SalesVersion)}
+	if version != 0 {
+		request.Header = map[string]string{"If-Match": fmt.Sprintf(`"%d"`, version)}
 	}
 	return ask(cmd, request, showSales)
 }

@@ -16,7 +16,7 @@ func TestSalesCommandsAfterConcurrentChange(t *testing.T) {
 		wantIfMatch []string
 		wantCode    int
 	}{
-		"stop-sales":   {[]string{`"7"`, `"8"`}, exitOK},
+		"stop-sales":   {[]string{`"7"`, ""}, exitOK},
 		"resume-sales": {[]string{`"7"`}, exitError},
 	}
 	for command, c := range cases {
@@ -40,6 +40,23 @@ func TestSalesCommandsAfterConcurrentChange(t *testing.T) {
 		node.Close()
 		if code != c.wantCode || !slices.Equal(ifMatch, c.wantIfMatch) {
 			t.Errorf("%s: expected exit code %d after If-Match %v, got %d after %v", command, c.wantCode, c.wantIfMatch, code, ifMatch)
+		}
+	}
+}
+
+// An overloaded node may reject the status request. That must not prevent an emergency stop.
+func TestStopSalesWithoutStatus(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet {
+			http.Error(w, `{"status":500,"code":"internal-error"}`, http.StatusInternalServerError)
+			return
+		}
+		fmt.Fprint(w, `{"stopped":true}`)
+	}))
+	defer node.Close()
+	for command, want := range map[string]int{"stop-sales": exitOK, "resume-sales": exitError} {
+		if code := run(t.Context(), []string{"cluster", command, "--ops-url", node.URL}, io.Discard, io.Discard); code != want {
+			t.Errorf("%s: expected exit code %d, got %d", command, want, code)
 		}
 	}
 }

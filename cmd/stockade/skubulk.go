@@ -92,6 +92,9 @@ confirmation.`,
 				return err
 			}
 		}
+		if body.SoldBefore != 0 && !cmd.Flags().Changed("idempotency-key") {
+			key = "" // Repeating the change is harmless, and "now" would be a different request under the same key.
+		}
 		return follow(cmd, "/v1/bulk", &body, key, showBulk)
 	}
 	return cmd
@@ -127,7 +130,7 @@ audit log.
 
 An undo does not override later activity:
 
-  - A policy setting that was changed again keeps its newer value.
+  - A policy change is not undone if one of the same settings was changed again.
   - A pause or resume is not undone if the SKU was paused or resumed again.
   - A stock change is not undone if the SKU was counted afterward.
   - Units that buyers have reserved or bought are not removed.
@@ -153,7 +156,7 @@ func follow(cmd *cobra.Command, path string, body any, key string, show func(io.
 	}
 	answer, err := client.Stream(cmd.Context(), admin.Request{Method: http.MethodPost, Path: path, Header: map[string]string{"Accept": "application/x-ndjson", "Idempotency-Key": key}, Body: body})
 	if err != nil {
-		return translate(cmd, "", err)
+		return translate(cmd, key, err)
 	}
 	defer func() { _ = answer.Close() }()
 	retry := "run the command again"

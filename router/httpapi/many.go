@@ -45,13 +45,10 @@ func (c *call) many(body *api.BulkRequest) (*api.BulkResult, error) {
 		c.badHeader(headerKey, "is required with delta, so that a retry does not apply the change twice")
 		return nil, c.faults()
 	}
+	var rules api.PatchSKURequest
 	if body.Rules != nil {
-		var rules api.PatchSKURequest
 		if err := bulk.ApplyRules(api.MergePatch(body.Rules), &rules); err != nil {
 			return nil, err
-		}
-		if at := rules.SaleStartsAt; at != 0 && at.Time().Before(c.seen.began.Add(-time.Minute)) { // such as the wrong year
-			return nil, &router.Invalid{Errors: []api.FieldError{api.FieldAt("/rules/sale_starts_at", "is in the past, so the SKUs would go on sale immediately: if that is intended, set it to null")}}
 		}
 	}
 	ctx := context.WithoutCancel(c.ctx)
@@ -59,7 +56,13 @@ func (c *call) many(body *api.BulkRequest) (*api.BulkResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	skus, err := change.Select(ctx, body, func() ([]string, error) { return c.selected(ctx, body) })
+	skus, err := change.Select(ctx, body, func() ([]string, error) {
+		// Only a new change is checked, so that a retry still works after the sale has started.
+		if at := rules.SaleStartsAt; at != 0 && at.Time().Before(c.seen.began.Add(-time.Minute)) { // such as the wrong year
+			return nil, &router.Invalid{Errors: []api.FieldError{api.FieldAt("/rules/sale_starts_at", "is in the past, so the SKUs would go on sale immediately: if that is intended, set it to null")}}
+		}
+		return c.selected(ctx, body)
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -211,6 +211,37 @@ func TestEditDuringBulkChange(t *testing.T) {
 	})
 }
 
+// Only the ledger knows whether a policy change was applied. Other edits can leave any values in the fields.
+func TestEditDuringBulkPolicyChange(t *testing.T) {
+	const body = `{"skus":["mug"],"rules":{"max_per_buyer":2,"max_per_reservation":2}}`
+	t.Run("before the command", func(t *testing.T) {
+		h := newGoods(t)
+		resume := h.stall(body, allocator.KindPutSKU, 1)
+		h.do("PATCH", "/v1/skus/mug", `{"low_at":1}`).want(http.StatusOK)
+		h.do("PATCH", "/v1/skus/mug", `{"max_per_reservation":5}`).want(http.StatusOK)
+		resume()
+		h.wantMug("after the change", 10, false, 2)
+	})
+	t.Run("after the command", func(t *testing.T) {
+		h := newGoods(t)
+		resume := h.stall(body, allocator.KindAppendBulkEntry, outcomeEntry)
+		h.do("PATCH", "/v1/skus/mug", `{"max_per_buyer":null,"max_per_reservation":null}`).want(http.StatusOK)
+		h.bulk("", body, jobKey)
+		resume()
+		h.wantMug("after the retry", 10, false, 0)
+	})
+}
+
+func TestBulkRetryAfterTheSaleHasStarted(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		h := newGoods(t)
+		body := fmt.Sprintf(`{"skus":["mug"],"rules":{"sale_starts_at":"%s"}}`, api.TimeOf(time.Now().Add(time.Minute)))
+		h.bulk("", body, jobKey)
+		<-time.After(3 * time.Minute)
+		h.wantCounts("replay", fates(h.bulk("", body, jobKey)), 1, 0, 0)
+	})
+}
+
 // TestBulkChangeDuringOutage checks that SKUs are reported as unfinished while a command cannot be applied, both by the
 // change and by its undo, and that a much later retry finishes them.
 func TestBulkChangeDuringOutage(t *testing.T) {

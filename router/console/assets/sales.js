@@ -2,7 +2,6 @@
 import {ask, el, json, newKey, say, soon, text} from './ui.js';
 import {pendingShards, tell} from './actions.js';
 
-const MAX_STOP_ATTEMPTS = 3;
 const VERSION_TIMEOUT_MS = '250'; // An unresponsive node must not delay a stop.
 
 // set stops or resumes sales if the sales state still has the given version, so that a delayed request cannot override a newer one.
@@ -16,16 +15,14 @@ async function set(what, done, version) {
   dispatchEvent(new Event('changed'));
 }
 
-// stopSales is retried after a concurrent change, because a stop is urgent whatever happened before it.
+// stopSales falls back to an unconditional request, because a stop is urgent whatever happened before it.
 async function stopSales() {
-  for (let attempt = 1; ; attempt++) {
-    const cluster = await json('GET', 'v1/cluster', {headers: {'X-Timeout-Ms': VERSION_TIMEOUT_MS}});
-    try {
-      await set('stop', 'All sales stopped', cluster.sales_version);
-      return;
-    } catch (error) {
-      if (error.code !== 'precondition-failed' || attempt === MAX_STOP_ATTEMPTS) throw error;
-    }
+  const cluster = await json('GET', 'v1/cluster', {headers: {'X-Timeout-Ms': VERSION_TIMEOUT_MS}}).catch(() => null);
+  try {
+    await set('stop', 'All sales stopped', cluster?.sales_version);
+  } catch (error) {
+    if (error.code !== 'precondition-failed') throw error;
+    await set('stop', 'All sales stopped');
   }
 }
 

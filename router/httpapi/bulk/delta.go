@@ -46,7 +46,7 @@ func (a deltaAction) apply(ctx context.Context, t *task) error {
 	if a.router.Now().Sub(t.step.At.Time()) > maxPlanAge {
 		return a.cancel(ctx, t)
 	}
-	_, sendErr := addUnits(ctx, a.router, t.sku, a.key(&t.step), a.delta, a.reference)
+	_, sendErr := a.send(ctx, t.sku, a.key(&t.step))
 	if sendErr != nil && !isRejection(sendErr) {
 		return sendErr
 	}
@@ -65,7 +65,11 @@ func (a deltaAction) apply(ctx context.Context, t *task) error {
 }
 
 func (a deltaAction) cancel(ctx context.Context, t *task) error {
-	appliedAt, err := a.router.SealKey(ctx, t.sku, a.key(&t.step), a.delta > 0, t.step.At)
+	kind := allocator.KindAdjust
+	if a.delta > 0 {
+		kind = allocator.KindRestock
+	}
+	appliedAt, err := a.router.SealKey(ctx, t.sku, a.key(&t.step), kind, t.step.At)
 	switch {
 	case hasCode(err, allocator.CodeKeyExpired):
 		return outcomePurged("the bulk change", t.sku)
@@ -111,10 +115,10 @@ func outcomePurged(request, sku string) error {
 	}
 }
 
-// addUnits restocks a SKU if delta is positive, and adjusts it otherwise.
-func addUnits(ctx context.Context, r *router.Router, sku, key string, delta int64, reference string) (router.Changed, error) {
-	if delta > 0 {
-		return r.Restock(ctx, sku, key, &api.RestockRequest{Quantity: delta, Reference: reference})
+// send restocks a SKU if delta is positive, and adjusts it otherwise.
+func (a deltaAction) send(ctx context.Context, sku, key string) (router.Changed, error) {
+	if a.delta > 0 {
+		return a.router.Restock(ctx, sku, key, &api.RestockRequest{Quantity: a.delta, Reference: a.reference})
 	}
-	return r.Adjust(ctx, sku, key, &api.AdjustRequest{Delta: delta, Reason: cmp.Or(reference, "corrected")})
+	return a.router.Adjust(ctx, sku, key, &api.AdjustRequest{Delta: a.delta, Reason: cmp.Or(a.reference, "corrected")})
 }

@@ -15,7 +15,7 @@ type edit interface {
 	// send sends the command that makes the change.
 	send(ctx context.Context, sku *allocator.BucketReport) (router.Changed, error)
 	// wasApplied reports whether the plan took effect, for a SKU that no longer has the planned version.
-	wasApplied(sku *allocator.BucketReport, s *step) bool
+	wasApplied(ctx context.Context, sku *allocator.BucketReport, s *step) (bool, error)
 	// isReverted reports whether the SKU has its previous values.
 	isReverted(sku *allocator.BucketReport, s *step) bool
 	// sendRevert sends the command that restores the previous values, unless that would override a later change.
@@ -72,11 +72,8 @@ func (a editAction) settle(ctx context.Context, t *task, next state,
 			}
 			t.effect = result.Effect
 			t.step.State = next
-		case a.edit.wasApplied(sku, &t.step):
-			t.effect = a.router.AwaitPolicy(ctx, sku)
-			t.step.State = changed
 		default:
-			t.step.State = pending
+			return a.settleOutdated(ctx, t, sku)
 		}
 		return nil
 	})
@@ -85,6 +82,21 @@ func (a editAction) settle(ctx context.Context, t *task, next state,
 		return nil
 	}
 	return err
+}
+
+// settleOutdated ends a plan whose SKU no longer has the planned version.
+func (a editAction) settleOutdated(ctx context.Context, t *task, sku *allocator.BucketReport) error {
+	applied, err := a.edit.wasApplied(ctx, sku, &t.step)
+	switch {
+	case err != nil:
+		return err
+	case applied:
+		t.effect = a.router.AwaitPolicy(ctx, sku)
+		t.step.State = changed
+	default:
+		t.step.State = pending
+	}
+	return nil
 }
 
 func (a editAction) revert(ctx context.Context, t *task) error {
@@ -108,13 +120,14 @@ func (a editAction) revert(ctx context.Context, t *task) error {
 }
 
 // withSKU reads a SKU and calls do. It starts over if a command fails because the SKU has been edited since the read.
+// Another attempt may have sealed the command's key for the same reason.
 func (a editAction) withSKU(ctx context.Context, t *task, do func(*allocator.BucketReport) error) error {
 	for range maxConflicts {
 		sku, err := a.router.AtAnchor(ctx, t.sku)
 		if err == nil {
 			err = do(&sku)
 		}
-		if !hasCode(err, allocator.CodePreconditionFailed) {
+		if !hasCode(err, allocator.CodePreconditionFailed) && !hasCode(err, allocator.CodeKeyReused) {
 			return err
 		}
 	}

@@ -130,7 +130,8 @@ func (c *legacyChange) change(ctx context.Context, sku string, req *api.BulkRequ
 	case req.Paused != nil:
 		return c.pause(ctx, sku, *req.Paused, o)
 	case req.Delta != 0:
-		result, err := addUnits(ctx, c.router, sku, "change "+c.id, req.Delta, req.Reference)
+		movement := deltaAction{router: c.router, delta: req.Delta, reference: req.Reference}
+		result, err := movement.send(ctx, sku, "change "+c.id)
 		o.changed = o.changed || !result.Replayed
 		o.store = true
 		return err

@@ -23,8 +23,8 @@ func (e pauseEdit) send(ctx context.Context, sku *allocator.BucketReport) (route
 }
 
 // wasApplied also reports true if a later pause or resume hides the outcome, so that a retry does not override it.
-func (e pauseEdit) wasApplied(sku *allocator.BucketReport, s *step) bool {
-	return e.isLastChange(sku, s) || sku.LastPause.Version > s.Version+1
+func (e pauseEdit) wasApplied(_ context.Context, sku *allocator.BucketReport, s *step) (bool, error) {
+	return e.isLastChange(sku, s) || sku.LastPause.Version > s.Version+1, nil
 }
 
 // isLastChange reports whether the step's plan is the last pause or resume of the SKU.

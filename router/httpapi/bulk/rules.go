@@ -32,14 +32,18 @@ func (e rulesEdit) plan(sku *allocator.BucketReport, s *step) (bool, error) {
 
 // send uses an idempotency key, under which the ledger stores a rejection. Concurrent attempts then get the same result.
 func (e rulesEdit) send(ctx context.Context, sku *allocator.BucketReport) (router.Changed, error) {
-	key := "change " + e.job + " " + strconv.FormatUint(sku.Policy.PublicVersion(), 10)
-	return putPolicy(ctx, e.router, sku, key, e.rules)
+	return putPolicy(ctx, e.router, sku, e.key(sku.Policy.PublicVersion()), e.rules)
 }
 
-// wasApplied also reports true if the fields have been edited again, so that a retry does not override that edit.
-func (rulesEdit) wasApplied(sku *allocator.BucketReport, s *step) bool {
-	severalEdits := sku.Policy.PublicVersion() > s.Version+1
-	return hasValues(sku, s.After) || severalEdits && !hasValues(sku, s.Before)
+// key returns the idempotency key of the plan for a version of a SKU.
+func (e rulesEdit) key(version uint64) string {
+	return "change " + e.job + " " + strconv.FormatUint(version, 10)
+}
+
+// wasApplied asks the ledger about the plan's key. The SKU's fields prove nothing, because other requests edit them too.
+func (e rulesEdit) wasApplied(ctx context.Context, sku *allocator.BucketReport, s *step) (bool, error) {
+	appliedAt, err := e.router.SealKey(ctx, string(sku.SKU), e.key(s.Version), allocator.KindPutSKU, s.At)
+	return appliedAt != 0, err
 }
 
 func (rulesEdit) isReverted(sku *allocator.BucketReport, s *step) bool {
