@@ -119,10 +119,11 @@ func (d *dialing) watch(ctx context.Context) context.Context {
 	})
 }
 
-// failed reports whether there was no connection. A Config.HTTP may not call the hooks.
+// failed reports whether there was no connection. A Config.HTTP may not call the hooks. A dial error alone proves
+// nothing, because net/http dials again if a reused connection breaks after the request was sent.
 func (d *dialing) failed(err error) bool {
 	dial, ok := errors.AsType[*net.OpError](err)
-	return d.asked.Load() && !d.got.Load() || ok && dial.Op == "dial"
+	return !d.got.Load() && (d.asked.Load() || ok && dial.Op == "dial")
 }
 
 // misconfigured reports whether a connection fails until somebody changes the settings of the client or the node:

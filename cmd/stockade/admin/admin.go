@@ -12,8 +12,10 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"stockade/cmd/stockade/settings"
@@ -153,11 +155,16 @@ func (c *Client) Stream(ctx context.Context, r Request) (io.ReadCloser, error) {
 
 // send sends a request to one port. A *net.OpError of a dial says that it was not sent.
 func (c *Client) send(ctx context.Context, base string, r Request) (io.ReadCloser, error) {
-	req, err := newRequest(ctx, base, r)
+	var connected atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+	req, err := newRequest(httptrace.WithClientTrace(ctx, trace), base, r)
 	if err != nil {
 		return nil, fmt.Errorf("cannot create the request: %w", err)
 	}
 	answer, err := c.http.Do(req)
+	if Unreached(err) && connected.Load() { // net/http dials again if a reused connection breaks after it sent the request.
+		return nil, fmt.Errorf("the outcome is unknown, because the connection to the admin API at %s broke", base)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach the admin API at %s (%s): %w", base, cmp.Or(WrongSetting(err), "check that the node is running and that --ops-url is correct"), err)
 	}
@@ -165,7 +172,7 @@ func (c *Client) send(ctx context.Context, base string, r Request) (io.ReadClose
 		return noContent{answer.Body}, nil
 	}
 	if answer.StatusCode/100 == 2 {
-		return answer.Body, nil
+		return checkStream(r.Path, answer)
 	}
 	defer func() { _ = answer.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(answer.Body, maxOpsAnswer))

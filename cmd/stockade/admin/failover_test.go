@@ -3,8 +3,10 @@ package admin
 import (
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"stockade/shard/bubble"
@@ -48,5 +50,43 @@ func TestForeignSuccess(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "outcome is unknown") {
 			t.Errorf("body %q: got %v, want an unknown outcome", body, err)
 		}
+	}
+}
+
+// TestForeignStream checks that an export, for example, does not replace a file with the login page of a proxy.
+func TestForeignStream(t *testing.T) {
+	for _, body := range []string{"", "<html>Sign in</html>"} {
+		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }))
+		_, err := New(proxy.URL, proxy.Client()).Stream(t.Context(), Request{Method: http.MethodGet, Path: "/v1/skus/export"})
+		proxy.Close()
+		if err == nil || !strings.Contains(err.Error(), "outcome is unknown") {
+			t.Errorf("body %q: got %v, want an unknown outcome", body, err)
+		}
+	}
+}
+
+// TestWriteIsNotSentToSecondPort stops a node after it has read a write on the connection of the probe.
+func TestWriteIsNotSentToSecondPort(t *testing.T) {
+	var writes atomic.Int32
+	var dying *httptest.Server
+	dying = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Length", "0") // This lets the client reuse the connection.
+		if r.Method == http.MethodPost {
+			writes.Add(1)
+			_ = dying.Listener.Close()
+			panic(http.ErrAbortHandler)
+		}
+	}))
+	defer dying.Close()
+	healthy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		writes.Add(1)
+		_, _ = io.WriteString(w, "{}")
+	}))
+	defer healthy.Close()
+
+	c := Client{bases: []string{dying.URL, healthy.URL}, http: dying.Client()}
+	_, err := c.Do(t.Context(), Request{Method: http.MethodPost, Path: "/v1/bulk", Header: map[string]string{"Idempotency-Key": "k"}})
+	if err == nil || writes.Load() != 1 {
+		t.Errorf("got error %v after %d writes, want an error after one write", err, writes.Load())
 	}
 }

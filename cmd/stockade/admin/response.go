@@ -3,10 +3,15 @@ package admin
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
 )
+
+var errForeign = errors.New("the outcome is unknown, because the response does not come from Stockade " +
+	"(check that --ops-url is the admin port)")
 
 // noContent marks the body of a response with status 204, which is the only response that may be empty.
 type noContent struct{ io.ReadCloser }
@@ -18,6 +23,16 @@ func checkDocument(path string, body []byte) error {
 	if !strings.HasPrefix(path, "/v1/") || bytes.HasPrefix(body, []byte("{")) && json.Valid(body) {
 		return nil
 	}
-	return fmt.Errorf("the outcome is unknown, because the response does not come from Stockade "+
-		"(check that --ops-url is the admin port): %.200q", body)
+	return fmt.Errorf("%w: %.200q", errForeign, body)
+}
+
+// checkStream returns the body of a successful response. It returns an error instead if the API should have sent the
+// response, but the body is empty or an HTML page.
+func checkStream(path string, response *http.Response) (io.ReadCloser, error) {
+	isHTML := strings.HasPrefix(response.Header.Get("Content-Type"), "text/html")
+	if strings.HasPrefix(path, "/v1/") && (isHTML || response.Body == http.NoBody) {
+		_ = response.Body.Close()
+		return nil, errForeign
+	}
+	return response.Body, nil
 }

@@ -112,7 +112,7 @@ class Client {
       const answer = await this.#fetch(node, url, { ...init, signal: attempt.signal })
       const { status, headers } = answer
       const text = await answer.text()
-      if (status === 204 && !responseFields) return { status, body: undefined }
+      if (status === 204 && !responseFields?.length) return { status, body: undefined }
       const body = answer.ok && responseFields && parseDocument(text, responseFields)
       if (body) return { status, body }
       return { status, text, retryAfter: Number(headers.get('Retry-After')), requestId: headers.get('Request-Id') ?? undefined }

@@ -138,9 +138,10 @@ abstract class Client
                 CURLOPT_POSTFIELDS => $body,
                 CURLOPT_HTTPHEADER => [...$headers, 'X-Timeout-Ms: ' . (int) ($limit * 1000)],
             ]);
-            $succeeded = $responseFields === null
-                ? $answer['status'] === 204
-                : intdiv($answer['status'], 100) === 2 && self::hasFields($answer['body'], $responseFields);
+            $hasDocument = $responseFields !== null && self::hasFields($answer['body'], $responseFields);
+            $succeeded = $answer['status'] === 204
+                ? !$responseFields
+                : intdiv($answer['status'], 100) === 2 && $hasDocument;
             if ($succeeded) {
                 return $answer['body'];
             }

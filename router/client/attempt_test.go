@@ -1,0 +1,22 @@
+package client
+
+import (
+	"errors"
+	"net"
+	"testing"
+)
+
+// If a reused connection breaks, net/http sends the request again on a new one. The error of that dial does not mean
+// that the request was never sent.
+func TestDialErrorAfterConnection(t *testing.T) {
+	dialErr := &net.OpError{Op: "dial", Err: errors.New("connection refused")}
+	var d dialing
+	d.asked.Store(true)
+	if !d.failed(dialErr) {
+		t.Error("expected a request without a connection to count as unsent")
+	}
+	d.got.Store(true)
+	if d.failed(dialErr) {
+		t.Error("expected a request that had a connection to count as possibly sent")
+	}
+}
