@@ -8,8 +8,9 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// maxShipSoldInFlight limits the ShipSold commands that a node proposes to one shard at the same time, and so those in
-// one log entry. Each command visits the unshipped sales of its SKU, and the shard applies nothing else meanwhile.
+// maxShipSoldInFlight limits the ShipSold commands that a node proposes to one shard at the same time, and so what
+// the node contributes to one log entry. Each command visits the unshipped sales of its SKU, and the shard applies
+// nothing else meanwhile.
 const maxShipSoldInFlight = 64
 
 // proposeShipSold proposes a command to a shard as soon as fewer than maxShipSoldInFlight are pending there. It waits

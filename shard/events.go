@@ -31,7 +31,7 @@ func (a answers) Events(ctx context.Context, req shardrpc.EventsRequest, take fu
 		return answer, nil
 	}
 	if req.LeaderOnly {
-		answer.Reason, _ = r.leads()
+		answer.Reason, _ = r.serves(ctx, true) // A deposed leader would start before acknowledged writes.
 	}
 	if answer.Reason == shardrpc.ReasonNone && !r.awaitPosition(ctx, req.NotBefore) {
 		answer.Reason = shardrpc.ReasonNotReady

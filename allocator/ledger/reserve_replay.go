@@ -29,11 +29,18 @@ func (s *State) repeatReserve(v *allocator.Reserve, h records.Handle, waits bool
 		s.showMoves(p.Moves, uint8(h.At), v.Lines)
 		replay.Shipped, replay.Returned = nil, nil
 	}
-	neverOffered := r.Status == allocator.StatusWaiting || r.Flags&records.FlagRefused != 0
-	if waits && (neverOffered || !s.usesRules6()) {
+	if waits && (neverOffered(p, h.At) || !s.usesRules6()) {
 		replay.Status = allocator.StatusWaiting
 	}
 	s.showStatusNow(r.Status)
+}
+
+// neverOffered reports whether a waitlist entry is still waiting, or has ended without an offer. FlagRefused alone does
+// not show that, because a rejected late confirmation sets it too. An offer also replaces the expiry.
+func neverOffered(p *records.Page, at int) bool {
+	r := &p.Records[at]
+	endedWaiting := r.Flags&records.FlagRefused != 0 && p.Expires(at) == p.Created(r)+MaxWait
+	return r.Status == allocator.StatusWaiting || endedWaiting
 }
 
 // mayDifferFromRequest reports whether a reservation can have other lines than the request that created it. Its replay

@@ -29,6 +29,6 @@ func (s *State) raiseRulesFor(c allocator.Command) {
 	if !ok || versioned.RequiredRules() <= s.rules {
 		return
 	}
-	s.beginFacts()
 	s.rules = versioned.RequiredRules()
+	s.beginFacts()
 }

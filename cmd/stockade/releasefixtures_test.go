@@ -216,10 +216,9 @@ func expectSameResponses(driver *scenarioDriver, calls []recordedCall, ignored [
 var volatileFields = []string{"as_of", "effective_at", "buckets", "shards"}
 
 // changedFields lists, by format, the fields that may differ from the responses of a release. The format 4 release
-// omits shipments by time from "shipped". Converting its pre-orders to format 5 assigns stock to them, and changes the
-// version of their SKUs.
+// omits shipments by time from "shipped". Converting its pre-orders to format 5 assigns stock to them.
 var changedFields = map[format.Version][]string{
-	format.Receipts: {"shipped", "backordered", "version", "updated_at"},
+	format.Receipts: {"shipped", "backordered"},
 }
 
 // firstDifference returns an error for a JSON value that is different or missing in got, or nil if there is none.

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -70,5 +71,29 @@ func TestAsFlags(t *testing.T) {
 	}
 	if got := asFlags("It has two: specify columns=on_hand=Ann's stock or counted_at=TIME. Then go on."); got != want {
 		t.Error(got)
+	}
+}
+
+// Nodes of format 5 reject a row with an export time, so the command must not send one to such a cluster.
+func TestImportExportTimeByFormat(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "stock.csv")
+	if err := os.WriteFile(path, []byte("sku,on_hand,booked,exported_at\nmug,7,9,2026-11-27T18:00:00.123Z\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for clusterFormat, wantTime := range map[int]bool{5: false, 6: true} {
+		var sent []byte
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodGet {
+				fmt.Fprintf(w, `{"format":%d}`, clusterFormat)
+				return
+			}
+			sent, _ = io.ReadAll(r.Body)
+			fmt.Fprintf(w, `{"sku":"mug","outcome":%q}`, api.ImportSame)
+		}))
+		code := run(t.Context(), []string{"sku", "import", path, "--existing", "count", "--ops-url", node.URL}, io.Discard, io.Discard)
+		node.Close()
+		if code != exitOK || strings.Contains(string(sent), "exported_at") != wantTime {
+			t.Errorf("format %d: expected success and an export time: %v; got exit code %d after sending %s", clusterFormat, wantTime, code, sent)
+		}
 	}
 }

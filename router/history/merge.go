@@ -35,14 +35,25 @@ func merge(nodes []map[string][]Row) map[string][]Row {
 // copy, so the result has the most complete row of each second.
 //
 // Each node decides on its own when to add the seconds of a minute to the minute's first row. If the copies differ in
-// that row, combining them could count a second twice. The result is then the most complete copy.
+// that row, combining them could count a second twice. Only copies that agree in that row are therefore combined, and
+// the most complete result wins.
 func mergeMinute(copies [][]Row) []Row {
-	differs := func(rows []Row) bool { return firstSecondActivity(rows) != firstSecondActivity(copies[0]) }
-	if slices.ContainsFunc(copies, differs) {
-		return slices.MaxFunc(copies, func(a, b []Row) int {
-			return cmp.Or(cmp.Compare(totalActivity(a), totalActivity(b)), cmp.Compare(len(a), len(b)))
-		})
+	groups := make(map[int64][][]Row)
+	for _, rows := range copies {
+		first := firstSecondActivity(rows)
+		groups[first] = append(groups[first], rows)
 	}
+	var merged [][]Row
+	for _, first := range slices.Sorted(maps.Keys(groups)) {
+		merged = append(merged, mergeSeconds(groups[first]))
+	}
+	return slices.MaxFunc(merged, func(a, b []Row) int {
+		return cmp.Or(cmp.Compare(totalActivity(a), totalActivity(b)), cmp.Compare(len(a), len(b)))
+	})
+}
+
+// mergeSeconds combines copies that have the same resolution, by taking the most complete row of each second.
+func mergeSeconds(copies [][]Row) []Row {
 	best := make(map[int64]Row)
 	for _, rows := range copies {
 		for _, row := range rows {

@@ -30,3 +30,20 @@ func TestMerge(t *testing.T) {
 		}
 	}
 }
+
+// In a rolling restart, each node misses other seconds. One of them also misses the first second of the minute.
+func TestMergeAfterRollingRestart(t *testing.T) {
+	var nodes []map[string][]Row
+	for node := range 3 {
+		var rows []Row
+		for second := range 60 {
+			if second/20 != node {
+				rows = append(rows, Row{At: int64(60 + second), Sold: 1})
+			}
+		}
+		nodes = append(nodes, map[string][]Row{"0": rows})
+	}
+	if got := len(merge(nodes)["0"]); got != 60 {
+		t.Errorf("expected a row for each of the 60 seconds, got %d rows", got)
+	}
+}

@@ -73,7 +73,7 @@ func (n *commitNotifier) recordAck(id raft.ServerID, req *raft.AppendEntriesRequ
 	}
 	target.matched = matched
 	target.matchedTerm = term
-	target.commitIndex = req.LeaderCommitIndex
+	target.commitIndex = max(target.commitIndex, min(req.LeaderCommitIndex, index))
 	switch {
 	case target.commitIndex >= index:
 	case target.timer == nil:

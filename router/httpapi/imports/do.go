@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/input"
@@ -75,7 +76,9 @@ func (im *Import) count(ctx context.Context, key string) {
 			if s.err != nil {
 				continue
 			}
-			if s.count, s.After = nil, done[i].OnHand; s.put != nil && done[i].Short > 0 { // the policy says so to all shards
+			s.count, s.After = nil, done[i].OnHand
+			shortfallRaisedVersion := done[i].Short > 0 && im.Router.Agreed().Format < format.Rules
+			if s.put != nil && shortfallRaisedVersion {
 				s.put.IfMatch = done[i].Version
 			}
 		}
