@@ -83,7 +83,7 @@ func TestReleaseFixtures(t *testing.T) {
 				driver := node.serve(t, runs)
 				// The restored cluster uses the newest format, in which a replay shows the current lines of a sale.
 				reads := slices.DeleteFunc(manifest.Calls, func(c recordedCall) bool { return c.Method != http.MethodGet })
-				expectSameResponses(driver, reads, changedFields[r.format])
+				expectSameResponses(driver, reads, slices.Concat(changedFields[r.format], convertedFields[r.format]))
 				driver.finish()
 				driver.retryAll()
 			})
@@ -216,9 +216,15 @@ func expectSameResponses(driver *scenarioDriver, calls []recordedCall, ignored [
 var volatileFields = []string{"as_of", "effective_at", "buckets", "shards"}
 
 // changedFields lists, by format, the fields that may differ from the responses of a release. The format 4 release
-// omits shipments by time from "shipped". Converting its pre-orders to format 5 assigns stock to them.
+// omits shipments by time from "shipped".
 var changedFields = map[format.Version][]string{
-	format.Receipts: {"shipped", "backordered"},
+	format.Receipts: {"shipped"},
+}
+
+// convertedFields lists the fields that may also differ once the cluster uses the newest format. Converting the
+// pre-orders of format 4 assigns stock to them.
+var convertedFields = map[format.Version][]string{
+	format.Receipts: {"backordered"},
 }
 
 // firstDifference returns an error for a JSON value that is different or missing in got, or nil if there is none.

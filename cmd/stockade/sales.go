@@ -45,7 +45,9 @@ const salesVersionTimeoutMs = "250"
 func runSalesCommand(cmd *cobra.Command) error {
 	stop := cmd.Name() == "stop-sales"
 	version, err := readSalesVersion(cmd)
-	if err != nil && !stop {
+	// An overloaded node must not prevent a stop. A silent node must not get one that it could apply at any later time.
+	_, responded := errors.AsType[*admin.Problem](err)
+	if err != nil && (!stop || !responded) {
 		return err
 	}
 	err = sendSalesRequest(cmd, version)

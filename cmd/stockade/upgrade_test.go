@@ -83,7 +83,7 @@ func upgradeFrom(t *testing.T, from *release) {
 	late.program = old
 	late.start(t)
 	reason := fmt.Sprintf("uses format %d, and this version of Stockade knows formats up to %d", format.Newest, from.format)
-	if code := late.wait(t); code == exitOK || !strings.Contains(late.logTail(), reason) {
+	if code := late.wait(t); code != exitError && code != exitHelp || !strings.Contains(late.logTail(), reason) {
 		t.Errorf("want the release to reject the upgraded data, but it exited with %d: %s", code, late.logTail())
 	}
 }

@@ -57,7 +57,7 @@ func (c *call) many(body *api.BulkRequest) (*api.BulkResult, error) {
 		return nil, err
 	}
 	skus, err := change.Select(ctx, body, func() ([]string, error) {
-		// Only a new change is checked, so that a retry still works after the sale has started.
+		// From format 6 on, only a new change is checked, so that a retry still works after the sale has started.
 		if at := rules.SaleStartsAt; at != 0 && at.Time().Before(c.seen.began.Add(-time.Minute)) { // such as the wrong year
 			return nil, &router.Invalid{Errors: []api.FieldError{api.FieldAt("/rules/sale_starts_at", "is in the past, so the SKUs would go on sale immediately: if that is intended, set it to null")}}
 		}

@@ -130,7 +130,7 @@ func (q *request) version() (highest uint64) {
 		tag, closed := strings.CutSuffix(tag, `"`)
 		version, err := strconv.ParseUint(tag, 10, 64)
 		if err != nil || version == 0 || !opened || !closed {
-			q.badHeader(headerIfMatch, `must be a quoted version from the ETag, such as "3", or * for any version`)
+			q.badHeader(headerIfMatch, `must be a quoted version, such as "3", or * for any version`)
 			return 0
 		}
 		highest = max(highest, version)

@@ -27,7 +27,7 @@ func (p *fakePorts) RoundTrip(r *http.Request) (*http.Response, error) {
 		<-r.Context().Done()
 		return nil, r.Context().Err()
 	}
-	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(p.body))}, nil
+	return &http.Response{StatusCode: http.StatusOK, ContentLength: -1, Body: io.NopCloser(strings.NewReader(p.body))}, nil
 }
 
 // TestFrozenPortIsSkipped checks that a write goes only to a port that responds.

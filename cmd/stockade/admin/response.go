@@ -30,7 +30,7 @@ func checkDocument(path string, body []byte) error {
 // response, but the body is empty or an HTML page.
 func checkStream(path string, response *http.Response) (io.ReadCloser, error) {
 	isHTML := strings.HasPrefix(response.Header.Get("Content-Type"), "text/html")
-	if strings.HasPrefix(path, "/v1/") && (isHTML || response.Body == http.NoBody) {
+	if strings.HasPrefix(path, "/v1/") && (isHTML || response.ContentLength == 0) {
 		_ = response.Body.Close()
 		return nil, errForeign
 	}

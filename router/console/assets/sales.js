@@ -1,5 +1,5 @@
 // Stopping all sales, and the red line that says so on every page.
-import {ask, el, json, newKey, say, soon, text} from './ui.js';
+import {Refusal, ask, el, json, newKey, say, soon, text} from './ui.js';
 import {pendingShards, tell} from './actions.js';
 
 const VERSION_TIMEOUT_MS = '250'; // An unresponsive node must not delay a stop.
@@ -17,7 +17,9 @@ async function set(what, done, version) {
 
 // stopSales falls back to an unconditional request, because a stop is urgent whatever happened before it.
 async function stopSales() {
-  const cluster = await json('GET', 'v1/cluster', {headers: {'X-Timeout-Ms': VERSION_TIMEOUT_MS}}).catch(() => null);
+  const cluster = await json('GET', 'v1/cluster', {headers: {'X-Timeout-Ms': VERSION_TIMEOUT_MS}}).catch((error) => {
+    if (!(error instanceof Refusal)) throw error; // A silent node could apply an unconditional stop at any later time.
+  });
   try {
     await set('stop', 'All sales stopped', cluster?.sales_version);
   } catch (error) {

@@ -16,6 +16,8 @@ import (
 // return window. An older plan is canceled and replaced.
 const maxPlanAge = 30 * time.Second
 
+const countAdvice = "Count the SKU to correct its stock"
+
 // deltaAction adds units to a SKU or removes units from it.
 type deltaAction struct {
 	router    *router.Router
@@ -72,7 +74,7 @@ func (a deltaAction) cancel(ctx context.Context, t *task) error {
 	appliedAt, err := a.router.SealKey(ctx, t.sku, a.key(&t.step), kind, t.step.At)
 	switch {
 	case hasCode(err, allocator.CodeKeyExpired):
-		return outcomePurged("the bulk change", t.sku)
+		return outcomePurged("the bulk change", t.sku, countAdvice)
 	case err != nil:
 		return err
 	case appliedAt == 0:
@@ -94,7 +96,9 @@ func (a deltaAction) revert(ctx context.Context, t *task) error {
 	case hasCode(err, allocator.CodePreconditionFailed):
 		return counted(t.sku)
 	case hasCode(err, allocator.CodeKeyExpired):
-		return outcomePurged("an earlier undo", t.sku)
+		return outcomePurged("an earlier undo", t.sku, countAdvice)
+	case hasCode(err, allocator.CodeBelowReserved):
+		return unitsTaken(t.sku)
 	case err == nil:
 		t.step.State = reverted
 	}
@@ -103,15 +107,25 @@ func (a deltaAction) revert(ctx context.Context, t *task) error {
 
 // counted returns the error for a SKU whose stock was replaced after a bulk change.
 func counted(sku string) error {
-	return conflict("SKU " + sku + " was counted or re-created after the bulk change, so its stock was not reverted")
+	return conflict("SKU " + sku + " was counted or re-created after the bulk change, so its stock was not " +
+		"reverted. Check its stock level, and adjust it if necessary")
 }
 
-// outcomePurged returns the error for a movement whose idempotency key may have been purged.
-func outcomePurged(request, sku string) error {
+// unitsTaken returns the error for added units that are no longer available.
+func unitsTaken(sku string) error {
+	return &problems.Error{
+		Code: allocator.CodeBelowReserved.String(),
+		Detail: "SKU " + sku + " has fewer available units than the bulk change added, so its stock was not reverted. " +
+			"Repeat the undo when the units are available, or count the SKU",
+	}
+}
+
+// outcomePurged returns the error for a command whose idempotency key may have been purged.
+func outcomePurged(request, sku, advice string) error {
 	return &problems.Error{
 		Code: allocator.CodeKeyExpired.String(),
 		Detail: "it is no longer known whether " + request + " was applied to SKU " + sku +
-			", because the return window has passed. Count the SKU to correct its stock",
+			", because the return window has passed. " + advice,
 	}
 }
 

@@ -43,6 +43,9 @@ func (e rulesEdit) key(version uint64) string {
 // wasApplied asks the ledger about the plan's key. The SKU's fields prove nothing, because other requests edit them too.
 func (e rulesEdit) wasApplied(ctx context.Context, sku *allocator.BucketReport, s *step) (bool, error) {
 	appliedAt, err := e.router.SealKey(ctx, string(sku.SKU), e.key(s.Version), allocator.KindPutSKU, s.At)
+	if hasCode(err, allocator.CodeKeyExpired) { // This must not be stored as a rejection, which an undo would skip.
+		return false, outcomePurged("the bulk change", string(sku.SKU), "Check the SKU's policy")
+	}
 	return appliedAt != 0, err
 }
 
