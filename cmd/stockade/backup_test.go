@@ -160,7 +160,7 @@ func filesIn(t *testing.T, dir string) (names []string) {
 // The next node is asked when one is down, fails in the middle, or is none. What is no whole backup leaves no file.
 func TestBackupFromAnyNode(t *testing.T) {
 	whole := backupBytes(t, "0123456789abcdef")
-	down, half, page := "http://127.0.0.1:1", servingBackup(t, whole[:len(whole)-1], true), servingBackup(t, []byte("<html>"), false)
+	down, half, page := "http://127.0.0.1:1", servingBackup(t, whole[:len(whole)-1], true), servingBackup(t, []byte("not a backup"), false)
 	file := filepath.Join(t.TempDir(), "a.backup")
 	bad := strings.Join([]string{down, half, page}, ",")
 	r := runArgs(t, "backup", "--to", file, "--ops-url", bad)

@@ -172,7 +172,7 @@ func (c *Client) send(ctx context.Context, base string, r Request) (io.ReadClose
 		return noContent{answer.Body}, nil
 	}
 	if answer.StatusCode/100 == 2 {
-		return checkStream(r.Path, answer)
+		return checkStream(base, r.Path, answer)
 	}
 	defer func() { _ = answer.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(answer.Body, maxOpsAnswer))

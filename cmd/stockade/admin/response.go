@@ -28,11 +28,11 @@ func checkDocument(path string, body []byte) error {
 
 // checkStream returns the body of a successful response. It returns an error instead if the API should have sent the
 // response, but the body is empty or an HTML page.
-func checkStream(path string, response *http.Response) (io.ReadCloser, error) {
+func checkStream(base, path string, response *http.Response) (io.ReadCloser, error) {
 	isHTML := strings.HasPrefix(response.Header.Get("Content-Type"), "text/html")
 	if strings.HasPrefix(path, "/v1/") && (isHTML || response.ContentLength == 0) {
 		_ = response.Body.Close()
-		return nil, errForeign
+		return nil, fmt.Errorf("%s: %w", base, errForeign)
 	}
 	return response.Body, nil
 }
