@@ -86,6 +86,10 @@ func TestTickAfterTheMachineSlept(t *testing.T) {
 
 func TestNoTickWhenNothingIsDue(t *testing.T) {
 	inRig(t, nil, func(r *rig) {
+		// The record of the SKU's creation and its receipt are purged first.
+		r.settle(2 * time.Hour)
+		r.raft.set(func(f *fakeRaft) { f.entries = nil })
+
 		time.Sleep(24 * time.Hour)
 		r.want()
 	})
