@@ -40,6 +40,7 @@ func (a editAction) plan(ctx context.Context, t *task) error {
 		return err
 	case needed:
 		t.step = plan
+		t.plannedFrom = &sku
 	default:
 		t.step = step{Index: t.index, State: same}
 	}
@@ -123,7 +124,7 @@ func (a editAction) revert(ctx context.Context, t *task) error {
 // Another attempt may have sealed the command's key for the same reason.
 func (a editAction) withSKU(ctx context.Context, t *task, do func(*allocator.BucketReport) error) error {
 	for range maxConflicts {
-		sku, err := a.router.AtAnchor(ctx, t.sku)
+		sku, err := a.read(ctx, t)
 		if err == nil {
 			err = do(&sku)
 		}
@@ -132,6 +133,17 @@ func (a editAction) withSKU(ctx context.Context, t *task, do func(*allocator.Buc
 		}
 	}
 	return errContended
+}
+
+// read returns a task's SKU. The first call after planning reuses the read of the plan, if that is the stored plan. The
+// read may be outdated, but it leads only to a command that requires the planned version.
+func (a editAction) read(ctx context.Context, t *task) (allocator.BucketReport, error) {
+	sku := t.plannedFrom
+	t.plannedFrom = nil
+	if sku != nil && sku.Policy.PublicVersion() == t.step.Version && sku.Policy.Born == t.step.Born {
+		return *sku, nil
+	}
+	return a.router.AtAnchor(ctx, t.sku)
 }
 
 // recreated returns the error for a SKU that is not the one that a bulk change modified.

@@ -52,6 +52,8 @@ type task struct {
 	err    error      // Why the attempt gave up on the SKU. A retry may succeed.
 	effect api.Effect // Whether all shards have acknowledged the SKU's new policy.
 	undid  bool       // This attempt has sent the command that reverts the SKU.
+
+	plannedFrom *allocator.BucketReport // The SKU as this attempt read it for its plan, until the plan is applied.
 }
 
 // transition moves a task's step to its next state. It is called again after a temporary error.
