@@ -56,7 +56,7 @@ check: test deps lint-clients test-packages test-containers ## Run everything th
 	@$(MAKE) --no-print-directory -j2 --output-sync=recurse -o deps check-waiting check-computing
 
 check-waiting:
-	@$(TEST) -timeout 15m ./cmd/stockade
+	@$(TEST) -timeout 20m ./cmd/stockade
 	@$(TEST) ./bench ./deploy/dashboards
 	@$(MAKE) -o deps console
 

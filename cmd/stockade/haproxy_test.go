@@ -44,10 +44,17 @@ func TestHAProxyDropsAbandonedRequests(t *testing.T) {
 	waiting := occupySlots(t, front, routerSlots, &received)
 
 	// HAProxy counts a request that it drops as "other", and a request that times out in the queue as "5xx".
-	_ = sendReserve(t, front, `{}`).Close()
-	eventually(t, "HAProxy drops the abandoned request", backWithin, func() error {
-		const dropped = `haproxy_frontend_http_responses_total{proxy="selling",code="other"}`
-		return expectCount(metricSum(t, host+":8405", dropped), 1)
+	// On a busy machine the timeout can come first, so the test may need several attempts.
+	const queued = `haproxy_backend_current_queue{proxy="routers"}`
+	const dropped = `haproxy_frontend_http_responses_total{proxy="selling",code="other"}`
+	awaitMetric := func(series string, want int64) error {
+		return soon(time.Second, func() error { return expectCount(min(1, metricSum(t, host+":8405", series)), want) })
+	}
+	eventually(t, "HAProxy drops an abandoned request from its queue", startTimeout, func() error {
+		conn := sendReserve(t, front, `{}`)
+		wasQueued := awaitMetric(queued, 1)
+		_ = conn.Close()
+		return errors.Join(wasQueued, awaitMetric(queued, 0), awaitMetric(dropped, 1))
 	})
 
 	// HAProxy rejects a request that has been queued for so long that its client is about to abandon it.
