@@ -127,6 +127,14 @@ func (o *order) request(cart []api.Line) message {
 	return message{path: "/v1/reservations", key: o.key, body: body, batch: "/v1/reservations/batch"}
 }
 
+// statusInReplay is the status that a replay reports. A sale of which all units were returned counts as canceled.
+func (o *order) statusInReplay() api.Status {
+	if o.sold() && o.units() == 0 {
+		return api.StatusCanceled
+	}
+	return o.status
+}
+
 // place sends the first request of an order, which may have been sent before.
 func (s *smallShop) place(o *order) {
 	if o.cart[0].InParts() { // it is filled by the numbers of refusals, which may be this old
@@ -136,7 +144,7 @@ func (s *smallShop) place(o *order) {
 	switch {
 	case s.failed:
 	case o.status != "" && !s.mayForget(o), o.status != "" && got.ID == o.id:
-		if now := cmp.Or(got.StatusNow, got.Status); got.ID != o.id || now != o.status {
+		if now := cmp.Or(got.StatusNow, got.Status); got.ID != o.id || now != o.statusInReplay() {
 			s.fail("the same order again is %s %s, and it was %v", got.ID, now, o)
 		}
 	default:
@@ -299,10 +307,11 @@ func (s *smallShop) confirm(o *order, lines []api.Line, match int64, body map[st
 			return codeOf[o.status]
 		}
 		if o.status == api.StatusExpired {
-			switch code := s.refusal(o, o.buyer, orAll(lines, o.of(func(l *orderLine) int64 { return l.units }))); code {
-			case "":
-			case "sku-paused":
-				return code
+			broken := s.brokenRules(o, o.buyer, orAll(lines, o.of(func(l *orderLine) int64 { return l.units })))
+			switch {
+			case len(broken) == 0:
+			case broken[0] == "sku-paused" && !slices.Contains(broken, "buyer-limit-exceeded"):
+				return broken[0]
 			default:
 				o.lost = true
 				return codeOf[o.status]

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -153,6 +154,11 @@ func (b *books) counted(buyer, sku string) (n int64) {
 
 // refusal judges a wish: an order shall have these lines, and this buyer. It is the code of the refusal, or "".
 func (b *books) refusal(o *order, buyer string, lines []api.Line) string {
+	return cmp.Or(b.brokenRules(o, buyer, lines)...)
+}
+
+// brokenRules returns the codes of all rules that forbid the lines, in their order of precedence.
+func (b *books) brokenRules(o *order, buyer string, lines []api.Line) (codes []string) {
 	for _, rule := range []struct {
 		code   string
 		broken func(g *goods, more int64) bool
@@ -171,11 +177,11 @@ func (b *books) refusal(o *order, buyer string, lines []api.Line) string {
 	} {
 		for _, l := range lines {
 			if rule.broken(b.named(l.SKU), l.Quantity-o.has(l.SKU)) {
-				return rule.code
+				codes = append(codes, rule.code)
 			}
 		}
 	}
-	return ""
+	return codes
 }
 
 // sell writes down that an order was paid: all of it, or only some lines.
