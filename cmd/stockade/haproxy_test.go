@@ -139,8 +139,9 @@ func startTLSRouters(t *testing.T, node *process) (routers []*process, authority
 	return routers, filepath.Join(dir, "ca.crt")
 }
 
-// startStubRouters starts two HTTPS servers in place of routers. They pass POST requests to reserve, and respond to
-// all other requests with 200. It returns the stubs and the path of the CA certificate.
+// startStubRouters starts two HTTPS servers in place of routers. Like routers, they prefer HTTP/2. They pass POST
+// requests to reserve, and respond to all other requests with 200. It returns the stubs and the path of the CA
+// certificate.
 func startStubRouters(t *testing.T, reserve http.HandlerFunc) (routers []*process, authority string) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "certs")
@@ -163,7 +164,7 @@ func startStubRouters(t *testing.T, reserve http.HandlerFunc) (routers []*proces
 			stub := &httptest.Server{
 				Listener: listener,
 				Config:   &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute},
-				TLS:      &tls.Config{Certificates: []tls.Certificate{certificate}},
+				TLS:      &tls.Config{Certificates: []tls.Certificate{certificate}, NextProtos: []string{"h2", "http/1.1"}},
 			}
 			stub.StartTLS()
 			t.Cleanup(stub.Close)

@@ -45,7 +45,7 @@ type Config struct {
 	// contents of a token file. If Token is empty, no token is sent.
 	Token string
 	// TLS configures https connections. To trust the cluster's own CA, set RootCAs. If TLS is nil, the client
-	// trusts the system's CAs.
+	// trusts the system's CAs. The client uses a copy, and ignores NextProtos because it always uses HTTP/1.1.
 	TLS *tls.Config
 	// FixedNodes disables node discovery, so that the client uses only the addresses in Nodes. Set it if Nodes
 	// is the address of a load balancer.
@@ -58,7 +58,7 @@ type Config struct {
 	AttemptTimeout time.Duration
 	// HTTP is the HTTP client that sends the requests. If it is nil, the client creates one. If you set it,
 	// leave its Timeout at 0, and configure certificates and redirects on it, because the settings in TLS do not
-	// apply to it.
+	// apply to it. For the best throughput, restrict its transport to HTTP/1.1 and raise MaxIdleConnsPerHost.
 	HTTP *http.Client
 }
 
@@ -115,11 +115,22 @@ func newHTTP(t *tls.Config) *http.Client {
 	return &http.Client{CheckRedirect: keepMethod, Transport: &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		DialContext:         dialer.DialContext,
-		TLSClientConfig:     t,
+		TLSClientConfig:     offerOnlyHTTP1(t),
 		TLSHandshakeTimeout: dialTimeout,
 		MaxIdleConnsPerHost: connsPerNode,
 		IdleConnTimeout:     idleTimeout,
 	}}
+}
+
+// offerOnlyHTTP1 returns a copy of a TLS configuration, which may be nil, that does not offer HTTP/2. Nodes serve
+// HTTP/1.1 faster, and the transport of newHTTP supports no other protocol.
+func offerOnlyHTTP1(original *tls.Config) *tls.Config {
+	config := new(tls.Config)
+	if original != nil {
+		config = original.Clone()
+	}
+	config.NextProtos = []string{"http/1.1"}
+	return config
 }
 
 // keepMethod follows no redirect that turns a change into a GET, whose answer would count for it.

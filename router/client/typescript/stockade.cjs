@@ -129,7 +129,7 @@ class Client {
   #fetch(node, url, init) {
     const headers = new Headers(init.headers)
     if (this.#token) headers.set('Authorization', `Bearer ${this.#token}`)
-    return fetch(node + url, { ...init, headers, redirect: 'manual', cache: 'no-store' })
+    return fetch(node + url, { ...init, ...http1Options(), headers, redirect: 'manual', cache: 'no-store' })
   }
 
   /**
@@ -552,6 +552,31 @@ const failure = ({ status, text = '', node, cause, requestId }, fields = {}) => 
   const again = fields.unknown && fields.key ? `; outcome unknown: retry with idempotency key ${fields.key}` : ''
   return Object.assign(new StockadeError(reason + again, { cause }), { code: problem?.code, problem, requestId, ...fields })
 }
+
+/**
+ * Returns the options that make fetch use HTTP/1.1, which nodes serve faster than HTTP/2.
+ *
+ * Node.js implements fetch with undici, which offers HTTP/2 since version 8. Requests still pass through the global
+ * dispatcher, so that the application's proxy and TLS settings apply. Other versions and runtimes get no options,
+ * because the dispatcher's interface can change with each major version.
+ *
+ * @returns {object}
+ */
+function http1Options() {
+  const current = globalDispatcher(2)
+  if (!current || !globalThis.process?.versions?.undici?.startsWith('8.')) return {}
+  /** @type {(options: object, handler: object) => boolean} */
+  const dispatch = (options, handler) => {
+    // An application can replace fetch with that of an older undici, whose handlers need the older interface.
+    const dispatcher = 'onRequestStart' in handler ? current : globalDispatcher(1)
+    return dispatcher.dispatch({ ...options, allowH2: false }, handler)
+  }
+  return { dispatcher: { dispatch, isMockActive: current.isMockActive } }
+}
+
+/** Returns undici's global dispatcher for a version of its interface, or undefined if there is none. */
+const globalDispatcher = (/** @type {number} */ version) =>
+  Reflect.get(globalThis, Symbol.for(`undici.globalDispatcher.${version}`))
 
 /** @type {(error: unknown) => { message?: string, code?: string }} */
 const causeOf = (error) => Object(Object(error).cause) // The error from fetch has the details in its cause.

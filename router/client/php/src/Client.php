@@ -315,7 +315,7 @@ abstract class Client
     /** Returns a monitor for an attempt at the current node. */
     private function monitor(\CurlMultiHandle $transfers): NodeMonitor
     {
-        return new NodeMonitor($transfers, $this->nodes, $this->current, $this->timeout, $this->tlsOptions());
+        return new NodeMonitor($transfers, $this->nodes, $this->current, $this->timeout, $this->connectionOptions());
     }
 
     /** Waits briefly for a monitored attempt. If its node is unresponsive, switches nodes and returns false. */
@@ -342,13 +342,19 @@ abstract class Client
     /** @return array<int, mixed> */
     private function options(int $node, string $url): array
     {
-        return [CURLOPT_URL => $this->nodes[$node] . $url] + $this->tlsOptions();
+        return [CURLOPT_URL => $this->nodes[$node] . $url] + $this->connectionOptions();
     }
 
-    /** @return array<int, mixed> */
-    private function tlsOptions(): array
+    /**
+     * Returns the cURL options that every connection needs. Over TLS, cURL would choose HTTP/2, which nodes serve
+     * more slowly than HTTP/1.1.
+     *
+     * @return array<int, mixed>
+     */
+    private function connectionOptions(): array
     {
-        return $this->ca === null ? [] : [CURLOPT_CAINFO => $this->ca];
+        $trust = $this->ca === null ? [] : [CURLOPT_CAINFO => $this->ca];
+        return [CURLOPT_HTTP_VERSION => CURL_HTTP_VERSION_1_1] + $trust;
     }
 
     /** Yields the lines of a stream, followed by a StockadeError that describes why the stream ended. */

@@ -40,14 +40,14 @@ final class NodeMonitor
      * @param list<string> $nodes The addresses of the nodes, without a trailing slash.
      * @param int $node The index of the attempt's node.
      * @param float $timeout The timeout of the call, in seconds.
-     * @param array<int, mixed> $tlsOptions The cURL options that every connection needs.
+     * @param array<int, mixed> $connectionOptions The cURL options that every connection needs.
      */
     public function __construct(
         private \CurlMultiHandle $transfers,
         private array $nodes,
         private int $node,
         float $timeout,
-        private array $tlsOptions,
+        private array $connectionOptions,
     ) {
         $this->probeDelay = min($timeout / self::PROBE_DELAY_DIVISOR, self::MAX_PROBE_DELAY);
         $this->elapsed = -$this->probeDelay;
@@ -95,7 +95,7 @@ final class NodeMonitor
     {
         $probe = curl_init();
         $url = $this->nodes[$node] . self::PROBE_PATH;
-        curl_setopt_array($probe, [CURLOPT_URL => $url, CURLOPT_NOBODY => true] + $this->tlsOptions);
+        curl_setopt_array($probe, [CURLOPT_URL => $url, CURLOPT_NOBODY => true] + $this->connectionOptions);
         curl_multi_add_handle($this->transfers, $probe);
         $this->probes[$node] = $probe;
     }

@@ -1,0 +1,46 @@
+package bench
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"stockade/router/api"
+)
+
+// TestConnTakesFastPath checks that the driver sends requests that the event loop can serve, although the server
+// prefers HTTP/2.
+func TestConnTakesFastPath(t *testing.T) {
+	remotes := make(chan string, 2)
+	node := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.Proto != "HTTP/1.1" || r.ContentLength < 0 || r.Header.Get("Expect") != "" {
+			t.Errorf("want HTTP/1.1 with a Content-Length and no Expect, got %s with length %d and %v",
+				r.Proto, r.ContentLength, r.Header)
+		}
+		remotes <- r.RemoteAddr
+	}))
+	node.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
+	node.StartTLS()
+	defer node.Close()
+	roots := x509.NewCertPool()
+	roots.AddCert(node.Certificate())
+	cfg := new(Config)
+	cfg.Ops = node.URL
+	cfg.Nodes = []string{node.Listener.Addr().String()}
+	cfg.TLS = &tls.Config{RootCAs: roots}
+	c := newConn(cfg, 0)
+	defer c.close()
+
+	c.writeReserve([]api.Line{{SKU: "x", Quantity: 1}}, time.Minute)
+	for range cap(remotes) {
+		if got := c.post(pathReservations, "key", 1, time.Minute).items[0]; got != Accepted {
+			t.Fatalf("got the outcome %v, want %v", got, Accepted)
+		}
+	}
+	if first, second := <-remotes, <-remotes; first != second {
+		t.Errorf("the requests came from %s and %s, want one connection", first, second)
+	}
+}
