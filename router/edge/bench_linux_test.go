@@ -30,10 +30,15 @@ func BenchmarkRequest(b *testing.B) {
 	const request = "POST /v1/reservations HTTP/1.1\r\nHost: 127.0.0.1:8400\r\nContent-Type: application/json\r\n" +
 		"Idempotency-Key: 0190a1b2-0000-7000-8000-000000000000\r\nContent-Length: 27\r\n\r\n" + `{"sku":"demo","quantity":1}`
 	h := &instant{body: make([]byte, 300)}
-	servers := map[string]func() Server{"loops": func() Server { return New(limits(h), 1) }, "nethttp": func() Server { return limits(h) }}
+	secure, _ := newTLSTransport(b, false)
+	servers := map[string]func(b *testing.B) *serving{
+		"loops":          func(b *testing.B) *serving { return transport{}.serve(b, limits(h), 1) },
+		"loops with TLS": func(b *testing.B) *serving { return secure.serve(b, limits(h), 1) },
+		"nethttp":        func(b *testing.B) *serving { return transport{}.serveNetHTTP(b, limits(h)) },
+	}
 	for name, server := range servers {
 		b.Run(name, func(b *testing.B) {
-			c := serve(b, server()).dial(b)
+			c := server(b).dial(b)
 			send(b, c, request)
 			answer := make([]byte, 1<<10)
 			n, err := c.Read(answer) // all answers have the same length

@@ -5,6 +5,7 @@ package edge
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
@@ -47,20 +48,18 @@ const (
 // conn is a connection. Only its loop uses it. Requests are answered one after the other, and input
 // beyond maxInput stays in the kernel.
 type conn struct {
-	loop          *loop
-	fd            int
-	local, remote net.Addr
-	state         state
-	until         time.Time // when the state times out; zero: never
-	more          bool      // there may be input
-	hungUp        bool      // the client has closed its side, which counts as leaving
-	served        bool      // a request was answered
-	last          bool      // the connection closes after the answer
-	bodyLate      bool      // in has a head and an incomplete body
+	loop     *loop
+	stream   net.Conn // carries HTTP: the socket, or the TLS connection on top of it
+	socket   *socket
+	tlsState *tls.ConnectionState // nil without TLS
+	state    state
+	until    time.Time // when the state times out; zero: never
+	served   bool      // a request was answered
+	last     bool      // the connection closes after the answer
+	bodyLate bool      // in has a head and an incomplete body
 
-	in  []byte    // unprocessed input, such as the start of a request
-	out []byte    // unsent part of an answer
-	x   *exchange // nil before the first request
+	in []byte    // unprocessed input, such as the start of a request
+	x  *exchange // nil before the first request
 }
 
 type exchange struct {
@@ -79,21 +78,16 @@ type body struct{ bytes.Reader }
 func (*body) Close() error { return nil }
 
 // opened starts to serve a new connection.
-func (c *conn) opened() {
-	if c.fd < 0 { // too many open files
-		c.ended()
-		return
-	}
-	c.attach(c.loop.server.http.ReadHeaderTimeout)
-}
+func (c *conn) opened() { c.attach(c.loop.server.http.ReadHeaderTimeout) }
 
-// attach registers the connection for events, edge-triggered.
+// attach registers the connection for events, edge-triggered. The kernel reports the first event as soon as the
+// connection is writable, so the loop also finds input that TLS has already buffered.
 func (c *conn) attach(patience time.Duration) {
 	c.state, c.until = reading, c.loop.after(patience)
-	c.more, c.hungUp = false, false
-	c.loop.conns[int32(c.fd)] = c
-	event := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET, Fd: int32(c.fd)}
-	if err := unix.EpollCtl(c.loop.poll.fd, unix.EPOLL_CTL_ADD, c.fd, &event); err != nil {
+	fd := c.socket.fd
+	c.loop.conns[int32(fd)] = c
+	event := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET, Fd: int32(fd)}
+	if err := unix.EpollCtl(c.loop.poll.fd, unix.EPOLL_CTL_ADD, fd, &event); err != nil {
 		c.close()
 	}
 }
@@ -101,47 +95,48 @@ func (c *conn) attach(patience time.Duration) {
 // event records an event of the kernel.
 func (c *conn) event(events uint32) {
 	if events&unix.EPOLLIN != 0 {
-		c.more = true
+		c.socket.readable = true
 	}
 	if events&(unix.EPOLLRDHUP|unix.EPOLLHUP|unix.EPOLLERR) != 0 {
-		c.hungUp, c.more = true, true
+		c.socket.hungUp, c.socket.readable = true, true
 	}
-	if events&unix.EPOLLOUT != 0 && c.state == writing {
-		c.write(c.out)
+	if events&unix.EPOLLOUT != 0 && len(c.socket.unsent) > 0 {
+		c.flush()
 	}
 	c.advance()
 }
 
-// advance reads and starts to answer requests until it would have to wait.
+// advance reads and starts to answer requests until it would have to wait. It does not read while output is pending,
+// because TLS replies to some records by itself, and those replies must not pile up.
 func (c *conn) advance() {
-	for c.state == reading && c.more {
-		c.read()
+	for c.state == reading && len(c.socket.unsent) == 0 {
+		if !c.read() {
+			break
+		}
 	}
 	switch {
-	case !c.hungUp:
-	case c.state == deciding:
+	case c.state == deciding && c.socket.hungUp: // A client that has closed its side counts as having left.
 		c.x.leave()
-	case c.state == refused:
+	case c.state == refused && c.socket.hungUp:
 		c.close()
 	}
 }
 
-// read reads input and appends it to c.in.
-func (c *conn) read() {
+// read reads input and appends it to c.in. It returns false if no input is available.
+func (c *conn) read() bool {
 	room := c.loop.input[:]
 	had := copy(room, c.in)
-	n, err := unix.Read(c.fd, room[had:])
+	n, err := c.stream.Read(room[had:])
 	switch {
-	case errors.Is(err, unix.EINTR):
-	case errors.Is(err, unix.EAGAIN):
-		c.more = false
-	case err != nil || n <= 0:
-		c.late() // no more will come
-	default:
-		c.more = c.hungUp || n == len(room)-had // later input causes another event
+	case n > 0: // The next read reports any error again.
 		c.take(room[:had+n])
 		c.in = append([]byte(nil), c.in...) // room is shared by all connections
+	case errors.Is(err, errWouldBlock):
+		return false
+	default:
+		c.late() // no more will come
 	}
+	return true
 }
 
 // take starts to answer the next request if data has all of it, and keeps the rest. Old clients send an
@@ -218,7 +213,8 @@ func (c *conn) newExchange() *exchange {
 	x := &exchange{answer: answer{header: make(http.Header)}}
 	ctx, leave := context.WithCancel(context.Background())
 	x.request = (&http.Request{
-		URL: new(url.URL), Header: make(http.Header), Body: &x.body, RemoteAddr: c.remote.String(),
+		URL: new(url.URL), Header: make(http.Header), Body: &x.body, RemoteAddr: c.socket.remote.String(),
+		TLS: c.tlsState,
 	}).WithContext(ctx)
 	x.leave = leave
 	x.finish = func(answer func()) { c.loop.post(task{conn: c, do: answer}) }
@@ -231,34 +227,39 @@ func (c *conn) answered() {
 		return
 	}
 	l := c.loop
-	c.last = c.last || c.hungUp || l.server.draining.Load() || c.x.answer.closes()
+	c.last = c.last || c.socket.hungUp || l.server.draining.Load() || c.x.answer.closes()
 	l.output = c.x.answer.appendTo(l.output[:0], l.httpDate(), c.last)
 	c.served = true
 	c.write(l.output)
 	c.advance()
 }
 
-// write sends an answer, or its remaining part, and continues once it is sent.
+// write sends an answer, and continues once all of it is sent.
 func (c *conn) write(out []byte) {
-	n, err := unix.Write(c.fd, out)
-	for errors.Is(err, unix.EINTR) {
-		n, err = unix.Write(c.fd, out)
-	}
+	_, err := c.stream.Write(out)
 	switch {
-	case errors.Is(err, unix.EAGAIN):
-		n = 0
 	case err != nil:
 		c.close()
-		return
+	case len(c.socket.unsent) > 0:
+		c.state, c.until = writing, c.loop.after(c.loop.server.http.WriteTimeout)
+	default:
+		c.sent()
 	}
-	if n < len(out) {
-		if c.state != writing {
-			c.state, c.until = writing, c.loop.after(c.loop.server.http.WriteTimeout)
-		}
-		c.out = append([]byte(nil), out[n:]...)
-		return
+}
+
+// flush sends more of the output that the client was too slow to receive.
+func (c *conn) flush() {
+	switch {
+	case c.socket.flush() != nil:
+		c.hangUp()
+	case c.state == writing && len(c.socket.unsent) == 0:
+		c.sent()
 	}
-	if c.out = nil; c.last {
+}
+
+// sent continues after the whole answer was sent.
+func (c *conn) sent() {
+	if c.last {
 		c.close()
 		return
 	}
@@ -275,10 +276,19 @@ func (c *conn) refuse(reason error) {
 	if errors.Is(reason, errLargeHead) {
 		status = "431 Request Header Fields Too Large"
 	}
-	_, _ = unix.Write(c.fd, []byte("HTTP/1.1 "+status+ // the connection closes anyway
-		"\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"+status+": "+reason.Error()+"\n"))
-	_ = unix.Shutdown(c.fd, unix.SHUT_WR)
+	_, _ = c.stream.Write([]byte("HTTP/1.1 " + status + // the connection closes anyway
+		"\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n" + status + ": " + reason.Error() + "\n"))
+	_ = closeTLSWrite(c.stream)
+	_ = unix.Shutdown(c.socket.fd, unix.SHUT_WR)
 	c.state, c.until = refused, c.loop.after(lingering)
+}
+
+// closeTLSWrite tells the client of a TLS connection that no more data will follow.
+func closeTLSWrite(stream net.Conn) error {
+	if secure, ok := stream.(*tls.Conn); ok {
+		return secure.CloseWrite()
+	}
+	return nil
 }
 
 // late ends a state that has timed out.
@@ -298,7 +308,7 @@ func (c *conn) hangUp() {
 		c.close()
 		return
 	}
-	c.hungUp = true
+	c.socket.hungUp = true
 	c.x.leave()
 }
 
@@ -306,16 +316,16 @@ func (c *conn) close() {
 	if c.state == closed || c.state == lending {
 		return
 	}
-	delete(c.loop.conns, int32(c.fd))
-	_ = unix.Close(c.fd)
+	delete(c.loop.conns, int32(c.socket.fd))
+	_ = c.stream.Close()
 	c.ended()
 }
 
 // ended releases the connection's resources.
 func (c *conn) ended() {
-	c.state, c.in, c.out = closed, nil, nil
+	c.state, c.in = closed, nil
 	if c.x != nil {
 		c.x.leave()
 	}
-	c.loop.server.forget()
+	c.loop.server.open.Done()
 }

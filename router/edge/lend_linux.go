@@ -4,13 +4,13 @@ package edge
 
 import (
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
 	"os"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -21,24 +21,27 @@ import (
 // loop continues.
 func (c *conn) lend(data []byte, head int) {
 	l, r := c.loop, c.x.request
-	delete(l.conns, int32(c.fd))
-	_ = unix.EpollCtl(l.poll.fd, unix.EPOLL_CTL_DEL, c.fd, nil) // it was registered
-	file := os.NewFile(uintptr(c.fd), "connection")
+	delete(l.conns, int32(c.socket.fd))
+	_ = unix.EpollCtl(l.poll.fd, unix.EPOLL_CTL_DEL, c.socket.fd, nil) // it was registered
 	lent := &lentConn{
-		stream: file, file: file, conn: c, early: bytes.Clone(data),
+		file: c.socket.startBlocking(), conn: c, early: bytes.Clone(data),
 		left: int64(head) + max(r.ContentLength, 0), chunked: r.ContentLength < 0,
 	}
 	c.state, c.in, c.bodyLate = lending, nil, false
 	l.lent++
-	l.server.lent.conns <- lent // buffered for all connections
+	if c.tlsState != nil {
+		l.server.lent.conns <- lentTLSConn{lent} // buffered for all connections
+	} else {
+		l.server.lent.conns <- lent
+	}
 }
 
-// returned takes a connection back from net/http, with the input received for
-// the next request. fd is -1 if the connection has ended.
-func (c *conn) returned(fd int, in []byte) {
+// returned takes a connection back from net/http, with the input received for the next request.
+func (c *conn) returned(in []byte) {
 	c.loop.lent--
-	c.fd, c.served, c.in = fd, true, nil
-	if fd < 0 {
+	c.served, c.in = true, nil
+	if err := c.socket.stopBlocking(); err != nil { // probably too many open files
+		_ = c.socket.Close() // A TLS alert could block the loop now.
 		c.ended()
 		return
 	}
@@ -51,13 +54,18 @@ func (c *conn) returned(fd int, in []byte) {
 	}
 }
 
+// closedWhileLent ends a connection that net/http has closed.
+func (c *conn) closedWhileLent() {
+	c.loop.lent--
+	c.ended()
+}
+
 // lentConn is a connection while net/http serves one of its requests. Reads
 // behind the end of the request block until the client leaves. When net/http
 // tries to read the next request it gets EOF, and closes the connection, which
 // returns it to the loop.
 type lentConn struct {
-	stream
-	file    *os.File
+	file    *os.File // of the socket
 	conn    *conn
 	early   []byte // input received before, or behind the request's end
 	left    int64  // remaining bytes of the head and a body of known length
@@ -69,19 +77,32 @@ type lentConn struct {
 	once   sync.Once
 }
 
-// stream has the methods of a file that also work on a connection.
-type stream interface {
-	io.Writer
-	SetDeadline(at time.Time) error
-	SetReadDeadline(at time.Time) error
-	SetWriteDeadline(at time.Time) error
-}
+// lentTLSConn is a lentConn that uses TLS.
+type lentTLSConn struct{ *lentConn }
+
+// ConnectionState is how net/http fills in Request.TLS for a connection that is not a *tls.Conn.
+func (c lentTLSConn) ConnectionState() tls.ConnectionState { return *c.conn.tlsState }
+
+// markIdle records that net/http has answered the request.
+func (c *lentConn) markIdle() { c.idle.Store(true) }
 
 // LocalAddr implements net.Conn.
-func (c *lentConn) LocalAddr() net.Addr { return c.conn.local }
+func (c *lentConn) LocalAddr() net.Addr { return c.conn.socket.local }
 
 // RemoteAddr implements net.Conn.
-func (c *lentConn) RemoteAddr() net.Addr { return c.conn.remote }
+func (c *lentConn) RemoteAddr() net.Addr { return c.conn.socket.remote }
+
+// SetDeadline implements net.Conn.
+func (c *lentConn) SetDeadline(at time.Time) error { return c.file.SetDeadline(at) }
+
+// SetReadDeadline implements net.Conn.
+func (c *lentConn) SetReadDeadline(at time.Time) error { return c.file.SetReadDeadline(at) }
+
+// SetWriteDeadline implements net.Conn.
+func (c *lentConn) SetWriteDeadline(at time.Time) error { return c.file.SetWriteDeadline(at) }
+
+// Write implements net.Conn.
+func (c *lentConn) Write(p []byte) (int, error) { return c.conn.stream.Write(p) }
 
 // Read implements net.Conn.
 func (c *lentConn) Read(p []byte) (int, error) {
@@ -96,11 +117,8 @@ func (c *lentConn) Read(p []byte) (int, error) {
 		c.early = c.early[n:]
 		return n, err
 	}
-	got, err := c.file.Read(p)
-	if err != nil {
-		if path := (*os.PathError)(nil); errors.As(err, &path) {
-			err = path.Err // so that net/http recognizes timeouts
-		}
+	got, err := c.conn.stream.Read(p)
+	if got == 0 { // Otherwise, the next read reports any error again.
 		return 0, err
 	}
 	n, err := c.own(p[:got])
@@ -129,9 +147,13 @@ func (c *lentConn) waitForEnd() error {
 		return err
 	}
 	err = raw.Read(func(fd uintptr) bool {
-		var next [1]byte
-		n, _, err := unix.Recvfrom(int(fd), next[:], unix.MSG_PEEK)
-		return err == nil && n == 0 || err != nil && !errors.Is(err, unix.EAGAIN) && !errors.Is(err, unix.EINTR)
+		// Unread input must not hide the end. A TLS client sends an alert before it closes the connection.
+		ended := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
+		n, err := unix.Poll(ended, 0)
+		for errors.Is(err, unix.EINTR) {
+			n, err = unix.Poll(ended, 0)
+		}
+		return n > 0 || err != nil
 	})
 	if err != nil {
 		return err
@@ -141,6 +163,9 @@ func (c *lentConn) waitForEnd() error {
 
 // CloseWrite lets net/http close the connection in two steps.
 func (c *lentConn) CloseWrite() error {
+	if err := closeTLSWrite(c.conn.stream); err != nil {
+		return err
+	}
 	raw, err := c.file.SyscallConn()
 	if err != nil {
 		return err
@@ -148,45 +173,17 @@ func (c *lentConn) CloseWrite() error {
 	return errors.Join(raw.Control(func(fd uintptr) { err = unix.Shutdown(int(fd), unix.SHUT_WR) }), err)
 }
 
-// Close implements net.Conn.
+// Close implements net.Conn. It returns the connection to the loop if net/http has finished the request cleanly.
 func (c *lentConn) Close() error {
 	err := net.ErrClosed
 	c.once.Do(func() {
-		fd, next := -1, []byte(nil)
 		if c.intact.Load() {
-			var raw syscall.RawConn
-			if raw, err = c.file.SyscallConn(); err == nil {
-				fd, next = duplicate(raw), c.early
-			}
+			err = nil
+			c.conn.loop.post(task{do: func() { c.conn.returned(c.early) }})
+			return
 		}
-		err = c.file.Close()
-		c.conn.loop.post(task{do: func() { c.conn.returned(fd, next) }})
+		err = c.conn.stream.Close()
+		c.conn.loop.post(task{do: c.conn.closedWhileLent})
 	})
 	return err
 }
-
-// lentListener passes lent connections to net/http.
-type lentListener struct {
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
-}
-
-// Accept implements net.Listener.
-func (l *lentListener) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conns:
-		return c, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-// Close implements net.Listener.
-func (l *lentListener) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return nil
-}
-
-// Addr implements net.Listener.
-func (l *lentListener) Addr() net.Addr { return new(net.TCPAddr) }

@@ -25,3 +25,16 @@ type Server interface {
 	Shutdown(ctx context.Context) error
 	Close() error
 }
+
+// Secure adds TLS to a listener. The returned listener accepts a *tls.Conn whose handshake is complete, or a connection
+// without TLS. Each layer that it adds to a connection must expose the one below with a NetConn method, as tls.Conn
+// does. A nil Secure means that the server does not use TLS.
+type Secure func(net.Listener) net.Listener
+
+// apply returns the listener from which the server accepts its connections.
+func (secure Secure) apply(l net.Listener) net.Listener {
+	if secure == nil {
+		return l
+	}
+	return secure(l)
+}

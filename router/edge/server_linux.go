@@ -11,10 +11,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // maxLoops limits the event loops. Each serves more than 50,000 requests a second; with more loops
@@ -24,17 +21,18 @@ const maxLoops = 4
 // New returns a server with the handler and limits of server, for at most conns connections;
 // further clients wait to be accepted. The handler should be a Handler. server serves the requests
 // that loops can't, and must not be used otherwise.
-func New(server *http.Server, conns int) Server {
-	s := &loops{http: server, slots: make(chan struct{}, conns), closed: make(chan struct{})}
+func New(server *http.Server, conns int, secure Secure) Server {
+	s := &loops{http: server, maxConns: conns, secure: secure, closed: make(chan struct{})}
 	s.handler, _ = server.Handler.(Handler)
 	const slack = 4 << 10 // allowed by net/http beyond MaxHeaderBytes
 	s.maxHead = min(cmp.Or(server.MaxHeaderBytes, http.DefaultMaxHeaderBytes)+slack, maxInput-maxLoopBody)
 	server.ReadHeaderTimeout = cmp.Or(server.ReadHeaderTimeout, server.ReadTimeout) // as in net/http
 	server.IdleTimeout = cmp.Or(server.IdleTimeout, server.ReadTimeout)
-	s.lent = &lentListener{conns: make(chan net.Conn, conns), closed: make(chan struct{})}
+	s.lent = newConnQueue(conns)
+	s.http2 = newHTTP2Server(server, conns)
 	server.ConnState = func(c net.Conn, state http.ConnState) {
-		if l, ok := c.(*lentConn); ok && state == http.StateIdle {
-			l.idle.Store(true)
+		if l, ok := c.(interface{ markIdle() }); ok && state == http.StateIdle {
+			l.markIdle()
 		}
 	}
 	return s
@@ -43,12 +41,14 @@ func New(server *http.Server, conns int) Server {
 // loops is a Server. Its goroutines are one per loop, one that accepts (the caller of Serve), and
 // those of net/http. They end with the last connection after Shutdown or Close.
 type loops struct {
-	http    *http.Server
-	handler Handler // nil: net/http serves everything
-	lent    *lentListener
-	maxHead int
-	slots   chan struct{} // one element per connection
-	open    sync.WaitGroup
+	http     *http.Server
+	handler  Handler // nil: net/http serves everything
+	lent     *connQueue
+	http2    http2Server
+	secure   Secure
+	maxConns int
+	maxHead  int
+	open     sync.WaitGroup // the connections that belong to a loop
 
 	draining atomic.Bool   // connections close when idle, or after their answer
 	closed   chan struct{} // closed to close the listener
@@ -59,11 +59,13 @@ type loops struct {
 
 // Serve implements Server. l must accept sockets.
 func (s *loops) Serve(l net.Listener) error {
+	l = s.secure.apply(newSocketListener(l, s.maxConns))
 	defer l.Close()
 	if err := s.start(min(maxLoops, (runtime.GOMAXPROCS(0)+1)/2)); err != nil {
 		return err
 	}
 	go s.serveLent()
+	go s.http2.run()
 	stop := make(chan struct{})
 	defer close(stop)
 	go func() {
@@ -115,18 +117,14 @@ func (s *loops) accept(from net.Listener) error {
 	const longestPause = time.Second
 	pause := 5 * time.Millisecond
 	for next := 0; ; next++ {
-		select {
-		case s.slots <- struct{}{}:
-		case <-s.closed:
-			return http.ErrServerClosed
-		}
 		c, err := from.Accept()
 		if err == nil {
 			pause = 5 * time.Millisecond
-			s.take(c, s.all[next%len(s.all)])
+			if !s.take(c, s.all[next%len(s.all)]) {
+				_ = c.Close()
+			}
 			continue
 		}
-		<-s.slots
 		var passing interface{ Temporary() bool }
 		switch {
 		case s.draining.Load():
@@ -142,45 +140,27 @@ func (s *loops) accept(from net.Listener) error {
 	}
 }
 
-// take passes the file descriptor of a new connection to a loop, so that the runtime's poller does
-// not handle it.
-func (s *loops) take(nc net.Conn, l *loop) {
+// take passes a new connection to a loop, or to net/http if it uses HTTP/2. It returns false if the connection must be
+// closed instead.
+func (s *loops) take(stream net.Conn, l *loop) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.draining.Load() {
-		_ = nc.Close()
-		<-s.slots
-		return
+		return false
 	}
-	c := &conn{loop: l, fd: -1, local: nc.LocalAddr(), remote: nc.RemoteAddr()}
-	if socket, ok := nc.(syscall.Conn); ok {
-		if raw, err := socket.SyscallConn(); err == nil {
-			c.fd = duplicate(raw)
-		}
+	tlsState := tlsStateOf(stream)
+	if tlsState != nil && tlsState.NegotiatedProtocol == "h2" {
+		s.http2.queue.conns <- stream // buffered for all connections
+		return true
 	}
-	_ = nc.Close()
+	socket := socketOf(stream)
+	if socket == nil || socket.stopBlocking() != nil { // probably too many open files
+		return false
+	}
+	c := &conn{loop: l, stream: stream, socket: socket, tlsState: tlsState}
 	s.open.Add(1)
 	l.post(task{do: c.opened})
-}
-
-// duplicate returns another descriptor of the same file, or -1.
-func duplicate(raw syscall.RawConn) int {
-	fd := -1
-	err := raw.Control(func(old uintptr) {
-		if n, err := unix.FcntlInt(old, unix.F_DUPFD_CLOEXEC, 0); err == nil {
-			fd = n
-		}
-	})
-	if err != nil {
-		return -1
-	}
-	return fd
-}
-
-// forget frees the slot of a closed connection.
-func (s *loops) forget() {
-	s.open.Done()
-	<-s.slots
+	return true
 }
 
 // left returns a channel that is closed after the last connection. No more may be accepted.
@@ -196,6 +176,9 @@ func (s *loops) left() <-chan struct{} {
 // Shutdown implements Server.
 func (s *loops) Shutdown(ctx context.Context) error {
 	s.stopAccepting((*loop).drain)
+	if err := s.http2.Shutdown(ctx); err != nil {
+		return err
+	}
 	select {
 	case <-s.left():
 	case <-ctx.Done():
@@ -207,7 +190,7 @@ func (s *loops) Shutdown(ctx context.Context) error {
 // Close implements Server.
 func (s *loops) Close() error {
 	s.stopAccepting((*loop).stop)
-	return s.http.Close()
+	return errors.Join(s.http.Close(), s.http2.Close())
 }
 
 // stopAccepting ends Serve and runs then on each loop.

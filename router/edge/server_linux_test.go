@@ -83,35 +83,6 @@ func limits(h http.Handler) *http.Server {
 	}
 }
 
-// serving is a server that runs until the test ends.
-type serving struct {
-	Server
-	addr  string
-	ended chan error
-}
-
-func serve(t testing.TB, s Server) *serving {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	running := &serving{Server: s, addr: l.Addr().String(), ended: make(chan error, 1)}
-	go func() { running.ended <- s.Serve(l) }()
-	t.Cleanup(func() { _ = s.Close() })
-	return running
-}
-
-func (s *serving) dial(t testing.TB) *net.TCPConn {
-	t.Helper()
-	c, err := net.Dial("tcp", s.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	return c.(*net.TCPConn) //nolint:forcetypeassert // it was dialed as that
-}
-
 // send writes pieces one after the other.
 func send(t testing.TB, c net.Conn, pieces ...string) {
 	t.Helper()
@@ -137,14 +108,16 @@ var date = regexp.MustCompile(`Date: .*\r\n`)
 
 // TestSameAsNetHTTP sends the same bytes to this server and to net/http, and expects the same
 // answers. The last request of each row closes the connection.
-func TestSameAsNetHTTP(t *testing.T) {
+func TestSameAsNetHTTP(t *testing.T) { eachTransport(t, testSameAsNetHTTP) }
+
+func testSameAsNetHTTP(t *testing.T, tr transport) {
 	const (
 		host = " HTTP/1.1\r\nHost: a\r\n"
 		last = "GET /async/close" + host + "\r\n"
 		slow = "GET /slow" + host + "Connection: close\r\n\r\n"
 	)
 	large := strings.Repeat("x", maxLoopBody+1)
-	ours, theirs := serve(t, New(limits(newEcho()), 100)), serve(t, limits(newEcho()))
+	ours, theirs := tr.serve(t, limits(newEcho()), 100), tr.serveNetHTTP(t, limits(newEcho()))
 	for name, pieces := range map[string][]string{
 		"one":               {last},
 		"bytes":             strings.SplitAfter("POST /async"+host+"Content-Length: 2\r\nA: b\r\n\r\nxy"+last, ""),
@@ -172,10 +145,9 @@ func TestSameAsNetHTTP(t *testing.T) {
 			var got [2]string
 			for i, server := range []*serving{ours, theirs} {
 				c := server.dial(t)
-				_ = c.SetNoDelay(true)
 				send(t, c, pieces...)
 				if name == "ends early" {
-					_ = c.CloseWrite()
+					c.closeWrite()
 				}
 				got[i] = date.ReplaceAllString(rest(t, c), "")
 			}
@@ -188,8 +160,10 @@ func TestSameAsNetHTTP(t *testing.T) {
 }
 
 // TestRefused: invalid requests are answered with 400 or 431, and nothing after them is answered.
-func TestRefused(t *testing.T) {
-	s := serve(t, New(limits(newEcho()), 100))
+func TestRefused(t *testing.T) { eachTransport(t, testRefused) }
+
+func testRefused(t *testing.T, tr transport) {
+	s := tr.serve(t, limits(newEcho()), 100)
 	for request, status := range map[string]string{
 		"GET / HTTP/1.1\n\n": "400",
 		"POST /async HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\nGET / HTTP/1.1\r\nHost: a\r\n\r\n": "400",
@@ -205,9 +179,11 @@ func TestRefused(t *testing.T) {
 
 // TestClientLeaves: a handler learns at once that its client has left, on a loop and with net/http,
 // even if the client has sent another request before.
-func TestClientLeaves(t *testing.T) {
+func TestClientLeaves(t *testing.T) { eachTransport(t, testClientLeaves) }
+
+func testClientLeaves(t *testing.T, tr transport) {
 	e := newEcho()
-	s := serve(t, New(limits(e), 100))
+	s := tr.serve(t, limits(e), 100)
 	for _, request := range []string{
 		"GET /async/wait HTTP/1.1\r\nHost: a\r\n\r\n",
 		"GET /wait HTTP/1.1\r\nHost: a\r\n\r\n",
@@ -225,11 +201,13 @@ func TestClientLeaves(t *testing.T) {
 }
 
 // TestPanic: a panic closes only its connection.
-func TestPanic(t *testing.T) {
+func TestPanic(t *testing.T) { eachTransport(t, testPanic) }
+
+func testPanic(t *testing.T, tr transport) {
 	var text bytes.Buffer
 	server := limits(newEcho())
 	server.ErrorLog = log.New(&text, "", 0)
-	s := serve(t, New(server, 100))
+	s := tr.serve(t, server, 100)
 	c := s.dial(t)
 	send(t, c, "GET /async/panic HTTP/1.1\r\nHost: a\r\n\r\n")
 	if got := rest(t, c); got != "" {
@@ -247,9 +225,11 @@ func TestPanic(t *testing.T) {
 
 // TestShutdown: requests in flight are completed, on loops and by net/http, and idle connections
 // are closed.
-func TestShutdown(t *testing.T) {
+func TestShutdown(t *testing.T) { eachTransport(t, testShutdown) }
+
+func testShutdown(t *testing.T, tr transport) {
 	e := newEcho()
-	s := serve(t, New(limits(e), 100))
+	s := tr.serve(t, limits(e), 100)
 	idle := s.dial(t)
 	send(t, idle, "GET /async HTTP/1.1\r\nHost: a\r\n\r\n")
 	answer := bufio.NewReader(idle)
@@ -288,9 +268,11 @@ func TestShutdown(t *testing.T) {
 }
 
 // TestShutdownThatTakesTooLong: Close then cuts off the rest, and cancels the requests.
-func TestShutdownThatTakesTooLong(t *testing.T) {
+func TestShutdownThatTakesTooLong(t *testing.T) { eachTransport(t, testShutdownThatTakesTooLong) }
+
+func testShutdownThatTakesTooLong(t *testing.T, tr transport) {
 	e := newEcho()
-	s := serve(t, New(limits(e), 100))
+	s := tr.serve(t, limits(e), 100)
 	for _, path := range []string{"/async/wait", "/wait"} {
 		send(t, s.dial(t), "GET "+path+" HTTP/1.1\r\nHost: a\r\n\r\n")
 		<-e.begun
@@ -309,10 +291,12 @@ func TestShutdownThatTakesTooLong(t *testing.T) {
 
 // TestTimeouts: clients that send nothing or half a head are disconnected; a request with half a
 // body goes to net/http.
-func TestTimeouts(t *testing.T) {
+func TestTimeouts(t *testing.T) { eachTransport(t, testTimeouts) }
+
+func testTimeouts(t *testing.T, tr transport) {
 	server := limits(newEcho())
 	server.ReadHeaderTimeout, server.ReadTimeout, server.IdleTimeout = time.Millisecond, time.Second, time.Millisecond
-	s := serve(t, New(server, 100))
+	s := tr.serve(t, server, 100)
 	const request = "POST /async HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n"
 	var all sync.WaitGroup
 	for sent, want := range map[string]string{
@@ -342,10 +326,12 @@ func TestNoTimeout(t *testing.T) {
 }
 
 // TestConnectionLimit: further clients wait until another one leaves.
-func TestConnectionLimit(t *testing.T) {
-	s := serve(t, New(limits(newEcho()), 1))
+func TestConnectionLimit(t *testing.T) { eachTransport(t, testConnectionLimit) }
+
+func testConnectionLimit(t *testing.T, tr transport) {
+	s := tr.serve(t, limits(newEcho()), 1)
 	first, second := s.dial(t), s.dial(t)
-	send(t, second, "GET /async/close HTTP/1.1\r\nHost: a\r\n\r\n")
+	go send(t, second, "GET /async/close HTTP/1.1\r\nHost: a\r\n\r\n") // With TLS, this waits for the handshake.
 	send(t, first, "GET /async HTTP/1.1\r\nHost: a\r\n\r\n")
 	if r, err := http.ReadResponse(bufio.NewReader(first), nil); err != nil || r.StatusCode != http.StatusAccepted {
 		t.Fatal(r, err)
@@ -357,10 +343,12 @@ func TestConnectionLimit(t *testing.T) {
 }
 
 // TestSlowReader: an answer larger than the client's buffers is sent in parts.
-func TestSlowReader(t *testing.T) {
-	s := serve(t, New(limits(newEcho()), 100))
+func TestSlowReader(t *testing.T) { eachTransport(t, testSlowReader) }
+
+func testSlowReader(t *testing.T, tr transport) {
+	s := tr.serve(t, limits(newEcho()), 100)
 	c := s.dial(t)
-	_ = c.SetReadBuffer(64 << 10)
+	_ = c.tcp.SetReadBuffer(64 << 10)
 	const n = 5000
 	value := strings.Repeat("a", testHead/2)
 	go func() {

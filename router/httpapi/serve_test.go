@@ -83,7 +83,7 @@ func TestOverTheWire(t *testing.T) {
 	h := newHarness(t)
 	server := httptest.NewUnstartedServer(h.data)
 	if onLoops {
-		loops := edge.New(&http.Server{Handler: h.data}, 100)
+		loops := edge.New(&http.Server{Handler: h.data}, 100, nil)
 		defer loops.Close()
 		go loops.Serve(server.Listener) //nolint:errcheck // it ends with the test
 		server.URL = "http://" + server.Listener.Addr().String()

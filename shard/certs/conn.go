@@ -169,6 +169,9 @@ type bounded struct {
 	left int
 }
 
+// NetConn returns the underlying connection, as tls.Conn does.
+func (b *bounded) NetConn() net.Conn { return b.Conn }
+
 // errLong is why a connection was closed whose handshake has no end.
 var errLong = fmt.Errorf("the handshake exceeds %d bytes", maxHandshake)
 
@@ -205,8 +208,10 @@ func (l *Listener) Close() error {
 // peek reads the first byte of a connection.
 func peek(ctx context.Context, nc net.Conn) (*peeked.Conn, error) {
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
-	defer stop()
 	p := &peeked.Conn{Conn: nc, Head: make([]byte, 1)}
 	_, err := io.ReadFull(nc, p.Head)
+	if !stop() { // The connection is being closed, even if the byte has arrived.
+		return p, ctx.Err()
+	}
 	return p, err
 }

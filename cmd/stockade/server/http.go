@@ -54,17 +54,13 @@ type httpServer struct {
 	failed   chan error // receives the error if serving ends before stop
 }
 
-// newDataServer makes the server of the selling port: event loops, or net/http with TLS.
+// newDataServer makes the server of the data port.
 func newDataServer(l net.Listener, by *security) *httpServer {
 	g := new(gate)
 	server := limitedServer(g, dataWriteTimeout, by.log)
-	s := &httpServer{name: "http", gate: g, server: server, listener: l, failed: make(chan error, 1)}
-	if by.certs == nil {
-		s.server = edge.New(server, maxDataConns)
-	} else {
-		s.listener = by.http(s.name, netutil.LimitListener(l, maxDataConns))
-	}
-	return s
+	const name = "http"
+	secure := func(l net.Listener) net.Listener { return by.http(name, l) }
+	return &httpServer{name: name, gate: g, server: edge.New(server, maxDataConns, secure), listener: l, failed: make(chan error, 1)}
 }
 
 func newOpsServer(l net.Listener, by *security) *httpServer {

@@ -18,3 +18,6 @@ func (c *Conn) Read(b []byte) (int, error) {
 	}
 	return c.Conn.Read(b)
 }
+
+// NetConn returns the underlying connection, as tls.Conn does.
+func (c *Conn) NetConn() net.Conn { return c.Conn }
