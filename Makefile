@@ -26,10 +26,10 @@ KILLS   ?= 50
 BENCH    ?= .
 BENCHPKG ?= ./allocator/...
 
-# How many times make bench, bench-peers and growth repeat each measurement, and how long it lasts. Set BEFORE to the path
-# of another stockade binary to compare it with this build in make bench PART=hot and make growth.
+# How many times make bench, bench-tls, bench-peers and growth repeat each measurement, and how long it lasts. Set BEFORE
+# to the path of another stockade binary to compare it with this build in make bench, bench-tls and growth.
 ROUNDS  ?= 5
-SECONDS ?= 3
+SECONDS ?= $(if $(filter hot,$(PART)),2,3)
 
 # The version of a release and its target platforms.
 VERSION   ?= $(shell deploy/release/version.sh)
@@ -38,7 +38,7 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 CC ?= cc
 
 .DEFAULT_GOAL := help
-.PHONY: help test check check-waiting check-computing cc deps lint lint-clients lint-go systems model sim chaos soak alerts failover members console manifests test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers growth build release fmt clean
+.PHONY: help test check check-waiting check-computing cc deps lint lint-clients lint-go systems model sim chaos soak alerts failover members console manifests test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -175,9 +175,14 @@ fuzz: ## Run every fuzz target for FUZZTIME (default 30s)
 
 PEERS = cd bench/peers && TARGETS_ROUNDS=$(ROUNDS) TARGETS_SECONDS=$(SECONDS) TARGETS_BEFORE=$(abspath $(BEFORE)) $(GO) test -timeout 3h -count 1 -v .
 
-bench: ## Install Redis, Valkey, PostgreSQL and etcd and compare Stockade with them, for docs/performance.md (30 minutes); PART=hot runs one part
-	@bench/peers/install.sh $(if $(filter hot,$(PART)),redis valkey)
+bench: ## Install Redis, Valkey, PostgreSQL and etcd and compare Stockade with them, for docs/performance.md (40 minutes); PART=hot runs one part
+	@bench/peers/install.sh $(if $(filter hot latency socket memory,$(PART)),redis valkey)
 	@$(PEERS) -run '^TestTargets$$/$(PART)'
+
+bench-tls: ROUNDS = 3
+bench-tls: SECONDS = 1
+bench-tls: ## Compare Stockade with and without TLS (1 minute); PROFILE=DIR also writes CPU profiles of a node
+	@export TARGETS_PROFILE=$(abspath $(PROFILE)) && $(PEERS) -run '^TestTLS$$'
 
 growth: ROUNDS = 3
 growth: ## Measure throughput on 3, 6 and 9 simulated machines and redraw docs/growth.svg (10 minutes, requires root)

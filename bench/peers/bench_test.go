@@ -22,7 +22,7 @@ func (b *bench) redis(which server, f func(addr string)) {
 	defer s.Close()
 	p, err := openLua(b.Context(), s)
 	b.must(err)
-	b.must(p.Stock(b.Context(), 1_000_000_000))
+	b.must(p.Stock(b.Context(), hotUnits))
 	f(s.RedisAddr)
 }
 
@@ -48,7 +48,7 @@ func (b *bench) cluster(of build, nodes int, args ...string) *cluster {
 	c := &cluster{bench: b, Servers: servers(b, 0)}
 	b.must(c.startNodes(b.Context(), of.program, nodes, args...))
 	c.addr = c.StockadeAddrs[0]
-	c.create("demo", 1_000_000_000)
+	c.create("demo", hotUnits)
 	c.create("gone", 1)
 	return c
 }
@@ -84,19 +84,17 @@ func (c *cluster) metric(name string) (sum float64) {
 }
 
 // processor is the nodes' processor time.
-func (c *cluster) processor() (sum time.Duration) {
-	c.Helper()
-	for node := range c.processes {
-		sum += c.processorOf(node)
+func (c *cluster) processor() time.Duration { return c.cpuTime(c.processes...) }
+
+// cpuTime returns the total CPU time that processes have used.
+func (b *bench) cpuTime(processes ...*process) (sum time.Duration) {
+	b.Helper()
+	for _, p := range processes {
+		var t unix.Timespec
+		b.must(unix.ClockGettime(int32(^p.cmd.Process.Pid<<3|2), &t)) // clock_getcpuclockid(3)
+		sum += time.Duration(t.Nano())
 	}
 	return sum
-}
-
-func (c *cluster) processorOf(node int) time.Duration {
-	c.Helper()
-	var t unix.Timespec
-	c.must(unix.ClockGettime(int32(^c.processes[node].cmd.Process.Pid<<3|2), &t)) // clock_getcpuclockid(3)
-	return time.Duration(t.Nano())
 }
 
 // warmUp sends requests for a second without measuring.

@@ -2,12 +2,17 @@ package peers
 
 import (
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
+
+	"stockade/bench/peers/internal/socket"
 )
 
 // client sends requests over many connections, one at a time on each. One thread serves
@@ -15,8 +20,9 @@ import (
 // measured servers.
 type client struct {
 	protocol
-	poll  int // epoll's descriptor
-	conns []conn
+	poll   int // epoll's descriptor
+	events []syscall.EpollEvent
+	conns  []*conn
 
 	next int64 // number of the next reservation
 	tally
@@ -34,49 +40,165 @@ type tally struct {
 func (t tally) rate() float64 { return float64(t.made) / t.lasted.Seconds() }
 
 // p50 is the median latency of a request.
-func (t tally) p50() time.Duration { return t.took[len(t.took)/2] }
+func (t tally) p50() time.Duration { return percentile(t.took, 50) }
 
-// conn is a connection with a request in flight.
-type conn struct {
-	fd     int
-	answer []byte // received part of the answer
-	sent   time.Time
+func percentile(sorted []time.Duration, percent float64) time.Duration {
+	return sorted[int(float64(len(sorted))*percent/100)]
 }
 
-// load keeps so many connections to each address busy for a while.
+// conn is a connection with at most one request in flight.
+type conn struct {
+	*socket.Conn
+	answer []byte    // received part of the answer
+	due    time.Time // the latency of the request is measured from this time
+}
+
+// load keeps so many connections to each address busy for a while, without TLS.
 func (p protocol) load(each int, d time.Duration, addrs ...string) (tally, error) {
-	connections := each * len(addrs)
-	began := time.Now()
-	c := &client{protocol: p, conns: make([]conn, connections), next: began.UnixNano()}
-	defer c.close()
-	if err := c.dial(addrs); err != nil {
+	c, err := p.connect(each, nil, addrs...)
+	if err != nil {
 		return tally{}, err
 	}
-	events := make([]syscall.EpollEvent, connections)
-	for busy := connections; busy > 0; {
-		n, err := syscall.EpollWait(c.poll, events, int(startPatience.Milliseconds()))
-		if errors.Is(err, syscall.EINTR) {
-			continue
+	defer c.close()
+	return c.saturate(d)
+}
+
+// connect opens perAddr connections to each address. If config is not nil, it also completes their TLS handshakes.
+func (p protocol) connect(perAddr int, config *tls.Config, addrs ...string) (*client, error) {
+	poll, err := syscall.EpollCreate1(syscall.EPOLL_CLOEXEC)
+	if err != nil {
+		return nil, err
+	}
+	total := perAddr * len(addrs)
+	c := &client{protocol: p, poll: poll, events: make([]syscall.EpollEvent, total)}
+	for i := range total {
+		addr := addrs[i%len(addrs)]
+		if err := c.dial(addr, config); err != nil {
+			c.close()
+			return nil, fmt.Errorf("connect to %s: %w", addr, err)
 		}
-		if err != nil || n == 0 {
-			return tally{}, fmt.Errorf("no response on %d connections: %w", busy, err)
+	}
+	return c, nil
+}
+
+// dial adds one connection.
+func (c *client) dial(addr string, config *tls.Config) error {
+	to, err := netip.ParseAddrPort(addr)
+	if err != nil {
+		return err
+	}
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	if err := syscall.Connect(fd, &syscall.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().As4()}); err != nil {
+		return errors.Join(err, syscall.Close(fd))
+	}
+	event := syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(len(c.conns))}
+	opened, err := socket.New(fd)
+	c.conns = append(c.conns, &conn{Conn: opened})
+	if err == nil && config != nil {
+		err = opened.Handshake(tls.Client, config)
+	}
+	if err != nil {
+		return err
+	}
+	return syscall.EpollCtl(c.poll, syscall.EPOLL_CTL_ADD, fd, &event)
+}
+
+func (c *client) close() {
+	for _, conn := range c.conns {
+		_ = conn.Close() // no request is in flight, or the measurement failed
+	}
+	_ = syscall.Close(c.poll)
+}
+
+// saturate runs a closed loop for d: each connection sends its next request as soon as it has a response.
+func (c *client) saturate(d time.Duration) (tally, error) {
+	began := c.begin()
+	for _, conn := range c.conns {
+		if err := c.send(conn, time.Now()); err != nil {
+			return tally{}, err
 		}
-		for _, e := range events[:n] {
-			conn := &c.conns[e.Fd]
-			done, err := c.receive(conn)
-			switch {
-			case err != nil:
-				return tally{}, err
-			case done && time.Since(began) >= d:
-				busy--
-			case done:
-				err = c.send(conn)
-			}
+	}
+	busy := len(c.conns)
+	sendNext := func(conn *conn) error {
+		now := time.Now()
+		if now.Sub(began) >= d {
+			busy--
+			return nil
+		}
+		return c.send(conn, now)
+	}
+	for busy > 0 {
+		if err := c.receiveReady(sendNext); err != nil {
+			return tally{}, err
+		}
+	}
+	return c.finish(began)
+}
+
+// pace runs an open loop for d: requests are due at a fixed rate per second, however slowly the server responds.
+// Latency is measured from the time when a request was due, so it includes any wait for an idle connection.
+// The connections are used in turn.
+func (c *client) pace(rate int, d time.Duration) (tally, error) {
+	began := c.begin()
+	interval := time.Second / time.Duration(rate)
+	total := int(d / interval)
+	idle := slices.Clone(c.conns)
+	release := func(conn *conn) error {
+		idle = append(idle, conn)
+		return nil
+	}
+	for sent := 0; len(c.took) < total; {
+		if sent < total && len(idle) > 0 {
+			due := began.Add(time.Duration(sent) * interval)
+			readable, err := c.readableBefore(due)
 			if err != nil {
 				return tally{}, err
 			}
+			if !readable {
+				if err := c.send(idle[0], due); err != nil {
+					return tally{}, err
+				}
+				idle = idle[1:]
+				sent++
+				continue
+			}
+		}
+		if err := c.receiveReady(release); err != nil {
+			return tally{}, err
 		}
 	}
+	return c.finish(began)
+}
+
+// readableBefore waits until a connection is readable or the deadline has passed. It uses ppoll, because the timeout
+// of epoll_wait has a resolution of only one millisecond.
+func (c *client) readableBefore(deadline time.Time) (bool, error) {
+	for {
+		wait := time.Until(deadline)
+		if wait <= 0 {
+			return false, nil
+		}
+		timeout := unix.NsecToTimespec(wait.Nanoseconds())
+		n, err := unix.Ppoll([]unix.PollFd{{Fd: int32(c.poll), Events: unix.POLLIN}}, &timeout, nil)
+		if !errors.Is(err, syscall.EINTR) {
+			return n > 0, err
+		}
+	}
+}
+
+// begin starts a run. The clock provides idempotency keys that no earlier run has used.
+func (c *client) begin() time.Time {
+	now := time.Now()
+	c.tally = tally{}
+	c.next = now.UnixNano()
+	return now
+}
+
+// finish returns the result of a run, or an error if no request succeeded.
+func (c *client) finish(began time.Time) (tally, error) {
 	if c.made == 0 {
 		return tally{}, fmt.Errorf("%w: %s", errAnswer, c.conns[0].answer)
 	}
@@ -85,71 +207,55 @@ func (p protocol) load(each int, d time.Duration, addrs ...string) (tally, error
 	return c.tally, nil
 }
 
-// dial opens the connections, and sends a request over each.
-func (c *client) dial(addrs []string) (err error) {
-	if c.poll, err = syscall.EpollCreate1(syscall.EPOLL_CLOEXEC); err != nil {
-		return err
-	}
-	for i := range c.conns {
-		to, err := netip.ParseAddrPort(addrs[i%len(addrs)])
-		if err != nil {
-			return err
-		}
-		fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
-		if err != nil {
-			return err
-		}
-		c.conns[i].fd = fd
-		if err := errors.Join(
-			syscall.SetsockoptInt(fd, syscall.IPPROTO_TCP, syscall.TCP_NODELAY, 1),
-			syscall.Connect(fd, &syscall.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().As4()}),
-			syscall.EpollCtl(c.poll, syscall.EPOLL_CTL_ADD, fd, &syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(i)}),
-			c.send(&c.conns[i]),
-		); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (c *client) close() {
-	for _, conn := range c.conns {
-		if conn.fd > 0 {
-			_ = syscall.Close(conn.fd) // no request is in flight, or the measurement failed
-		}
-	}
-	_ = syscall.Close(c.poll)
-}
-
-func (c *client) send(to *conn) error {
+func (c *client) send(to *conn, due time.Time) error {
 	request := c.request(to.answer, c.next)
 	c.next += int64(len(c.keys))
-	to.answer, to.sent = request[:0], time.Now()
-	for len(request) > 0 {
-		n, err := syscall.Write(to.fd, request)
+	to.answer = request[:0]
+	to.due = due
+	return to.Send(request)
+}
+
+// receiveReady waits for readable connections and reads them. It calls completed for each complete response.
+func (c *client) receiveReady(completed func(*conn) error) error {
+	n, err := syscall.EpollWait(c.poll, c.events, int(startPatience.Milliseconds()))
+	switch {
+	case errors.Is(err, syscall.EINTR):
+		return nil
+	case err != nil:
+		return err
+	case n == 0:
+		return fmt.Errorf("no response within %v", startPatience)
+	}
+	for _, event := range c.events[:n] {
+		conn := c.conns[event.Fd]
+		done, err := c.receive(conn)
+		if done {
+			err = completed(conn)
+		}
 		if err != nil {
 			return err
 		}
-		request = request[n:]
 	}
 	return nil
 }
 
 // receive reads available data, and returns whether the answer is complete.
 func (c *client) receive(from *conn) (done bool, err error) {
-	from.answer = slices.Grow(from.answer, 4096)
-	n, err := syscall.Read(from.fd, from.answer[len(from.answer):cap(from.answer)])
-	if err != nil || n == 0 {
-		return false, fmt.Errorf("the server closed a connection: %w", errors.Join(err, errAnswer))
+	before := len(from.answer)
+	from.answer, err = from.Receive(from.answer)
+	if err != nil {
+		return false, fmt.Errorf("read a response: %w", err)
 	}
-	from.answer = from.answer[:len(from.answer)+n]
+	if len(from.answer) == before { // TLS has no new plaintext.
+		return false, nil
+	}
 	done, made := c.reply(from.answer)
 	if done {
 		c.made += made
 		if made == 0 && bytes.HasPrefix(from.answer, []byte("HTTP/1.1 504")) {
 			c.unknown++
 		}
-		c.took = append(c.took, time.Since(from.sent))
+		c.took = append(c.took, time.Since(from.due))
 	}
 	return done, nil
 }

@@ -198,12 +198,12 @@ func (m *machines) limited(f func()) (mean, most float64) {
 	before := make([]time.Duration, len(m.groups))
 	for i, g := range m.groups {
 		m.must(g.limit(true))
-		before[i] = m.processorOf(i)
+		before[i] = m.cpuTime(m.processes[i])
 	}
 	began := time.Now()
 	f()
 	for i, g := range m.groups {
-		part := partOfQuota(m.processorOf(i)-before[i], time.Since(began))
+		part := partOfQuota(m.cpuTime(m.processes[i])-before[i], time.Since(began))
 		mean, most = mean+part/float64(len(m.groups)), max(most, part)
 		m.must(g.limit(false))
 	}

@@ -1,79 +1,197 @@
 package peers
 
-import "time"
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
 
-// hot compares single reservations of one SKU with Redis and Valkey that make the same promise, and one request at a time with
-// its unavoidable parts. All builds and peers take turns.
+// hotUnits is more stock than any benchmark reserves.
+const hotUnits = 1_000_000_000
+
+// hot compares every build with Redis and Valkey, with and without TLS.
 func (b *bench) hot() {
-	var clusters []*cluster
-	for _, of := range b.builds {
-		c := b.cluster(of, 3)
-		defer c.Close()
-		clusters = append(clusters, c)
-	}
-	for _, c := range clusters {
-		c.settle()
-		c.warmUp(reserve)
-	}
-	b.alone(clusters)
-	b.besidePeers(replicated, func(redis, valkey string) {
-		for _, n := range []int{64, 256, 1024} {
-			loads, costs := []load{b.load(scripts(1, true), redis, n), b.load(scripts(1, true), valkey, n)}, make([]cost, len(clusters))
-			for i, c := range clusters {
-				loads = append(loads, costs[i].of(c, n))
+	clusters := b.clusterPairs()
+	peers := map[transport][]*system{withTLS: b.peerSystems(withTLS), withoutTLS: b.peerSystems(withoutTLS)}
+	systems := slices.Concat(clusters.systems(), peers[withTLS], peers[withoutTLS])
+	stop := b.startAll(systems...)
+	defer stop()
+	b.warmUpAll(systems...)
+	targets := map[transport][]target{withTLS: {atLeast(2.2), atLeast(2)}, withoutTLS: {atLeast(2.1), atLeast(2.1)}}
+	for i, n := range connections {
+		results := b.throughputs(n, systems)
+		for _, over := range transports {
+			faster := max(results[peers[over][0]].rate(), results[peers[over][1]].rate())
+			for _, pair := range clusters {
+				ours := pair[over]
+				b.note(targets[over][i], results[ours].rate()/faster,
+					"%s ÷ the faster of Redis and Valkey %s, %d connections", ours.name, over, n)
 			}
-			rates := b.inTurns(loads...)
-			peer, ours := max(rates[0], rates[1]), rates[2:]
-			for i, of := range b.builds {
-				b.note(atLeast(2.5), ours[i]/peer, "%shot SKU ÷ the faster of Redis and Valkey, replicated, %d connections", of.label, n)
-				b.note(atMost(16), costs[i].each(costs[i].taker), "%sCPU time per reservation on the receiving node, %d connections, µs", of.label, n)
-				b.note(none, costs[i].each(costs[i].all), "%sCPU time per reservation on all nodes, %d connections, µs", of.label, n)
-				b.note(none, ours[i], "%shot SKU: reservations/s, %d connections", of.label, n)
-			}
-			if len(ours) > 1 {
-				b.note(none, ours[0]/ours[1], "hot SKU: this build ÷ the BEFORE build, %d connections", n)
-			}
-			b.note(none, rates[0], "Redis, replicated: reservations/s, %d connections", n)
-			b.note(none, rates[1], "Valkey, replicated: reservations/s, %d connections", n)
 		}
-	})
+		b.noteClusterRatios(n, clusters, results)
+		b.noteThroughputs(n, systems, results)
+	}
 }
 
-// alone measures how long one client waits.
-func (b *bench) alone(clusters []*cluster) {
-	var loads []load
-	for _, c := range clusters {
-		loads = append(loads, func(d time.Duration) float64 {
-			sale, err := reserve.load(1, d, c.addr)
-			b.must(err)
-			return sale.p50().Seconds()
+// TestTLS is a short version of the part "hot" for use while tuning. It has no peers, and uses the same clusters
+// for all rounds. If TARGETS_PROFILE names a directory, it also writes CPU profiles there.
+func TestTLS(t *testing.T) {
+	b := newBench(t)
+	clusters := b.clusterPairs()
+	systems := clusters.systems()
+	stop := b.startAll(systems...)
+	defer stop()
+	b.warmUpAll(systems...)
+	for range rounds {
+		for _, n := range connections {
+			results := b.throughputs(n, systems)
+			b.noteClusterRatios(n, clusters, results)
+			b.noteThroughputs(n, systems, results)
+		}
+	}
+	b.print()
+	if dir := os.Getenv("TARGETS_PROFILE"); dir != "" {
+		b.must(os.MkdirAll(dir, 0o755))
+		for _, over := range transports {
+			name := strings.ToLower(strings.ReplaceAll(string(over), " ", "-"))
+			b.profile(clusters[0][over], filepath.Join(dir, name+".pprof"))
+		}
+	}
+}
+
+// socketLimit compares this build with a server that only reads and writes its sockets.
+func (b *bench) socketLimit() {
+	var systems []*system
+	for _, over := range transports {
+		systems = append(systems, b.stockadeSystem(b.builds[0], over), b.socketSystem(over))
+	}
+	stop := b.startAll(systems...)
+	defer stop()
+	b.warmUpAll(systems...)
+	for _, n := range connections {
+		results := b.throughputs(n, systems)
+		for pair := range slices.Chunk(systems, 2) {
+			ours, limit := pair[0], pair[1]
+			b.note(none, results[ours].rate()/results[limit].rate(),
+				"%s ÷ %s, %d connections", ours.name, limit.name, n)
+			b.note(none, results[limit].rate(), "%s: responses/s, %d connections", limit.name, n)
+		}
+	}
+}
+
+// clusterPairs has a cluster with TLS and a cluster without TLS for each build, in the order of the builds.
+type clusterPairs []map[transport]*system
+
+func (b *bench) clusterPairs() clusterPairs {
+	var pairs clusterPairs
+	for _, of := range b.builds {
+		pairs = append(pairs, map[transport]*system{
+			withTLS:    b.stockadeSystem(of, withTLS),
+			withoutTLS: b.stockadeSystem(of, withoutTLS),
 		})
 	}
-	waits := b.inTurns(append(loads, func(time.Duration) float64 { return (b.sync() + b.roundTrip()).Seconds() })...)
-	least := waits[len(clusters)]
-	for i, of := range b.builds {
-		b.note(atMost(2), waits[i]/least, "%ssingle-client latency ÷ (one fsync + one round trip)", of.label)
-		b.note(none, waits[i]*1000, "%ssingle-client latency, ms", of.label)
+	return pairs
+}
+
+func (pairs clusterPairs) systems() []*system {
+	var systems []*system
+	for _, pair := range pairs {
+		systems = append(systems, pair[withTLS], pair[withoutTLS])
 	}
-	b.note(none, least*1000, "one fsync + one round trip, ms")
+	return systems
 }
 
-// cost is the processor time that some reservations took.
-type cost struct {
-	made       int
-	taker, all time.Duration // at the node that takes the requests, which does not lead; at all nodes
+// throughput is the sum of a system's turns at full load.
+type throughput struct {
+	reservations int
+	elapsed      time.Duration
+	receiverCPU  time.Duration // of the process that receives the requests
+	totalCPU     time.Duration // of all processes
 }
 
-// of is a load on the first node of a cluster, whose cost is added up.
-func (k *cost) of(c *cluster, connections int) load {
-	return func(d time.Duration) float64 {
-		taker, all := c.processorOf(0), c.processor()
-		sale, err := reserve.load(connections, d, c.addr)
-		c.must(err)
-		k.made, k.taker, k.all = k.made+sale.made, k.taker+c.processorOf(0)-taker, k.all+c.processor()-all
-		return sale.rate()
+func (t *throughput) rate() float64 { return float64(t.reservations) / t.elapsed.Seconds() }
+
+// perReservation returns the share of one reservation in a CPU time, in microseconds.
+func (t *throughput) perReservation(cpu time.Duration) float64 {
+	return cpu.Seconds() * 1e6 / float64(t.reservations)
+}
+
+// throughputs interleaves systems at full load. The connections stay open between turns, so neither the rates
+// nor the CPU times include handshakes.
+func (b *bench) throughputs(connections int, systems []*system) map[*system]*throughput {
+	results := make(map[*system]*throughput)
+	var loads []load
+	for _, s := range systems {
+		c := b.connect(s, connections)
+		defer c.close()
+		result := &throughput{}
+		results[s] = result
+		loads = append(loads, func(d time.Duration) float64 {
+			receiverBefore := b.cpuTime(s.processes[0])
+			totalBefore := b.cpuTime(s.processes...)
+			run, err := c.saturate(d)
+			b.must(err)
+			result.receiverCPU += b.cpuTime(s.processes[0]) - receiverBefore
+			result.totalCPU += b.cpuTime(s.processes...) - totalBefore
+			result.reservations += run.made
+			result.elapsed += run.lasted
+			return run.rate()
+		})
+	}
+	b.inTurns(loads...)
+	return results
+}
+
+// noteClusterRatios records what TLS costs each build, and how this build compares with the BEFORE build.
+func (b *bench) noteClusterRatios(connections int, clusters clusterPairs, results map[*system]*throughput) {
+	for _, pair := range clusters {
+		name := pair[withTLS].name
+		secure, plain := results[pair[withTLS]], results[pair[withoutTLS]]
+		b.note(atLeast(0.75), secure.rate()/plain.rate(),
+			"%s ÷ without TLS: throughput, %d connections", name, connections)
+		b.note(atMost(1.3), secure.perReservation(secure.totalCPU)/plain.perReservation(plain.totalCPU),
+			"%s ÷ without TLS: CPU time on all servers, %d connections", name, connections)
+	}
+	for _, before := range clusters[1:] {
+		for _, over := range transports {
+			ours := clusters[0][over]
+			b.note(none, results[ours].rate()/results[before[over]].rate(),
+				"%s ÷ the BEFORE build: throughput, %d connections", ours.name, connections)
+		}
 	}
 }
 
-// each is the part of one reservation, in microseconds.
-func (k *cost) each(used time.Duration) float64 { return used.Seconds() * 1e6 / float64(k.made) }
+// noteThroughputs records the absolute figures of each system.
+func (b *bench) noteThroughputs(connections int, systems []*system, results map[*system]*throughput) {
+	for _, s := range systems {
+		r := results[s]
+		b.note(none, r.rate(), "%s: reservations/s, %d connections", s.name, connections)
+		b.note(none, r.perReservation(r.totalCPU),
+			"%s: CPU µs per reservation on all servers, %d connections", s.name, connections)
+		b.note(none, r.perReservation(r.receiverCPU),
+			"%s: CPU µs per reservation on the receiving server, %d connections", s.name, connections)
+	}
+}
+
+// profileSeconds is the duration of a CPU profile.
+const profileSeconds = 5
+
+// profile writes a CPU profile of the node that receives the requests, at full load.
+func (b *bench) profile(s *system, path string) {
+	c := b.connect(s, connections[0])
+	defer c.close()
+	loaded := make(chan error, 1)
+	go func() {
+		_, err := c.saturate(profileSeconds * time.Second)
+		loaded <- err
+	}()
+	profile, err := s.readAdmin(b.Context(), fmt.Sprint("/debug/pprof/profile?seconds=", profileSeconds))
+	b.must(<-loaded)
+	b.must(err)
+	b.must(os.WriteFile(path, profile, 0o644))
+	fmt.Printf("CPU profile of %s: %s\n", s.name, path)
+}

@@ -30,6 +30,11 @@ func newProtocol(text string, r reply) protocol {
 	return protocol{text: text, keys: places(text, order), articles: places(text, article), reply: r}
 }
 
+// withHeader returns a copy of an HTTP protocol whose request has one more header line.
+func (p protocol) withHeader(line string) protocol {
+	return newProtocol(strings.Replace(p.text, "\r\n\r\n", "\r\n"+line+"\r\n\r\n", 1), p.reply)
+}
+
 // places tells where a placeholder is.
 func places(text, of string) (all []int) {
 	for at := 0; ; at += len(of) {

@@ -20,7 +20,13 @@ type rd struct {
 const redisConns = 256
 
 func openRedis(s *Servers) *rd {
-	return &rd{redis.NewClient(&redis.Options{Addr: s.RedisAddr, PoolSize: redisConns, MaxRetries: -1, ContextTimeoutEnabled: true})}
+	return &rd{redis.NewClient(&redis.Options{
+		Addr:                  s.RedisAddr,
+		TLSConfig:             s.clientTLS(),
+		PoolSize:              redisConns,
+		MaxRetries:            -1,
+		ContextTimeoutEnabled: true,
+	})}
 }
 
 // Stock implements Peer.

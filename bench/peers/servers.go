@@ -38,6 +38,7 @@ const (
 type Servers struct {
 	dir       string
 	processes []*process
+	certs     *certificates // if set before they start, Stockade, Redis and Valkey use TLS on all connections
 
 	PostgresURL string
 	RedisAddr   string
@@ -180,14 +181,14 @@ func (s *Servers) await(ctx context.Context, ready func(context.Context) error) 
 }
 
 // healthy returns a check for await: all URLs must answer with success.
-func healthy(urls ...string) func(context.Context) error {
+func (s *Servers) healthy(urls ...string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for _, url := range urls {
 			req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 			if err != nil {
 				return err
 			}
-			res, err := http.DefaultClient.Do(req)
+			res, err := s.adminClient().Do(req)
 			if err != nil {
 				return err
 			}
@@ -219,13 +220,20 @@ func (s *Servers) startLikeRedis(ctx context.Context, name string, replicas bool
 		ports = ports[:1]
 	}
 	s.RedisAddr = "127.0.0.1:" + ports[0]
-	primary := redis.NewClient(&redis.Options{Addr: s.RedisAddr})
+	primary := redis.NewClient(&redis.Options{Addr: s.RedisAddr, TLSConfig: s.clientTLS()})
 	defer primary.Close()
 	for i, port := range ports {
 		dir := filepath.Join(s.dir, name+port)
-		args := []string{"--port", port, "--bind", "127.0.0.1", "--dir", dir, "--appendonly", "yes", "--appendfsync", "always",
+		args := []string{"--bind", "127.0.0.1", "--dir", dir, "--appendonly", "yes", "--appendfsync", "always",
 			"--auto-aof-rewrite-percentage", "0", "--save", "", "--repl-diskless-sync-delay", "0",
 			"--tcp-backlog", "4096"} // a load opens 1,024 connections at once
+		if s.certs == nil {
+			args = append(args, "--port", port)
+		} else {
+			args = append(args, "--port", "0", "--tls-port", port, "--tls-replication", "yes", "--tls-auth-clients", "no",
+				"--tls-cert-file", s.certs.file(i, "tls.crt"), "--tls-key-file", s.certs.file(i, "tls.key"),
+				"--tls-ca-cert-file", s.certs.file(i, "ca.crt"))
+		}
 		if i > 0 {
 			args = append(args, "--replicaof", "127.0.0.1 "+ports[0])
 		}
@@ -267,7 +275,7 @@ func (s *Servers) startEtcd(ctx context.Context, members bool) error {
 			return err
 		}
 	}
-	return s.await(ctx, healthy(health...))
+	return s.await(ctx, s.healthy(health...))
 }
 
 // startPostgres starts PostgreSQL. With a standby, each commit waits until that has synced

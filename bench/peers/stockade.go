@@ -36,22 +36,29 @@ func (s *Servers) startNodes(ctx context.Context, program string, nodes int, arg
 		addrs[i] = "127.0.0.1:" + addrs[i]
 	}
 	peer, data, admin := addrs[:nodes], addrs[nodes:2*nodes], addrs[2*nodes:]
+	scheme := "http://"
+	if s.certs != nil {
+		scheme = "https://"
+	}
 	var members, ready []string
 	for i := range nodes {
 		members = append(members, nodeName(i)+"="+peer[i])
-		ready = append(ready, "http://"+admin[i]+"/readyz")
-		s.StockadeAdminURLs = append(s.StockadeAdminURLs, "http://"+admin[i])
+		ready = append(ready, scheme+admin[i]+"/readyz")
+		s.StockadeAdminURLs = append(s.StockadeAdminURLs, scheme+admin[i])
 	}
 	s.StockadeAddrs = data
 	for i := range nodes {
 		name := nodeName(i)
 		flags := []string{"node", "--id", name, "--data-dir", filepath.Join(s.dir, "data-"+name),
 			"--initial-cluster", strings.Join(members, ","), "--http", data[i], "--ops", admin[i], "--stop-timeout", "1s"}
+		if s.certs != nil {
+			flags = append(flags, "--certs", s.certs.nodeDir(i))
+		}
 		if err := s.start(name, exec.Command(program, append(flags, args...)...)); err != nil {
 			return err
 		}
 	}
-	return s.await(ctx, healthy(ready...))
+	return s.await(ctx, s.healthy(ready...))
 }
 
 func nodeName(i int) string { return string(rune('a' + i)) }
@@ -68,19 +75,25 @@ func (s *Servers) leadersSettled(ctx context.Context) error {
 
 // getAdmin decodes a JSON document from the admin port of the first Stockade node.
 func (s *Servers) getAdmin(ctx context.Context, path string, into any) error {
-	status, body, err := send(ctx, http.DefaultClient, http.MethodGet, s.StockadeAdminURLs[0]+path, "", "")
+	body, err := s.readAdmin(ctx, path)
 	if err != nil {
 		return err
-	}
-	if status != http.StatusOK {
-		return fmt.Errorf("GET %s: %d %s", path, status, body)
 	}
 	return json.Unmarshal(body, into)
 }
 
+// readAdmin returns a document from the admin port of the first Stockade node.
+func (s *Servers) readAdmin(ctx context.Context, path string) ([]byte, error) {
+	status, body, err := send(ctx, s.adminClient(), http.MethodGet, s.StockadeAdminURLs[0]+path, "", "")
+	if err == nil && status != http.StatusOK {
+		err = fmt.Errorf("GET %s: %d %s", path, status, body)
+	}
+	return body, err
+}
+
 // createSKU creates a SKU in the Stockade cluster.
 func (s *Servers) createSKU(ctx context.Context, sku string, units int) error {
-	status, body, err := send(ctx, http.DefaultClient, http.MethodPut, s.StockadeAdminURLs[0]+"/v1/skus/"+sku, "", fmt.Sprintf(`{"on_hand":%d}`, units))
+	status, body, err := send(ctx, s.adminClient(), http.MethodPut, s.StockadeAdminURLs[0]+"/v1/skus/"+sku, "", fmt.Sprintf(`{"on_hand":%d}`, units))
 	if err == nil && status != http.StatusCreated {
 		err = fmt.Errorf("create SKU %s: %d %s", sku, status, body)
 	}

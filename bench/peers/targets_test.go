@@ -3,6 +3,7 @@ package peers
 import (
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -41,6 +42,9 @@ func TestTargets(t *testing.T) {
 		measure func(*bench)
 	}{
 		{"hot", (*bench).hot},
+		{"latency", (*bench).latency},
+		{"socket", (*bench).socketLimit},
+		{"memory", (*bench).memory},
 		{"shards", (*bench).shards},
 		{"unreplicated", (*bench).unreplicated},
 		{"catalogue", (*bench).catalogue},
@@ -51,21 +55,21 @@ func TestTargets(t *testing.T) {
 		t.Run(part.name, func(t *testing.T) {
 			for round := range rounds {
 				t.Logf("round %d of %d", round+1, rounds)
-				part.measure(&bench{t, b.table, b.programs, b.builds})
+				part.measure(&bench{t, b.table, b.programs, b.builds, b.certs})
 			}
 		})
 	}
 	t.Run("databases", func(t *testing.T) {
 		(&bench{T: t, table: b.table}).rates(connections[:1], "pg-skip-locked", "pg-skip-locked-standby", "etcd-txn-three")
 	})
-	fmt.Printf("\n%d rounds, %v per measurement\n\n%s\n", rounds, each, b.table)
+	b.print()
 }
 
 // TestRates measures all peers with clients in Go.
 func TestRates(t *testing.T) {
 	b := &bench{T: t, table: &table{}}
 	b.rates(connections)
-	fmt.Printf("\n%d rounds, %v per measurement\n\n%s\n", rounds, each, b.table)
+	b.print()
 }
 
 // bench measures parts of the table.
@@ -74,6 +78,11 @@ type bench struct {
 	*table
 	programs string  // their folder
 	builds   []build // this one first
+	certs    *certificates
+}
+
+func (b *bench) print() {
+	fmt.Printf("\n%d rounds, %v per measurement\n\n%s\n", rounds, each, b.table)
 }
 
 // build is a program of Stockade.
@@ -85,9 +94,13 @@ type build struct {
 // newBench builds the programs. TARGETS_BEFORE may name another build, which is measured beside this one.
 func newBench(t *testing.T) *bench {
 	b := &bench{T: t, table: &table{}, programs: t.TempDir()}
-	out, err := exec.Command("go", "build", "-C", "../..", "-o", b.programs, "./cmd/stockade", "./bench/baseline").CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v: %s", err, out)
+	for _, cmd := range []*exec.Cmd{
+		exec.Command("go", "build", "-C", "../..", "-o", b.programs, "./cmd/stockade", "./bench/baseline"),
+		exec.Command("go", "build", "-o", b.programs, "./socketserver"),
+	} {
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
 	}
 	b.builds = []build{{program: filepath.Join(b.programs, "stockade")}}
 	if before := os.Getenv("TARGETS_BEFORE"); before != "" {
@@ -96,6 +109,9 @@ func newBench(t *testing.T) *bench {
 		}
 		b.builds = append(b.builds, build{before, "before: "})
 	}
+	certs, err := createCertificates(t.Context(), b.builds[0].program, filepath.Join(b.programs, "certs"))
+	b.must(err)
+	b.certs = certs
 	return b
 }
 
@@ -123,11 +139,12 @@ func (b *bench) load(p protocol, addr string, connections int) load {
 const turn = 500 * time.Millisecond
 
 // inTurns measures loads in turns, so that a machine with neighbours disturbs all alike.
+// The order is random, because the background work of one server can slow down the next.
 func (b *bench) inTurns(loads ...load) []float64 {
 	rates, turns := make([]float64, len(loads)), max(1, int(each/turn))
 	for range turns {
-		for i, l := range loads {
-			rates[i] += l(turn) / float64(turns)
+		for _, i := range rand.Perm(len(loads)) {
+			rates[i] += loads[i](turn) / float64(turns)
 		}
 	}
 	return rates
@@ -187,7 +204,7 @@ func (b *bench) refusals() {
 	b.must(err)
 	addr := "127.0.0.1:" + ports[0]
 	b.must(s.start("baseline", exec.Command(filepath.Join(b.programs, "baseline"), addr)))
-	b.must(s.await(b.Context(), healthy("http://"+addr)))
+	b.must(s.await(b.Context(), s.healthy("http://"+addr)))
 	b.stockade(func(c *cluster) {
 		c.warmUp(refuse)
 		for _, n := range connections {
