@@ -23,13 +23,22 @@ func (r *core) knows(since format.Version) error {
 }
 
 // ActAsync does something with a reservation. All actions but a return without a key can be repeated.
-func (r *reservations) ActAsync(ctx context.Context, a *api.Action, done func(allocator.Result, error)) {
+func (r *reservations) ActAsync(ctx context.Context, a *api.Action, done func(allocator.Result, error)) Pending {
 	p, err := r.action(a)
 	if err != nil {
 		done(allocator.Result{}, err)
-		return
+		return Pending{}
 	}
-	r.ask(ctx, anyOther, p, done)
+	return r.ask(ctx, anyOther, p, done)
+}
+
+// Act is like ActAsync, but waits for the result.
+func (r *reservations) Act(ctx context.Context, a *api.Action) (allocator.Result, error) {
+	p, err := r.action(a)
+	if err != nil {
+		return allocator.Result{}, err
+	}
+	return r.askAndWait(ctx, anyOther, p)
 }
 
 // action encodes an action for the shard in its reservation's ID. The error is an *Invalid, or that of an ID

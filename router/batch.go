@@ -49,7 +49,7 @@ func (r *reservations) batch(ctx context.Context, of rank, taken places, item fu
 	}
 	unwatch := context.AfterFunc(ctx, func() {
 		for _, p := range sent {
-			p.left(ctx)
+			Pending{p}.AbandonIfCanceled(ctx)
 		}
 	})
 	defer unwatch()

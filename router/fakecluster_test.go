@@ -95,13 +95,28 @@ func reserve(t *testing.T, r *Router, req api.ReserveBatchItem) allocator.Result
 
 // Operations that wait for their outcome.
 
+// await calls an asynchronous operation and waits for its result.
+func await[T any](start func(done func(T, error))) (T, error) {
+	type outcome struct {
+		value T
+		err   error
+	}
+	ended := make(chan outcome, 1)
+	start(func(value T, err error) { ended <- outcome{value, err} })
+	o := <-ended
+	return o.value, o.err
+}
+
 func (r *Router) Reserve(ctx context.Context, req api.ReserveBatchItem) (allocator.Result, error) {
-	return await(func(done func(allocator.Result, error)) { r.ReserveAsync(ctx, &req, done) })
+	return await(func(done func(allocator.Result, error)) {
+		pending := r.ReserveAsync(ctx, &req, done)
+		context.AfterFunc(ctx, func() { pending.AbandonIfCanceled(ctx) })
+	})
 }
 
 func (r *Router) act(ctx context.Context, id allocator.ReservationID, a api.Action) (allocator.Result, error) {
 	a.ID = r.IDs().Format(id)
-	return await(func(done func(allocator.Result, error)) { r.ActAsync(ctx, &a, done) })
+	return r.Act(ctx, &a)
 }
 
 func (r *Router) Confirm(ctx context.Context, id allocator.ReservationID, lines ...api.Line) (allocator.Result, error) {

@@ -21,11 +21,28 @@ type proposal struct {
 	choice *choice                // what its lines leave open; nil: nothing
 	may    func(sku string) error // see WithParts; nil: everything
 
-	r       *core
-	places  places                        // given back with the answer
-	done    func(allocator.Result, error) // called by whoever sets over
-	over    atomic.Bool                   // it has its answer, or its client has left
-	unwatch func() bool                   // stops waiting for the client to leave; nil: the batch does
+	r      *core
+	places places                        // given back with the answer
+	done   func(allocator.Result, error) // called by whoever sets over
+	over   atomic.Bool                   // it has its answer, or its client has left
+}
+
+// Pending is a request that waits for its shard. The zero value is a request that has ended already.
+type Pending struct{ proposal *proposal }
+
+// Abandon ends the request at once with an unknown outcome, because its client has left. No further attempt is made,
+// because the client may learn the outcome otherwise. Abandon does nothing if the request has ended.
+func (pending Pending) Abandon() {
+	if p := pending.proposal; p != nil && p.over.CompareAndSwap(false, true) {
+		p.end(allocator.Result{}, &UnknownOutcome{Shard: p.Shard, Reason: shardrpc.ReasonDeadline})
+	}
+}
+
+// AbandonIfCanceled calls Abandon if ctx was canceled. At its deadline a request ends by itself, with a better reason.
+func (pending Pending) AbandonIfCanceled(ctx context.Context) {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		pending.Abandon()
+	}
 }
 
 // commandRoom fits most commands.
@@ -41,17 +58,28 @@ func newProposal(shard allocator.ShardID, command allocator.Command) *proposal {
 }
 
 // ask admits a proposal and sends it. done is called exactly once, on any goroutine, possibly before ask
-// returns; it must not block. If ctx is canceled, done gets an unknown outcome at once and no further attempt is
-// made, because the client may learn the outcome otherwise. The deadline of ctx is the proposal's.
-func (r *core) ask(ctx context.Context, of rank, p *proposal, done func(allocator.Result, error)) {
+// returns; it must not block. The deadline of ctx is the proposal's. If ctx is canceled later, the caller must
+// abandon the request.
+func (r *core) ask(ctx context.Context, of rank, p *proposal, done func(allocator.Result, error)) Pending {
 	p.places.add(p.wait)
 	if err := r.enter(ctx, of, p.places); err != nil {
 		done(allocator.Result{}, err)
-		return
+		return Pending{}
 	}
 	p.prepare(ctx, r, done)
-	p.unwatch = context.AfterFunc(ctx, func() { p.left(ctx) })
 	r.dispatch.Propose(&p.Proposal)
+	return Pending{p}
+}
+
+// askAndWait admits a proposal, sends it and waits for its result. It returns an unknown outcome at once if ctx is
+// canceled.
+func (r *core) askAndWait(ctx context.Context, of rank, p *proposal) (allocator.Result, error) {
+	ended := make(chan Outcome, 1)
+	pending := r.ask(ctx, of, p, func(res allocator.Result, err error) { ended <- Outcome{res, err} })
+	stop := context.AfterFunc(ctx, func() { pending.AbandonIfCanceled(ctx) })
+	defer stop()
+	outcome := <-ended
+	return outcome.Result, outcome.Err
 }
 
 // prepare completes a proposal, which must be sent then.
@@ -99,27 +127,13 @@ func (p *proposal) closes() bool {
 	if p.wait > 0 {
 		p.r.waiting.open.Add(-1)
 	}
-	if !p.over.CompareAndSwap(false, true) {
-		return false
-	}
-	if p.unwatch != nil {
-		p.unwatch()
-	}
-	return true
+	return p.over.CompareAndSwap(false, true)
 }
 
 // fails ends the request without another answer of its shard.
 func (p *proposal) fails(err error) {
 	if p.closes() {
 		p.end(allocator.Result{}, err)
-	}
-}
-
-// left ends the request of a client that has canceled it. At the deadline the proposal ends by itself, with a
-// better reason.
-func (p *proposal) left(ctx context.Context) {
-	if errors.Is(ctx.Err(), context.Canceled) && p.over.CompareAndSwap(false, true) {
-		p.end(allocator.Result{}, &UnknownOutcome{Shard: p.Shard, Reason: shardrpc.ReasonDeadline})
 	}
 }
 
@@ -130,17 +144,5 @@ func (p *proposal) end(res allocator.Result, err error) {
 
 // propose applies a command and waits for its result.
 func (r *core) propose(ctx context.Context, shard allocator.ShardID, command allocator.Command) (allocator.Result, error) {
-	return await(func(done func(allocator.Result, error)) { r.ask(ctx, anyOther, newProposal(shard, command), done) })
-}
-
-// await calls an asynchronous operation and waits for its result.
-func await[T any](start func(done func(T, error))) (T, error) {
-	type outcome struct {
-		value T
-		err   error
-	}
-	ended := make(chan outcome, 1)
-	start(func(value T, err error) { ended <- outcome{value, err} })
-	o := <-ended
-	return o.value, o.err
+	return r.askAndWait(ctx, anyOther, newProposal(shard, command))
 }

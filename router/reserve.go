@@ -25,13 +25,13 @@ type Outcome struct {
 
 // ReserveAsync holds units. It can be refused with every code for reservations in
 // package allocator.
-func (r *reservations) ReserveAsync(ctx context.Context, req *api.ReserveBatchItem, done func(allocator.Result, error)) {
+func (r *reservations) ReserveAsync(ctx context.Context, req *api.ReserveBatchItem, done func(allocator.Result, error)) Pending {
 	p, err := r.reserve(req)
 	if err != nil {
 		done(allocator.Result{}, err)
-		return
+		return Pending{}
 	}
-	r.ask(ctx, aReservation, p, done)
+	return r.ask(ctx, aReservation, p, done)
 }
 
 // reserve encodes a request and determines its home shard. The error is an

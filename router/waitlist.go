@@ -34,7 +34,7 @@ func (r *reservations) Wait(ctx context.Context, key string, req *api.WaitlistRe
 	wait.TTL = cmp.Or(wait.TTL, offerTTL)
 	wait.Body = r.hash.fingerprint(newBody(domainWait).text(wait.BuyerID).text(wait.Reference).number(int64(wait.TTL)).lines(wait.Lines))
 	p.Command = wait.AppendTo(nil)
-	res, err = await(func(done func(allocator.Result, error)) { r.ask(ctx, aReservation, p, done) })
+	res, err = r.askAndWait(ctx, aReservation, p)
 	if err == nil {
 		r.findPlace(ctx, &res.Reservation)
 	}

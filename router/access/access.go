@@ -59,7 +59,7 @@ func (c *Control) Required() bool { return c.always || c.table().required }
 // Token is a token with what was sent lately.
 type Token struct {
 	formation.Token
-	policy []string // value of the header RateLimit-Policy
+	policy string // value of the header RateLimit-Policy
 	sent   *rate.Limiter
 	used   atomic.Int64 // the last second
 }
@@ -75,12 +75,12 @@ func (t *Token) FirstUse(second int64) bool {
 	return t.used.Load() < second && t.used.Swap(second) < second
 }
 
-// Find gives the token that a request has in its Authorization headers; nil: none that is known.
-func (c *Control) Find(authorization []string) *Token {
-	if len(authorization) != 1 || len(authorization[0]) < len(scheme) || !strings.EqualFold(authorization[0][:len(scheme)], scheme) {
+// Find returns the token in the value of an Authorization header. It returns nil if the token is unknown.
+func (c *Control) Find(authorization string) *Token {
+	if len(authorization) < len(scheme) || !strings.EqualFold(authorization[:len(scheme)], scheme) {
 		return nil
 	}
-	text := authorization[0][len(scheme):]
+	text := authorization[len(scheme):]
 	var room [128]byte // more than any token has
 	hash := sha256.Sum256(append(room[:0], text...))
 	name, _ := strings.CutPrefix(text[:max(0, strings.LastIndexByte(text, '_'))], mark)
@@ -101,7 +101,7 @@ func (c *Control) table() *table {
 	for _, t := range cluster.Tokens {
 		added := &Token{Token: t}
 		if t.Limit > 0 {
-			added.policy = []string{`"requests";q=` + strconv.Itoa(t.Limit) + `;w=1`}
+			added.policy = `"requests";q=` + strconv.Itoa(t.Limit) + `;w=1`
 			added.sent = rate.NewLimiter(rate.Limit(t.Limit), t.Limit)
 			if old != nil && old.tokens[t.Name] != nil && old.tokens[t.Name].Limit == t.Limit {
 				added.sent = old.tokens[t.Name].sent
@@ -116,7 +116,7 @@ func (c *Control) table() *table {
 
 // Quota is what is left to a token with a limit.
 type Quota struct {
-	Policy    []string      // value of the header RateLimit-Policy
+	Policy    string        // value of the header RateLimit-Policy
 	Remaining int           // requests that may follow at once
 	Wait      time.Duration // until the next one is taken; 0: this one was
 }

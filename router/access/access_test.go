@@ -26,27 +26,28 @@ func TestFind(t *testing.T) {
 	c := New(func() *formation.Cluster { return cluster }, false)
 	for name, secret := range secrets {
 		for _, scheme := range []string{"Bearer ", "bearer "} {
-			if got := c.Find([]string{scheme + secret}); got == nil || got.Name != name {
+			if got := c.Find(scheme + secret); got == nil || got.Name != name {
 				t.Errorf("%s %s: %+v", scheme, secret, got)
 			}
 		}
 	}
-	shop, watch := secrets["shop"], secrets["watch"]
-	for name, headers := range map[string][]string{
-		"none": nil, "empty": {""}, "no scheme": {shop}, "another scheme": {"Basic " + shop}, "no token": {"Bearer "}, "two": {"Bearer " + shop, "Bearer " + watch},
-		"only the name": {"Bearer stk_shop_"}, "cut": {"Bearer " + shop[:len(shop)-1]}, "long": {"Bearer " + shop + "A"}, "of another name": {"Bearer " + strings.Replace(shop, "shop", "watch", 1)},
-		"unknown": {"Bearer " + strings.Replace(shop, "shop", "shap", 1)}, "garbage": {"Bearer _"},
+	shop := secrets["shop"]
+	for name, header := range map[string]string{
+		"empty": "", "no scheme": shop, "another scheme": "Basic " + shop, "no token": "Bearer ",
+		"only the name": "Bearer stk_shop_", "cut": "Bearer " + shop[:len(shop)-1], "long": "Bearer " + shop + "A",
+		"of another name": "Bearer " + strings.Replace(shop, "shop", "watch", 1),
+		"unknown":         "Bearer " + strings.Replace(shop, "shop", "shap", 1), "garbage": "Bearer _",
 	} {
-		if got := c.Find(headers); got != nil {
+		if got := c.Find(header); got != nil {
 			t.Errorf("%s: %s", name, got.Name)
 		}
 	}
-	with := []string{"Bearer " + shop}
+	with := "Bearer " + shop
 	if n := testing.AllocsPerRun(100, func() { c.Find(with) }); n != 0 {
 		t.Errorf("finding a token takes %v allocations", n)
 	}
 	cluster = &formation.Cluster{Tokens: cluster.Tokens[:1]}
-	if c.Find(with) != nil || c.Find([]string{"Bearer " + secrets["a_b"]}) == nil {
+	if c.Find(with) != nil || c.Find("Bearer "+secrets["a_b"]) == nil {
 		t.Error("a change of the tokens does not count")
 	}
 	if !c.Required() {
@@ -79,11 +80,11 @@ func TestLimit(t *testing.T) {
 		cluster, secrets := world()
 		c := New(func() *formation.Cluster { return cluster }, false)
 		take := func() (q Quota) {
-			q, _ = c.Find([]string{"Bearer " + secrets["shop"]}).Take()
+			q, _ = c.Find("Bearer " + secrets["shop"]).Take()
 			return q
 		}
 		for left := 9; left >= 0; left-- {
-			if q := take(); q.Remaining != left || q.Wait != 0 || q.Policy[0] != `"requests";q=10;w=1` {
+			if q := take(); q.Remaining != left || q.Wait != 0 || q.Policy != `"requests";q=10;w=1` {
 				t.Fatalf("%+v, not %d left", q, left)
 			}
 		}
@@ -96,11 +97,11 @@ func TestLimit(t *testing.T) {
 		if q := take(); q.Wait != 0 {
 			t.Errorf("after the wait: %+v", q)
 		}
-		c.Find([]string{"Bearer " + secrets["shop"]}).Charge(24)
+		c.Find("Bearer " + secrets["shop"]).Charge(24)
 		if q := take(); q.Wait != 2500*time.Millisecond {
 			t.Errorf("after a batch: %+v", q)
 		}
-		if _, limited := c.Find([]string{"Bearer " + secrets["watch"]}).Take(); limited {
+		if _, limited := c.Find("Bearer " + secrets["watch"]).Take(); limited {
 			t.Error("a token without a limit has one")
 		}
 	})
@@ -109,7 +110,7 @@ func TestLimit(t *testing.T) {
 // BenchmarkFind is what a token costs each request.
 func BenchmarkFind(b *testing.B) {
 	cluster, secrets := world()
-	c, with := New(func() *formation.Cluster { return cluster }, false), []string{"Bearer " + secrets["watch"]}
+	c, with := New(func() *formation.Cluster { return cluster }, false), "Bearer "+secrets["watch"]
 	b.ReportAllocs()
 	for b.Loop() {
 		c.Find(with)

@@ -19,8 +19,11 @@ func (h *instant) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(h.body)
 }
 
-func (h *instant) ServeAsync(w http.ResponseWriter, r *http.Request, finish func(func())) bool {
-	finish(func() { h.ServeHTTP(w, r) })
+func (h *instant) ServeAsync(x *Exchange) bool {
+	x.Response.AddHeader("Content-Type", "application/json")
+	x.Response.Status = http.StatusConflict
+	x.Response.Body = append(x.Response.Body, h.body...)
+	x.Finish(func() {})
 	return true
 }
 

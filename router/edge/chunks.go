@@ -4,7 +4,7 @@ import "errors"
 
 var errChunks = errors.New("malformed chunked encoding")
 
-// chunks finds the end of a chunked body while its bytes are forwarded. Like parser it
+// chunks finds the end of a chunked body while its bytes are forwarded. Like parseHead it
 // requires CR LF. The zero value is at the start of a body.
 type chunks struct {
 	part  chunkPart

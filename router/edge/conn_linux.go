@@ -9,8 +9,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"net/url"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -58,24 +56,10 @@ type conn struct {
 	last     bool      // the connection closes after the answer
 	bodyLate bool      // in has a head and an incomplete body
 
-	in []byte    // unprocessed input, such as the start of a request
-	x  *exchange // nil before the first request
+	in     []byte             // unprocessed input, such as the start of a request
+	x      *Exchange          // nil before the first request
+	cancel context.CancelFunc // of the context in x
 }
-
-type exchange struct {
-	parser  parser
-	request *http.Request
-	body    body
-	answer  answer
-	leave   context.CancelFunc // called when the client has left
-	finish  func(func())       // passed to the Handler
-}
-
-// body is a request's body in memory.
-type body struct{ bytes.Reader }
-
-// Close implements io.Closer.
-func (*body) Close() error { return nil }
 
 // opened starts to serve a new connection.
 func (c *conn) opened() { c.attach(c.loop.server.http.ReadHeaderTimeout) }
@@ -116,7 +100,7 @@ func (c *conn) advance() {
 	}
 	switch {
 	case c.state == deciding && c.socket.hungUp: // A client that has closed its side counts as having left.
-		c.x.leave()
+		c.clientLeft()
 	case c.state == refused && c.socket.hungUp:
 		c.close()
 	}
@@ -161,26 +145,26 @@ func (c *conn) take(data []byte) {
 // incomplete.
 func (c *conn) serve(data []byte) int {
 	if c.x == nil {
-		c.x = c.newExchange()
+		c.newExchange()
 	}
-	r, server := c.x.request, c.loop.server
-	head, err := c.x.parser.parse(data, r, server.maxHead)
+	server := c.loop.server
+	head, err := parseHead(data, &c.x.Request, server.maxHead)
 	if err != nil {
 		c.refuse(err)
 		return len(data)
 	}
-	if head == 0 {
+	if head.length == 0 {
 		return 0
 	}
-	if server.handler == nil || !c.forLoop(r) {
+	if server.handler == nil || !c.forLoop(head) {
 		c.lend(data, head)
 		return len(data)
 	}
-	end := head + int(r.ContentLength)
+	end := head.length + int(head.contentLength)
 	if c.bodyLate = len(data) < end; c.bodyLate {
 		return 0
 	}
-	c.x.body.Reset(data[head:end])
+	c.x.Request.Body = data[head.length:end]
 	c.state, c.until = deciding, time.Time{}
 	switch taken, ok := c.begin(); {
 	case !ok:
@@ -193,32 +177,38 @@ func (c *conn) serve(data []byte) int {
 }
 
 // forLoop reports whether a request may be served by a loop.
-func (c *conn) forLoop(r *http.Request) bool {
-	connection := r.Header["Connection"]
-	c.last = len(connection) == 1 && strings.EqualFold(connection[0], "close")
-	usual := len(connection) == 0 || c.last || len(connection) == 1 && strings.EqualFold(connection[0], "keep-alive")
-	return usual && r.ProtoMinor == 1 && (r.Method == http.MethodPost || r.Method == http.MethodGet) &&
-		r.ContentLength >= 0 && r.ContentLength <= maxLoopBody && len(r.Header["Expect"]) == 0
+func (c *conn) forLoop(head head) bool {
+	r := &c.x.Request
+	connection, count := r.Header.Lookup("Connection")
+	c.last = count == 1 && sameName(connection, "close")
+	usual := count == 0 || c.last || count == 1 && sameName(connection, "keep-alive")
+	return usual && !head.http10 && (r.Method == http.MethodPost || r.Method == http.MethodGet) &&
+		head.contentLength >= 0 && head.contentLength <= maxLoopBody && !r.Header.Has("Expect")
 }
 
 // begin calls the handler; ok is false if it panicked.
 func (c *conn) begin() (taken, ok bool) {
 	defer func() { c.loop.rescue(recover()) }()
-	x := c.x
-	x.answer.reset()
-	return c.loop.server.handler.ServeAsync(&x.answer, x.request, x.finish), true
+	c.x.Response.Reset()
+	return c.loop.server.handler.ServeAsync(c.x), true
 }
 
-func (c *conn) newExchange() *exchange {
-	x := &exchange{answer: answer{header: make(http.Header)}}
-	ctx, leave := context.WithCancel(context.Background())
-	x.request = (&http.Request{
-		URL: new(url.URL), Header: make(http.Header), Body: &x.body, RemoteAddr: c.socket.remote.String(),
-		TLS: c.tlsState,
-	}).WithContext(ctx)
-	x.leave = leave
-	x.finish = func(answer func()) { c.loop.post(task{conn: c, do: answer}) }
-	return x
+// newExchange prepares the connection for its first request.
+func (c *conn) newExchange() {
+	ctx, cancel := context.WithCancel(context.Background())
+	c.cancel = cancel
+	c.x = &Exchange{
+		Request: Request{Context: ctx, RemoteAddr: c.socket.remote.String(), TLS: c.tlsState},
+		Finish:  func(respond func()) { c.loop.post(task{conn: c, do: respond}) },
+	}
+}
+
+// clientLeft tells the handler that nobody waits for its response.
+func (c *conn) clientLeft() {
+	c.cancel()
+	if c.x.Pending != nil {
+		c.x.Pending.Abandon()
+	}
 }
 
 // answered sends the handler's answer.
@@ -226,9 +216,11 @@ func (c *conn) answered() {
 	if c.state != deciding { // the handler panicked after calling finish
 		return
 	}
-	l := c.loop
-	c.last = c.last || c.socket.hungUp || l.server.draining.Load() || c.x.answer.closes()
-	l.output = c.x.answer.appendTo(l.output[:0], l.httpDate(), c.last)
+	l, response := c.loop, &c.x.Response
+	c.x.Pending = nil
+	c.last = c.last || c.socket.hungUp || l.server.draining.Load() || response.Close
+	response.Close = c.last
+	l.output = response.AppendTo(l.output[:0], l.httpDate())
 	c.served = true
 	c.write(l.output)
 	c.advance()
@@ -297,7 +289,7 @@ func (c *conn) late() {
 		c.close()
 		return
 	}
-	if head, err := c.x.parser.parse(c.in, c.x.request, len(c.in)); err == nil {
+	if head, err := parseHead(c.in, &c.x.Request, len(c.in)); err == nil {
 		c.lend(c.in, head)
 	}
 }
@@ -309,7 +301,7 @@ func (c *conn) hangUp() {
 		return
 	}
 	c.socket.hungUp = true
-	c.x.leave()
+	c.clientLeft()
 }
 
 func (c *conn) close() {
@@ -325,7 +317,7 @@ func (c *conn) close() {
 func (c *conn) ended() {
 	c.state, c.in = closed, nil
 	if c.x != nil {
-		c.x.leave()
+		c.clientLeft()
 	}
 	c.loop.server.open.Done()
 }

@@ -3,5 +3,5 @@
 // connection to net/http. So a sale needs no goroutine, and nothing of net/http is
 // implemented twice. DESIGN.md has the reasons and measurements.
 //
-// Requests that two servers could interpret differently are refused; see parser.
+// Requests that two servers could interpret differently are refused; see parseHead.
 package edge

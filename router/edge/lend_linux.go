@@ -16,16 +16,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lend lets net/http serve the request at the start of data, whose head has the
-// given length. net/http gets the connection for this request only; then the
-// loop continues.
-func (c *conn) lend(data []byte, head int) {
-	l, r := c.loop, c.x.request
+// lend lets net/http serve the request at the start of data. net/http gets the connection for this request only; then
+// the loop continues.
+func (c *conn) lend(data []byte, head head) {
+	l := c.loop
 	delete(l.conns, int32(c.socket.fd))
 	_ = unix.EpollCtl(l.poll.fd, unix.EPOLL_CTL_DEL, c.socket.fd, nil) // it was registered
 	lent := &lentConn{
 		file: c.socket.startBlocking(), conn: c, early: bytes.Clone(data),
-		left: int64(head) + max(r.ContentLength, 0), chunked: r.ContentLength < 0,
+		left: int64(head.length) + max(head.contentLength, 0), chunked: head.contentLength < 0,
 	}
 	c.state, c.in, c.bodyLate = lending, nil, false
 	l.lent++

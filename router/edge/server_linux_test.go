@@ -32,44 +32,53 @@ func newEcho() *echo {
 
 func (e *echo) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	finished := make(chan func(), 1)
-	e.serve(w, r, func(answer func()) { finished <- answer })
+	x := &Exchange{Finish: func(respond func()) { finished <- respond }}
+	x.Request.CopyFrom(r)
+	body, err := io.ReadAll(r.Body)
+	x.Request.Body = body
+	e.serve(x, w.Header().Add, err)
 	(<-finished)()
+	if x.Response.Close {
+		w.Header().Set("Connection", "close")
+	}
+	w.WriteHeader(x.Response.Status)
+	_, _ = w.Write(x.Response.Body)
 }
 
-func (e *echo) ServeAsync(w http.ResponseWriter, r *http.Request, finish func(func())) bool {
-	if !strings.HasPrefix(r.URL.Path, "/async") {
+func (e *echo) ServeAsync(x *Exchange) bool {
+	if !strings.HasPrefix(x.Request.Path, "/async") {
 		return false
 	}
-	e.serve(w, r, finish)
+	e.serve(x, x.Response.AddHeader, nil)
 	return true
 }
 
-func (e *echo) serve(w http.ResponseWriter, r *http.Request, finish func(func())) {
-	body, err := io.ReadAll(r.Body)
+func (e *echo) serve(x *Exchange, addHeader func(name, value string), bodyErr error) {
+	r, finish := &x.Request, x.Finish
+	text := fmt.Sprintf("%s %s %s %d %.100q %v", r.Method, r.Path, r.Header.Get("A"), len(r.Body), r.Body, bodyErr)
 	answer := func() {
-		w.Header()["Content-Type"] = []string{"text/plain"}
-		w.Header()["X-Two"] = []string{"a", "b\r\nc"}
-		if strings.HasSuffix(r.URL.Path, "/close") {
-			w.Header()["Connection"] = []string{"close"}
-		}
-		if strings.HasSuffix(r.URL.Path, "/panic") {
+		addHeader("Content-Type", "text/plain")
+		addHeader("X-Two", "a")
+		addHeader("X-Two", "b\r\nc")
+		if strings.HasSuffix(r.Path, "/panic") {
 			panic("on purpose")
 		}
-		w.WriteHeader(http.StatusAccepted)
-		fmt.Fprintf(w, "%s %s %s %d %.100q %v", r.Method, r.URL.Path, r.Header.Get("A"), len(body), body, err)
+		x.Response.Close = strings.HasSuffix(r.Path, "/close")
+		x.Response.Status = http.StatusAccepted
+		x.Response.Body = append(x.Response.Body, text...)
 	}
 	switch {
-	case strings.HasSuffix(r.URL.Path, "/wait"):
+	case strings.HasSuffix(r.Path, "/wait"):
 		e.begun <- struct{}{}
 		go func() {
 			select {
-			case <-r.Context().Done():
+			case <-r.Context.Done():
 				e.gone <- struct{}{}
 			case <-e.onward:
 			}
 			finish(answer)
 		}()
-	case strings.HasSuffix(r.URL.Path, "/now"):
+	case strings.HasSuffix(r.Path, "/now"):
 		finish(answer)
 	default:
 		go finish(answer)
@@ -105,6 +114,9 @@ func rest(t *testing.T, c net.Conn) string {
 }
 
 var date = regexp.MustCompile(`Date: .*\r\n`)
+
+// closeField matches the only header field that the two servers write at different positions.
+var closeField = regexp.MustCompile(`(Connection: close\r\n)((?:.+\r\n)*)`)
 
 // TestSameAsNetHTTP sends the same bytes to this server and to net/http, and expects the same
 // answers. The last request of each row closes the connection.
@@ -149,7 +161,7 @@ func testSameAsNetHTTP(t *testing.T, tr transport) {
 				if name == "ends early" {
 					c.closeWrite()
 				}
-				got[i] = date.ReplaceAllString(rest(t, c), "")
+				got[i] = closeField.ReplaceAllString(date.ReplaceAllString(rest(t, c), ""), "$2$1")
 			}
 			if got[0] != got[1] {
 				t.Errorf("got\n%.1000s\nnet/http answers\n%.1000s\n%d and %d answers", got[0], got[1],
@@ -198,6 +210,40 @@ func testClientLeaves(t *testing.T, tr transport) {
 	if err := s.Shutdown(t.Context()); err != nil || len(e.begun) != 0 {
 		t.Errorf("%v; a request of somebody who had left was served: %d", err, len(e.begun))
 	}
+}
+
+// abandonable is a handler whose requests end only when they are abandoned.
+type abandonable struct {
+	http.Handler
+	begun chan struct{}
+	once  sync.Once
+	x     *Exchange
+}
+
+func (h *abandonable) ServeAsync(x *Exchange) bool {
+	h.x, x.Pending = x, h
+	close(h.begun)
+	return true
+}
+
+func (h *abandonable) Abandon() {
+	h.once.Do(func() { h.x.Finish(func() { h.x.Response.Status = http.StatusGatewayTimeout }) })
+}
+
+// TestAbandon checks that the pending operation of a client that has left is abandoned. Otherwise, the shutdown would
+// wait for it forever.
+func TestAbandon(t *testing.T) {
+	eachTransport(t, func(t *testing.T, tr transport) {
+		h := &abandonable{begun: make(chan struct{})}
+		s := tr.serve(t, limits(h), 1)
+		c := s.dial(t)
+		send(t, c, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+		<-h.begun
+		_ = c.Close()
+		if err := s.Shutdown(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // TestPanic: a panic closes only its connection.

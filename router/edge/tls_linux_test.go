@@ -18,17 +18,23 @@ import (
 // describer responds with how it was called and what it knows of the connection.
 type describer struct{}
 
-func describe(w io.Writer, how string, r *http.Request) {
-	fmt.Fprintf(w, "%s %s tls=%t certified=%t", how, r.Proto, r.TLS != nil, r.TLS != nil && len(r.TLS.VerifiedChains) > 0)
+func describe(how, proto string, state *tls.ConnectionState) []byte {
+	certified := state != nil && len(state.VerifiedChains) > 0
+	return fmt.Appendf(nil, "%s %s tls=%t certified=%t", how, proto, state != nil, certified)
 }
 
-func (describer) ServeHTTP(w http.ResponseWriter, r *http.Request) { describe(w, "net/http", r) }
+func (describer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	_, _ = w.Write(describe("net/http", r.Proto, r.TLS))
+}
 
-func (describer) ServeAsync(w http.ResponseWriter, r *http.Request, finish func(func())) bool {
-	if r.URL.Path != "/async" {
+func (describer) ServeAsync(x *Exchange) bool {
+	if x.Request.Path != "/async" {
 		return false
 	}
-	finish(func() { describe(w, "loop", r) })
+	x.Finish(func() {
+		x.Response.Status = http.StatusOK
+		x.Response.Body = describe("loop", "HTTP/1.1", x.Request.TLS)
+	})
 	return true
 }
 

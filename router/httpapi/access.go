@@ -19,9 +19,6 @@ import (
 // Who may do what. A request shows who sends it by a bearer token, or by a certificate of the cluster,
 // which only its own machines have: that may do everything. So may everybody while no token is required.
 
-// Values of response headers that never change.
-var bearerHeader = []string{"Bearer"}
-
 const (
 	noToken = "the request requires an API token: send the header Authorization: Bearer TOKEN. An administrator can create a token with stockade token create"
 	unknown = "the API token is not valid: it is mistyped or was revoked"
@@ -53,17 +50,16 @@ func (c *call) identify() error {
 	if c.route.role == everybody || c.Access == nil || !c.Access.Required() || c.certified() {
 		return nil
 	}
-	authorization := c.r.Header["Authorization"]
-	c.token = c.Access.Find(authorization)
+	c.token = c.Access.Find(c.head.Header.Only(headerAuthorization))
 	if c.token == nil {
-		c.w.Header()["Www-Authenticate"] = bearerHeader
-		if len(authorization) == 0 {
+		c.setHeader("Www-Authenticate", "Bearer")
+		if !c.head.Header.Has(headerAuthorization) {
 			return &problems.Error{Code: problems.Unauthorized, Detail: noToken}
 		}
 		return &problems.Error{Code: problems.Unauthorized, Detail: unknown}
 	}
 	if c.token.Ended() {
-		c.w.Header()["Www-Authenticate"] = bearerHeader
+		c.setHeader("Www-Authenticate", "Bearer")
 		return &problems.Error{Code: problems.Unauthorized, Detail: "token " + c.token.Name + " expired at " + api.Time(c.token.Ends).String() + ". An administrator can extend it with stockade token change"}
 	}
 	return nil
@@ -96,7 +92,7 @@ func (s sender) needs(role formation.Role) error {
 
 // lasting tells why the sender may not change who has access for longer than clients without TLS are let in.
 func (c *call) lasting() error {
-	if !c.Plain || c.r.TLS != nil {
+	if !c.Plain || c.head.TLS != nil {
 		return nil
 	}
 	return forbidden("this node has TLS certificates, so it accepts token changes and restores only over TLS: use https")
@@ -105,7 +101,7 @@ func (c *call) lasting() error {
 func forbidden(detail string) error { return &problems.Error{Code: problems.Forbidden, Detail: detail} }
 
 // certified reports whether the sender has a certificate of the cluster.
-func (q *request) certified() bool { return q.r.TLS != nil && len(q.r.TLS.VerifiedChains) > 0 }
+func (q *request) certified() bool { return q.head.TLS != nil && len(q.head.TLS.VerifiedChains) > 0 }
 
 // count counts a request against the limit of its token.
 func (c *call) count(t *access.Token) error {
@@ -113,13 +109,12 @@ func (c *call) count(t *access.Token) error {
 	if !limited {
 		return nil
 	}
-	h := c.w.Header()
-	h["Ratelimit-Policy"] = quota.Policy
-	h["Ratelimit"] = []string{`"requests";r=` + strconv.Itoa(quota.Remaining)}
+	c.setHeader("Ratelimit-Policy", quota.Policy)
+	c.setHeader("Ratelimit", `"requests";r=`+strconv.Itoa(quota.Remaining))
 	if quota.Wait == 0 {
 		return nil
 	}
-	h["Retry-After"] = []string{strconv.Itoa(int(math.Ceil(quota.Wait.Seconds())))}
+	c.retryAfter = int(math.Ceil(quota.Wait.Seconds()))
 	return &problems.Error{
 		Code:   problems.RateLimited,
 		Detail: "token " + t.Name + " is limited to " + strconv.Itoa(t.Limit) + " requests per second on each node. Each batch item and each imported row counts as one request",

@@ -45,6 +45,13 @@ func withTokens(t *testing.T) (h *harness, headers map[string]string) {
 	return h, headers
 }
 
+// TestTwoTokens checks that a request with two Authorization headers is rejected, although each is valid.
+func TestTwoTokens(t *testing.T) {
+	h, headers := withTokens(t)
+	h.do("POST", "/v1/reservations", oneDemo, headers["seller"], headers["boss"]).
+		problem(http.StatusUnauthorized, problems.Unauthorized)
+}
+
 // state is all that a request can change.
 func (h *harness) state() string {
 	return fmt.Sprintf("%d %p", h.shards.Commands(), h.members.Cluster())

@@ -115,7 +115,7 @@ func (c *call) log(message string, more ...slog.Attr) {
 	}
 	c.Log.LogAttrs(context.Background(), slog.LevelInfo, message, append([]slog.Attr{
 		slog.String("operation", c.op()), slog.Group("target", target...), slog.String("who", c.who()), slog.String("from", c.from()),
-		slog.String("request_id", c.id), slog.String("code", c.code),
+		slog.String("request_id", c.requestID()), slog.String("code", c.code),
 	}, more...)...)
 }
 
@@ -123,21 +123,21 @@ func (c *call) log(message string, more ...slog.Attr) {
 func (c *call) who() string {
 	token := c.token
 	if token == nil && c.Access != nil { // it was not needed
-		token = c.Access.Find(c.r.Header["Authorization"])
+		token = c.Access.Find(c.head.Header.Only(headerAuthorization))
 	}
 	switch {
 	case token != nil:
 		return "token " + token.Name
 	case c.certified():
-		return "certificate " + c.r.TLS.VerifiedChains[0][0].Subject.CommonName
+		return "certificate " + c.head.TLS.VerifiedChains[0][0].Subject.CommonName
 	}
 	return "unknown"
 }
 
 // from is the address that the request came from.
 func (c *call) from() string {
-	host, _, _ := net.SplitHostPort(c.r.RemoteAddr)
-	return cmp.Or(host, c.r.RemoteAddr)
+	host, _, _ := net.SplitHostPort(c.head.RemoteAddr)
+	return cmp.Or(host, c.head.RemoteAddr)
 }
 
 // attribute is a document as a part of a line; without one there is none.

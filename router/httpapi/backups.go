@@ -33,7 +33,7 @@ func backup(c *call) error {
 	}
 	err := c.Backups.Backup(c.ctx, patientWriter{c, http.NewResponseController(c.w), backupType, "stockade.backup"})
 	if err != nil && c.status != 0 {
-		c.Log.Warn("backup aborted", "request_id", c.id, "error", err)
+		c.Log.Warn("backup aborted", "request_id", c.requestID(), "error", err)
 		panic(http.ErrAbortHandler)
 	}
 	return err

@@ -140,9 +140,9 @@ func (c *call) results(done, n int, outcomes []router.Outcome, from func(i int) 
 	}
 	c.Metrics.item(c.route.op, codeOK, ok)
 	if bug != nil { // a line for each item could be a thousand
-		c.Log.Error("internal error in batch item", "operation", c.op(), "request_id", c.id, "error", bug)
+		c.Log.Error("internal error in batch item", "operation", c.op(), "request_id", c.requestID(), "error", bug)
 	}
 	c.out = append(c.out, `]}`...)
-	c.write(http.StatusOK, jsonHeader)
+	c.write(http.StatusOK, jsonType)
 	return nil
 }

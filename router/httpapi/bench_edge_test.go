@@ -28,7 +28,7 @@ func BenchmarkEdgeRefusal(b *testing.B) {
 // doNothing reads the request and answers with as many bytes as a refusal has.
 func doNothing(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(io.Discard, r.Body)
-	w.Header()[headerContentType] = jsonHeader
+	w.Header().Set(headerContentType, jsonType)
 	w.WriteHeader(http.StatusConflict)
 	_, _ = io.WriteString(w, nothing)
 }

@@ -14,6 +14,7 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/access"
+	"stockade/router/edge"
 	"stockade/shard/formation"
 	"stockade/shard/levels"
 	"stockade/shard/shardrpc"
@@ -67,6 +68,21 @@ func hammer(b *testing.B, data http.Handler, path, text string, headers ...strin
 	}
 }
 
+// loopRequest returns a function that serves a request as an event loop does, and returns the status. The shard must
+// respond at once.
+func loopRequest(data http.Handler, path, text string, headers ...string) func() int {
+	var respond func()
+	x := &edge.Exchange{Finish: func(f func()) { respond = f }}
+	x.Request.CopyFrom(newRequest(http.MethodPost, path, text, headers...))
+	x.Request.Body = []byte(text)
+	return func() int {
+		x.Response.Reset()
+		data.(edge.Handler).ServeAsync(x)
+		respond()
+		return x.Response.Status
+	}
+}
+
 // BenchmarkHandleReserve runs the whole handler and the router over a shard that answers at once: what a token
 // costs, and what a bad one costs beside a refusal for lack of stock.
 func BenchmarkHandleReserve(b *testing.B) {
@@ -83,8 +99,12 @@ func BenchmarkHandleReserve(b *testing.B) {
 		{"open", "", reserved, nil}, {"token", secret, reserved, tokens}, {"bad token", secret + "A", reserved, tokens}, {"sold out", "", soldOut, nil},
 	} {
 		b.Run(row.name, func(b *testing.B) {
-			hammer(b, before(b, row.node, 1, noLevels, row.access), "/v1/reservations", oneDemo,
+			request := loopRequest(before(b, row.node, 1, noLevels, row.access), "/v1/reservations", oneDemo,
 				"Idempotency-Key: 0190a1b2-0000-7000-8000-000000000000", "Authorization: Bearer "+row.token)
+			b.ReportAllocs()
+			for b.Loop() {
+				request()
+			}
 		})
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"stockade/raftfsm/format"
 	"stockade/router"
+	"stockade/router/edge"
 	"stockade/router/httpapi/input"
 	"stockade/shard/trace"
 )
@@ -27,13 +28,15 @@ type call struct {
 	sender
 	pending
 	seen observed
+
+	copied edge.Request // head points here when net/http serves the request.
 }
 
 // calls keeps calls with their buffers for the next request.
 var calls sync.Pool
 
 // newCall takes a call from the pool, or makes one.
-func newCall(w http.ResponseWriter, r *http.Request, a *app) *call {
+func newCall(a *app) *call {
 	a.Metrics.inFlight.Inc()
 	c, ok := calls.Get().(*call)
 	if !ok {
@@ -41,13 +44,18 @@ func newCall(w http.ResponseWriter, r *http.Request, a *app) *call {
 		c.prepare()
 	}
 	c.app, c.seen = a, observed{began: time.Now()}
-	c.r, c.ctx = r, r.Context()
-	c.w, c.id, c.code, c.noBody = w, RequestID(r), codeOK, r.Method == http.MethodHead
 	c.doc.Plain = a.Router != nil && a.Router.Agreed().Format < format.Receipts
-	if c.seen.span = a.Traces.Request(r.Header); c.seen.span != nil {
+	return c
+}
+
+// begin starts the call for a request.
+func (c *call) begin(head *edge.Request) {
+	c.head, c.ctx = head, head.Context
+	c.id = appendRequestID(c.id, head.Header.Only(headerRequestID))
+	c.code, c.noBody = codeOK, head.Method == http.MethodHead
+	if c.seen.span = c.Traces.Request(head.Header.Only("Traceparent")); c.seen.span != nil {
 		c.ctx = trace.With(c.ctx, c.seen.span)
 	}
-	return c
 }
 
 // release puts the call back. Nothing may hold on to it.
@@ -56,8 +64,9 @@ func (c *call) release() {
 		return
 	}
 	c.doc.Errors, c.doc.Refused = nil, nil
-	c.request, c.response = request{body: c.body, doc: c.doc}, response{out: c.out}
-	c.finish, c.then, c.outcome = nil, nil, router.Outcome{}
+	c.request, c.response = request{body: c.body, doc: c.doc}, response{id: c.id[:0], out: c.out}
+	c.finish, c.then, c.outcome, c.sent = nil, nil, router.Outcome{}, router.Pending{}
+	c.copied.Clear()
 	c.sender, c.seen = sender{}, observed{}
 	calls.Put(c)
 }
@@ -68,8 +77,8 @@ func with[B any](do func(*call, *B) error) func(*call) error {
 	input.Prepare(reflect.TypeFor[B]())
 	return func(c *call) error {
 		body := new(B)
-		if c.readBody(c.w.Header()) {
-			c.doc.Patch = c.r.Method == http.MethodPatch
+		if c.readBody() {
+			c.doc.Patch = c.head.Method == http.MethodPatch
 			c.doc.Read(c.body.Bytes(), body)
 		}
 		if err := c.faults(); err != nil {

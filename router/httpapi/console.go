@@ -30,7 +30,7 @@ func frontPage(c *call) error {
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Vary", "Accept")
 	c.out = append(c.out[:0], console.Index()...)
-	c.write(http.StatusOK, htmlHeader)
+	c.write(http.StatusOK, htmlPageType)
 	return nil
 }
 
@@ -45,7 +45,7 @@ func consoleFile(c *call) {
 	files := console.Assets()
 	if name, page := strings.CutSuffix(strings.TrimPrefix(c.r.URL.Path, "/console/"), ".html"); page {
 		if html, err := docs.HTML(name + ".md"); err == nil {
-			c.w.Header()[headerContentType] = htmlHeader
+			c.setHeader(headerContentType, htmlPageType)
 			c.w.Write(html)
 			return
 		}

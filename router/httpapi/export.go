@@ -38,7 +38,7 @@ func exportSKUs(c *call, s router.Selection) error {
 		err = table.Error()
 	}
 	if err != nil && c.status != 0 {
-		c.Log.Warn("SKU export aborted", "request_id", c.id, "error", err)
+		c.Log.Warn("SKU export aborted", "request_id", c.requestID(), "error", err)
 		panic(http.ErrAbortHandler)
 	}
 	return err

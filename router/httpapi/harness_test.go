@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -68,12 +69,42 @@ func TestMain(m *testing.M) {
 
 // serve answers a request in the way that is being tested.
 func serve(h http.Handler, w http.ResponseWriter, r *http.Request) {
-	answer := make(chan func(), 1)
-	if async, ok := h.(edge.Handler); ok && onLoops && async.ServeAsync(w, r, func(f func()) { answer <- f }) {
-		(<-answer)()
-		return
+	if async, ok := h.(edge.Handler); !ok || !onLoops || !serveOnLoop(async, w, r) {
+		h.ServeHTTP(w, r)
 	}
-	h.ServeHTTP(w, r)
+}
+
+// serveOnLoop serves a request as an event loop does. It returns false if a loop would leave it to net/http.
+func serveOnLoop(h edge.Handler, w http.ResponseWriter, r *http.Request) bool {
+	const maxLoopBody = 8 << 10
+	if r.Method == http.MethodHead || r.ContentLength < 0 || r.ContentLength > maxLoopBody {
+		return false
+	}
+	var received bytes.Buffer
+	_, err := received.ReadFrom(io.LimitReader(r.Body, maxLoopBody))
+	r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(received.Bytes()), r.Body))
+	finished := make(chan func(), 1)
+	x := &edge.Exchange{Finish: func(respond func()) { finished <- respond }}
+	x.Request.CopyFrom(r)
+	x.Request.Body = received.Bytes()
+	if err != nil || int64(received.Len()) != r.ContentLength || !h.ServeAsync(x) {
+		return false
+	}
+	if x.Pending != nil {
+		defer context.AfterFunc(r.Context(), x.Pending.Abandon)()
+	}
+	(<-finished)()
+
+	response, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(x.Response.AppendTo(nil, nil))), r)
+	if err != nil {
+		panic(err)
+	}
+	defer response.Body.Close()
+	maps.Copy(w.Header(), response.Header)
+	w.Header().Del("Date")
+	w.WriteHeader(response.StatusCode)
+	_, _ = io.Copy(w, response.Body)
+	return true
 }
 
 // someMark is the mark of the harness's cluster, whose hash secret is empty, so that an id that is written or

@@ -140,10 +140,10 @@ func (c *call) note(before, after any) {
 	}
 	unknown := ""
 	if c.status == http.StatusGatewayTimeout {
-		unknown = fmt.Sprint(c.op(), target, cmp.Or(c.key, c.id))
+		unknown = fmt.Sprint(c.op(), target, cmp.Or(c.key, c.requestID()))
 	}
 	c.History.Note(history.Note{
-		ID: c.id, At: c.seen.began.UnixMilli(), Op: c.op(), Target: target, Who: c.who(), Before: text(before), After: text(after), Detail: text(c.seen.detail), Unknown: unknown,
+		ID: c.requestID(), At: c.seen.began.UnixMilli(), Op: c.op(), Target: target, Who: c.who(), Before: text(before), After: text(after), Detail: text(c.seen.detail), Unknown: unknown,
 	})
 }
 

@@ -15,8 +15,6 @@ import (
 	"stockade/router/stockfile"
 )
 
-var linesHeader = []string{linesType}
-
 var importParameters = slices.Concat([]string{"plan"}, imports.Parameters, stockfile.Parameters)
 
 // importSKUs is POST /v1/skus/import: it does what a file says of each SKU, and answers with a line for each, or with a
@@ -54,7 +52,7 @@ func importSKUs(c *call) error {
 	for i := range results {
 		c.out = append(appendDocument(c.out, &results[i]), '\n')
 	}
-	c.write(http.StatusOK, linesHeader)
+	c.write(http.StatusOK, linesType)
 	return nil
 }
 
@@ -71,7 +69,7 @@ func newImport(c *call) (*imports.Import, error) {
 	if strings.HasPrefix(kind, "multipart/") {
 		c.badHeader(headerContentType, "must not be a multipart form: send the file as the request body (with curl, use --data-binary @FILE)")
 	}
-	if !c.readBody(c.w.Header()) || c.faults() != nil {
+	if !c.readBody() || c.faults() != nil {
 		return nil, c.faults()
 	}
 	err := im.Read(c.body, c.query.Get, stockfile.Options{Charset: params["charset"], Language: c.r.Header.Get("Accept-Language"), Exists: func(sku string) bool {

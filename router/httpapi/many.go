@@ -82,7 +82,7 @@ func (c *call) many(body *api.BulkRequest) (*api.BulkResult, error) {
 		progress.Result.ID, log.ID = id, id
 	}
 	if change.Finished() {
-		c.w.Header()[headerReplayed] = replayedHeader
+		c.setHeader(headerReplayed, "true")
 		progress.OnChange = func(string) {} // A request that names no SKU is not added to the audit log.
 	}
 	return &progress.Result, change.Apply(ctx, body, skus, progress)
@@ -166,7 +166,7 @@ func (c *call) line(document any) {
 	if c.status == 0 {
 		c.status = http.StatusOK
 		h := c.commonHeader()
-		h[headerContentType], h["X-Accel-Buffering"] = linesHeader, []string{"no"}
+		h[headerContentType], h["X-Accel-Buffering"] = []string{linesType}, []string{"no"}
 	}
 	_ = control.SetWriteDeadline(time.Now().Add(streamWrite))
 	c.w.Write(append(appendDocument(c.out[:0], document), '\n'))

@@ -11,11 +11,10 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-const htmlType = "text/html"
-
-var (
-	htmlHeader = []string{htmlType + "; charset=utf-8"}
-	textHeader = []string{"text/plain; charset=utf-8"}
+const (
+	htmlType      = "text/html"
+	htmlPageType  = htmlType + "; charset=utf-8"
+	plainTextType = "text/plain; charset=utf-8"
 )
 
 //go:embed pages.html
@@ -62,7 +61,7 @@ func (c *call) show(name string, doc any) error {
 
 // wantsHTML reports whether the client names HTML before JSON.
 func (q *request) wantsHTML() bool {
-	before, _, _ := strings.Cut(q.r.Header.Get("Accept"), jsonType)
+	before, _, _ := strings.Cut(q.head.Header.Get("Accept"), jsonType)
 	return strings.Contains(before, htmlType)
 }
 
@@ -75,6 +74,6 @@ var openAPIDocument []byte
 // openAPI is GET /openapi.json.
 func openAPI(c *call) error {
 	c.out = append(c.out[:0], openAPIDocument...)
-	c.write(http.StatusOK, jsonHeader)
+	c.write(http.StatusOK, jsonType)
 	return nil
 }

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"maps"
-	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"slices"
@@ -19,20 +18,20 @@ import (
 
 // Limits and defaults of headers and parameters.
 const (
-	maxRequestIDLen = 128                     // characters of a request id taken over from the client
-	defaultTimeout  = shardrpc.DefaultTimeout // without X-Timeout-Ms; waiting in line comes on top
-	maxTimeout      = 30 * time.Second        // a longer wait serves nobody and holds a place in the queues
+	defaultTimeout = shardrpc.DefaultTimeout // without X-Timeout-Ms; waiting in line comes on top
+	maxTimeout     = 30 * time.Second        // a longer wait serves nobody and holds a place in the queues
 )
 
 // The request headers that have a meaning here, in canonical form.
 const (
-	headerKey         = "Idempotency-Key"
-	headerTimeout     = "X-Timeout-Ms"
-	headerRequestID   = "Request-Id"
-	headerIfMatch     = "If-Match"
-	headerIfNoneMatch = "If-None-Match"
-	headerReplayed    = "Idempotent-Replayed"
-	headerContentType = "Content-Type"
+	headerKey           = "Idempotency-Key"
+	headerTimeout       = "X-Timeout-Ms"
+	headerRequestID     = "Request-Id"
+	headerIfMatch       = "If-Match"
+	headerIfNoneMatch   = "If-None-Match"
+	headerReplayed      = "Idempotent-Replayed"
+	headerContentType   = "Content-Type"
+	headerAuthorization = "Authorization"
 )
 
 // parseKey reads the value of an Idempotency-Key header: bare, or a string of structured
@@ -58,15 +57,12 @@ func (q *request) badParam(name, detail string) {
 
 // header gives the only value of a request header. Several values are a fault.
 func (q *request) header(name string) (value string, given bool) {
-	values := q.r.Header[name]
-	if len(values) > 1 {
-		q.badHeader(name, "must appear only once, but appears "+strconv.Itoa(len(values))+" times")
+	value, count := q.head.Header.Lookup(name)
+	if count > 1 {
+		q.badHeader(name, "must appear only once, but appears "+strconv.Itoa(count)+" times")
 		return "", false
 	}
-	if len(values) == 0 {
-		return "", false
-	}
-	return values[0], true
+	return value, count == 1
 }
 
 // readHeaders reads the headers of a request that changes something.
@@ -93,7 +89,7 @@ func (q *request) idempotencyKey() string {
 		q.badHeader(headerKey, "is not supported for batches: give each item its own idempotency_key")
 	case given && !ok:
 		q.badHeader(headerKey, input.KeyRule+", optionally in double quotes")
-	case q.route.needsKey && len(q.r.Header[headerKey]) == 0:
+	case q.route.needsKey && !q.head.Header.Has(headerKey):
 		q.badHeader(headerKey, "is required for this operation, so that a retry is not applied twice and does not overwrite a later request")
 	}
 	return key
@@ -115,13 +111,13 @@ func (q *request) timeout() (timeout time.Duration, given bool) {
 }
 
 // conditional reports whether there is an If-Match.
-func (q *request) conditional() bool { return len(q.r.Header[headerIfMatch]) > 0 }
+func (q *request) conditional() bool { return q.head.Header.Has(headerIfMatch) }
 
 // version reads If-Match; 0 when there is none, or it is * and any version will do. Of a list the highest
 // counts: versions only grow, so that the present one can't be lower. A weak tag is one too, because
 // proxies that compress answers make them weak.
 func (q *request) version() (highest uint64) {
-	value := strings.Join(q.r.Header[headerIfMatch], ",")
+	value := strings.Join(q.head.Header.Values(headerIfMatch), ",")
 	if !q.conditional() || value == "*" {
 		return 0
 	}
@@ -153,10 +149,10 @@ func (q *request) readParameters() {
 	for i, name := range q.route.params {
 		q.checkParam(name, q.args[i])
 	}
-	if q.r.URL.RawQuery == "" {
+	if q.head.RawQuery == "" {
 		return
 	}
-	query, err := url.ParseQuery(q.r.URL.RawQuery)
+	query, err := url.ParseQuery(q.head.RawQuery)
 	if err != nil {
 		q.badParam("query", "cannot be parsed: "+err.Error())
 	}
@@ -192,27 +188,6 @@ func unknownParam(known []string) string {
 
 // strong reports whether the client wants to see everything that was answered before.
 func (q *request) strong() bool { return q.query.Has("consistency") }
-
-// RequestID takes over the client's request id when it is sane, else makes one.
-func RequestID(r *http.Request) string {
-	if ids := r.Header[headerRequestID]; len(ids) == 1 && saneID(ids[0]) {
-		return ids[0]
-	}
-	return newRequestID()
-}
-
-// saneID reports whether an id may be written into headers, logs and shells.
-func saneID(id string) bool {
-	const sane = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.:/+="
-	return id != "" && len(id) <= maxRequestIDLen && strings.Trim(id, sane) == ""
-}
-
-// newRequestID makes an id that is not used a second time by accident.
-func newRequestID() string {
-	var b [32]byte
-	id := strconv.AppendUint(b[:0], rand.Uint64()|1<<63, 36)
-	return string(strconv.AppendUint(id, rand.Uint64()>>1|1<<62, 36))
-}
 
 // yes reports whether a parameter switches something on.
 func (q *request) yes(name string) bool {

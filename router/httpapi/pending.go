@@ -21,6 +21,7 @@ type pending struct {
 
 	reserved func(allocator.Result, error) // takes the outcome of an operation that answers with a reservation
 	outcome  router.Outcome                // what reserved was given
+	sent     router.Pending                // must be abandoned if the client leaves
 }
 
 // prepare makes the functions of a call's pending answers.
@@ -43,6 +44,17 @@ func (p *pending) later(answer func() error) {
 	}
 	p.then = answer
 	p.finish(p.resume)
+}
+
+// awaitDecision waits for the function that writes the response. It is not for event loops.
+func (c *call) awaitDecision() func() error {
+	select {
+	case respond := <-c.decided:
+		return respond
+	case <-c.head.Context.Done():
+		c.sent.AbandonIfCanceled(c.head.Context)
+		return <-c.decided
+	}
 }
 
 // answerLater gives a function that answers with the outcome of an asynchronous operation.

@@ -12,6 +12,7 @@ import (
 
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/router/edge"
 	"stockade/router/httpapi/input"
 	"stockade/router/stockfile"
 )
@@ -26,7 +27,8 @@ const (
 // request is what a client asks for: it reads the parameters, the headers and the body, and collects
 // what is wrong with them. See params.go for the former two.
 type request struct {
-	r     *http.Request
+	head  *edge.Request   // Operations that run on an event loop must use this instead of r.
+	r     *http.Request   // It is nil on an event loop.
 	ctx   context.Context // with the request's deadline
 	route *endpoint
 	allow string // without a route: the methods that the path takes
@@ -44,41 +46,54 @@ type request struct {
 }
 
 // readBody reads all of the body. It reports whether there is one to decode; when there should be
-// one, it notes why not. The limit holds for bodies of announced and of unknown length. When a part is
-// not read, the header of the answer says that the connection ends.
-func (q *request) readBody(answer http.Header) bool {
+// one, it notes why not.
+func (c *call) readBody() bool {
+	c.body.Reset()
+	if c.r == nil {
+		c.body.Write(c.head.Body) // An event loop has read it, and takes only small bodies.
+	} else if !c.receiveBody() {
+		return false
+	}
+	switch {
+	case c.body.Len() > 0:
+		if c.route.body != table {
+			c.checkContentType()
+		}
+		return true
+	case c.route.body == table:
+		c.badBody("is empty")
+	case c.route.body != optional:
+		c.badBody("is empty, but must be a JSON object")
+	}
+	return false
+}
+
+// receiveBody reads the body from net/http, or notes why it cannot. The limit holds for bodies of announced and of
+// unknown length. If a part is not read, the connection is closed after the response.
+func (c *call) receiveBody() bool {
 	limit := int64(maxBody)
-	switch q.route.body {
+	switch c.route.body {
 	case list:
 		limit = maxBatchBody
 	case table:
 		limit = stockfile.MaxBytes
 	}
-	q.body.Reset()
-	q.limited = io.LimitedReader{R: q.r.Body, N: limit + 1}
-	if q.r.ContentLength > limit {
-		q.limited.N = 0
+	c.limited = io.LimitedReader{R: c.r.Body, N: limit + 1}
+	if c.r.ContentLength > limit {
+		c.limited.N = 0
 	}
-	_, err := q.body.ReadFrom(&q.limited)
-	switch {
-	case err != nil:
-		q.badBody("could not be read completely")
-	case q.limited.N == 0:
-		answer.Set("Connection", "close") // what follows is not read
-		if q.route.body == table {
-			q.badBody("exceeds the limit of " + strconv.FormatInt(limit>>20, 10) + " MiB: use stockade sku import, which sends large files in parts")
-		} else {
-			q.badBody("exceeds the limit of " + strconv.FormatInt(limit, 10) + " bytes")
-		}
-	case q.body.Len() > 0:
-		if q.route.body != table {
-			q.checkContentType()
-		}
+	if _, err := c.body.ReadFrom(&c.limited); err != nil {
+		c.badBody("could not be read completely")
+		return false
+	}
+	if c.limited.N > 0 {
 		return true
-	case q.route.body == table:
-		q.badBody("is empty")
-	case q.route.body != optional:
-		q.badBody("is empty, but must be a JSON object")
+	}
+	c.setHeader("Connection", "close")
+	if c.route.body == table {
+		c.badBody("exceeds the limit of " + strconv.FormatInt(limit>>20, 10) + " MiB: use stockade sku import, which sends large files in parts")
+	} else {
+		c.badBody("exceeds the limit of " + strconv.FormatInt(limit, 10) + " bytes")
 	}
 	return false
 }
@@ -89,7 +104,7 @@ func (q *request) badBody(detail string) { q.errs = append(q.errs, api.FieldAt("
 // checkContentType wants JSON in UTF-8 without a content coding. A PATCH may also say
 // that it is a merge patch, which it is in any case.
 func (q *request) checkContentType() {
-	if coding := q.r.Header.Get("Content-Encoding"); coding != "" && coding != "identity" {
+	if coding := q.head.Header.Get("Content-Encoding"); coding != "" && coding != "identity" {
 		q.badHeader("Content-Encoding", "is not supported: send the body uncompressed")
 	}
 	value, _ := q.header(headerContentType)
@@ -97,7 +112,7 @@ func (q *request) checkContentType() {
 		return
 	}
 	media, params, err := mime.ParseMediaType(value)
-	if q.r.Method == http.MethodPatch && media == mergePatchType {
+	if q.head.Method == http.MethodPatch && media == mergePatchType {
 		media = jsonType
 	}
 	charset, given := params["charset"]

@@ -2,20 +2,26 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"net/http"
 	"strconv"
 
 	"stockade/router/api"
+	"stockade/router/edge"
 )
 
 // response is what a client gets. An operation answers with one of its methods, which writes all of it.
-// The few that write their answer in pieces use w.
+// The few that write their answer in pieces use w, and cannot run on an event loop.
 type response struct {
-	w       http.ResponseWriter
-	id      string // Request-Id
+	onLoop *edge.Response      // It is nil unless the request is served on an event loop.
+	w      http.ResponseWriter // It is nil on an event loop.
+
+	id      []byte // Request-Id
 	noBody  bool   // the method is HEAD
 	created bool   // the request made what it is answered with
 	out     []byte // the body
+
+	retryAfter int // Seconds for the Retry-After header; 0 means the default.
 
 	status int    // 0 while there is no answer
 	code   string // what the answer counts as in the metrics
@@ -26,7 +32,7 @@ var newline = []byte("\n")
 // document answers with a document of package api.
 func (r *response) document(status int, v any) {
 	r.out = appendDocument(r.out[:0], v)
-	r.write(status, jsonHeader)
+	r.write(status, jsonType)
 }
 
 // answer answers with a document, or returns the error.
@@ -58,29 +64,32 @@ func (r *response) html(name string, data any) error {
 	h.Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Vary", "Accept")
-	r.write(http.StatusOK, htmlHeader)
+	r.write(http.StatusOK, htmlPageType)
 	return nil
 }
 
 // text answers with plain text.
 func (r *response) text(s string) {
 	r.out = append(r.out[:0], s...)
-	r.write(http.StatusOK, textHeader)
+	r.write(http.StatusOK, plainTextType)
 }
 
 // etag sets the ETag: the version of a SKU's policy, or the revision of a reservation, in quotes.
 func (r *response) etag(version uint64) {
-	r.w.Header()["Etag"] = []string{`"` + strconv.FormatUint(version, 10) + `"`}
+	var buffer [24]byte
+	tag := strconv.AppendUint(append(buffer[:0], '"'), version, 10)
+	r.setHeaderBytes("Etag", append(tag, '"'))
 }
 
 // writeProblem writes a problem document.
 func (r *response) writeProblem(p *api.Problem) {
-	if h := r.w.Header(); (p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests) && h["Retry-After"] == nil {
-		h["Retry-After"] = retryHeader // an election takes about a second, and a full queue empties faster
+	if p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests {
+		const usual = 1 // an election takes about a second, and a full queue empties faster
+		r.setHeader("Retry-After", strconv.Itoa(cmp.Or(r.retryAfter, usual)))
 	}
 	r.code = p.Code
 	r.out = appendProblem(r.out[:0], p)
-	r.write(p.Status, problemHeader)
+	r.write(p.Status, api.ProblemType)
 }
 
 // selfMeasured is up to how long a body net/http tells its length by itself: it has 2,048
@@ -88,15 +97,20 @@ func (r *response) writeProblem(p *api.Problem) {
 const selfMeasured = 2000
 
 // write sends what is in r.out, and ends the last line, for people at a terminal.
-func (r *response) write(status int, contentType []string) {
+func (r *response) write(status int, contentType string) {
 	r.status = status
 	if !bytes.HasSuffix(r.out, newline) {
 		r.out = append(r.out, newline...)
 	}
-	h := r.commonHeader()
-	h[headerContentType] = contentType
+	r.setCommonHeaders()
+	r.setHeader(headerContentType, contentType)
+	if r.onLoop != nil {
+		r.onLoop.Status = status
+		r.onLoop.Body = append(r.onLoop.Body, r.out...)
+		return
+	}
 	if len(r.out) > selfMeasured || r.noBody {
-		h["Content-Length"] = []string{strconv.Itoa(len(r.out))}
+		r.setHeader("Content-Length", strconv.Itoa(len(r.out)))
 	}
 	r.w.WriteHeader(status)
 	if !r.noBody {
@@ -104,10 +118,35 @@ func (r *response) write(status int, contentType []string) {
 	}
 }
 
-// commonHeader sets what every answer has.
+// commonHeader sets what every answer has, and returns the header of w.
 func (r *response) commonHeader() http.Header {
-	h := r.w.Header()
-	h[headerRequestID] = []string{r.id}
-	h["Cache-Control"] = noStoreHeader
-	return h
+	r.setCommonHeaders()
+	return r.w.Header()
 }
+
+// setCommonHeaders sets the headers that every response has.
+func (r *response) setCommonHeaders() {
+	r.setHeader("Cache-Control", "no-store")
+	r.setHeaderBytes(headerRequestID, r.id)
+}
+
+// setHeader sets a header whose name is in canonical form. It may be called only once for each name.
+func (r *response) setHeader(name, value string) {
+	if r.onLoop != nil {
+		r.onLoop.AddHeader(name, value)
+		return
+	}
+	r.w.Header()[name] = []string{value}
+}
+
+// setHeaderBytes is setHeader for a value that is built in a buffer.
+func (r *response) setHeaderBytes(name string, value []byte) {
+	if r.onLoop != nil {
+		r.onLoop.AddHeaderBytes(name, value)
+		return
+	}
+	r.setHeader(name, string(value))
+}
+
+// requestID returns the value of the Request-Id header.
+func (r *response) requestID() string { return string(r.id) }

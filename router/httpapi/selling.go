@@ -11,10 +11,10 @@ import (
 // reservation answers with a reservation.
 func (c *call) reservation(status int, res *allocator.Result) {
 	if res.Replayed {
-		c.w.Header()[headerReplayed] = replayedHeader
+		c.setHeader(headerReplayed, "true")
 	}
 	c.out = appendReservation(c.out[:0], c.ids, &res.Reservation)
-	c.write(status, jsonHeader)
+	c.write(status, jsonType)
 }
 
 // reserve is POST /v1/reservations.
@@ -23,7 +23,7 @@ func reserve(c *call, body *api.ReserveRequest) error {
 		return err
 	}
 	c.created, c.seen.wanted = true, body
-	c.Router.ReserveAsync(c.ctx, &api.ReserveBatchItem{IdempotencyKey: c.key, ReserveRequest: *body}, c.reserved)
+	c.sent = c.Router.ReserveAsync(c.ctx, &api.ReserveBatchItem{IdempotencyKey: c.key, ReserveRequest: *body}, c.reserved)
 	return errPending
 }
 
@@ -45,7 +45,8 @@ func (c *call) reservationOrProblem() error {
 	status := http.StatusOK
 	if c.created {
 		status = http.StatusCreated
-		c.w.Header()["Location"] = []string{"/v1/reservations/" + c.ids.Format(c.outcome.Reservation.ID)}
+		var buffer [64]byte
+		c.setHeaderBytes("Location", c.ids.AppendFormat(append(buffer[:0], "/v1/reservations/"...), c.outcome.Reservation.ID))
 	}
 	if revision := c.outcome.Reservation.Revision; revision != 0 {
 		c.etag(revision)
@@ -71,29 +72,32 @@ func getReservation(c *call) error {
 }
 
 // act does something with the reservation that the path names.
-func (c *call) act(a *api.Action) error {
+func (c *call) act(a api.Action) error {
 	a.ID = c.args[0]
 	if !c.scoped() {
-		c.Router.ActAsync(c.ctx, a, c.reserved)
+		c.sent = c.Router.ActAsync(c.ctx, &a, c.reserved)
 		return errPending
 	}
-	go func() { // an event loop must not wait
-		if err := c.permitAction(a); err != nil {
-			c.reserved(allocator.Result{}, err)
-			return
-		}
-		c.Router.ActAsync(c.ctx, a, c.reserved)
-	}()
+	go c.actIfPermitted(a) // an event loop must not wait
 	return errPending
+}
+
+// actIfPermitted performs an action if the token covers the SKUs of its reservation. It waits for the shard.
+func (c *call) actIfPermitted(a api.Action) {
+	if err := c.permitAction(&a); err != nil {
+		c.reserved(allocator.Result{}, err)
+		return
+	}
+	c.reserved(c.Router.Act(c.ctx, &a))
 }
 
 // confirm is POST /v1/reservations/{id}/confirm.
 func confirm(c *call, body *api.ConfirmRequest) error {
-	return c.act(&api.Action{Op: api.ActionConfirm, Lines: body.Lines, Revision: int64(c.ifMatch)})
+	return c.act(api.Action{Op: api.ActionConfirm, Lines: body.Lines, Revision: int64(c.ifMatch)})
 }
 
 // cancel is POST /v1/reservations/{id}/cancel.
-func cancel(c *call, _ *struct{}) error { return c.act(&api.Action{Op: api.ActionCancel}) }
+func cancel(c *call, _ *struct{}) error { return c.act(api.Action{Op: api.ActionCancel}) }
 
 // cancelKey is POST /v1/reservations/cancel.
 func cancelKey(c *call, body *api.CancelKeyRequest) error {
@@ -125,12 +129,12 @@ func (c *call) cancelNow(held *allocator.Reservation) error {
 
 // extend is POST /v1/reservations/{id}/extend.
 func extend(c *call, body *api.ExtendRequest) error {
-	return c.act(&api.Action{Op: api.ActionExtend, TTLSeconds: body.TTLSeconds})
+	return c.act(api.Action{Op: api.ActionExtend, TTLSeconds: body.TTLSeconds})
 }
 
 // change is POST /v1/reservations/{id}/change.
 func change(c *call, body *api.ChangeRequest) error {
-	return c.act(&api.Action{
+	return c.act(api.Action{
 		Op: api.ActionChange, Lines: body.Lines, BuyerID: body.BuyerID, Reference: body.Reference, TTLSeconds: body.TTLSeconds,
 		Revision: int64(c.ifMatch), IdempotencyKey: c.key,
 	})
@@ -138,12 +142,12 @@ func change(c *call, body *api.ChangeRequest) error {
 
 // exchange is POST /v1/reservations/{id}/exchange.
 func exchange(c *call, body *api.ExchangeRequest) error {
-	return c.act(&api.Action{Op: api.ActionExchange, Lines: body.Lines, InsteadOf: body.InsteadOf, IdempotencyKey: c.key})
+	return c.act(api.Action{Op: api.ActionExchange, Lines: body.Lines, InsteadOf: body.InsteadOf, IdempotencyKey: c.key})
 }
 
 // giveBack is POST /v1/reservations/{id}/return.
 func giveBack(c *call, body *api.ReturnRequest) error {
-	return c.act(&api.Action{
+	return c.act(api.Action{
 		Op: api.ActionReturn, Lines: body.Lines, BuyerID: body.BuyerID, IdempotencyKey: c.key, From: body.From, Disposition: body.Disposition,
 		HappenedAt: body.HappenedAt,
 	})
@@ -155,7 +159,7 @@ func ship(c *call, body *api.ShipRequest) error {
 		c.badHeader(headerKey, "is required with lines, so that a retry does not record the shipment twice")
 		return c.faults()
 	}
-	return c.act(&api.Action{Op: api.ActionShip, Lines: body.Lines, IdempotencyKey: c.key, HappenedAt: body.HappenedAt})
+	return c.act(api.Action{Op: api.ActionShip, Lines: body.Lines, IdempotencyKey: c.key, HappenedAt: body.HappenedAt})
 }
 
 // availability is GET /v1/skus/{sku}/availability.

@@ -12,7 +12,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/router"
-	"stockade/router/api"
+	"stockade/router/edge"
 	"stockade/router/httpapi/problems"
 	"stockade/shard/strangers"
 )
@@ -21,16 +21,6 @@ import (
 const (
 	jsonType       = "application/json"
 	mergePatchType = "application/merge-patch+json" // RFC 7396
-)
-
-// Values of response headers that never change, so that setting them takes no
-// memory. Nobody may write to them.
-var (
-	jsonHeader     = []string{jsonType}
-	problemHeader  = []string{api.ProblemType}
-	noStoreHeader  = []string{"no-store"}
-	replayedHeader = []string{"true"}
-	retryHeader    = []string{"1"}
 )
 
 // app is one of the handlers: its routes, and what all of them share.
@@ -48,24 +38,31 @@ type app struct {
 
 // ServeHTTP answers one request, and waits for what decides it.
 func (a *app) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	c := newCall(w, r, a)
-	c.route, c.args, c.allow = a.routes.find(r.Method, r.URL.EscapedPath())
+	c := newCall(a)
+	c.w, c.r = w, r
+	c.copied.CopyFrom(r)
+	c.begin(&c.copied)
+	c.route, c.args, c.allow = a.routes.find(r.Method, c.head.Path)
 	if !c.step(c.serve) {
-		c.step(<-c.decided)
+		c.step(c.awaitDecision())
 	}
 }
 
 // ServeAsync implements edge.Handler: it serves requests whose operation needs no goroutine
 // that waits.
-func (a *app) ServeAsync(w http.ResponseWriter, r *http.Request, finish func(answer func())) bool {
-	route, args, _ := a.routes.find(r.Method, r.URL.EscapedPath())
+func (a *app) ServeAsync(x *edge.Exchange) bool {
+	route, args, _ := a.routes.find(x.Request.Method, x.Request.Path)
 	if route == nil || !route.async {
 		return false
 	}
-	c := newCall(w, r, a)
-	c.route, c.args, c.finish = route, args, finish
+	c := newCall(a)
+	c.onLoop, c.finish = &x.Response, x.Finish
+	c.begin(&x.Request)
+	c.route, c.args = route, args
 	if c.step(c.serve) {
-		finish(func() {})
+		x.Finish(func() {})
+	} else {
+		x.Pending = c.sent
 	}
 	return true
 }
@@ -94,7 +91,7 @@ func (c *call) end() {
 	c.audit()
 	m := c.Metrics
 	status, code := c.status, c.code
-	if code == problems.UnknownOutcome && errors.Is(c.r.Context().Err(), context.Canceled) {
+	if code == problems.UnknownOutcome && errors.Is(c.head.Context.Err(), context.Canceled) {
 		status, code = statusClientGone, codeClientGone // nobody was told, and nothing was wrong
 	}
 	if !c.outcome.Replayed {
@@ -116,9 +113,9 @@ func (c *call) traced() {
 	if c.route != nil {
 		path = c.route.path
 	}
-	c.seen.span.Text("stockade.request_id", c.id)
+	c.seen.span.Text("stockade.request_id", c.requestID())
 	c.seen.span.Text("stockade.code", c.code)
-	c.seen.span.Answered(c.r.Method, path, c.status)
+	c.seen.span.Answered(c.head.Method, path, c.status)
 }
 
 // serve runs the operation of the request's route.
@@ -126,7 +123,7 @@ func (c *call) serve() error {
 	if c.route == nil {
 		return noRoute(c)
 	}
-	if err := c.origins.Check(c.r); err != nil {
+	if err := c.checkOrigin(); err != nil {
 		return &problems.Error{Code: problems.CrossOrigin, Detail: "write requests from web pages of another origin are not allowed: " + err.Error()}
 	}
 	if err := c.authorize(); err != nil {
@@ -160,6 +157,16 @@ func (c *call) serve() error {
 	return c.route.handle(c)
 }
 
+// checkOrigin returns an error for a write request from a web page of another origin.
+func (c *call) checkOrigin() error {
+	site, origin := c.head.Header.Get("Sec-Fetch-Site"), c.head.Header.Get("Origin")
+	if site == "" && origin == "" { // The request is not from a browser.
+		return nil
+	}
+	header := http.Header{"Sec-Fetch-Site": {site}, "Origin": {origin}}
+	return c.origins.Check(&http.Request{Method: c.head.Method, Host: c.head.Host, Header: header})
+}
+
 // deadline is a context that says when its time ends, and has no timer for it.
 type deadline struct {
 	context.Context
@@ -173,7 +180,7 @@ func (d deadline) Deadline() (time.Time, bool) { return d.at, true }
 func noRoute(c *call) error {
 	advice := ""
 	if c.other != nil {
-		if route, _, _ := c.other.routes.find(c.r.Method, c.r.URL.EscapedPath()); route != nil {
+		if route, _, _ := c.other.routes.find(c.head.Method, c.head.Path); route != nil {
 			advice = ". Send this request to the " + c.other.port
 		}
 	}
@@ -195,7 +202,7 @@ func (c *call) rescue(fault any) {
 		panic(http.ErrAbortHandler) // the handler's way to end a connection
 	}
 	c.Metrics.panics.Inc()
-	c.Log.Error("request handler panicked", "operation", c.op(), "request_id", c.id,
+	c.Log.Error("request handler panicked", "operation", c.op(), "request_id", c.requestID(),
 		"panic", fmt.Sprint(fault), "stack", string(debug.Stack()))
 	if c.status != 0 {
 		panic(http.ErrAbortHandler) // half an answer is out: only the connection can tell
@@ -215,7 +222,7 @@ func (q *request) op() string {
 func (c *call) fail(err error) {
 	p := problems.Describe(err, problems.Origin{IDs: c.ids, Op: c.op(), Keyed: c.repeatable(), CreateOnly: c.ifNoneMatch})
 	if p.Code == problems.Internal {
-		c.Log.Error("internal error in request", "operation", c.op(), "request_id", c.id, "error", err)
+		c.Log.Error("internal error in request", "operation", c.op(), "request_id", c.requestID(), "error", err)
 	}
 	c.writeProblem(p)
 }

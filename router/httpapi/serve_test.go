@@ -191,7 +191,7 @@ func TestRequestID(t *testing.T) {
 	seen := make(map[string]bool)
 	for _, id := range []string{"", "a b", "é", `"x"`, "<b>", "$(x)", strings.Repeat("x", 129)} {
 		got := h.do("GET", "/v1/nothing", "", "Request-Id: "+id).Header.Get(headerRequestID)
-		if got == id || len(got) < 20 || !saneID(got) || seen[got] {
+		if got == id || len(got) < 20 || !validRequestID(got) || seen[got] {
 			t.Errorf("%q became %q", id, got)
 		}
 		seen[got] = true

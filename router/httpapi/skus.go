@@ -109,7 +109,7 @@ func (c *call) changed(res router.Changed, err error) error {
 		return err
 	}
 	if res.Replayed {
-		c.w.Header()[headerReplayed] = replayedHeader
+		c.setHeader(headerReplayed, "true")
 	}
 	status := http.StatusOK
 	if res.Created {

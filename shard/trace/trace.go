@@ -30,16 +30,13 @@ type Span struct {
 	data     *tracepb.Span
 }
 
-// Request begins the trace of a request here, if its sender has sampled it; else it returns nil.
-func (e *Exporter) Request(h http.Header) *Span {
+// Request begins the trace of a request here, if its sender has sampled it; else it returns nil. traceparent is
+// the value of the header with that name.
+func (e *Exporter) Request(traceparent string) *Span {
 	if e == nil {
 		return nil
 	}
-	parent := h["Traceparent"]
-	if len(parent) != 1 {
-		return nil
-	}
-	id, sampled := parse(parent[0])
+	id, sampled := parse(traceparent)
 	if !sampled {
 		return nil
 	}

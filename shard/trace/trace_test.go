@@ -30,7 +30,7 @@ func TestTraceparent(t *testing.T) {
 		"00-00000000000000000000000000000000-00f067aa0ba902b7-01": false,
 		"": false,
 	} {
-		s := e.Request(http.Header{"Traceparent": {parent}})
+		s := e.Request(parent)
 		if (s != nil) != traced {
 			t.Errorf("%q: traced is %t, want %t", parent, s != nil, traced)
 		}
@@ -38,7 +38,7 @@ func TestTraceparent(t *testing.T) {
 			t.Errorf("%q: the span is %v", parent, s.data)
 		}
 	}
-	if New("", "", "", nil).Request(http.Header{"Traceparent": {"00-" + id + "-01"}}) != nil {
+	if New("", "", "", nil).Request("00-"+id+"-01") != nil {
 		t.Error("a request is traced without a receiver")
 	}
 }

@@ -23,11 +23,11 @@ type gate struct {
 func (g *gate) open(h http.Handler) { g.behind.Store(&h) }
 
 // ServeAsync implements edge.Handler.
-func (g *gate) ServeAsync(w http.ResponseWriter, r *http.Request, finish func(func())) bool {
-	g.part(w)
+func (g *gate) ServeAsync(x *edge.Exchange) bool {
+	x.Response.Close = g.leaving.Load() // see part
 	if h := g.behind.Load(); h != nil {
 		if h, ok := (*h).(edge.Handler); ok {
-			return h.ServeAsync(w, r, finish)
+			return h.ServeAsync(x)
 		}
 	}
 	return false

@@ -123,6 +123,10 @@ func (d *Document) Read(body []byte, into any) {
 
 // valid checks that body is one JSON value in UTF-8, in which no object has a name twice.
 func (d *Document) valid(body []byte) bool {
+	if isPlainJSON(body) {
+		d.json = body
+		return true
+	}
 	d.src = *bytes.NewBuffer(body)
 	d.dec.Reset(&d.src)
 	var err error
@@ -196,12 +200,15 @@ func (d *Document) next() jsontext.Value {
 		}
 		d.at++
 	default:
-		for d.at < len(d.json) && strings.IndexByte(" \t\r\n,]}", d.json[d.at]) < 0 {
+		for d.at < len(d.json) && !endsLiteral(d.json[d.at]) {
 			d.at++
 		}
 	}
 	return d.json[start:d.at]
 }
+
+// endsLiteral reports whether a byte of valid JSON ends a number, true, false or null.
+func endsLiteral(c byte) bool { return c <= ' ' || c == ',' || c == ']' || c == '}' }
 
 // value reads the next value, which must be of a kind; nil when it is not.
 func (d *Document) value(kind jsontext.Kind, wanted string) jsontext.Value {

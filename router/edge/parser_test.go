@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"reflect"
 	"strings"
 	"sync"
@@ -18,10 +17,21 @@ import (
 const testHead = 8 << 10
 
 // parsed reads a head into a new request.
-func parsed(b []byte) (r *http.Request, n int, err error) {
-	r = &http.Request{URL: new(url.URL), Header: make(http.Header)}
-	n, err = new(parser).parse(b, r, testHead)
-	return r, n, err
+func parsed(b []byte) (*Request, head, error) {
+	r := new(Request)
+	h, err := parseHead(b, r, testHead)
+	return r, h, err
+}
+
+// headerMap returns a header as net/http passes it to a handler.
+func headerMap(header Header) http.Header {
+	fields := make(http.Header)
+	for _, f := range header {
+		fields.Add(f.Name, f.Value)
+	}
+	fields.Del("Host")
+	fields.Del("Transfer-Encoding")
+	return fields
 }
 
 // TestParseRefuses has requests that others might interpret differently, with the expected
@@ -81,8 +91,8 @@ func TestParseRefuses(t *testing.T) {
 		start + host + strings.Repeat("A: b\r\n", testHead/6):                             errLargeHead,
 		start + host + "A: " + strings.Repeat("b", testHead) + "\r\n\r\n":                 errLargeHead,
 	} {
-		if _, n, err := parsed([]byte(input)); n != 0 || !errors.Is(err, want) {
-			t.Errorf("%.80q: %d, %v, want %v", input, n, err, want)
+		if _, h, err := parsed([]byte(input)); h.length != 0 || !errors.Is(err, want) {
+			t.Errorf("%.80q: %+v, %v, want %v", input, h, err, want)
 		}
 	}
 }
@@ -91,16 +101,17 @@ func TestParseRefuses(t *testing.T) {
 func TestParseWaits(t *testing.T) {
 	whole := []byte("POST /a/b?c=%20d HTTP/1.1\r\nHost: a:80\r\ncontent-length: 3\r\nA: \t b \r\nA: c\r\nEmpty:\r\n\r\nabc")
 	for i := range len(whole) - 3 {
-		if _, n, err := parsed(whole[:i]); n != 0 || err != nil {
-			t.Fatalf("%q: %d, %v", whole[:i], n, err)
+		if _, h, err := parsed(whole[:i]); h.length != 0 || err != nil {
+			t.Fatalf("%q: %+v, %v", whole[:i], h, err)
 		}
 	}
-	r, n, err := parsed(whole)
-	if err != nil || n != len(whole)-3 || r.ContentLength != 3 || r.Host != "a:80" || r.URL.Query().Get("c") != " d" {
-		t.Errorf("%+v, %d, %v", r, n, err)
+	r, h, err := parsed(whole)
+	if err != nil || h != (head{length: len(whole) - 3, contentLength: 3}) || r.Host != "a:80" || r.RawQuery != "c=%20d" {
+		t.Errorf("%+v, %+v, %v", r, h, err)
 	}
-	if want := (http.Header{"Content-Length": {"3"}, "A": {"b", "c"}, "Empty": {""}}); !reflect.DeepEqual(r.Header, want) {
-		t.Errorf("headers %v", r.Header)
+	want := Header{{"Host", "a:80"}, {"content-length", "3"}, {"A", "b"}, {"A", "c"}, {"Empty", ""}}
+	if !reflect.DeepEqual(r.Header, want) {
+		t.Errorf("got the header %v, want %v", r.Header, want)
 	}
 }
 
@@ -124,22 +135,22 @@ func FuzzParse(f *testing.F) {
 	server := newReference()
 	f.Fuzz(func(t *testing.T, input []byte) {
 		r, head, err := parsed(input)
-		if err != nil || head == 0 {
+		if err != nil || head.length == 0 {
 			return
 		}
-		end, whole := bodyEnd(input, r, head)
+		end, whole := bodyEnd(input, head)
 		if !whole {
 			return
 		}
 		const next = "GET /next HTTP/1.1\r\nHost: next\r\n\r\n"
 		seen := server.read(append(bytes.Clone(input[:end]), next...))
-		if len(r.Header["Expect"])+len(r.Header["Trailer"]) > 0 {
+		if r.Header.Has("Expect") || r.Header.Has("Trailer") {
 			return // loops never serve such requests, and net/http has more rules for them
 		}
 		if len(seen) == 0 {
 			t.Fatalf("net/http refuses %q", input[:end])
 		}
-		compare(t, r, seen[0])
+		compare(t, r, head, seen[0])
 		if !seen[0].Close && (len(seen) != 2 || seen[1].RequestURI != "/next" || seen[1].Host != "next") {
 			t.Errorf("behind %q net/http reads %+v", input[:end], seen[1:])
 		}
@@ -147,30 +158,36 @@ func FuzzParse(f *testing.F) {
 }
 
 // bodyEnd finds the end of a request; whole is false if it is incomplete.
-func bodyEnd(input []byte, r *http.Request, head int) (end int, whole bool) {
-	if r.ContentLength >= 0 {
-		return head + int(r.ContentLength), int64(len(input)-head) >= r.ContentLength
+func bodyEnd(input []byte, h head) (end int, whole bool) {
+	if h.contentLength >= 0 {
+		return h.length + int(h.contentLength), int64(len(input)-h.length) >= h.contentLength
 	}
 	var c chunks
-	n, err := c.take(input[head:])
-	return head + n, err == nil && c.part == chunksEnd
+	n, err := c.take(input[h.length:])
+	return h.length + n, err == nil && c.part == chunksEnd
 }
 
 // compare compares a request with net/http's.
-func compare(t *testing.T, got *http.Request, want *seenRequest) {
+func compare(t *testing.T, got *Request, h head, want *seenRequest) {
 	t.Helper()
-	if got.Method != want.Method || got.RequestURI != want.RequestURI || got.Proto != want.Proto || got.ProtoMajor != want.ProtoMajor ||
-		got.ProtoMinor != want.ProtoMinor || got.Host != want.Host || got.ContentLength != want.ContentLength {
-		t.Errorf("got %+v\nwant %+v", got, want.Request)
+	if got.Method != want.Method || h.http10 != (want.Proto == "HTTP/1.0") || got.Host != want.Host ||
+		h.contentLength != want.ContentLength {
+		t.Errorf("got %+v, %+v\nwant %+v", got, h, want.Request)
 	}
-	if !reflect.DeepEqual(got.URL, want.URL) || !reflect.DeepEqual(got.TransferEncoding, want.TransferEncoding) {
-		t.Errorf("got %#v, %v\nwant %#v, %v", got.URL, got.TransferEncoding, want.URL, want.TransferEncoding)
+	if got.Path != want.URL.EscapedPath() || got.RawQuery != want.URL.RawQuery {
+		t.Errorf("got the path %q and the query %q, want %#v", got.Path, got.RawQuery, want.URL)
 	}
-	if len(got.Header["Pragma"]) > 0 && len(got.Header["Cache-Control"]) == 0 {
+	if got.Header.Has("Pragma") && !got.Header.Has("Cache-Control") {
 		delete(want.Header, "Cache-Control") // added by net/http
 	}
-	if !reflect.DeepEqual(got.Header, want.Header) {
+	if !reflect.DeepEqual(headerMap(got.Header), want.Header) {
 		t.Errorf("got %v\nwant %v", got.Header, want.Header)
+	}
+	for name, values := range want.Header {
+		first, count := got.Header.Lookup(name)
+		if first != values[0] || count != len(values) || !reflect.DeepEqual(got.Header.Values(name), values) {
+			t.Errorf("looking up %s in %v: want %q", name, got.Header, values)
+		}
 	}
 	if want.err != nil || want.ContentLength >= 0 && int64(want.read) != want.ContentLength {
 		t.Errorf("net/http read %d bytes of the body: %v", want.read, want.err)
