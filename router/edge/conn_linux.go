@@ -57,6 +57,7 @@ type conn struct {
 	bodyLate bool      // in has a head and an incomplete body
 
 	in     []byte             // unprocessed input, such as the start of a request
+	ahead  []byte             // input in the loop's buffer; see readAhead
 	x      *Exchange          // nil before the first request
 	cancel context.CancelFunc // of the context in x
 }
@@ -87,12 +88,26 @@ func (c *conn) event(events uint32) {
 	if events&unix.EPOLLOUT != 0 && len(c.socket.unsent) > 0 {
 		c.flush()
 	}
-	c.advance()
+}
+
+// readAhead reads the start of a new request into free, for the next call of advance. It returns the part of free that
+// it has not used.
+func (c *conn) readAhead(free []byte) []byte {
+	if c.state != reading || len(c.in) > 0 || len(c.socket.unsent) > 0 || len(free) < maxInput {
+		return free
+	}
+	n, _ := c.stream.Read(free[:maxInput]) // The next read reports any error again.
+	c.ahead = free[:n]
+	return free[n:]
 }
 
 // advance reads and starts to answer requests until it would have to wait. It does not read while output is pending,
 // because TLS replies to some records by itself, and those replies must not pile up.
 func (c *conn) advance() {
+	if ahead := c.ahead; len(ahead) > 0 {
+		c.ahead = nil
+		c.takeShared(ahead)
+	}
 	for c.state == reading && len(c.socket.unsent) == 0 {
 		if !c.read() {
 			break
@@ -108,19 +123,24 @@ func (c *conn) advance() {
 
 // read reads input and appends it to c.in. It returns false if no input is available.
 func (c *conn) read() bool {
-	room := c.loop.input[:]
+	room := c.loop.input[:maxInput]
 	had := copy(room, c.in)
 	n, err := c.stream.Read(room[had:])
 	switch {
 	case n > 0: // The next read reports any error again.
-		c.take(room[:had+n])
-		c.in = append([]byte(nil), c.in...) // room is shared by all connections
+		c.takeShared(room[:had+n])
 	case errors.Is(err, errWouldBlock):
 		return false
 	default:
 		c.late() // no more will come
 	}
 	return true
+}
+
+// takeShared is take for data in the loop's buffer, which the connection must not keep.
+func (c *conn) takeShared(data []byte) {
+	c.take(data)
+	c.in = append([]byte(nil), c.in...)
 }
 
 // take starts to answer the next request if data has all of it, and keeps the rest. Old clients send an
@@ -213,7 +233,7 @@ func (c *conn) clientLeft() {
 
 // answered sends the handler's answer.
 func (c *conn) answered() {
-	if c.state != deciding { // the handler panicked after calling finish
+	if c.state != deciding { // the handler panicked
 		return
 	}
 	l, response := c.loop, &c.x.Response

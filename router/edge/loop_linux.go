@@ -8,10 +8,15 @@ import (
 	"runtime/debug"
 	"sync"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // sweepEvery is how late a timeout may be noticed.
 const sweepEvery = 500 * time.Millisecond
+
+// inputBatch is the size of a loop's input buffer. It has room for about maxEvents requests of the usual size.
+const inputBatch = 5 * maxInput
 
 // loop serves connections on one goroutine, which alone uses them and the loop's fields, except
 // those of the tasks.
@@ -24,7 +29,7 @@ type loop struct {
 	now      time.Time
 	sweepAt  time.Time
 	stopping bool
-	input    [maxInput]byte
+	input    [inputBatch]byte // shared by all connections
 	output   []byte
 	date     []byte
 	dateOf   int64 // the second for which date is valid
@@ -59,20 +64,31 @@ func (l *loop) run() {
 	for !l.stopping || len(l.conns)+l.lent > 0 {
 		events := l.poll.wait(l.nextSweep(), l.hasTasks)
 		l.now = time.Now()
-		for _, e := range events {
-			if c := l.conns[e.Fd]; c != nil {
-				c.event(e.Events)
-			}
-		}
+		l.handleEvents(events)
 		l.mu.Lock()
 		tasks, l.tasks = l.tasks, tasks[:0]
 		l.mu.Unlock()
-		for i := range tasks {
-			l.perform(tasks[i])
-		}
+		l.perform(tasks)
 		clear(tasks)
 		if !l.now.Before(l.sweepAt) {
 			l.sweep()
+		}
+	}
+}
+
+// handleEvents reads from all connections that are ready, and only then serves their requests. Alternating between
+// system calls and handlers is slower, because each evicts the other from the CPU's caches.
+func (l *loop) handleEvents(events []unix.EpollEvent) {
+	free := l.input[maxInput:] // The start is for conn.read.
+	for _, e := range events {
+		if c := l.conns[e.Fd]; c != nil {
+			c.event(e.Events)
+			free = c.readAhead(free)
+		}
+	}
+	for _, e := range events {
+		if c := l.conns[e.Fd]; c != nil {
+			c.advance()
 		}
 	}
 }
@@ -91,16 +107,20 @@ func (l *loop) nextSweep() time.Time {
 	return l.sweepAt
 }
 
-// perform runs a task. A panic of a handler closes its connection, as in net/http.
-func (l *loop) perform(t task) {
-	if t.conn == nil {
-		t.do()
-		return
+// perform runs tasks. It builds all responses before it writes any, for the same reason as handleEvents. A panic of a
+// handler closes its connection, as in net/http.
+func (l *loop) perform(tasks []task) {
+	for _, t := range tasks {
+		if t.conn != nil && !l.guarded(t.do) {
+			t.conn.close()
+		}
 	}
-	if l.guarded(t.do) {
-		t.conn.answered()
-	} else {
-		t.conn.close()
+	for _, t := range tasks {
+		if t.conn != nil {
+			t.conn.answered()
+		} else {
+			t.do()
+		}
 	}
 }
 
