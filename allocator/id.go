@@ -141,11 +141,9 @@ func (id ReservationID) bytes(m IDMark) (raw [idBytes]byte) {
 func crc16(b []byte) uint16 {
 	crc := uint16(0xffff)
 	for _, c := range b {
-		crc ^= uint16(c) << 8
-		for range 8 {
-			carry := crc >> 15
-			crc = crc<<1 ^ carry*0x1021
-		}
+		x := crc>>8 ^ uint16(c) // This form processes a whole byte for the polynomial 0x1021.
+		x ^= x >> 4
+		crc = crc<<8 ^ x<<12 ^ x<<5 ^ x
 	}
 	return crc
 }

@@ -48,16 +48,20 @@ func (r *core) enter(ctx context.Context, of rank, n places) error {
 		return &Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true}
 	}
 	r.metrics.inFlight.Add(float64(n.work))
-	r.metrics.waiting.Add(float64(n.waiting))
+	if n.waiting != 0 {
+		r.metrics.waiting.Add(float64(n.waiting))
+	}
 	return nil
 }
 
 // leave gives places back.
 func (r *core) leave(n places) {
 	r.inFlight.Add(-n.work)
-	r.waiting.living.Add(-n.waiting)
 	r.metrics.inFlight.Sub(float64(n.work))
-	r.metrics.waiting.Sub(float64(n.waiting))
+	if n.waiting != 0 {
+		r.waiting.living.Add(-n.waiting)
+		r.metrics.waiting.Sub(float64(n.waiting))
+	}
 }
 
 // during admits an operation that waits for its answer: until the returned context ends, and end is

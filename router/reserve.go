@@ -1,6 +1,7 @@
 package router
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -72,7 +73,8 @@ func (r *reservations) reserve(req *api.ReserveBatchItem) (*proposal, error) {
 	cmd.Body = r.hash.fingerprint(newBody(domainIdempotency).
 		text(cmd.BuyerID).text(cmd.Reference).number(int64(cmd.TTL)).lines(cmd.Lines).choice(choice))
 	p.Shard = r.home(req, &cmd)
-	p.Command = cmd.AppendTo(make([]byte, 0, commandRoom))
+	var room [commandRoom]byte
+	p.Command = bytes.Clone(cmd.AppendTo(room[:0]))
 	return p, nil
 }
 

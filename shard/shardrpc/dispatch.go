@@ -107,7 +107,7 @@ func (d *Dispatcher) Propose(p *Proposal) {
 		return
 	}
 	d.underWay.Inc()
-	f.try()
+	f.tryAt(now)
 }
 
 // admit adds f to the proposals in flight, or returns the reason for refusing
@@ -210,7 +210,10 @@ type inflight struct {
 }
 
 // try starts the next attempt, if a leader is known.
-func (f *inflight) try() {
+func (f *inflight) try() { f.tryAt(time.Now()) }
+
+// tryAt is try for a caller that has just read the clock.
+func (f *inflight) tryAt(now time.Time) {
 	if f.abandoned() {
 		if f.d.take(f) {
 			f.giveUp(ReasonDeadline)
@@ -237,7 +240,7 @@ func (f *inflight) try() {
 		p = new(Proposal)
 	}
 	*p = *f.p
-	p.Deadline = attemptDeadline(time.Now(), f.deadline)
+	p.Deadline = attemptDeadline(now, f.deadline)
 	p.Done = func(r Response) { f.answered(attempt, r) }
 	if p.Span != nil {
 		p.trace(id)
