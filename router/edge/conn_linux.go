@@ -21,7 +21,12 @@ const (
 	maxLoopBody = 8 << 10
 	// maxInput is the most that is read at once, and so limits a connection's pipelined requests.
 	maxInput = 32 << 10
+	// maxKeptFields is the longest header whose memory is kept for the next request.
+	maxKeptFields = 64
 )
+
+// maxReadsPerTurn keeps one client from occupying a loop. Each read returns only one TLS record, however small.
+const maxReadsPerTurn = 8
 
 const (
 	// bodyPatience is how long a loop waits for the rest of a body before it lends the connection
@@ -46,15 +51,16 @@ const (
 // conn is a connection. Only its loop uses it. Requests are answered one after the other, and input
 // beyond maxInput stays in the kernel.
 type conn struct {
-	loop     *loop
-	stream   net.Conn // carries HTTP: the socket, or the TLS connection on top of it
-	socket   *socket
-	tlsState *tls.ConnectionState // nil without TLS
-	state    state
-	until    time.Time // when the state times out; zero: never
-	served   bool      // a request was answered
-	last     bool      // the connection closes after the answer
-	bodyLate bool      // in has a head and an incomplete body
+	loop      *loop
+	stream    net.Conn // carries HTTP: the socket, or the TLS connection on top of it
+	socket    *socket
+	tlsState  *tls.ConnectionState // nil without TLS
+	state     state
+	until     time.Time // when the state times out; zero: never
+	served    bool      // a request was answered
+	last      bool      // the connection closes after the answer
+	bodyLate  bool      // in has a head and an incomplete body
+	postponed bool      // advanceLater has queued a task
 
 	in     []byte             // unprocessed input, such as the start of a request
 	ahead  []byte             // input in the loop's buffer; see readAhead
@@ -108,7 +114,11 @@ func (c *conn) advance() {
 		c.ahead = nil
 		c.takeShared(ahead)
 	}
-	for c.state == reading && len(c.socket.unsent) == 0 {
+	for reads := 0; c.state == reading && len(c.socket.unsent) == 0; reads++ {
+		if reads == maxReadsPerTurn {
+			c.advanceLater()
+			break
+		}
 		if !c.read() {
 			break
 		}
@@ -119,6 +129,19 @@ func (c *conn) advance() {
 	case c.state == refused && c.socket.hungUp:
 		c.close()
 	}
+}
+
+// advanceLater calls advance after the loop has served its other connections. It needs a task, because input that TLS
+// has buffered causes no event.
+func (c *conn) advanceLater() {
+	if c.postponed {
+		return
+	}
+	c.postponed = true
+	c.loop.post(task{do: func() {
+		c.postponed = false
+		c.advance()
+	}})
 }
 
 // read reads input and appends it to c.in. It returns false if no input is available.
@@ -238,6 +261,9 @@ func (c *conn) answered() {
 	}
 	l, response := c.loop, &c.x.Response
 	c.x.Pending = nil
+	if cap(c.x.Request.Header) > maxKeptFields {
+		c.x.Request.Header = nil
+	}
 	c.last = c.last || c.socket.hungUp || l.server.draining.Load() || response.Close
 	response.Close = c.last
 	l.output = response.AppendTo(l.output[:0], l.httpDate())

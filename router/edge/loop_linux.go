@@ -151,8 +151,7 @@ func (l *loop) sweep() {
 	}
 }
 
-// drain closes idle connections. New ones without input are closed too, although a request may be
-// on its way.
+// drain closes idle connections. A new connection stays open, because its first request may be on its way.
 func (l *loop) drain() {
 	for _, c := range l.conns {
 		if c.state == reading && c.served && len(c.in) == 0 {

@@ -123,6 +123,7 @@ func isWhole(u *url.URL) bool {
 
 // parseFields reads the header lines.
 func parseFields(fields string, r *Request) error {
+	clear(r.Header) // Otherwise, each unused element could keep the head of another earlier request alive.
 	r.Header = r.Header[:0]
 	for fields != "" {
 		var line string

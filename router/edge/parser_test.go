@@ -115,6 +115,17 @@ func TestParseWaits(t *testing.T) {
 	}
 }
 
+// TestParseDropsEarlierHeads checks that a reused header has no references to an earlier, longer request.
+func TestParseDropsEarlierHeads(t *testing.T) {
+	r, _, _ := parsed([]byte("GET / HTTP/1.1\r\nHost: a\r\nA: b\r\n\r\n"))
+	if _, err := parseHead([]byte("GET / HTTP/1.1\r\nHost: a\r\n\r\n"), r, testHead); err != nil {
+		t.Fatal(err)
+	}
+	if left := r.Header[:2][1]; left != (Field{}) {
+		t.Errorf("the header still refers to %v, want nothing of the earlier request", left)
+	}
+}
+
 // FuzzParse compares the parser with net/http: for accepted input both must read the same
 // request, and find the next one at the same byte.
 func FuzzParse(f *testing.F) {

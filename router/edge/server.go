@@ -10,7 +10,8 @@ import (
 type Handler interface {
 	http.Handler
 	// ServeAsync starts to serve a request, or returns false to leave it to ServeHTTP. It must not block. If it returns
-	// true, the handler must call x.Finish once the response is decided, and at once if the client leaves.
+	// true, the handler must call x.Finish once the response is decided. If the client leaves, which Request.Context
+	// and x.Pending report, the handler must call it at once.
 	ServeAsync(x *Exchange) bool
 }
 
