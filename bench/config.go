@@ -52,6 +52,8 @@ type Target struct {
 	Ops   string      // URL of an ops port, to create the SKUs and to audit them at the end
 	TLS   *tls.Config // for https in Ops, which the data ports have too then; may be nil
 	Token string      // bearer token for all of this; "": none
+
+	fallback []string // Addresses of the cluster's fallback nodes, which Run moves here from Nodes.
 }
 
 // Pace says when requests are sent, and how long that goes on.

@@ -3,6 +3,7 @@ package bench
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,6 +23,9 @@ type conn struct {
 	wait    []byte                 // value of the last request's timeout header
 	body    []byte
 	items   []Outcome // of the last reply
+
+	preferred int // The first clients belong to preferred nodes, and the rest to fallback nodes.
+	failures  int // The number of consecutive requests without a response.
 }
 
 const (
@@ -32,8 +36,8 @@ const (
 )
 
 func newConn(cfg *Config, worker int) *conn {
-	c := &conn{at: worker % len(cfg.Nodes), token: cfg.Token}
-	for _, addr := range cfg.Nodes {
+	c := &conn{at: worker % len(cfg.Nodes), token: cfg.Token, preferred: len(cfg.Nodes)}
+	for _, addr := range slices.Concat(cfg.Nodes, cfg.fallback) {
 		c.clients = append(c.clients, &fasthttp.HostClient{
 			Addr: addr, IsTLS: cfg.scheme() == "https://", TLSConfig: cfg.TLS, DialDualStack: true, MaxConns: 1, MaxResponseBodySize: maxAnswer, NoDefaultUserAgentHeader: true,
 			// The driver must see every attempt.
@@ -42,6 +46,18 @@ func newConn(cfg *Config, worker int) *conn {
 		})
 	}
 	return c
+}
+
+// failOver selects the node for the next request, after a request got no response. It selects a fallback node only
+// after all preferred nodes have failed in a row.
+func (c *conn) failOver() {
+	c.failures++
+	position := c.failures % len(c.clients)
+	if position < c.preferred {
+		c.at = (c.at + 1) % c.preferred
+	} else {
+		c.at = position
+	}
 }
 
 func (c *conn) close() {
@@ -89,9 +105,10 @@ func (c *conn) post(path, key string, n int, left time.Duration) (r reply) {
 	}
 	req.SetBodyRaw(c.body)
 	if err := client.DoTimeout(req, res, left+answerSlack); err != nil {
-		c.at = (c.at + 1) % len(c.clients) // try another node next time
+		c.failOver()
 		return c.all(n, Unknown)
 	}
+	c.failures = 0
 	status := res.StatusCode()
 	if n > 1 && status == fasthttp.StatusOK {
 		return c.readItems(res.Body(), n)

@@ -92,7 +92,8 @@ func (r *run) prepare(ctx context.Context) error {
 			alive = append(alive, n.HTTP)
 		}
 	}
-	if len(r.cfg.Nodes) == 0 {
+	hasTargets := len(r.cfg.Nodes) > 0
+	if !hasTargets {
 		r.cfg.Nodes = alive
 	}
 	if len(r.cfg.Nodes) == 0 {
@@ -101,6 +102,7 @@ func (r *run) prepare(ctx context.Context) error {
 	if err := r.trusted(ctx); err != nil {
 		return err
 	}
+	r.cfg.Nodes, r.cfg.fallback = splitTargets(r.cfg.Nodes, cluster.Nodes)
 	r.settle()
 	r.skus = r.names("")
 	r.books = newBooks(len(r.skus))
@@ -112,7 +114,7 @@ func (r *run) prepare(ctx context.Context) error {
 		for _, addr := range r.cfg.Nodes {
 			nodes = append(nodes, r.cfg.scheme()+addr)
 		}
-		r.client, err = client.New(client.Config{Nodes: nodes, TLS: r.cfg.TLS, Token: r.cfg.Token, Timeout: r.cfg.Timeout, AttemptTimeout: r.cfg.Timeout, FixedNodes: true})
+		r.client, err = client.New(client.Config{Nodes: nodes, TLS: r.cfg.TLS, Token: r.cfg.Token, Timeout: r.cfg.Timeout, AttemptTimeout: r.cfg.Timeout, FixedNodes: hasTargets})
 	}
 	return err
 }

@@ -94,6 +94,7 @@ func (r *cluster) look(ctx context.Context) api.Cluster {
 		v.Shards[i] = mergeShard(allocator.ShardID(i), all)
 		v.Shards[i].Idle = i >= r.selling()
 	}
+	markFallbackNodes(&v)
 	v.FailureTolerance = tolerance(&v)
 	v.ReturnsForSeconds = of.ReturnsMS / 1000
 	for shard := 0; shard < r.selling(); shard++ { // some may have been raised by their leaders, or not lowered yet

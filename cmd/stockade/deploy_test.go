@@ -282,12 +282,14 @@ func atLeast(t *testing.T, sold *atomic.Int64, want int64) {
 }
 
 // startHAProxy starts HAProxy on a host, with the repository's configuration and two routers, and gives where it sells.
-func startHAProxy(t *testing.T, host, authority string, routers []*process) (front string) {
+// The optional edits are pairs of old and new text for the configuration.
+func startHAProxy(t *testing.T, host, authority string, routers []*process, edits ...string) (front string) {
 	t.Helper()
 	front = host + ":8480"
 	addresses := strings.NewReplacer("127.0.0.1:8480", front, "127.0.0.1:8405", host+":8405", "/etc/haproxy/ca.crt", authority, "log /dev/log", "log stderr",
 		"127.0.0.1:8500", routers[0].HTTP, "127.0.0.1:8600", routers[1].HTTP, "port 8501", "port 8401", "port 8601", "port 8401")
-	path := writeFile(t, "haproxy.cfg", addresses.Replace(readText(t, filepath.Join(deployDir, "haproxy/haproxy.cfg"))))
+	config := addresses.Replace(readText(t, filepath.Join(deployDir, "haproxy/haproxy.cfg")))
+	path := writeFile(t, "haproxy.cfg", strings.NewReplacer(edits...).Replace(config))
 	if out, err := exec.Command("haproxy", "-c", "-q", "-f", path).CombinedOutput(); err != nil {
 		t.Fatalf("haproxy -c: %v\n%s", err, out)
 	}

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -115,6 +117,56 @@ func TestHAProxyForwardsDisconnects(t *testing.T) {
 	}
 }
 
+// TestHAProxySparesFallbackNode checks that both backends use a fallback node only while the other node is down.
+func TestHAProxySparesFallbackNode(t *testing.T) {
+	needHAProxy(t)
+	type state struct{ fallback, notReady, want string }
+	var current atomic.Pointer[state]
+	current.Store(new(state))
+	nodes, authority := startStubs(t, func(id string) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			state := current.Load()
+			excluded := id == state.fallback && r.Header.Get("X-Exclude-Fallback") == "1"
+			if r.URL.Path == "/readyz" && (excluded || id == state.notReady) {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+			_, _ = io.WriteString(w, id)
+		})
+	})
+	front := startHAProxy(t, loopback()+"1", authority, nodes, "inter 3s", "inter 500ms")
+	for _, step := range []state{
+		{want: "r1 r2"}, // Routers and the nodes of older releases never fail the check because of the header.
+		{fallback: "r1", want: "r2"},
+		{fallback: "r2", want: "r1"},
+		{fallback: "r2", notReady: "r1", want: "r2"},
+		{fallback: "r2", want: "r1"},
+	} {
+		current.Store(&step)
+		for _, path := range []string{"/v1/nodes", "/v1/events"} { // one path for each backend
+			eventually(t, fmt.Sprintf("HAProxy routes %s in the state %+v", path, step), startTimeout, func() error {
+				return expectResponders(front, path, step.want)
+			})
+		}
+	}
+}
+
+// expectResponders sends several requests to stubs that respond with their ID. It returns an error unless the sorted
+// IDs of the stubs that responded are those in want.
+func expectResponders(front, path, want string) error {
+	responders := make(map[string]bool)
+	for range 8 {
+		response, err := call(http.MethodGet, front, path, "", nil)
+		if err != nil {
+			return err
+		}
+		responders[string(response.body)] = true
+	}
+	if got := strings.Join(slices.Sorted(maps.Keys(responders)), " "); got != want {
+		return fmt.Errorf("got responses from %q, want %q", got, want)
+	}
+	return nil
+}
+
 func needHAProxy(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
@@ -139,15 +191,20 @@ func startTLSRouters(t *testing.T, node *process) (routers []*process, authority
 	return routers, filepath.Join(dir, "ca.crt")
 }
 
-// startStubRouters starts two HTTPS servers in place of routers. Like routers, they prefer HTTP/2. They pass POST
-// requests to reserve, and respond to all other requests with 200. It returns the stubs and the path of the CA
-// certificate.
+// startStubRouters calls startStubs. The stubs pass POST requests to reserve, and respond to other requests with 200.
 func startStubRouters(t *testing.T, reserve http.HandlerFunc) (routers []*process, authority string) {
 	t.Helper()
-	dir := filepath.Join(t.TempDir(), "certs")
 	handler := http.NewServeMux()
 	handler.HandleFunc("POST /", reserve)
 	handler.HandleFunc("GET /", func(http.ResponseWriter, *http.Request) {})
+	return startStubs(t, func(string) http.Handler { return handler })
+}
+
+// startStubs starts two HTTPS servers in place of the routers r1 and r2. Like routers, they prefer HTTP/2. It returns
+// the stubs and the path of the CA certificate.
+func startStubs(t *testing.T, handlerFor func(id string) http.Handler) (routers []*process, authority string) {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "certs")
 	for _, id := range []string{"r1", "r2"} {
 		host := loopback() + "1"
 		runArgs(t, "certs", "create", dir, "--router", id+"="+host).want(t, exitOK)
@@ -163,7 +220,7 @@ func startStubRouters(t *testing.T, reserve http.HandlerFunc) (routers []*proces
 			}
 			stub := &httptest.Server{
 				Listener: listener,
-				Config:   &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute},
+				Config:   &http.Server{Handler: handlerFor(id), ReadHeaderTimeout: time.Minute},
 				TLS:      &tls.Config{Certificates: []tls.Certificate{certificate}, NextProtos: []string{"h2", "http/1.1"}},
 			}
 			stub.StartTLS()

@@ -82,7 +82,7 @@ func service() Dashboard {
 				{"Reservation latency", "Time from receiving a reservation request to finishing the response, including any wait for stock. Excludes batch requests.", Graph, Seconds,
 					quantiles(`sum by (le) (rate(stockade_http_request_duration_seconds_bucket{operation="reserve"}[1m]))`), bad(0.5)},
 				{"Errors by status and code", "Error responses per second, by HTTP status and error code. See docs/errors.md for the codes.", Graph, PerSecond,
-					one(`sum by (status, code) (rate(stockade_http_requests_total{code!="ok"}[1m]))`, "{{status}} {{code}}"), nil},
+					one(`sum by (status, code) (rate(stockade_http_requests_total{code!="ok",operation!="readyz"}[1m]))`, "{{status}} {{code}}"), nil},
 			}},
 			{"Saturation", []Panel{
 				{"Requests in flight", "HTTP requests that each node or router is currently serving.", Graph, Count, one(`stockade_http_in_flight`, "{{instance}}"), nil},

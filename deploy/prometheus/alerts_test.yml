@@ -92,6 +92,13 @@ tests:
           - exp_labels: {instance: lb, severity: critical}
             exp_annotations: {"summary": "Requests are failing at the load balancer", "description": "HAProxy at lb has no healthy router, is down, or cannot be scraped.", "runbook": "docs/runbooks/StockadeBalancerFails.md"}
       - {alertname: StockadeBalancerFails, eval_time: 15m, exp_alerts: []}
+  - name: HAProxy has only a fallback node
+    interval: 15s
+    input_series:
+      - {series: 'haproxy_backend_active_servers{instance="lb",proxy="routers"}', values: "0x20"}
+      - {series: 'haproxy_backend_backup_servers{instance="lb",proxy="routers"}', values: "1x20"}
+    alert_rule_test:
+      - {alertname: StockadeBalancerFails, eval_time: 4m, exp_alerts: []}
   - name: A token is revoked
     interval: 15s
     input_series:

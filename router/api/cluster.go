@@ -51,6 +51,8 @@ type Node struct {
 	Peer string `json:"peer"`
 	// Alive reports whether the node is responding.
 	Alive bool `json:"alive"`
+	// Fallback has the same meaning as [NodeAddress.Fallback].
+	Fallback bool `json:"fallback,omitzero"`
 	// Version is the node's release and commit, as printed by "stockade version".
 	Version string `json:"version"`
 	// Format is the newest format version that the node supports.
@@ -148,6 +150,9 @@ type NodeAddress struct {
 	HTTP string `json:"http"`
 	// Alive reports whether the node responded within the last two seconds.
 	Alive bool `json:"alive"`
+	// Fallback reports whether the node should receive requests only if the other nodes fail. It is true if the
+	// node leads an active shard, and the cluster has at least four other usable nodes per active shard.
+	Fallback bool `json:"fallback,omitzero"`
 }
 
 // Shard describes the replication status of one shard.

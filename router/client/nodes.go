@@ -38,6 +38,8 @@ type nodeList struct {
 	seeds []*node // as configured; used when no known node works
 	known []*node // learned from the cluster; empty at first
 	next  int
+
+	preferred []*node // The known nodes that the cluster does not report as fallback nodes.
 }
 
 func newNodeList(cfg *Config) (*nodeList, error) {
@@ -75,11 +77,18 @@ func baseURL(address string) (string, error) {
 
 // pick returns the next node that is not paused, or the one whose pause ends
 // first. It avoids a node if there is another.
+//
+// A first attempt, which has no node to avoid, goes to a fallback node only if all preferred nodes are paused. A retry
+// can go to any node, because the preferred nodes may all be responding with errors, which does not pause them.
 func (l *nodeList) pick(now time.Time, avoid *node) *node {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.next++
-	for _, list := range [][]*node{l.known, l.seeds} {
+	lists := [][]*node{l.preferred, l.known, l.seeds}
+	if avoid != nil {
+		lists = lists[1:]
+	}
+	for _, list := range lists {
 		for i := range list {
 			n := list[(l.next+i)%len(list)]
 			if n != avoid && !now.Before(n.rests) {
@@ -176,10 +185,11 @@ func (l *nodeList) bases() []string {
 }
 
 // replace sets the learned nodes.
-func (l *nodeList) replace(found []*node) {
+func (l *nodeList) replace(found, preferred []*node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.known = found
+	l.preferred = preferred
 }
 
 // follow periodically asks for the nodes until ctx ends, and sooner if one could
@@ -212,23 +222,26 @@ func (c *Client) learnNodes(ctx context.Context) {
 		c.nodes.failed(from, time.Now()) // another one is asked next time
 		return
 	}
-	var found []*node
+	var found, preferred []*node
 	for _, n := range list.Nodes {
 		base, err := reachable(from.base, n)
 		if err != nil {
 			continue
 		}
-		if known := c.nodes.find(base); known != nil {
-			found = append(found, known)
-			continue
+		member := c.nodes.find(base)
+		if member == nil {
+			member = &node{base: base}
+			if its, err := c.askNodes(ctx, member); err != nil || its.ClusterID != list.ClusterID {
+				continue
+			}
 		}
-		fresh := &node{base: base}
-		if its, err := c.askNodes(ctx, fresh); err == nil && its.ClusterID == list.ClusterID {
-			found = append(found, fresh)
+		found = append(found, member)
+		if !n.Fallback {
+			preferred = append(preferred, member)
 		}
 	}
 	if len(found) > 0 {
-		c.nodes.replace(found)
+		c.nodes.replace(found, preferred)
 	}
 }
 

@@ -9,6 +9,13 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
+// headerExcludeFallback makes GET /readyz fail on a fallback node, if its value is 1. It is a header because older
+// releases ignore an unknown header but reject an unknown parameter, and one health check must work for all nodes.
+const headerExcludeFallback = "X-Exclude-Fallback"
+
+const fallbackDetail = "This node is ready, but it is a fallback node because it leads an active shard. " +
+	"Send requests to the other nodes while they are available."
+
 // Health is what the probes ask of the process. Its methods are safe for
 // concurrent use and answer at once, from what is known.
 type Health interface {
@@ -56,6 +63,8 @@ func ready(c *call) error {
 			answer.Shards = state.Shards
 		}
 		c.writeProblem(answer)
+	case c.r.Header.Get(headerExcludeFallback) == "1" && c.Router.IsFallback(c.ctx, c.Node):
+		c.writeProblem(problems.New(problems.NotReady, fallbackDetail))
 	case verbose:
 		c.document(http.StatusOK, state)
 	default:

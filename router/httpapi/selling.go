@@ -220,7 +220,7 @@ func nodes(c *call) error {
 	v, err := c.Router.Nodes(c.ctx)
 	list := api.NodeList{ClusterID: v.ClusterID, Nodes: make([]api.NodeAddress, len(v.Nodes))}
 	for i, n := range v.Nodes {
-		list.Nodes[i] = api.NodeAddress{ID: n.ID, HTTP: n.HTTP, Alive: n.Alive}
+		list.Nodes[i] = api.NodeAddress{ID: n.ID, HTTP: n.HTTP, Alive: n.Alive, Fallback: n.Fallback}
 	}
 	return c.answer(list, err)
 }

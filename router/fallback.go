@@ -1,0 +1,61 @@
+package router
+
+import (
+	"context"
+	"slices"
+
+	"stockade/router/api"
+	"stockade/shard/shardrpc"
+)
+
+// minOthersPerShard is the number of other nodes that each active shard needs before its leader becomes a fallback
+// node. With four, each of the others receives at most a quarter more HTTP requests than with an even distribution.
+// With fewer, the others would become the bottleneck in place of the leader.
+const minOthersPerShard = 4
+
+// markFallbackNodes sets Fallback on the nodes that should receive requests only if the others fail. These are the
+// leaders of the active shards, provided that enough other nodes can take their share of the requests.
+//
+// The rule ignores the load. Sparing an idle leader costs nothing, and a rule that moved load away from a node because
+// of its load would oscillate.
+func markFallbackNodes(cluster *api.Cluster) {
+	activeShards := 0
+	leaders := make(map[string]bool)
+	for i := range cluster.Shards {
+		shard := &cluster.Shards[i]
+		if shard.Idle {
+			continue
+		}
+		activeShards++
+		if shard.Leader != nil {
+			leaders[*shard.Leader] = true
+		}
+	}
+	others := 0
+	for i := range cluster.Nodes {
+		node := &cluster.Nodes[i]
+		// A node in any other state is about to be stopped.
+		if node.Alive && node.State == "serving" && !leaders[node.ID] {
+			others++
+		}
+	}
+	if others < minOthersPerShard*activeShards {
+		return
+	}
+	for i := range cluster.Nodes {
+		cluster.Nodes[i].Fallback = leaders[cluster.Nodes[i].ID]
+	}
+}
+
+// IsFallback reports whether Nodes lists the node as a fallback node. It returns false if the list is unavailable, and
+// for the empty ID of a standalone router.
+func (r *cluster) IsFallback(ctx context.Context, id shardrpc.NodeID) bool {
+	if id == "" {
+		return false
+	}
+	status, err := r.Nodes(ctx)
+	if err != nil {
+		return false
+	}
+	return slices.ContainsFunc(status.Nodes, func(node api.Node) bool { return node.ID == string(id) && node.Fallback })
+}

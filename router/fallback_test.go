@@ -1,0 +1,55 @@
+package router
+
+import (
+	"strings"
+	"testing"
+
+	"stockade/router/api"
+)
+
+func TestMarkFallbackNodes(t *testing.T) {
+	// Each letter is the ID of a node. In active and inactive, it is the leader of one shard, and "-" means no leader.
+	for _, test := range []struct {
+		name, nodes, active, inactive, down, drained, want string
+	}{
+		{name: "three nodes", nodes: "abc", active: "a"},
+		{name: "four nodes", nodes: "abcd", active: "a"},
+		{name: "five nodes", nodes: "abcde", active: "b", want: "b"},
+		{name: "inactive shards do not count", nodes: "abcde", active: "a", inactive: "bcdea", want: "a"},
+		{name: "one of five is down", nodes: "abcde", active: "a", down: "e"},
+		{name: "one of five is drained", nodes: "abcde", active: "a", drained: "e"},
+		{name: "one of six is down", nodes: "abcdef", active: "a", down: "e", want: "a"},
+		{name: "election", nodes: "abcde", active: "-"},
+		{name: "two shards on nine nodes", nodes: "abcdefghi", active: "ab"},
+		{name: "two shards on eight nodes during an election", nodes: "abcdefgh", active: "a-"},
+		{name: "two shards on ten nodes", nodes: "abcdefghij", active: "ab", want: "ab"},
+		{name: "one node leads two shards", nodes: "abcdefghij", active: "aa", want: "a"},
+		{name: "every node leads a shard", nodes: "abcdefghi", active: "abcdefghi"},
+	} {
+		var cluster api.Cluster
+		for _, id := range test.nodes {
+			node := api.Node{ID: string(id), Alive: !strings.ContainsRune(test.down, id), State: "serving"}
+			if strings.ContainsRune(test.drained, id) {
+				node.State = "drained"
+			}
+			cluster.Nodes = append(cluster.Nodes, node)
+		}
+		for i, leader := range test.active + test.inactive {
+			shard := api.Shard{Shard: i, Idle: i >= len(test.active)}
+			if leader != '-' {
+				shard.Leader = new(string(leader))
+			}
+			cluster.Shards = append(cluster.Shards, shard)
+		}
+		markFallbackNodes(&cluster)
+		got := ""
+		for _, node := range cluster.Nodes {
+			if node.Fallback {
+				got += node.ID
+			}
+		}
+		if got != test.want {
+			t.Errorf("%s: got the fallback nodes %q, want %q", test.name, got, test.want)
+		}
+	}
+}

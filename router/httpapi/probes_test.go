@@ -1,0 +1,61 @@
+package httpapi
+
+import (
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/httpapi/problems"
+	"stockade/shard/shardrpc"
+)
+
+// newFiveNodeHarness returns the harness of one process in a cluster of five nodes, in which n1 leads the only active
+// shard. The process is a standalone router if self is empty.
+func newFiveNodeHarness(t *testing.T, self shardrpc.NodeID) *harness {
+	t.Helper()
+	h := newHarness(t)
+	dispatcher := h.shards.Dispatcher(t)
+	directory := dispatcher.Directory()
+	follower, _ := directory.Member("n3")
+	directory.SetMember("n4", follower)
+	directory.SetMember("n5", follower)
+	directory.SetSelling(1)
+	registry := prometheus.NewRegistry()
+	h.router = router.New(router.Config{Members: h.members, Dispatcher: dispatcher, Metrics: router.NewMetrics(registry)})
+	h.data, h.ops = New(Config{
+		Router: h.router, Metrics: NewMetrics(registry), Log: slog.New(slog.DiscardHandler), Health: h.health, Node: self,
+	})
+	return h
+}
+
+// TestFallbackNode checks that the node list and the health check identify the same fallback node.
+func TestFallbackNode(t *testing.T) {
+	const exclude = "X-Exclude-Fallback: 1"
+	leader := newFiveNodeHarness(t, "n1")
+	var list api.NodeList
+	leader.do("GET", "/v1/nodes", "").want(http.StatusOK).decode(&list)
+	for _, node := range list.Nodes {
+		if want := node.ID == "n1"; node.Fallback != want {
+			t.Errorf("node %s: got fallback %v, want %v", node.ID, node.Fallback, want)
+		}
+	}
+	problem := leader.do("GET", "/readyz", "", exclude).problem(http.StatusServiceUnavailable, problems.NotReady)
+	if !strings.Contains(problem.Detail, "fallback node") {
+		t.Errorf("got the detail %q, want it to name the cause", problem.Detail)
+	}
+	leader.do("GET", "/readyz", "").want(http.StatusOK)
+	leader.do("GET", "/readyz?strict=1", "").want(http.StatusOK)
+	leader.do("GET", "/readyz", "", "X-Exclude-Fallback: 0").want(http.StatusOK)
+
+	for _, self := range []shardrpc.NodeID{"n2", ""} {
+		other := newFiveNodeHarness(t, self)
+		other.do("GET", "/readyz", "", exclude).want(http.StatusOK)
+		other.health.ready = api.Readiness{}
+		other.do("GET", "/readyz", "", exclude).problem(http.StatusServiceUnavailable, problems.NotReady)
+	}
+}
