@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -137,7 +138,8 @@ func (r *Recorder) Erase(ctx context.Context, buyer string) (silent []string) {
 	return silent
 }
 
-// ask asks all nodes. A process without a history has none.
+// ask queries all nodes. The responses are in the order of the node IDs, so that every reader breaks ties between
+// copies in the same way. A nil Recorder returns nothing.
 func (r *Recorder) ask(ctx context.Context, q question) (all []found, silent []string) {
 	if r == nil {
 		return nil, nil
@@ -145,25 +147,27 @@ func (r *Recorder) ask(ctx context.Context, q question) (all []found, silent []s
 	ctx, cancel := context.WithTimeout(ctx, 5*askTime)
 	defer cancel()
 	asked := encode(q)
-	var mu sync.Mutex
+	nodes := r.cfg.Nodes()
+	ids := slices.Sorted(maps.Keys(nodes))
+	responses := make([]found, len(ids))
+	errs := make([]error, len(ids))
 	var asking sync.WaitGroup
-	for id, node := range r.cfg.Nodes() {
+	for i, id := range ids {
 		asking.Go(func() {
-			var f found
-			answer, err := node.History(ctx, asked)
+			response, err := nodes[id].History(ctx, asked)
 			if err == nil {
-				err = decode(answer, &f)
+				err = decode(response, &responses[i])
 			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				silent = append(silent, string(id))
-			} else {
-				all = append(all, f)
-			}
+			errs[i] = err
 		})
 	}
 	asking.Wait()
-	slices.Sort(silent)
+	for i, id := range ids {
+		if errs[i] != nil {
+			silent = append(silent, string(id))
+		} else {
+			all = append(all, responses[i])
+		}
+	}
 	return all, silent
 }

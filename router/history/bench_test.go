@@ -35,7 +35,7 @@ const (
 )
 
 // BenchmarkCatalogue is what the history costs one of nine nodes while a catalogue sells for three minutes. The node counts its own
-// answers and a third of all events, and keeps what the others tell: every ten seconds if they have no shard that sells, else
+// answers and a third of all events, and stores the rows of two other nodes: every ten seconds if they have no shard that sells, else
 // every minute.
 func BenchmarkCatalogue(b *testing.B) {
 	skus := make([]string, saleSKUs)
@@ -102,10 +102,10 @@ func (l listener) History(_ context.Context, question []byte) ([]byte, error) {
 	return nil, nil
 }
 
-// toldByOthers gives what the other nodes tell in each second.
+// toldByOthers returns the requests of each second from the two nodes that send their rows to this one.
 func toldByOthers(skus []string, every int) [][][]byte {
 	told := make([][][]byte, saleSeconds)
-	for node := 1; node < saleNodes; node++ {
+	for node := 1; node < copies; node++ {
 		r, random := NewRecorder(Config{Self: fmt.Sprint("n", node)}), rand.New(rand.NewPCG(uint64(node), 0))
 		for second := range saleSeconds {
 			answerFor(r, second, skus, random)

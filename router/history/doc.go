@@ -1,9 +1,8 @@
-// Package history remembers what was sold and refused, SKU by SKU, and who has changed what.
+// Package history records what was sold and rejected for each SKU, and who changed what.
 //
-// Each node has a Store on its disk. What happens to units follows from the events of the shards, which every
-// replica has: each node keeps its own account of them. What was answered is only known where it was: each process
-// counts for ten seconds, and then tells all nodes. So one node has it all, and whoever reads asks all of them, and
-// believes of each source and second the one that has seen most.
+// Each node has a Store on its disk. Each replica of a shard derives the unit counts from the shard's events. Each
+// process counts its own responses, and periodically sends the counts to three nodes. Audit notes go to all nodes. A
+// reader queries all nodes, and uses the most complete copy of each source and second.
 //
-// DESIGN.md says why.
+// DESIGN.md explains the design.
 package history

@@ -143,7 +143,7 @@ func TestTell(t *testing.T) {
 	defer s.Close()
 	nodes := map[shardrpc.NodeID]shardrpc.Node{"n1": strict{Store: s}}
 	m := manySKUs(5000)
-	r := NewRecorder(Config{Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes }})
+	r := NewRecorder(Config{Self: "n1", Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes }})
 	r.tell(m)
 	for _, one := range m.Rows {
 		if rows, _ := r.Rows(t.Context(), Span{SKU: one.SKU, To: 2}); len(rows["n1"]) != 1 {

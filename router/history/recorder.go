@@ -52,6 +52,7 @@ type Config struct {
 	Self   string                                   // the name of this process
 	Shards int                                      // of the cluster
 	Nodes  func() map[shardrpc.NodeID]shardrpc.Node // those that keep a history
+	Zones  func() map[shardrpc.NodeID]string        // The zone of each node. It may be nil.
 	Node   shardrpc.Node                            // this one; nil: it is a router alone
 	Store  *Store                                   // of this node
 	Log    *slog.Logger
@@ -238,26 +239,6 @@ func seriesOf(rows map[place]*Row) []Series {
 		series = append(series, Series{at.Key, []Row{*row}})
 	}
 	return joined(series)
-}
-
-// tell has all nodes keep a memo, in parts if it is long. One that is away has a gap, which the others fill.
-func (r *Recorder) tell(m *Memo) {
-	if m.empty() {
-		return
-	}
-	text := encode(question{Keep: m})
-	if rows, notes := (len(m.Rows)+1)/2, len(m.Notes)/2; len(text) > shardrpc.MaxHistory && rows+notes < len(m.Rows)+len(m.Notes) {
-		r.tell(&Memo{m.Rows[:rows], m.Notes[:notes], nil})
-		r.tell(&Memo{m.Rows[rows:], m.Notes[notes:], m.Uses})
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), askTime)
-	defer cancel()
-	var telling sync.WaitGroup
-	for _, node := range r.cfg.Nodes() {
-		telling.Go(func() { _, _ = node.History(ctx, text) })
-	}
-	telling.Wait()
 }
 
 // follow counts what has happened in the shards since the last time.

@@ -55,6 +55,15 @@ func (b *backend) keepers() map[shardrpc.NodeID]shardrpc.Node {
 	return map[shardrpc.NodeID]shardrpc.Node{b.self: b.node}
 }
 
+// zones returns the zone of each node.
+func (b *backend) zones() map[shardrpc.NodeID]string {
+	zones := make(map[shardrpc.NodeID]string)
+	for _, member := range b.members.Cluster().Members {
+		zones[member.ID] = member.Zone
+	}
+	return zones
+}
+
 // historyFormat is the format since which nodes keep a history.
 const historyFormat = 4
 
@@ -69,7 +78,10 @@ func (s *Service) serve(b backend) error {
 	}
 	// Who has a certificate of the cluster needs no token, and makes the first.
 	f.access = access.New(b.members.Cluster, s.security.certs != nil && !s.security.certs.Plain())
-	s.history = history.NewRecorder(history.Config{Self: cmp.Or(string(b.self), s.Addresses.HTTP), Shards: shards, Nodes: f.keepers, Node: b.node, Store: s.store.Load(), Log: s.log})
+	s.history = history.NewRecorder(history.Config{
+		Self: cmp.Or(string(b.self), s.Addresses.HTTP), Shards: shards, Nodes: f.keepers, Zones: f.zones,
+		Node: b.node, Store: s.store.Load(), Log: s.log,
+	})
 	go s.history.Run(s.stopped)
 	if b.onSecret != nil {
 		b.onSecret(f.renew)

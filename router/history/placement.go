@@ -1,0 +1,112 @@
+package history
+
+import (
+	"cmp"
+	"hash/fnv"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"stockade/shard/shardrpc"
+)
+
+// copies is the number of nodes that store the response counts of a process. It matches the default number of
+// replicas of a shard, which store the unit counts.
+const copies = 3
+
+// placement names the nodes that store the response counts of one process.
+type placement struct {
+	// source is the Key.Source of the rows.
+	//
+	// Readers add up the rows of different sources, and choose the most complete copy within one source. If two sets
+	// of nodes stored different parts of a minute under one source, readers would drop one part. The source therefore
+	// identifies the targets as well as the process.
+	source string
+	// targets receive the rows.
+	targets []shardrpc.NodeID
+	// spares are the other connected nodes, in order of preference. A spare receives the rows that a target failed to
+	// acknowledge.
+	spares []shardrpc.NodeID
+}
+
+// placeRows chooses the nodes that store the response counts of the process self. In a cluster of up to three nodes,
+// these are all nodes. Otherwise, they are the first connected nodes on the ring, in distinct zones where possible.
+//
+// A node is always its own first target, so its response to a report includes the rows that it has just flushed.
+func placeRows(self string, nodes map[shardrpc.NodeID]shardrpc.Node, zones map[shardrpc.NodeID]string) placement {
+	ids := slices.Sorted(maps.Keys(nodes))
+	if len(ids) <= copies {
+		return placement{source: self, targets: ids}
+	}
+	var connected, disconnected []shardrpc.NodeID
+	for _, id := range ringFrom(self, ids, zones) {
+		if isConnected(nodes[id]) {
+			connected = append(connected, id)
+		} else {
+			disconnected = append(disconnected, id)
+		}
+	}
+	connected = distinctZonesFirst(connected, zones)
+	targets := slices.Concat(connected, disconnected)[:copies]
+	return placement{
+		source:  self + "@" + fingerprint(targets),
+		targets: targets,
+		spares:  connected[min(copies, len(connected)):],
+	}
+}
+
+// ringFrom orders the sorted IDs so that the zones alternate, which spreads the rows evenly over the nodes. The result
+// starts at self. For a standalone router, it starts at a node that depends on the router's name.
+func ringFrom(self string, ids []shardrpc.NodeID, zones map[shardrpc.NodeID]string) []shardrpc.NodeID {
+	rank := rankInZone(ids, zones)
+	ring := slices.Clone(ids)
+	slices.SortFunc(ring, func(a, b shardrpc.NodeID) int {
+		return cmp.Or(cmp.Compare(rank[a], rank[b]), cmp.Compare(zones[a], zones[b]))
+	})
+	start := slices.Index(ring, shardrpc.NodeID(self))
+	if start < 0 {
+		start = int(hashOf(self) % uint32(len(ring)))
+	}
+	return slices.Concat(ring[start:], ring[:start])
+}
+
+// distinctZonesFirst reorders the IDs in place: the first node of each zone, then the second of each zone, and so on.
+func distinctZonesFirst(ids []shardrpc.NodeID, zones map[shardrpc.NodeID]string) []shardrpc.NodeID {
+	rank := rankInZone(ids, zones)
+	slices.SortStableFunc(ids, func(a, b shardrpc.NodeID) int { return cmp.Compare(rank[a], rank[b]) })
+	return ids
+}
+
+// rankInZone returns, for each node, how many nodes of the same zone precede it in ids.
+func rankInZone(ids []shardrpc.NodeID, zones map[shardrpc.NodeID]string) map[shardrpc.NodeID]int {
+	rank := make(map[shardrpc.NodeID]int, len(ids))
+	seen := make(map[string]int)
+	for _, id := range ids {
+		rank[id] = seen[zones[id]]
+		seen[zones[id]]++
+	}
+	return rank
+}
+
+// isConnected reports whether this process has a connection to the node. The local node needs none.
+func isConnected(node shardrpc.Node) bool {
+	remote, ok := node.(interface{ Down() time.Time })
+	return !ok || remote.Down().IsZero()
+}
+
+// fingerprint returns a short name for a set of nodes. It is short because it is part of every key in the database.
+func fingerprint(ids []shardrpc.NodeID) string {
+	var names []byte
+	for _, id := range slices.Sorted(slices.Values(ids)) {
+		names = append(names, id...)
+		names = append(names, 0)
+	}
+	return strconv.FormatUint(uint64(hashOf(string(names))), 36)
+}
+
+func hashOf(text string) uint32 {
+	hash := fnv.New32a()
+	_, _ = hash.Write([]byte(text)) // Writing to a hash never fails.
+	return hash.Sum32()
+}
