@@ -9,19 +9,13 @@ import (
 
 	"stockade/allocator"
 	"stockade/router"
-	"stockade/router/api"
 )
 
 const (
 	// History is how long samples are kept.
 	History = 5 * time.Minute
-	// maxSKUs limits the SKUs of a sample: the busiest ones.
-	maxSKUs = 16
-	// lookTime bounds the questions of one sample.
-	lookTime = 500 * time.Millisecond
-	// strandedAfter is how long units may be on their way between shards. It takes milliseconds, and
-	// up to two seconds when a leader is killed.
-	strandedAfter = 3 * time.Second
+	// watchedFor is how long after a request for samples a console counts as open.
+	watchedFor = 30 * time.Second
 )
 
 // Source is where the figures of a process come from.
@@ -34,12 +28,23 @@ type Source struct {
 
 // Recorder keeps what a process has seen, second by second. It is safe for concurrent use.
 type Recorder struct {
-	mu      sync.Mutex
-	samples []Sample // the oldest first
+	// sampling is held while a sample is taken or completed. It guards skus, and is locked before mu.
+	sampling sync.Mutex
+	skus     *skuSampler // It is nil until Run starts, and in a process that samples no SKUs.
+
+	mu           sync.Mutex
+	samples      []Sample // the oldest first
+	watchedUntil time.Time
 }
 
-// Since gives the samples after a second as JSON, for the Watch of any process.
+// Since returns the samples after a second as JSON, for the Watch of any process. It makes the recorder take full
+// samples for the next watchedFor.
 func (r *Recorder) Since(after int64) []byte {
+	if r.watched() {
+		r.markWatched()
+	} else {
+		r.startWatching()
+	}
 	r.mu.Lock()
 	from, _ := slices.BinarySearchFunc(r.samples, after+1, func(s Sample, at int64) int { return int(s.At - at) })
 	samples := slices.Clone(r.samples[from:])
@@ -51,15 +56,50 @@ func (r *Recorder) Since(after int64) []byte {
 	return text
 }
 
+// watched reports whether a console is open anywhere in the cluster.
+func (r *Recorder) watched() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Now().Before(r.watchedUntil)
+}
+
+func (r *Recorder) markWatched() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.watchedUntil = time.Now().Add(watchedFor)
+}
+
+// startWatching switches to full samples. It also completes the last sample, so that the first response to a console
+// that was just opened lists all busy SKUs.
+func (r *Recorder) startWatching() {
+	r.sampling.Lock()
+	defer r.sampling.Unlock()
+	// Only the holder of sampling changes the samples, so reading them does not need mu.
+	last := len(r.samples) - 1
+	if last >= 0 && r.samples[last].Partial {
+		skus, _ := r.skus.sample(time.Now(), true)
+		r.mu.Lock()
+		r.samples[last].SKUs = skus
+		r.samples[last].Partial = false
+		r.mu.Unlock()
+	}
+	r.markWatched()
+}
+
 // Run records until stop is closed. It needs no processor time to speak of unless something sells.
 func (r *Recorder) Run(s Source, stop <-chan struct{}) {
 	last := reading{requests: s.Requests(), durations: s.Durations()}
+	if s.Busy != nil {
+		r.sampling.Lock()
+		r.skus = &skuSampler{source: &s}
+		r.sampling.Unlock()
+	}
 	timer := time.NewTimer(untilNextSecond(0))
 	defer timer.Stop()
 	for {
 		select {
 		case now := <-timer.C:
-			r.keep(last.next(&s, now))
+			r.record(last.next(&s, now), now)
 		case <-stop:
 			return
 		}
@@ -73,6 +113,16 @@ func untilNextSecond(after time.Duration) time.Duration {
 	now := time.Now()
 	next := now.Add(-after).Truncate(time.Second).Add(time.Second + after)
 	return next.Sub(now)
+}
+
+// record adds the busiest SKUs to a sample, and stores it.
+func (r *Recorder) record(sample Sample, now time.Time) {
+	r.sampling.Lock()
+	defer r.sampling.Unlock()
+	if r.skus != nil {
+		sample.SKUs, sample.Partial = r.skus.sample(now, r.watched())
+	}
+	r.keep(sample)
 }
 
 // keep adds a sample, and forgets those that are too old.
@@ -89,7 +139,6 @@ func (r *Recorder) keep(s Sample) {
 type reading struct {
 	requests  Outcomes
 	durations Durations
-	moving    map[message]time.Time // since when units have been on their way
 }
 
 // next makes the sample of the second that has just ended.
@@ -100,37 +149,5 @@ func (l *reading) next(s *Source, now time.Time) Sample {
 		Refused: requests.Refused - l.requests.Refused, Failed: requests.Failed - l.requests.Failed,
 	}}
 	l.requests, l.durations = requests, durations
-	if s.Busy != nil {
-		sample.SKUs = l.look(s, now)
-	}
 	return sample
-}
-
-// look looks at the SKUs that sell.
-func (l *reading) look(s *Source, now time.Time) (all []api.BusySKU) {
-	ctx, cancel := context.WithTimeout(context.Background(), lookTime)
-	defer cancel()
-	before := l.moving
-	l.moving = make(map[message]time.Time)
-	busy := s.Busy()
-	for _, name := range busy[:min(len(busy), maxSKUs)] {
-		stock, err := s.Stock(ctx, string(name), false)
-		if err != nil {
-			continue // a shard has no leader just now: the next sample will have it
-		}
-		sku := busySKU(&stock)
-		for m, units := range underWay(&stock) {
-			since, known := before[m]
-			if !known {
-				since = now
-			}
-			l.moving[m] = since
-			if now.Sub(since) >= strandedAfter {
-				sku.Stranded += units
-			}
-		}
-		all = append(all, sku)
-	}
-	slices.SortFunc(all, byRate)
-	return all
 }

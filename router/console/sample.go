@@ -17,6 +17,8 @@ type Sample struct {
 	Requests  Outcomes      `json:"requests"`
 	Durations Durations     `json:"durations,omitempty"`
 	SKUs      []api.BusySKU `json:"skus,omitempty"` // those that sell and are anchored at the node
+	// Partial reports that the sample may omit busy SKUs, because no console was open.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // Outcomes are how many reservations were answered, by what became of them. Each item of a batch counts.

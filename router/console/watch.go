@@ -54,6 +54,7 @@ type second struct {
 	api.Second
 	durations Durations
 	skus      []api.BusySKU
+	partial   bool // At least one node's sample is partial.
 }
 
 // Last is what a viewer has seen.
@@ -218,6 +219,7 @@ func (w *Watch) add(s *Sample) {
 	sum.SoldOut += s.Requests.SoldOut
 	sum.Refused += s.Requests.Refused
 	sum.Failed += s.Requests.Failed
+	sum.partial = sum.partial || s.Partial
 	durations := make(Durations)
 	durations.add(sum.durations)
 	durations.add(s.Durations)
@@ -261,6 +263,7 @@ func busy(seconds []second) []api.BusySKU {
 // is in the sample is for machines: after the first order of a day it says ten a second.
 func pace(seconds []second, last api.BusySKU) float64 {
 	units, before := 0.0, int64(-1)
+	measured := paceOver // in seconds
 	for i := range seconds {
 		k := slices.IndexFunc(seconds[i].skus, func(k api.BusySKU) bool { return k.SKU == last.SKU })
 		if k < 0 {
@@ -270,10 +273,15 @@ func pace(seconds []second, last api.BusySKU) float64 {
 		switch {
 		case before >= 0:
 			units += float64(max(0, s.Asked-before)) // less than before: a shard has another leader
+		case i > 0 && seconds[i-1].partial: // It may have sold earlier, so only the time since this sample counts.
+			measured = len(seconds) - 1 - i
 		case i > 0: // nobody had asked for it before
 			units = min(s.Rate, float64(s.Asked))
 		}
 		before = s.Asked
 	}
-	return units / paceOver
+	if measured == 0 {
+		return min(last.Rate, float64(last.Asked))
+	}
+	return units / float64(measured)
 }

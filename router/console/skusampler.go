@@ -1,0 +1,85 @@
+package console
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"stockade/allocator"
+	"stockade/router/api"
+)
+
+const (
+	// maxSKUs limits a sample to the busiest SKUs.
+	maxSKUs = 16
+	// maxUnwatchedSKUs replaces maxSKUs while no console is open. A console that is opened during a flash sale, or
+	// just after it, still finds the chart of the busiest SKU.
+	maxUnwatchedSKUs = 2
+	// rankingPause limits the cost of ranking the SKUs, which grows with the catalogue. While no console is open, each
+	// ranking is followed by a pause that is this many times as long, up to History.
+	rankingPause = 1000
+	// lookTime bounds the stock reads of one sample.
+	lookTime = 500 * time.Millisecond
+	// strandedAfter is how long units may be in transit between shards. A transfer takes milliseconds, and up to two
+	// seconds when a leader is killed.
+	strandedAfter = 3 * time.Second
+)
+
+// skuSampler reads the stock levels of the busiest SKUs. It is not safe for concurrent use.
+type skuSampler struct {
+	source *Source
+
+	busiest     []allocator.SKU       // The first maxSKUs of the last ranking.
+	nextRanking time.Time             // The end of the pause after the last ranking.
+	moving      map[message]time.Time // When each transfer in transit was first seen.
+}
+
+// sample returns the stock levels of the busiest SKUs. The result is partial if it may lack SKUs only because no
+// console is open.
+func (s *skuSampler) sample(now time.Time, watched bool) (skus []api.BusySKU, partial bool) {
+	paused := !watched && now.Before(s.nextRanking)
+	if !paused {
+		s.rank()
+	}
+	names := s.busiest
+	if !watched {
+		names = names[:min(len(names), maxUnwatchedSKUs)]
+	}
+	return s.read(names, now), paused || len(names) < len(s.busiest)
+}
+
+// rank finds the busiest SKUs, and starts the pause until the next ranking.
+func (s *skuSampler) rank() {
+	start := time.Now()
+	busy := s.source.Busy()
+	s.busiest = slices.Clone(busy[:min(len(busy), maxSKUs)])
+	s.nextRanking = start.Add(min(rankingPause*time.Since(start), History))
+}
+
+// read reads the SKUs from all shards, and detects stranded transfers.
+func (s *skuSampler) read(names []allocator.SKU, now time.Time) (all []api.BusySKU) {
+	ctx, cancel := context.WithTimeout(context.Background(), lookTime)
+	defer cancel()
+	before := s.moving
+	s.moving = make(map[message]time.Time)
+	for _, name := range names {
+		stock, err := s.source.Stock(ctx, string(name), false)
+		if err != nil {
+			continue // A shard has no leader at the moment. The next sample tries again.
+		}
+		sku := busySKU(&stock)
+		for m, units := range underWay(&stock) {
+			since, known := before[m]
+			if !known {
+				since = now
+			}
+			s.moving[m] = since
+			if now.Sub(since) >= strandedAfter {
+				sku.Stranded += units
+			}
+		}
+		all = append(all, sku)
+	}
+	slices.SortFunc(all, byRate)
+	return all
+}
