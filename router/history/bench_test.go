@@ -35,8 +35,8 @@ const (
 )
 
 // BenchmarkCatalogue is what the history costs one of nine nodes while a catalogue sells for three minutes. The node counts its own
-// answers and a third of all events, and stores the rows of two other nodes: every ten seconds if they have no shard that sells, else
-// every minute.
+// answers and a third of all events, and stores the rows of two other nodes. Those send every ten seconds if they have
+// no active shard, and otherwise every minute.
 func BenchmarkCatalogue(b *testing.B) {
 	skus := make([]string, saleSKUs)
 	for i := range skus {
