@@ -269,6 +269,7 @@ func (n *Node) environment() *environment {
 		},
 		stock: stock.Config{
 			Selling: n.dispatcher.Directory().Selling, Anchors: func() int { return n.Cluster().Used() }, Former: n.replicas.former, Cluster: n.dispatcher, Levels: n.levels, Metrics: stock.NewMetrics(n.cfg.Metrics),
+			Reader: stock.NewReader(n.tasks.ctx, n.dispatcher, n.dispatcher.Directory().Selling),
 		},
 		statuses: n.peers.statuses, led: n.replicas.led,
 	}

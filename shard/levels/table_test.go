@@ -352,10 +352,10 @@ func TestTooManyWanted(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l, _, _ := newTestLevels(t)
 		for i := range shardrpc.MaxLevels {
-			l.Want(allocator.SKU(fmt.Sprint("sku-", i)))
+			l.Keep(allocator.SKU(fmt.Sprint("sku-", i)))
 		}
-		l.Want("one more")
-		l.Want("not a SKU!")
+		l.Keep("one more")
+		l.Keep("not a SKU!")
 		pass(l, 50*time.Millisecond, "one-more", "sku-7")
 		if units(l, "sku-7") != 7 || units(l, "one-more") != -1 || l.wants.len() != shardrpc.MaxLevels {
 			t.Errorf("units %d and %d of %d", units(l, "sku-7"), units(l, "one-more"), l.wants.len())

@@ -21,6 +21,8 @@ type knownLevels struct {
 
 func (k knownLevels) Want(sku allocator.SKU) bool { k.wanted.Store(sku, true); return true }
 
+func (k knownLevels) Keep(sku allocator.SKU) bool { return k.Want(sku) }
+
 func (k knownLevels) Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, ok bool) {
 	asOf = time.Now()
 	if _, wanted := k.wanted.Load(sku); !wanted {
@@ -338,14 +340,14 @@ type deposedCluster struct {
 	before allocator.BucketReport
 }
 
-func (c deposedCluster) Buckets(ctx context.Context, sku allocator.SKU, strong bool) shardrpc.Gathered {
-	all := c.Cluster.Buckets(ctx, sku, strong)
-	for i := range all.Cut {
-		if !strong && all.Cut[i].Shard == c.before.Shard {
-			all.Cut[i] = c.before
+func (c deposedCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.Gathered {
+	results := c.Cluster.ReadStock(ctx, query)
+	for _, stock := range results {
+		if report := stock.Cut.Of(c.before.Shard); report != nil && !query.Strong {
+			*report = c.before
 		}
 	}
-	return all
+	return results
 }
 
 // TestDeposedLeaderJustifiesNoRefusal: levels have no room for a SKU, and one of the shards that are asked

@@ -20,13 +20,12 @@ type looks struct {
 	n *atomic.Int64
 }
 
-func (l looks) Buckets(ctx context.Context, sku allocator.SKU, strong bool) shardrpc.Gathered {
+func (l looks) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.Gathered {
 	l.n.Add(1)
-	return l.Cluster.Buckets(ctx, sku, strong)
+	return l.Cluster.ReadStock(ctx, query)
 }
 
-// TestFloodOfRefusedCartsAsksLittle refuses many carts at once. All shards are asked what there is of their other SKUs
-// for a few.
+// TestFloodOfRefusedCartsAsksLittle rejects many carts at once. The carts share the reads for their other lines.
 func TestFloodOfRefusedCartsAsksLittle(t *testing.T) {
 	var n atomic.Int64
 	inBubble(t, 3, 1, func(t *testing.T, c *simCluster) {
@@ -42,7 +41,7 @@ func TestFloodOfRefusedCartsAsksLittle(t *testing.T) {
 		}
 		carts.Wait()
 	}, func(_ *simShard, cfg *Config) { cfg.Cluster = looks{cfg.Cluster, &n} })
-	if n.Load() == 0 || n.Load() > maxCarts {
+	if n.Load() == 0 || n.Load() > 2 {
 		t.Errorf("all shards were asked %d times", n.Load())
 	}
 }

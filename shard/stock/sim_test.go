@@ -75,6 +75,7 @@ func newSimCluster(t *testing.T, ctx context.Context, shards int, seed uint64, o
 		for _, o := range options {
 			o(s, &cfg)
 		}
+		cfg.Reader = NewReader(ctx, cfg.Cluster, cfg.Selling)
 		s.stock = New(cfg)
 	}
 	for _, s := range c.shards {
@@ -222,6 +223,17 @@ func (c *simCluster) Propose(p *shardrpc.Proposal) {
 		}
 		to.stock.Propose(&there)
 	})
+}
+
+// ReadStock implements Cluster.
+func (c *simCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.Gathered {
+	results := make([]shardrpc.Gathered, len(query.SKUs))
+	var reads sync.WaitGroup
+	for i, sku := range query.SKUs {
+		reads.Go(func() { results[i] = c.Buckets(ctx, sku, query.Strong) })
+	}
+	reads.Wait()
+	return results
 }
 
 // Buckets implements Cluster: each shard is read at another moment.

@@ -149,7 +149,7 @@ type slowLevels struct {
 	let   chan struct{}
 }
 
-func (l slowLevels) Want(allocator.SKU) bool {
+func (l slowLevels) Keep(allocator.SKU) bool {
 	if l.on.Load() {
 		l.asked <- struct{}{}
 		<-l.let

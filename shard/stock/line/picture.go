@@ -36,6 +36,7 @@ type picture struct {
 	missing []allocator.ShardID
 	asOf    time.Time // nothing that was answered before is missing in it
 	final   bool      // a refusal may rest on it
+	unused  bool      // the queue has not been served since the picture arrived
 }
 
 // looks says when the next picture is due.
@@ -56,13 +57,26 @@ func (d *Desk) Picture(sku allocator.SKU, asOf time.Time, cut allocator.Cut, mis
 	}
 	q.looks.open = false
 	q.looks.useless++
-	q.picture = picture{cut: cut, missing: missing, asOf: asOf, final: final}
-	q.pulls.offer(d.home, &q.picture)
-	if p := &q.picture; p.misses() {
-		p.final = false
-		d.act(Action{Kind: Unsound, SKU: sku})
+	q.setPicture(picture{cut: cut, missing: missing, asOf: asOf, final: final})
+}
+
+// CompletePicture reports the full result of a Look for which Picture has already reported missing shards. It has no
+// effect if the queue has received a complete picture in the meantime.
+func (d *Desk) CompletePicture(sku allocator.SKU, asOf time.Time, cut allocator.Cut, final bool) {
+	if q := d.lines[sku]; q != nil && len(q.picture.missing) > 0 {
+		q.setPicture(picture{cut: cut, asOf: asOf, final: final})
 	}
-	d.touch(q)
+}
+
+func (q *queue) setPicture(p picture) {
+	p.unused = true
+	q.picture = p
+	q.pulls.offer(q.desk.home, &q.picture)
+	if q.picture.misses() {
+		q.picture.final = false
+		q.desk.act(Action{Kind: Unsound, SKU: q.sku})
+	}
+	q.desk.touch(q)
 }
 
 // units is how many there are for sale or on their way, as far as is known.
@@ -97,8 +111,10 @@ func (p *picture) knows(shard allocator.ShardID) bool {
 	return r != nil && r.Known
 }
 
+// useful reports whether the picture is recent enough to choose shards to pull from. A picture that has just arrived
+// always is, because another read would take just as long.
 func (p *picture) useful(now time.Time) bool {
-	return p.cut != nil && now.Sub(p.asOf) <= UsefulPictureAge
+	return p.cut != nil && (p.unused || now.Sub(p.asOf) <= UsefulPictureAge)
 }
 
 // judges reports whether an entry may be refused by the picture: it is fresh, or was taken after the

@@ -109,6 +109,7 @@ type totals struct {
 	paused, limited, reused                 int // refusals for these reasons
 	fetched, lacking                        int // tasks that got the units they lacked, or were refused them
 	splits, moved                           int // and orders that another shard decides since then
+	lateReads                               int // reads that were completed after a partial result
 }
 
 func (t *totals) all() []*int {
@@ -117,7 +118,7 @@ func (t *totals) all() []*int {
 		&t.restarts, &t.drops, &t.repeats, &t.insists, &t.unknown, &t.overtaken,
 		&t.restocks, &t.ups, &t.downs, &t.extensions, &t.parts, &t.returns,
 		&t.pauses, &t.paused, &t.limited, &t.reused, &t.fetched, &t.lacking,
-		&t.splits, &t.moved,
+		&t.splits, &t.moved, &t.lateReads,
 	}
 }
 

@@ -60,6 +60,7 @@ func (q *queue) serve(now time.Time) {
 	}
 	due := q.allot(&here)
 	q.fetch(&here, due, now)
+	q.picture.unused = false
 }
 
 // refuse refuses entries that need more units than there are in all shards together, even if nobody else

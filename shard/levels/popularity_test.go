@@ -1,0 +1,38 @@
+package levels
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"stockade/allocator"
+	"stockade/shard/bubble"
+	"stockade/shard/shardrpc"
+)
+
+func TestRarelyUsedSKUsAreNotPolled(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
+		defer directory.Close()
+		table := NewTable(Config{Directory: directory})
+		defer table.Close()
+
+		for range 2 * popularUses {
+			for i := range 500 {
+				table.Want(allocator.SKU(fmt.Sprint("catalogue-", i)))
+			}
+			<-time.After(popularityWindow / 2)
+		}
+		if got := table.wants.len(); got != freeSlots {
+			t.Errorf("expected %d polled SKUs, got %d", freeSlots, got)
+		}
+		for use := 1; use <= popularUses; use++ {
+			if kept, want := table.Want("popular"), use == popularUses; kept != want {
+				t.Errorf("use %d of a popular SKU: expected Want to return %v, got %v", use, want, kept)
+			}
+		}
+		if !table.Keep("awaited") {
+			t.Error("expected Keep to accept a SKU on its first use, but it returned false")
+		}
+	})
+}

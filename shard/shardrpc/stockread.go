@@ -1,0 +1,205 @@
+package shardrpc
+
+import (
+	"context"
+	"encoding/binary"
+	"slices"
+	"sync"
+	"time"
+
+	"stockade/allocator"
+)
+
+// stockReadRounds is how often ReadStock tries each shard. The second round follows a hint to a new leader.
+const stockReadRounds = 2
+
+// StockQuery describes a batched read of stock from all active shards.
+type StockQuery struct {
+	// SKUs lists the SKUs to read: at least one and at most MaxLook.
+	SKUs []allocator.SKU
+	// Strong makes the read linearizable, at the cost of one barrier in each shard.
+	Strong bool
+	// OnSlow is called once, on the caller's goroutine, if the read is still running after SlowAfter. It receives
+	// the results so far. It may be nil.
+	OnSlow    func(partial []Gathered)
+	SlowAfter time.Duration
+}
+
+// ReadStock reads the quantities and transfer totals of several SKUs from all active shards, with one request per
+// node. It returns one result per SKU. The reports support the sums and checks of allocator.Cut, except Final and
+// Balance, which need policies and outboxes.
+//
+// Unlike Buckets, ReadStock does not wait for an election. It lists a shard without a reachable leader as missing.
+func (d *Dispatcher) ReadStock(ctx context.Context, query StockQuery) []Gathered {
+	g := &gathering{
+		d:       d,
+		asked:   BucketsRequest{SKU: query.SKUs[0], More: query.SKUs[1:], Strong: query.Strong, Packed: true},
+		answers: make([]BucketAnswer, d.dir.Selling()),
+	}
+	finished := make(chan struct{})
+	go func() { // ends with ctx at the latest
+		defer close(finished)
+		for range stockReadRounds {
+			g.round(ctx)
+			if ctx.Err() != nil || len(g.result().Missing) == 0 {
+				return
+			}
+		}
+	}()
+	if query.OnSlow != nil {
+		slow := time.NewTimer(query.SlowAfter)
+		defer slow.Stop()
+		select {
+		case <-finished:
+		case <-slow.C:
+			query.OnSlow(g.stockResults(query.SKUs))
+		}
+	}
+	<-finished
+	return g.stockResults(query.SKUs)
+}
+
+// stockResults arranges the responses received so far by SKU.
+func (g *gathering) stockResults(skus []allocator.SKU) []Gathered {
+	g.mu.Lock()
+	answers := slices.Clone(g.answers)
+	g.mu.Unlock()
+
+	results := make([]Gathered, len(skus))
+	for i := range results {
+		results[i].Cut = make(allocator.Cut, 0, len(answers))
+	}
+	for shard := range answers {
+		reports, ok := answers[shard].stockReports(skus)
+		for i := range results {
+			if ok {
+				results[i].Cut = append(results[i].Cut, reports[i])
+			} else {
+				results[i].Missing = append(results[i].Missing, allocator.ShardID(shard))
+			}
+		}
+	}
+	return results
+}
+
+// stockReports returns the shard's report of each SKU. It returns false if the response is absent or malformed.
+func (a *BucketAnswer) stockReports(skus []allocator.SKU) ([]allocator.BucketReport, bool) {
+	if a.Report == nil {
+		return nil, false
+	}
+	reports := make([]allocator.BucketReport, 1, len(skus))
+	reports[0] = *a.Report
+	if len(a.Packed) == 0 {
+		reports = append(reports, a.Levels...)
+		return reports, len(reports) == len(skus)
+	}
+	decoder := stockDecoder{rest: a.Packed}
+	shards := int(decoder.next())
+	applied := uint64(decoder.next())
+	for _, sku := range skus[1:] {
+		report := allocator.BucketReport{Shard: a.Shard, Shards: shards, SKU: sku, Applied: applied}
+		decoder.readBucket(&report)
+		reports = append(reports, report)
+	}
+	return reports, !decoder.failed && len(decoder.rest) == 0
+}
+
+// readSkippedSKUs completes the responses of a format 3 node, which ignores BucketsRequest.More, with one request
+// per SKU. A shard that does not report every SKU keeps an incomplete response and counts as missing.
+func readSkippedSKUs(ctx context.Context, node Node, request BucketsRequest, answers []BucketAnswer) {
+	skipped := func(a BucketAnswer) bool { return a.Report != nil && len(a.Packed) == 0 && len(a.Levels) == 0 }
+	if !slices.ContainsFunc(answers, skipped) {
+		return
+	}
+	bySKU := make([][]BucketAnswer, len(request.More))
+	var requests sync.WaitGroup
+	for i, sku := range request.More {
+		requests.Go(func() {
+			single, err := node.Buckets(ctx, BucketsRequest{SKU: sku, Shards: request.Shards, Strong: request.Strong})
+			if err == nil {
+				bySKU[i] = single
+			}
+		})
+	}
+	requests.Wait()
+	for i := range answers {
+		for _, single := range bySKU {
+			if i < len(single) && single[i].Report != nil {
+				answers[i].Levels = append(answers[i].Levels, *single[i].Report)
+			}
+		}
+	}
+}
+
+// noBucket replaces the number of flows in the packed encoding if the shard has no bucket of the SKU.
+const noBucket = -1
+
+// PackStock encodes BucketAnswer.Packed. All calls of level must read the same state of one shard.
+//
+// The encoding is a sequence of signed varints. It starts with the number of active shards and the number of applied
+// commands. Each SKU follows with its number of flows, five quantities, and four numbers per flow.
+func PackStock(skus []allocator.SKU, level func(allocator.SKU) allocator.BucketReport) []byte {
+	var packed []byte
+	put := func(values ...allocator.Quantity) {
+		for _, value := range values {
+			packed = binary.AppendVarint(packed, int64(value))
+		}
+	}
+	for i, sku := range skus {
+		report := level(sku)
+		if i == 0 {
+			put(allocator.Quantity(report.Shards), allocator.Quantity(report.Applied))
+		}
+		if !report.Known {
+			put(noBucket)
+			continue
+		}
+		put(allocator.Quantity(len(report.Flows)))
+		put(report.Stocked(), report.Available, report.Reserved, report.Committed, report.Safety)
+		for _, flow := range report.Flows {
+			put(allocator.Quantity(flow.Peer), flow.Sent, flow.Acked, flow.Received)
+		}
+	}
+	return packed
+}
+
+// stockDecoder reads the output of PackStock. After an error, it returns zeros.
+type stockDecoder struct {
+	rest   []byte
+	failed bool
+}
+
+func (d *stockDecoder) next() allocator.Quantity {
+	value, size := binary.Varint(d.rest)
+	if size <= 0 || d.failed {
+		d.failed = true
+		return 0
+	}
+	d.rest = d.rest[size:]
+	return allocator.Quantity(value)
+}
+
+func (d *stockDecoder) readBucket(report *allocator.BucketReport) {
+	flows := d.next()
+	if flows == noBucket {
+		return
+	}
+	if flows < 0 || flows > allocator.MaxShards {
+		d.failed = true
+		return
+	}
+	report.Known = true
+	report.Deposited = d.next() // the net total, so that Stocked returns it
+	report.Available = d.next()
+	report.Reserved = d.next()
+	report.Committed = d.next()
+	report.Safety = d.next()
+	report.Flows = make([]allocator.Flow, flows)
+	for i := range report.Flows {
+		flow := &report.Flows[i]
+		flow.Peer = allocator.ShardID(d.next())
+		flow.Sent = d.next()
+		flow.Acked = d.next()
+		flow.Received = d.next()
+	}
+}

@@ -1,0 +1,137 @@
+package shardrpc
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"stockade/allocator"
+	"stockade/shard/bubble"
+)
+
+var stockSKUs = []allocator.SKU{"a", "absent", "bb", "ccc"}
+
+// stockLevel returns a report that differs by shard and SKU.
+func stockLevel(shard allocator.ShardID, sku allocator.SKU) allocator.BucketReport {
+	report := allocator.BucketReport{Shard: shard, Shards: 100, SKU: sku, Applied: 1 << 40}
+	if sku == "absent" {
+		return report
+	}
+	report.Known = true
+	report.Deposited = -7
+	report.Available = allocator.Quantity(len(sku)) + 10*allocator.Quantity(shard)
+	report.Reserved = 2
+	report.Committed = 3
+	report.Safety = 4
+	report.Flows = []allocator.Flow{{Peer: 99, Sent: 1 << 35, Acked: 6, Received: 5}}
+	return report
+}
+
+// stockNode returns a node that responds like a node of the given format version.
+func stockNode(t *testing.T, version int, requests *atomic.Int64) *fakeNode {
+	return &fakeNode{buckets: func(request BucketsRequest) (answers []BucketAnswer, _ error) {
+		requests.Add(1)
+		if !request.Strong {
+			t.Errorf("expected a linearizable read, got %+v", request)
+		}
+		for _, shard := range request.Shards {
+			level := func(sku allocator.SKU) allocator.BucketReport { return stockLevel(shard, sku) }
+			first := level(request.SKU)
+			answer := BucketAnswer{Shard: shard, Report: &first}
+			if version >= 6 {
+				answer.Packed = PackStock(request.More, level)
+			} else if version >= 4 {
+				for _, sku := range request.More {
+					answer.Levels = append(answer.Levels, level(sku))
+				}
+			}
+			answers = append(answers, answer)
+		}
+		return answers, nil
+	}}
+}
+
+func TestReadStockFromNodesOfEveryFormat(t *testing.T) {
+	for version, wantRequests := range map[int]int64{3: 1 + int64(len(stockSKUs)), 5: 2, 6: 2} {
+		t.Run(fmt.Sprint("format ", version), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				var requests atomic.Int64
+				d := twoNodes(stockNode(t, 6, &requests), stockNode(t, version, &requests))
+				defer d.Directory().Close()
+				synctest.Wait()
+				results := d.ReadStock(t.Context(), StockQuery{SKUs: stockSKUs, Strong: true})
+				if requests.Load() != wantRequests {
+					t.Errorf("expected %d requests, got %d", wantRequests, requests.Load())
+				}
+				for i, sku := range stockSKUs {
+					if !results[i].Complete(100) {
+						t.Fatalf("%s: expected all shards, got none of %v", sku, results[i].Missing)
+					}
+					for _, got := range results[i].Cut {
+						if want := stockLevel(got.Shard, sku); !reflect.DeepEqual(got, want) {
+							t.Fatalf("expected %+v, got %+v", want, got)
+						}
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestReadStockDoesNotWaitForAnElection(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		leaderless := &fakeNode{buckets: func(request BucketsRequest) (answers []BucketAnswer, _ error) {
+			for _, shard := range request.Shards {
+				answers = append(answers, BucketAnswer{Shard: shard, Reason: ReasonNotLeader})
+			}
+			return answers, nil
+		}}
+		d := twoNodes(stockNode(t, 6, new(atomic.Int64)), leaderless)
+		defer d.Directory().Close()
+		synctest.Wait()
+		started := time.Now()
+		results := d.ReadStock(t.Context(), StockQuery{SKUs: stockSKUs, Strong: true})
+		if last := results[len(results)-1]; time.Since(started) > 0 || len(last.Cut) != 50 || len(last.Missing) != 50 {
+			t.Errorf("expected 50 reports at once, got %d after %v", len(last.Cut), time.Since(started))
+		}
+	})
+}
+
+func TestSlowStockReadReportsAPartialResultFirst(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		fast := stockNode(t, 6, new(atomic.Int64))
+		slow := &fakeNode{buckets: func(request BucketsRequest) ([]BucketAnswer, error) {
+			<-time.After(time.Second)
+			return fast.buckets(request)
+		}}
+		d := twoNodes(fast, slow)
+		defer d.Directory().Close()
+		synctest.Wait()
+		partialReports := 0
+		results := d.ReadStock(t.Context(), StockQuery{
+			SKUs: stockSKUs, Strong: true, SlowAfter: time.Millisecond,
+			OnSlow: func(partial []Gathered) { partialReports = len(partial[1].Cut) },
+		})
+		if partialReports != 50 || len(results[1].Cut) != 100 {
+			t.Errorf("expected 50 and then 100 reports, got %d and %d", partialReports, len(results[1].Cut))
+		}
+	})
+}
+
+func TestMalformedPackedStockIsRejected(t *testing.T) {
+	packed := PackStock(stockSKUs[1:], func(sku allocator.SKU) allocator.BucketReport { return stockLevel(0, sku) })
+	malformed := [][]byte{append(slices.Clone(packed), 0), {2, 2, 0xfe, 0xff, 0xff, 0x7f}, {2, 2, 3}}
+	for size := range packed {
+		malformed = append(malformed, packed[:size])
+	}
+	for _, data := range malformed {
+		answer := BucketAnswer{Report: new(allocator.BucketReport), Packed: data}
+		if _, ok := answer.stockReports(stockSKUs); ok {
+			t.Errorf("expected %x to be rejected, but it was accepted", data)
+		}
+	}
+}
