@@ -1,7 +1,6 @@
 package stock
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,8 +35,8 @@ type lines struct {
 	mu      sync.Mutex
 	desk    *line.Desk
 	scarce  line.Scarcity
-	sampled []*request // those of the waiting ones that are traced
-	over    bool       // the term has ended
+	sampled int  // how many of the waiting requests are traced
+	over    bool // the term has ended
 }
 
 func newLines(s *Stock) *lines {
@@ -95,7 +94,7 @@ func (l *lines) park(d *line.Desk, r *request, a line.Arrival) *shardrpc.Respons
 		no = l.notApplied(shardrpc.ReasonOverloaded)
 	} else {
 		if r.waits != nil {
-			l.sampled = append(l.sampled, r)
+			l.sampled++
 		}
 		return nil
 	}
@@ -145,7 +144,7 @@ func (l *lines) left(r *request) {
 	r.waits.End()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.sampled = slices.DeleteFunc(l.sampled, func(o *request) bool { return o == r })
+	l.sampled--
 }
 
 // traced is the span to which a pull of a SKU is added as a step. A pull is for all who wait, so that is the wait of
@@ -153,8 +152,11 @@ func (l *lines) left(r *request) {
 func (l *lines) traced(sku allocator.SKU) *trace.Span {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, r := range l.sampled {
-		if slices.ContainsFunc(r.needs, func(n line.Need) bool { return n.SKU == sku }) {
+	if l.sampled == 0 {
+		return nil
+	}
+	for waiting := range l.desk.Requests(sku) {
+		if r := waiting.(*request); r.waits != nil {
 			return r.waits
 		}
 	}

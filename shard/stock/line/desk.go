@@ -2,6 +2,7 @@ package line
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -70,6 +71,9 @@ type Desk struct {
 	of       map[allocator.ShardID]int       // needs of the entries, by anchor
 	dirty    []*queue                        // to be served at the next step
 	actions  []Action                        // of the step at hand
+
+	windows       []*pullWindow // by the shard that is pulled from
+	initialWindow float64       // initialPullWindow, except in simulations
 }
 
 // entry is a parked request.
@@ -79,7 +83,16 @@ type entry struct {
 	proposed bool    // its command is on its way through the log
 	gone     bool    // it was answered
 	places   []place // one for each of Needs
+
+	// These fields summarize places, so that serving one queue takes constant time per entry, however large its cart.
+	placeIndex  map[*queue]int // nil for up to maxScannedPlaces places
+	shortCount  int            // places with short set
+	hereCount   int            // places with here set
+	openedCount int            // leading places that are known to have a bucket in this shard
 }
+
+// maxScannedPlaces is the size of a cart up to which a linear search is faster than a map.
+const maxScannedPlaces = 32
 
 // place is where an entry stands in the line of one SKU.
 type place struct {
@@ -94,6 +107,7 @@ func NewDesk(home allocator.ShardID, shards int, local Local) *Desk {
 	return &Desk{
 		home: home, shards: shards, local: local, siblings: make(map[allocator.Key][]*entry),
 		lines: make(map[allocator.SKU]*queue), entries: make(map[ID]*entry), silent: make(map[allocator.ShardID]time.Time), of: make(map[allocator.ShardID]int),
+		initialWindow: initialPullWindow,
 	}
 }
 
@@ -116,6 +130,21 @@ func (d *Desk) Waiting(sku allocator.SKU) (n int) {
 		}
 	}
 	return n
+}
+
+// Requests iterates over the requests in the queue of a SKU, oldest first.
+func (d *Desk) Requests(sku allocator.SKU) iter.Seq[any] {
+	return func(yield func(any) bool) {
+		q := d.lines[sku]
+		if q == nil {
+			return
+		}
+		for _, e := range q.entries {
+			if !e.gone && !yield(e.Request) {
+				return
+			}
+		}
+	}
 }
 
 // Claimed reports whether a request in the line of a SKU may yet be served with the units that exist. A request that
@@ -148,10 +177,11 @@ func (d *Desk) Stranded(now time.Time, needs []Need) (anchor allocator.ShardID, 
 	return 0, false
 }
 
-// Park takes a request in; false: there are too many.
+// Park admits a request. It returns false if too many requests are waiting, or if the request would wait too long
+// for a pull.
 func (d *Desk) Park(a Arrival) (ID, bool) {
 	waits := !a.WaitUntil.IsZero()
-	if len(d.entries) >= MaxEntries || waits && d.patient >= MaxPatient {
+	if len(d.entries) >= MaxEntries || waits && d.patient >= MaxPatient || d.congested(&a) {
 		return 0, false
 	}
 	d.lastID++
@@ -172,6 +202,12 @@ func (d *Desk) Park(a Arrival) (ID, bool) {
 // join puts an entry into the lines of its SKUs.
 func (d *Desk) join(e *entry) {
 	e.places = make([]place, len(e.Needs))
+	e.shortCount = 0
+	e.hereCount = 0
+	e.placeIndex = nil
+	if len(e.Needs) > maxScannedPlaces {
+		e.placeIndex = make(map[*queue]int, len(e.Needs))
+	}
 	for i, n := range e.Needs {
 		q := d.lines[n.SKU]
 		if q == nil {
@@ -182,6 +218,9 @@ func (d *Desk) join(e *entry) {
 		q.add(e)
 		d.of[allocator.Anchor(n.SKU, d.shards)]++
 		e.places[i] = place{queue: q, need: n.Quantity}
+		if e.placeIndex != nil {
+			e.placeIndex[q] = i
+		}
 		d.touch(q)
 	}
 }
@@ -202,8 +241,9 @@ func (d *Desk) Short(id ID, needs []Need, blind bool) {
 		e.Needs = needs
 		d.join(e)
 	}
+	e.openedCount = 0
 	for i := range e.places {
-		e.places[i].here = false // as it turned out
+		e.setHere(&e.places[i], false) // as it turned out
 		e.places[i].queue.looks.useless++
 		e.places[i].queue.pulls.early = arrival{}
 	}
@@ -270,6 +310,7 @@ func (d *Desk) Close() (left []any) {
 	clear(d.siblings)
 	clear(d.lines)
 	d.actions, d.dirty = nil, nil
+	d.windows = nil
 	return left
 }
 
@@ -317,6 +358,8 @@ func (d *Desk) touchAll(e *entry) {
 func (d *Desk) Step(now time.Time) (actions []Action, next time.Time) {
 	d.ring(now)
 	d.serve(now)
+	d.advanceBacklogs(now)
+	d.serve(now) // the queues of shed requests and canceled pulls
 	actions, d.actions = d.actions, nil
 	return actions, d.nextAlarm()
 }
@@ -373,9 +416,10 @@ func (d *Desk) late(e *entry) {
 
 // unopened is a SKU of an entry that has no bucket here, and gets none with what arrives; empty: there is none.
 func (d *Desk) unopened(e *entry) allocator.SKU {
-	for i, n := range e.Needs {
-		if here := d.local.Level(n.SKU); !here.Known && e.places[i].queue.pulls.early.units == 0 {
-			return n.SKU
+	for ; e.openedCount < len(e.places); e.openedCount++ {
+		q := e.places[e.openedCount].queue
+		if q.pulls.early.units == 0 && !d.local.Level(q.sku).Known {
+			return q.sku
 		}
 	}
 	return ""
@@ -404,6 +448,8 @@ const (
 	// Pull: ask Giver for Quantity units of SKU, or with Open for a bucket without units. Granted must
 	// follow.
 	Pull
+	// Shed rejects entry ID as overload, because its pulls would wait too long. The desk has forgotten the entry.
+	Shed
 )
 
 // Action is something to be done.
@@ -424,6 +470,9 @@ type Action struct {
 
 // place is where the entry stands in a line.
 func (e *entry) place(q *queue) *place {
+	if i, ok := e.placeIndex[q]; ok {
+		return &e.places[i]
+	}
 	for i := range e.places {
 		if e.places[i].queue == q {
 			return &e.places[i]
@@ -435,12 +484,22 @@ func (e *entry) place(q *queue) *place {
 // satisfiable reports whether there are enough units for all needs of the entry, in this shard or others.
 // Only then it keeps units from those behind it.
 func (e *entry) satisfiable() bool {
-	return !slices.ContainsFunc(e.places, func(p place) bool { return p.short })
+	return e.shortCount == 0
 }
 
 // complete reports whether all units of the entry are here.
 func (e *entry) complete() bool {
-	return !slices.ContainsFunc(e.places, func(p place) bool { return !p.here })
+	return e.hereCount == len(e.places)
+}
+
+// setHere records whether this shard has the stock for one of the entry's places.
+func (e *entry) setHere(p *place, here bool) {
+	if here && !p.here {
+		e.hereCount++
+	} else if !here && p.here {
+		e.hereCount--
+	}
+	p.here = here
 }
 
 // patient reports whether the entry still waits for units to come back.

@@ -46,6 +46,7 @@ func anything(r *rand.Rand) plan {
 		p.limit, p.buyers = p.quantity+between(0, 3)(r), 1+r.IntN(4)
 	}
 	p.split = r.IntN(3) == 0
+	p.narrow = r.IntN(2) == 0
 	return p
 }
 
@@ -110,6 +111,7 @@ type totals struct {
 	fetched, lacking                        int // tasks that got the units they lacked, or were refused them
 	splits, moved                           int // and orders that another shard decides since then
 	lateReads                               int // reads that were completed after a partial result
+	backlogs                                int // steps after which pulls waited for their window
 }
 
 func (t *totals) all() []*int {
@@ -118,7 +120,7 @@ func (t *totals) all() []*int {
 		&t.restarts, &t.drops, &t.repeats, &t.insists, &t.unknown, &t.overtaken,
 		&t.restocks, &t.ups, &t.downs, &t.extensions, &t.parts, &t.returns,
 		&t.pauses, &t.paused, &t.limited, &t.reused, &t.fetched, &t.lacking,
-		&t.splits, &t.moved, &t.lateReads,
+		&t.splits, &t.moved, &t.lateReads, &t.backlogs,
 	}
 }
 

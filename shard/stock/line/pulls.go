@@ -82,10 +82,14 @@ const silence = 250 * time.Millisecond
 const outage = time.Second
 
 // Unanswered says that a shard did not answer a Pull, whose Granted follows.
-func (d *Desk) Unanswered(now time.Time, giver allocator.ShardID) { d.silent[giver] = now.Add(silence) }
+func (d *Desk) Unanswered(now time.Time, giver allocator.ShardID) {
+	d.silent[giver] = now.Add(silence)
+	d.cancelBacklog(giver)
+}
 
 // Granted answers a Pull: the giver sent that many units.
 func (d *Desk) Granted(now time.Time, sku allocator.SKU, giver allocator.ShardID, units allocator.Quantity) {
+	d.window(giver).finish(now, sku, !now.Before(d.silent[giver]))
 	q := d.lines[sku]
 	if q == nil {
 		return
@@ -158,12 +162,12 @@ func (q *queue) claim(here *allocator.BucketReport, due allocator.Quantity, now 
 		return here.Known
 	}
 	l.anchor = claim{received: here.With(anchor).Received}
-	q.ask(ask{Giver: anchor, Quantity: sumOf(l.lack)}, slices.Clone(l.lack), !here.Known)
+	q.ask(ask{Giver: anchor, Quantity: sumOf(l.lack)}, slices.Clone(l.lack), !here.Known, now)
 	return true
 }
 
 // pull asks the shards that have what the line lacks. It reports whether there is any.
-func (q *queue) pull() bool {
+func (q *queue) pull(now time.Time) bool {
 	l := &q.pulls
 	free := slices.DeleteFunc(slices.Clone(l.offers), func(b offer) bool {
 		_, asked := l.asked[b.Shard]
@@ -174,30 +178,31 @@ func (q *queue) pull() bool {
 	var claims []Claim
 	for _, a := range all {
 		claims, l.lack = cutClaims(l.lack, a.Quantity)
-		q.ask(a, claims, false)
+		q.ask(a, claims, false, now)
 	}
 	return len(all) > 0
 }
 
 // open asks the anchor for a bucket without units, when no shard has units that would open one. It asks
 // once by each picture, because the bucket comes as a message a little later.
-func (q *queue) open() bool {
+func (q *queue) open(now time.Time) bool {
 	anchor := allocator.Anchor(q.sku, q.desk.shards)
 	if len(q.pulls.asked) > 0 || q.pulls.opened || !q.picture.knows(anchor) {
 		return false
 	}
 	q.pulls.opened = true
-	q.ask(ask{Giver: anchor}, nil, true)
+	q.ask(ask{Giver: anchor}, nil, true, now)
 	return true
 }
 
 // ask makes one pull, which may open the bucket here. A giver has one pull at a time.
-func (q *queue) ask(a ask, claims []Claim, open bool) {
+func (q *queue) ask(a ask, claims []Claim, open bool, now time.Time) {
 	q.pulls.asked[a.Giver] = a.Quantity
 	for i := range q.pulls.offers {
 		if o := &q.pulls.offers[i]; o.Shard == a.Giver {
 			o.Available = max(0, o.Available-a.Quantity)
 		}
 	}
-	q.desk.act(Action{Kind: Pull, SKU: q.sku, Giver: a.Giver, Quantity: a.Quantity, Open: open, Claims: claims})
+	pull := Action{Kind: Pull, SKU: q.sku, Giver: a.Giver, Quantity: a.Quantity, Open: open, Claims: claims}
+	q.desk.sendPull(q, pull, now)
 }

@@ -113,7 +113,7 @@ func (q *queue) allot(here *allocator.BucketReport) (due allocator.Quantity) {
 			continue
 		}
 		q.judge(e, p, p.need > max(left, free))
-		p.here = e.satisfiable() && free >= p.need
+		e.setHere(p, e.satisfiable() && free >= p.need)
 		switch {
 		case p.here:
 			free, left = free-p.need, left-p.need
@@ -151,7 +151,16 @@ func (q *queue) judge(e *entry, p *place, short bool) {
 	if p.short == short {
 		return
 	}
+	wasSatisfiable := e.satisfiable()
 	p.short = short
+	if short {
+		e.shortCount++
+	} else {
+		e.shortCount--
+	}
+	if e.satisfiable() == wasSatisfiable {
+		return
+	}
 	for i := range e.places {
 		if o := &e.places[i]; o != p {
 			q.desk.touch(o.queue)
@@ -169,7 +178,7 @@ func (q *queue) fetch(here *allocator.BucketReport, due allocator.Quantity, now 
 	// who came meanwhile.
 	between := due == 0 || len(q.pulls.asked) == 0 && now.Sub(q.pulls.paid) > maxPause
 	if q.picture.useful(now) && between {
-		if lacking && q.pull() || !here.Known && q.open() {
+		if lacking && q.pull(now) || !here.Known && q.open(now) {
 			return
 		}
 	}

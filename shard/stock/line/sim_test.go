@@ -60,6 +60,7 @@ type plan struct {
 	limit    allocator.Quantity // units of a SKU for one buyer; 0: none
 	buyers   int                // that have this limit
 	split    bool               // shard 0 sells alone at first
+	narrow   bool               // pull windows start with one place, so that pulls queue up
 	begin    func(w *world)     // places further orders
 }
 

@@ -1,0 +1,203 @@
+package line
+
+import (
+	"slices"
+	"time"
+
+	"stockade/allocator"
+)
+
+const (
+	// The number of pulls that may be in flight to one shard starts at initialPullWindow and adapts between the other
+	// two bounds. Further pulls wait in this shard, where they cannot time out.
+	minPullWindow     = 16
+	initialPullWindow = 64
+	maxPullWindow     = 4096
+
+	// targetPullDelay is how much slower than the fastest pull the others may be. The window shrinks above this
+	// delay and grows below half of it.
+	targetPullDelay = 150 * time.Millisecond
+	// maxBaseLatency limits the latency that counts as that of the fastest pull. Together with targetPullDelay, it
+	// stays below the timeout of a pull.
+	maxBaseLatency = 200 * time.Millisecond
+	// latencySmoothing is roughly the number of responses over which the latency is averaged.
+	latencySmoothing = 16
+
+	// maxPullWait is the longest expected wait for a place in a window with which a request is admitted.
+	maxPullWait = 200 * time.Millisecond
+	// shedPullWait is the expected wait beyond which admitted requests are rejected after all. That happens to a burst
+	// that arrives before the throughput is known, or when the throughput drops.
+	shedPullWait = 2 * maxPullWait
+)
+
+// pullWindow limits the pulls in flight to one other shard, and estimates how long a further pull would wait.
+// It starts from scratch whenever it has been idle.
+type pullWindow struct {
+	inFlight map[allocator.SKU]time.Time // when each pull was sent
+	backlog  []queuedPull                // oldest first
+
+	size      float64       // the limit of inFlight
+	fastest   time.Duration // the lowest latency so far
+	latency   time.Duration // a moving average; zero before the first response
+	saturated bool          // A larger window would only add delay, so size/latency is the highest throughput.
+}
+
+// queuedPull is a pull that waits for a place in its window.
+type queuedPull struct {
+	queue  *queue
+	action Action
+}
+
+func (w *pullWindow) hasRoom() bool { return len(w.inFlight) < int(w.size) }
+
+// capacity returns how many queued pulls can be sent within a time. It is only meaningful if the window is saturated.
+func (w *pullWindow) capacity(within time.Duration) int {
+	return int(w.size * float64(max(within, 0)) / float64(max(w.latency, time.Millisecond)))
+}
+
+// finish removes a pull from the window, and adapts the window to the pull's latency.
+func (w *pullWindow) finish(now time.Time, sku allocator.SKU, shardResponds bool) {
+	sent, ok := w.inFlight[sku]
+	if !ok {
+		return
+	}
+	delete(w.inFlight, sku)
+	latency := now.Sub(sent)
+	if w.latency == 0 {
+		w.latency = latency
+	}
+	w.latency += (latency - w.latency) / latencySmoothing
+	if shardResponds {
+		w.fastest = min(w.fastest, latency)
+	}
+	switch delay := latency - w.fastest; {
+	case delay > targetPullDelay:
+		w.size = max(w.size-0.5, min(w.size, minPullWindow)) // halves the window in one round trip
+		w.saturated = shardResponds
+	case delay > targetPullDelay/2 || w.size >= maxPullWindow:
+		w.saturated = shardResponds
+	case len(w.backlog) > 0:
+		w.size++ // doubles the window in one round trip
+	default:
+		w.saturated = false
+	}
+}
+
+// window returns the window of pulls to a shard.
+func (d *Desk) window(giver allocator.ShardID) *pullWindow {
+	for len(d.windows) <= int(giver) {
+		d.windows = append(d.windows, &pullWindow{inFlight: make(map[allocator.SKU]time.Time)})
+	}
+	return d.windows[giver]
+}
+
+// sendPull emits a Pull action, or queues the pull if its window is full.
+func (d *Desk) sendPull(q *queue, pull Action, now time.Time) {
+	w := d.window(pull.Giver)
+	if len(w.inFlight) == 0 && len(w.backlog) == 0 {
+		*w = pullWindow{inFlight: w.inFlight, size: d.initialWindow, fastest: maxBaseLatency}
+	}
+	if len(w.backlog) > 0 || !w.hasRoom() {
+		w.backlog = append(w.backlog, queuedPull{queue: q, action: pull})
+		return
+	}
+	w.inFlight[pull.SKU] = now
+	d.act(pull)
+}
+
+// advanceBacklogs sends the queued pulls for which there is room, and sheds those that would wait too long.
+func (d *Desk) advanceBacklogs(now time.Time) {
+	for _, w := range d.windows {
+		for len(w.backlog) > 0 && w.hasRoom() {
+			pull := w.backlog[0]
+			w.backlog[0] = queuedPull{}
+			w.backlog = w.backlog[1:]
+			if !d.cancelIfUnneeded(pull) {
+				w.inFlight[pull.action.SKU] = now
+				d.act(pull.action)
+			}
+		}
+		if w.saturated {
+			d.shedExcess(w, now)
+		}
+	}
+}
+
+// shedExcess rejects the requests whose pulls would wait longer than shedPullWait. It spares requests that wait for
+// stock to return. It also spares requests whose turn has come, so that a cart of any size can be served.
+func (d *Desk) shedExcess(w *pullWindow, now time.Time) {
+	keep := max(w.capacity(shedPullWait), 1)
+	if len(w.backlog) <= keep {
+		return
+	}
+	var newestSpared ID
+	for _, pull := range w.backlog[:keep] {
+		if e := pull.queue.firstWaiting(); e != nil {
+			newestSpared = max(newestSpared, e.id)
+		}
+	}
+	if newestSpared == 0 { // The front of the backlog is about to be canceled.
+		return
+	}
+	for _, pull := range w.backlog[keep:] {
+		for _, e := range pull.queue.entries {
+			if e.id > newestSpared && e.waiting() && !e.patient(now) && !e.place(pull.queue).here {
+				d.act(Action{Kind: Shed, ID: e.id, Request: e.Request})
+				d.drop(e)
+			}
+		}
+	}
+	w.backlog = slices.DeleteFunc(w.backlog, d.cancelIfUnneeded)
+}
+
+// cancelIfUnneeded cancels a queued pull if no request waits for it any longer, and reports whether it did.
+func (d *Desk) cancelIfUnneeded(pull queuedPull) bool {
+	if pull.queue.firstWaiting() != nil {
+		return false
+	}
+	d.cancel(pull)
+	return true
+}
+
+// cancelBacklog cancels the queued pulls to a shard that does not respond, so that their queues try other shards.
+func (d *Desk) cancelBacklog(giver allocator.ShardID) {
+	w := d.window(giver)
+	for _, pull := range w.backlog {
+		d.cancel(pull)
+	}
+	w.backlog = nil
+	w.saturated = false
+}
+
+func (d *Desk) cancel(pull queuedPull) {
+	delete(pull.queue.pulls.asked, pull.action.Giver)
+	d.touch(pull.queue)
+}
+
+// congested reports whether a request needs a new pull that is expected to wait longer than maxPullWait, or longer
+// than half of the time until the request's deadline. Only the pulls of earlier requests count.
+func (d *Desk) congested(a *Arrival) bool {
+	limit := min(maxPullWait, a.Deadline.Sub(a.At)/2)
+	for _, need := range a.Needs {
+		w := d.window(allocator.Anchor(need.SKU, d.shards))
+		if !w.saturated || len(w.backlog) <= w.capacity(limit) || d.Lined(need.SKU) {
+			continue
+		}
+		if d.local.Level(need.SKU).Available < need.Quantity {
+			return true
+		}
+	}
+	return false
+}
+
+// firstWaiting returns the oldest entry that still waits for stock, or nil if there is none.
+func (q *queue) firstWaiting() *entry {
+	for _, e := range q.entries {
+		if e.waiting() {
+			return e
+		}
+	}
+	return nil
+}
+
+func (e *entry) waiting() bool { return !e.gone && !e.proposed }
