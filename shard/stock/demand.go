@@ -39,6 +39,8 @@ type asked struct {
 	mu      sync.Mutex
 	meter   meter
 	metered int64 // the part of units that the meter has
+	// meteredAt is when the meter was last brought up to date, or when counting began.
+	meteredAt allocator.Millis
 }
 
 func newDemand() *demand { return &demand{began: time.Now(), skus: make(map[allocator.SKU]*asked)} }
@@ -75,7 +77,7 @@ func (d *demand) learn(sku allocator.SKU, available allocator.Quantity) {
 		if len(d.skus) >= maxKnown {
 			clear(d.skus)
 		}
-		a = new(asked)
+		a = &asked{meteredAt: allocator.Millis(time.Since(d.began).Milliseconds())}
 		d.skus[allocator.SKU(strings.Clone(string(sku)))] = a // it points into a command
 	}
 	if thin := available < fewUnits; a.thin.Load() != thin {
@@ -127,8 +129,9 @@ func (a *asked) rate(now time.Duration) float64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if units := a.units.Load(); units != a.metered {
-		a.meter.add(allocator.Quantity(units-a.metered), at)
+		a.meter.addSince(allocator.Quantity(units-a.metered), a.meteredAt, at)
 		a.metered = units
 	}
+	a.meteredAt = at
 	return a.meter.rate(at)
 }

@@ -67,3 +67,13 @@ func TestMeter(t *testing.T) {
 		t.Errorf("it says %v", r)
 	}
 }
+
+func TestRateOfARarelyReadSKU(t *testing.T) {
+	var counter asked
+	for minute := 1; minute <= 3; minute++ {
+		counter.units.Add(120)
+		if rate := counter.rate(time.Duration(minute) * time.Minute); math.Abs(rate-2) > 0.01 {
+			t.Errorf("minute %d: expected 2 units per second, got %v", minute, rate)
+		}
+	}
+}

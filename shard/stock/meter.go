@@ -36,6 +36,19 @@ func (m *meter) add(units allocator.Quantity, now allocator.Millis) {
 	m.level += float64(units) * 1000 / meterMemory
 }
 
+// addSince counts units that were requested at unknown times between since and now. It spreads them evenly over a long
+// interval, so that the estimate does not depend on how often the meter is updated.
+func (m *meter) addSince(units allocator.Quantity, since, now allocator.Millis) {
+	interval := now - since
+	if interval <= 2*meterMemory {
+		m.add(units, now)
+		return
+	}
+	m.add(0, since)
+	m.add(0, now)
+	m.level += float64(units) * 1000 / float64(interval) * (1 - math.Exp(-float64(interval)/meterMemory))
+}
+
 // rate is the estimate at a moment, in units per second.
 func (m *meter) rate(now allocator.Millis) float64 {
 	if !m.used {
