@@ -81,31 +81,20 @@ func (s *State) bookReturn(no uint32, unshipped, shipped allocator.Quantity, wri
 	s.reportGone(no, at)
 }
 
-// Rest is the available units of a SKU in a shard that is not its anchor.
-type Rest struct {
-	allocator.Line
-	// BelongsAtAnchor is set if the units should go back even while the SKU is in demand at this shard.
-	BelongsAtAnchor bool
-}
-
-// Rests lists the units that this shard may send back to their anchors: those that belong there, and any rest of fewer
-// than few units. It examines limit buckets, starting at from, and returns the bucket to continue with. It skips an
-// anchor that has not acknowledged all messages, because units in transit are available nowhere.
-func (s *data) Rests(from, limit int, few allocator.Quantity) (rests []Rest, next int) {
+// UnitsToReturn lists the available units in this shard that belong at their anchors. It examines limit buckets,
+// starting at from, and returns the bucket to continue with. It skips an anchor that has not acknowledged all messages,
+// because units in transit are available nowhere.
+func (s *data) UnitsToReturn(from, limit int) (lines []allocator.Line, next int) {
 	next = min(from+limit, s.stock.buckets.Len())
 	for no := from; no < next; no++ {
 		b := s.stock.at(uint32(no))
 		units := b.accounts[accountAvailable]
-		if b.anchor || units == 0 {
-			continue
-		}
-		belongsAtAnchor := b.policy.KeepsStockAtAnchor()
-		if (belongsAtAnchor || units < few) && s.toAnchor(b).len() == 0 {
-			rests = append(rests, Rest{allocator.Line{SKU: b.sku().Clone(), Quantity: units}, belongsAtAnchor})
+		if !b.anchor && units > 0 && b.policy.KeepsStockAtAnchor() && s.toAnchor(b).len() == 0 {
+			lines = append(lines, allocator.Line{SKU: b.sku().Clone(), Quantity: units})
 		}
 	}
 	if next == s.stock.buckets.Len() {
 		next = 0
 	}
-	return rests, next
+	return lines, next
 }

@@ -144,6 +144,9 @@ type stock struct {
 	groups   map[allocator.Group][]uint32 // see regroup
 	deleted  made                         // of the SKUs that are anchored here
 	changes  unitChanges                  // of the current log entry
+
+	// anchoredFlows counts the flows of the buckets that this shard anchors. It is not part of a snapshot.
+	anchoredFlows int
 }
 
 func newStock() stock {
@@ -334,6 +337,9 @@ func (s *stock) flow(no uint32, peer allocator.ShardID) *flow {
 		before, next = next, f.next
 	}
 	fresh := s.flows.Grow(s.epoch)
+	if s.at(no).anchor {
+		s.anchoredFlows++
+	}
 	if before == 0 {
 		s.edit(no).flows = fresh + 1
 	} else {

@@ -72,7 +72,7 @@ func broken(format string, args ...any) error {
 // checkBuckets checks every bucket, its name, its flows, and the totals.
 func (s *data) checkBuckets() error {
 	var accounts [accountCount]allocator.Quantity
-	flows := 0
+	flows, anchoredFlows := 0, 0
 	for no := range uint32(s.stock.buckets.Len()) {
 		b := s.stock.at(no)
 		if err := b.check(); err != nil {
@@ -92,6 +92,9 @@ func (s *data) checkBuckets() error {
 			return err
 		}
 		flows += n
+		if b.anchor {
+			anchoredFlows += n
+		}
 		for i, q := range b.accounts {
 			accounts[i] += q
 		}
@@ -99,6 +102,9 @@ func (s *data) checkBuckets() error {
 	if accounts != s.stock.accounts || flows != s.stock.flows.Len() || s.stock.byName.Len() != s.stock.buckets.Len() {
 		return broken("count mismatch: totals %v (expected %v), flows %d (expected %d), names %d (expected %d)", s.stock.accounts, accounts,
 			flows, s.stock.flows.Len(), s.stock.byName.Len(), s.stock.buckets.Len())
+	}
+	if anchoredFlows != s.stock.anchoredFlows {
+		return broken("count mismatch: flows of anchored buckets %d (expected %d)", s.stock.anchoredFlows, anchoredFlows)
 	}
 	return nil
 }

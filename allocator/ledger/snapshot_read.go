@@ -175,6 +175,9 @@ func (r reader) flows(s *State) {
 		f.bucket, f.next, f.peer = r.U32(), r.U32(), allocator.ShardID(r.U16())
 		r.Check(uint64(f.next) <= n, "bad flow")
 		*s.stock.flows.Edit(s.stock.flows.Grow(s.stock.epoch), s.stock.epoch) = f
+		if uint64(f.bucket) < uint64(s.stock.buckets.Len()) && s.stock.at(f.bucket).anchor {
+			s.stock.anchoredFlows++
+		}
 	}
 	for no := range uint32(s.stock.buckets.Len()) {
 		r.Check(uint64(s.stock.at(no).flows) <= n, "bad bucket flow")

@@ -94,19 +94,40 @@ func (s *State) noteSupply(v *allocator.NoteSupply) {
 // left: most of them at most, with what is left here. It looks at limit buckets from a number on, and returns the one to go
 // on with. The state's log time is that of its last entry, which may be long ago.
 func (s *data) Turned(from, limit, most int, now allocator.Millis) (turned []allocator.Line, next int) {
-	next, now = min(from+limit, s.stock.buckets.Len()), max(now, s.clock.now)
-	for no := from; no < next && s.records.Receipts.Keep != 0; no++ { // in clusters of format 3 nothing is told
-		if b := s.stock.at(uint32(no)); b.anchor && !b.policy.Deleted && b.turns(b.left(), now) {
-			if len(turned) == most {
-				return turned, no
-			}
-			turned = append(turned, allocator.Line{SKU: b.sku().Clone(), Quantity: b.left()})
+	now = max(now, s.clock.now)
+	return s.scanSupply(from, limit, most, func(b *bucket) bool { return b.turns(b.left(), now) })
+}
+
+// MayHaveRecovered is like Turned, but lists the SKUs that were last reported as low or sold out and have buckets in
+// other shards. A return can make units available there without changing the anchor's bucket.
+func (s *data) MayHaveRecovered(from, limit, most int, now allocator.Millis) (lines []allocator.Line, next int) {
+	now = max(now, s.clock.now)
+	return s.scanSupply(from, limit, most, func(b *bucket) bool {
+		return b.supply != supplyGood && b.flows != 0 && now >= b.quiet
+	})
+}
+
+// scanSupply lists up to most anchored SKUs that match, each with its unsold units in this shard. It examines limit
+// buckets, starting at from, and returns the bucket to continue with.
+func (s *data) scanSupply(from, limit, most int, matches func(*bucket) bool) (lines []allocator.Line, next int) {
+	if s.records.Receipts.Keep == 0 { // Clusters of format 3 have no supply events.
+		return nil, 0
+	}
+	next = min(from+limit, s.stock.buckets.Len())
+	for no := from; no < next; no++ {
+		b := s.stock.at(uint32(no))
+		if !b.anchor || b.policy.Deleted || !matches(b) {
+			continue
 		}
+		if len(lines) == most {
+			return lines, no
+		}
+		lines = append(lines, allocator.Line{SKU: b.sku().Clone(), Quantity: b.left()})
 	}
 	if next == s.stock.buckets.Len() {
 		next = 0
 	}
-	return turned, next
+	return lines, next
 }
 
 // Turns reports whether something else is to be told now of a SKU that is anchored here, of which all shards together have so many

@@ -19,7 +19,7 @@ import (
 func TestMadeUpSKUsCostNoLogEntry(t *testing.T) {
 	inBubble(t, 4, 1, func(t *testing.T, c *simCluster) {
 		c.create(t, "real", 40)
-		<-time.After(time.Second) // until its units have arrived
+		<-time.After(distributionTime)
 		home := c.shards[1]
 		before := c.applied()
 		var wg sync.WaitGroup

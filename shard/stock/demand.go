@@ -8,7 +8,6 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/shard/stock/line"
 )
 
 // maxKnown bounds the SKUs that are remembered to have a bucket here: 10 MB with the longest names.
@@ -19,7 +18,7 @@ const maxKnown = 65_536
 // some a second is forgotten after half a minute.
 const busyRate = 0.1
 
-// hotRate is the rate, in units a second, from which on a pull asks for more than is lacking.
+// hotRate is the demand, in units per second, at which a SKU counts as selling quickly.
 const hotRate = 10
 
 // demand counts the units that are asked for here, whether they can be served or not, of each SKU that
@@ -66,7 +65,7 @@ func (d *demand) of(sku allocator.SKU) *asked {
 }
 
 // fewUnits are so few that the next reservations may find none.
-const fewUnits = line.LeastFloat
+const fewUnits = 32
 
 // learn remembers that a SKU has a bucket here, and about how many units are in it. Buckets never go.
 func (d *demand) learn(sku allocator.SKU, available allocator.Quantity) {
@@ -101,13 +100,10 @@ func (d *demand) asked(sku allocator.SKU) int64 {
 	return 0
 }
 
-// soon is how many units of a SKU will be asked for in the next second. The first orders of a SKU are no demand yet: a catalogue has
-// such orders all the time, and its small stocks are to stay together.
-func (d *demand) soon(sku allocator.SKU) allocator.Quantity {
-	if rate := d.rate(sku); rate >= hotRate && d.asked(sku) >= hotRate {
-		return allocator.Quantity(rate)
-	}
-	return 0
+// sellsQuickly reports whether a SKU is in high demand at this shard. A single order does not count, although it
+// briefly gives a new meter a high rate.
+func (d *demand) sellsQuickly(sku allocator.SKU) bool {
+	return d.rate(sku) >= hotRate && d.asked(sku) >= hotRate
 }
 
 // busy lists the SKUs that were asked for lately.

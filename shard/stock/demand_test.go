@@ -8,30 +8,6 @@ import (
 	"stockade/allocator"
 )
 
-// TestUnitsFollowDemand: a deposit stays at its anchor. A rush elsewhere fetches it with few pulls, and sells the last unit.
-func TestUnitsFollowDemand(t *testing.T) {
-	const units = 1000 // too few for any to go along unasked
-	withLevels(t, 4, 1, func(t *testing.T, c *simCluster) {
-		sku := skuOn(0, 4, "hot")
-		c.create(t, sku, units)
-		<-time.After(time.Second)
-		if here := c.shards[0].report(sku).Available; here != units {
-			t.Fatalf("nobody has asked, and the anchor has %d units", here)
-		}
-		for i := range units {
-			if res, r := c.shards[1+i%3].do(t, reserve(i, sku, 1), time.Minute); res.Code != allocator.CodeOK || r.Result == nil {
-				t.Fatalf("order %d: %v, %+v", i, res.Code, r)
-			}
-		}
-		if available, reserved, _ := c.sum(sku); available != 0 || reserved != units {
-			t.Errorf("%d units are left, and %d held", available, reserved)
-		}
-		if transfers := (c.applied() - units) / 3; transfers > units/10 { // of three commands each
-			t.Errorf("%d transfers", transfers)
-		}
-	})
-}
-
 // TestFirstOrder: a SKU of a catalogue is not hot because somebody has just ordered one.
 func TestFirstOrder(t *testing.T) {
 	d := newDemand()
@@ -39,8 +15,8 @@ func TestFirstOrder(t *testing.T) {
 		d.learn(sku, 100)
 		d.of(sku).units.Add(units)
 	}
-	if book, console := d.soon("book"), d.soon("console"); book != 0 || console == 0 {
-		t.Errorf("%d books and %d consoles are expected to sell", book, console)
+	if book, console := d.sellsQuickly("book"), d.sellsQuickly("console"); book || !console {
+		t.Errorf("expected only the console to sell quickly, got book %v, console %v", book, console)
 	}
 	if busy := d.busy(); len(busy) != 2 {
 		t.Errorf("busy are %v", busy)

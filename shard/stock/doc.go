@@ -8,7 +8,8 @@
 //     (admission.go). Whether a SKU without a bucket here exists its anchor tells (anchors.go);
 //   - who comes up short waits in line (lines.go) while units are pulled from other shards
 //     (puller.go);
-//   - small rests that nobody asks for go back to their SKU's anchor (homing.go);
+//   - the stock of SKUs that are likely to sell is distributed to the other shards (distribution.go);
+//   - unused units of SKUs that keep their stock at the anchor go back there (anchor_return.go);
 //   - what is to go to other shards is delivered until they have it (courier.go);
 //   - events tell when a SKU runs low, runs out, and is back (supply.go);
 //   - what was put aside for another SKU goes back when it is time (loans.go).

@@ -226,6 +226,13 @@ func (l *lines) grant(ask line.Asked) (allocator.Quantity, bool) {
 	return l.desk.Give(ask)
 }
 
+// distribute plans the distribution of a SKU. See line.Desk.Distribute.
+func (l *lines) distribute(sku allocator.SKU, reports allocator.Cut, now allocator.Millis, maxNewBuckets int) line.Distribution {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.desk.Distribute(sku, reports, now, maxNewBuckets)
+}
+
 // waiting counts who waits for a SKU, and looks at something meanwhile: nobody joins or leaves the
 // line until look returns.
 func (l *lines) waiting(sku allocator.SKU, look func()) int {

@@ -13,7 +13,10 @@ type Metrics struct {
 	pulls         prometheus.Histogram
 	refused       prometheus.Counter
 	falseRefusals prometheus.Counter
-	homed         prometheus.Counter
+
+	returnedToAnchor    prometheus.Counter
+	distributedUnits    prometheus.Counter
+	pendingDistribution prometheus.Gauge
 }
 
 // NewMetrics makes the metrics and registers them with reg, which may be nil.
@@ -44,13 +47,22 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Name: "stockade_shard_false_refusals_total",
 			Help: "Reads of a SKU's stock across all shards that missed some units. Stockade discards such a read, so that it cannot cause a false out-of-stock rejection. Any value above 0 indicates a bug.",
 		}),
-		homed: prometheus.NewCounter(prometheus.CounterOpts{
+		returnedToAnchor: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_home_moves_total",
-			Help: "Transfers in which a shard returned its last few units of a slow-selling SKU to the anchor shard.",
+			Help: "Transfers in which a shard returned unused units of a SKU with backorders, a shortfall or a waitlist to the anchor shard.",
+		}),
+		distributedUnits: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "stockade_shard_distributed_units_total",
+			Help: "Units that anchor shards sent to other shards before those shards requested them.",
+		}),
+		pendingDistribution: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "stockade_shard_distribution_pending_skus",
+			Help: "SKUs whose stock is waiting to be distributed by the anchor shards that this node leads.",
 		}),
 	}
 	if reg != nil {
-		reg.MustRegister(m.parked, m.waited, m.pulls, m.refused, m.falseRefusals, m.homed)
+		reg.MustRegister(m.parked, m.waited, m.pulls, m.refused, m.falseRefusals)
+		reg.MustRegister(m.returnedToAnchor, m.distributedUnits, m.pendingDistribution)
 		reg.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{ // released: dashboards may name it
 			Name: "stockade_shard_level_moves_total",
 			Help: "No longer used. Always 0.",

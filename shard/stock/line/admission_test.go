@@ -118,21 +118,30 @@ func TestGive(t *testing.T) {
 }
 
 // TestGiveMoreThanIsLacking has a shard that lacks 4 units ask for a quantity.
-func TestGiveMoreThanIsLacking(t *testing.T) {
+func TestGrantsGrowWithTheStock(t *testing.T) {
+	const needed = 4
 	for _, tt := range []struct {
-		name             string
-		have, asks, want allocator.Quantity
+		name   string
+		bucket allocator.BucketReport
+		want   allocator.Quantity
 	}{
-		{"a small stock stays together", 1000, 4, 4},
-		{"what sells soon goes along", 1000, 104, 104},
-		{"half of the rest stays", 104, 5000, 54},
-		{"a part of a large stock goes along unasked", 32_004, 4, 1004},
-		{"the last units", 3, 5000, 3},
-		{"claims count whatever the quantity", 10, 0, 4},
+		{"the anchor adds half of an equal share", allocator.BucketReport{Anchor: true, Available: 1204}, 104},
+		{"the anchor adds one unit of a small stock", allocator.BucketReport{Anchor: true, Available: 10}, 5},
+		{"the anchor keeps fewer units than there are shards", allocator.BucketReport{Anchor: true, Available: 9}, 4},
+		{"another shard adds half", allocator.BucketReport{Available: 104}, 54},
+		{"another shard keeps its last unit", allocator.BucketReport{Available: 5}, 4},
+		{"too few units", allocator.BucketReport{Available: 3}, 3},
+		{
+			"a SKU with backorders gets nothing extra",
+			allocator.BucketReport{Anchor: true, Available: 1204, Policy: allocator.Policy{BackorderLimit: 1}}, 4,
+		},
 	} {
-		d := NewDesk(0, 2, levelsOf{"a": {Known: true, Available: tt.have}})
-		if got, _ := d.Give(Asked{SKU: "a", By: 1, Claims: []Claim{{Parked: 1, Units: 4}}, Quantity: tt.asks}); got != tt.want {
-			t.Errorf("%s: %d units, want %d", tt.name, got, tt.want)
+		tt.bucket.Known = true
+		tt.bucket.Shards = 6
+		desk := NewDesk(0, 6, levelsOf{"a": tt.bucket})
+		got, _ := desk.Give(Asked{SKU: "a", By: 1, Claims: []Claim{{Parked: 1, Units: needed}}})
+		if got != tt.want {
+			t.Errorf("%s: expected %d units, got %d", tt.name, tt.want, got)
 		}
 	}
 }

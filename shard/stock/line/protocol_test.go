@@ -47,6 +47,7 @@ func anything(r *rand.Rand) plan {
 	}
 	p.split = r.IntN(3) == 0
 	p.narrow = r.IntN(2) == 0
+	p.distribute = r.IntN(4) > 0
 	return p
 }
 
@@ -110,6 +111,7 @@ type totals struct {
 	paused, limited, reused                 int // refusals for these reasons
 	fetched, lacking                        int // tasks that got the units they lacked, or were refused them
 	splits, moved                           int // and orders that another shard decides since then
+	topUps                                  int // transfers that an anchor made without a pull
 	lateReads                               int // reads that were completed after a partial result
 	backlogs                                int // steps after which pulls waited for their window
 }
@@ -120,7 +122,7 @@ func (t *totals) all() []*int {
 		&t.restarts, &t.drops, &t.repeats, &t.insists, &t.unknown, &t.overtaken,
 		&t.restocks, &t.ups, &t.downs, &t.extensions, &t.parts, &t.returns,
 		&t.pauses, &t.paused, &t.limited, &t.reused, &t.fetched, &t.lacking,
-		&t.splits, &t.moved, &t.lateReads, &t.backlogs,
+		&t.splits, &t.moved, &t.lateReads, &t.backlogs, &t.topUps,
 	}
 }
 
@@ -238,6 +240,7 @@ var smaller = []func(*plan) bool{
 	func(p *plan) bool { return less(&p.giveBack, 0) },
 	func(p *plan) bool { return less(&p.limit, 0) },
 	func(p *plan) bool { was := p.split; p.split = false; return was },
+	func(p *plan) bool { was := p.distribute; p.distribute = false; return was },
 }
 
 // less takes a whole number half of the way to its least value, anything else all

@@ -62,6 +62,8 @@ type plan struct {
 	split    bool               // shard 0 sells alone at first
 	narrow   bool               // pull windows start with one place, so that pulls queue up
 	begin    func(w *world)     // places further orders
+
+	distribute bool // Anchors distribute the stock of SKUs that are likely to sell.
 }
 
 // world is a run.
@@ -189,7 +191,7 @@ func newWorld(t testing.TB, seed uint64, p plan) *world {
 		w.after(w.upTo(p.spread*2), h.name("is restarted"), func() { h.restart() })
 	}
 	for _, h := range w.homes {
-		w.after(w.upTo(p.spread*2), h.name("sends rests home"), h.sendHome)
+		w.after(w.upTo(p.spread*2), h.name("returns small stocks, as older releases do"), h.returnSmallStocks)
 		if p.levels {
 			w.after(w.upTo(levelEvery), h.name("tells levels"), func() { h.tellLevels() })
 		}
