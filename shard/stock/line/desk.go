@@ -73,7 +73,7 @@ type Desk struct {
 	actions  []Action                        // of the step at hand
 
 	windows       []*pullWindow // by the shard that is pulled from
-	initialWindow float64       // initialPullWindow, except in simulations
+	initialWindow float64       // minPullWindow, except in simulations
 }
 
 // entry is a parked request.
@@ -107,7 +107,7 @@ func NewDesk(home allocator.ShardID, shards int, local Local) *Desk {
 	return &Desk{
 		home: home, shards: shards, local: local, siblings: make(map[allocator.Key][]*entry),
 		lines: make(map[allocator.SKU]*queue), entries: make(map[ID]*entry), silent: make(map[allocator.ShardID]time.Time), of: make(map[allocator.ShardID]int),
-		initialWindow: initialPullWindow,
+		initialWindow: minPullWindow,
 	}
 }
 
@@ -214,6 +214,7 @@ func (d *Desk) join(e *entry) {
 			d.lastLine++
 			q = newQueue(d, n.SKU, d.lastLine)
 			d.lines[n.SKU] = q
+			d.window(allocator.Anchor(n.SKU, d.shards)).upcoming++
 		}
 		q.add(e)
 		d.of[allocator.Anchor(n.SKU, d.shards)]++

@@ -81,15 +81,20 @@ const silence = 250 * time.Millisecond
 // outage is for how long after that it counts as gone. Meanwhile it is asked again, if anybody needs it.
 const outage = time.Second
 
-// Unanswered says that a shard did not answer a Pull, whose Granted follows.
+// Unanswered reports that a shard did not respond to a Pull. The call of Granted for that pull must come next.
+// If the shard still responds to other pulls, it is only overloaded, and turning to other shards would add load.
 func (d *Desk) Unanswered(now time.Time, giver allocator.ShardID) {
-	d.silent[giver] = now.Add(silence)
-	d.cancelBacklog(giver)
+	w := d.window(giver)
+	w.failed = true
+	if !w.responsive(now) {
+		d.silent[giver] = now.Add(silence)
+		d.cancelBacklog(giver)
+	}
 }
 
 // Granted answers a Pull: the giver sent that many units.
 func (d *Desk) Granted(now time.Time, sku allocator.SKU, giver allocator.ShardID, units allocator.Quantity) {
-	d.window(giver).finish(now, sku, !now.Before(d.silent[giver]))
+	d.window(giver).finish(now, sku)
 	q := d.lines[sku]
 	if q == nil {
 		return

@@ -8,20 +8,22 @@ import (
 )
 
 const (
-	// The number of pulls that may be in flight to one shard starts at initialPullWindow and adapts between the other
-	// two bounds. Further pulls wait in this shard, where they cannot time out.
-	minPullWindow     = 16
-	initialPullWindow = 64
-	maxPullWindow     = 4096
+	// The number of pulls that may be in flight to one shard starts at minPullWindow and adapts between these bounds.
+	// Further pulls wait in this shard, where they cannot time out.
+	minPullWindow = 64
+	maxPullWindow = 4096
 
 	// targetPullDelay is how much slower than the fastest pull the others may be. The window shrinks above this
 	// delay and grows below half of it.
 	targetPullDelay = 150 * time.Millisecond
 	// maxBaseLatency limits the latency that counts as that of the fastest pull. Together with targetPullDelay, it
 	// stays below the timeout of a pull.
-	maxBaseLatency = 200 * time.Millisecond
+	maxBaseLatency = 150 * time.Millisecond
 	// latencySmoothing is roughly the number of responses over which the latency is averaged.
 	latencySmoothing = 16
+
+	// responsiveFor is how long after its last response a shard counts as slow rather than down if a pull fails.
+	responsiveFor = 500 * time.Millisecond
 
 	// maxPullWait is the longest expected wait for a place in a window with which a request is admitted.
 	maxPullWait = 200 * time.Millisecond
@@ -35,11 +37,15 @@ const (
 type pullWindow struct {
 	inFlight map[allocator.SKU]time.Time // when each pull was sent
 	backlog  []queuedPull                // oldest first
+	sent     []sentPull                  // oldest first; includes finished pulls, except at the front
+	upcoming int                         // new queues for SKUs of this anchor that have not been served yet
 
-	size      float64       // the limit of inFlight
-	fastest   time.Duration // the lowest latency so far
-	latency   time.Duration // a moving average; zero before the first response
-	saturated bool          // A larger window would only add delay, so size/latency is the highest throughput.
+	size         float64       // the limit of inFlight
+	fastest      time.Duration // the lowest latency so far
+	latency      time.Duration // a moving average; zero before the first response
+	lastResponse time.Time
+	failed       bool // The pull that finishes next got no response.
+	saturated    bool // A larger window would only add delay, so size/latency is the highest throughput.
 }
 
 // queuedPull is a pull that waits for a place in its window.
@@ -48,34 +54,57 @@ type queuedPull struct {
 	action Action
 }
 
+// sentPull identifies one pull in flight.
+type sentPull struct {
+	sku allocator.SKU
+	at  time.Time
+}
+
+func (w *pullWindow) start(sku allocator.SKU, now time.Time) {
+	w.inFlight[sku] = now
+	w.sent = append(w.sent, sentPull{sku: sku, at: now})
+}
+
 func (w *pullWindow) hasRoom() bool { return len(w.inFlight) < int(w.size) }
 
-// capacity returns how many queued pulls can be sent within a time. It is only meaningful if the window is saturated.
-func (w *pullWindow) capacity(within time.Duration) int {
-	return int(w.size * float64(max(within, 0)) / float64(max(w.latency, time.Millisecond)))
+func (w *pullWindow) responsive(now time.Time) bool { return now.Sub(w.lastResponse) < responsiveFor }
+
+// capacity returns how many queued pulls can be sent within a time if the window keeps its size. The age of the oldest
+// pull in flight reveals a burst before the average latency does.
+func (w *pullWindow) capacity(within time.Duration, now time.Time) int {
+	latency := max(w.latency, time.Millisecond)
+	if len(w.sent) > 0 {
+		latency = max(latency, now.Sub(w.sent[0].at))
+	}
+	return int(w.size * float64(max(within, 0)) / float64(latency))
 }
 
 // finish removes a pull from the window, and adapts the window to the pull's latency.
-func (w *pullWindow) finish(now time.Time, sku allocator.SKU, shardResponds bool) {
+func (w *pullWindow) finish(now time.Time, sku allocator.SKU) {
 	sent, ok := w.inFlight[sku]
 	if !ok {
 		return
 	}
 	delete(w.inFlight, sku)
+	for len(w.sent) > 0 && !w.inFlight[w.sent[0].sku].Equal(w.sent[0].at) {
+		w.sent = w.sent[1:]
+	}
 	latency := now.Sub(sent)
 	if w.latency == 0 {
 		w.latency = latency
 	}
 	w.latency += (latency - w.latency) / latencySmoothing
-	if shardResponds {
+	if !w.failed {
+		w.lastResponse = now
 		w.fastest = min(w.fastest, latency)
 	}
+	w.failed = false
 	switch delay := latency - w.fastest; {
 	case delay > targetPullDelay:
-		w.size = max(w.size-0.5, min(w.size, minPullWindow)) // halves the window in one round trip
-		w.saturated = shardResponds
+		w.size = max(w.size-0.5, minPullWindow) // halves the window in one round trip
+		w.saturated = w.responsive(now)
 	case delay > targetPullDelay/2 || w.size >= maxPullWindow:
-		w.saturated = shardResponds
+		w.saturated = w.responsive(now)
 	case len(w.backlog) > 0:
 		w.size++ // doubles the window in one round trip
 	default:
@@ -86,7 +115,7 @@ func (w *pullWindow) finish(now time.Time, sku allocator.SKU, shardResponds bool
 // window returns the window of pulls to a shard.
 func (d *Desk) window(giver allocator.ShardID) *pullWindow {
 	for len(d.windows) <= int(giver) {
-		d.windows = append(d.windows, &pullWindow{inFlight: make(map[allocator.SKU]time.Time)})
+		d.windows = append(d.windows, &pullWindow{inFlight: make(map[allocator.SKU]time.Time), size: d.initialWindow})
 	}
 	return d.windows[giver]
 }
@@ -101,19 +130,20 @@ func (d *Desk) sendPull(q *queue, pull Action, now time.Time) {
 		w.backlog = append(w.backlog, queuedPull{queue: q, action: pull})
 		return
 	}
-	w.inFlight[pull.SKU] = now
+	w.start(pull.SKU, now)
 	d.act(pull)
 }
 
 // advanceBacklogs sends the queued pulls for which there is room, and sheds those that would wait too long.
 func (d *Desk) advanceBacklogs(now time.Time) {
 	for _, w := range d.windows {
+		w.upcoming = 0
 		for len(w.backlog) > 0 && w.hasRoom() {
 			pull := w.backlog[0]
 			w.backlog[0] = queuedPull{}
 			w.backlog = w.backlog[1:]
 			if !d.cancelIfUnneeded(pull) {
-				w.inFlight[pull.action.SKU] = now
+				w.start(pull.action.SKU, now)
 				d.act(pull.action)
 			}
 		}
@@ -126,7 +156,7 @@ func (d *Desk) advanceBacklogs(now time.Time) {
 // shedExcess rejects the requests whose pulls would wait longer than shedPullWait. It spares requests that wait for
 // stock to return. It also spares requests whose turn has come, so that a cart of any size can be served.
 func (d *Desk) shedExcess(w *pullWindow, now time.Time) {
-	keep := max(w.capacity(shedPullWait), 1)
+	keep := max(w.capacity(shedPullWait, now), 1)
 	if len(w.backlog) <= keep {
 		return
 	}
@@ -180,7 +210,8 @@ func (d *Desk) congested(a *Arrival) bool {
 	limit := min(maxPullWait, a.Deadline.Sub(a.At)/2)
 	for _, need := range a.Needs {
 		w := d.window(allocator.Anchor(need.SKU, d.shards))
-		if !w.saturated || len(w.backlog) <= w.capacity(limit) || d.Lined(need.SKU) {
+		queued := len(w.inFlight) + len(w.backlog) + w.upcoming - int(w.size)
+		if len(w.inFlight) == 0 || queued <= w.capacity(limit, a.At) || d.Lined(need.SKU) {
 			continue
 		}
 		if d.local.Level(need.SKU).Available < need.Quantity {

@@ -134,10 +134,10 @@ func TestLoadThatFitsIsNotRejected(t *testing.T) {
 func TestQueuedPullsTurnToOtherShardsWhenTheAnchorFails(t *testing.T) {
 	const queued = 10
 	l := &loadTest{counter: newCounter(t), latency: time.Hour}
-	l.request(initialPullWindow + queued)
+	l.request(minPullWindow + queued)
 	l.tick()
-	if len(l.pending) != initialPullWindow {
-		t.Fatalf("expected %d pulls in flight, got %d", initialPullWindow, len(l.pending))
+	if len(l.pending) != minPullWindow {
+		t.Fatalf("expected %d pulls in flight, got %d", minPullWindow, len(l.pending))
 	}
 	l.desk.Unanswered(l.now, 1)
 	l.desk.Granted(l.now, l.pending[0].sku, 1, 0)
@@ -150,5 +150,34 @@ func TestQueuedPullsTurnToOtherShardsWhenTheAnchorFails(t *testing.T) {
 	}
 	if looks != queued+1 || len(actions) != looks {
 		t.Errorf("expected only %d reads of all shards, got %s", queued+1, list(actions))
+	}
+}
+
+func TestOneFailedPullDoesNotAbandonAResponsiveAnchor(t *testing.T) {
+	l := &loadTest{counter: newCounter(t), latency: time.Hour}
+	l.request(2 * minPullWindow)
+	l.tick()
+	l.desk.Granted(l.now, l.pending[0].sku, 1, 1)
+	l.desk.Unanswered(l.now, 1)
+	l.desk.Granted(l.now, l.pending[1].sku, 1, 0)
+	actions, _ := l.desk.Step(l.now)
+	for _, action := range actions {
+		if action.Kind == Look && action.SKU != l.pending[1].sku {
+			t.Fatalf("expected only the failed SKU to be read from all shards, got %s", list(actions))
+		}
+	}
+}
+
+func TestBurstIsLimitedBeforeTheFirstResponse(t *testing.T) {
+	const lines = 20
+	l := &loadTest{counter: newCounter(t), latency: time.Hour}
+	l.request(lines)
+	l.tick()
+	l.now = l.now.Add(maxPullWait)
+	for range 100 {
+		l.request(lines)
+	}
+	if most := 2*minPullWindow/lines + 1; l.desk.Len() > most {
+		t.Errorf("expected at most %d carts to be admitted, got %d", most, l.desk.Len())
 	}
 }
