@@ -29,7 +29,7 @@ BENCHPKG ?= ./allocator/...
 # How many times make bench, bench-tls, bench-peers and growth repeat each measurement, and how long it lasts. Set BEFORE
 # to the path of another stockade binary to compare it with this build in make bench, bench-tls and growth.
 ROUNDS  ?= 5
-SECONDS ?= $(if $(filter hot,$(PART)),2,3)
+SECONDS ?= $(if $(filter hot catalogue,$(PART)),2,3)
 
 # The version of a release and its target platforms.
 VERSION   ?= $(shell deploy/release/version.sh)
@@ -176,7 +176,7 @@ fuzz: ## Run every fuzz target for FUZZTIME (default 30s)
 PEERS = cd bench/peers && TARGETS_ROUNDS=$(ROUNDS) TARGETS_SECONDS=$(SECONDS) TARGETS_BEFORE=$(abspath $(BEFORE)) $(GO) test -timeout 3h -count 1 -v .
 
 bench: ## Install Redis, Valkey, PostgreSQL and etcd and compare Stockade with them, for docs/performance.md (40 minutes); PART=hot runs one part
-	@bench/peers/install.sh $(if $(filter hot latency socket memory,$(PART)),redis valkey)
+	@$(if $(filter catalogue sellout carts million,$(PART)),true,bench/peers/install.sh $(if $(filter hot latency socket memory,$(PART)),redis valkey))
 	@$(PEERS) -run '^TestTargets$$/$(PART)'
 
 bench-tls: ROUNDS = 3
@@ -185,8 +185,8 @@ bench-tls: ## Compare Stockade with and without TLS (1 minute); PROFILE=DIR also
 	@export TARGETS_PROFILE=$(abspath $(PROFILE)) && $(PEERS) -run '^TestTLS$$'
 
 growth: ROUNDS = 3
-growth: ## Measure throughput on 3, 6 and 9 simulated machines and redraw docs/growth.svg (10 minutes, requires root)
-	@export GROWTH_PICTURE=$(abspath docs/growth.svg) && $(PEERS) -run '^TestGrowth$$'
+growth: ## Measure throughput on 3, 6 and 9 simulated machines and redraw docs/growth.svg (20 minutes, requires root); PART=sizes or PART=minute runs one part
+	@export GROWTH_PICTURE=$(abspath docs/growth.svg) && $(PEERS) -run '^TestGrowth$$/$(PART)'
 
 bench-go: ## Run the Go benchmarks that match BENCH (default all) in BENCHPKG (default ./allocator/...)
 	@$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem $(BENCHPKG)

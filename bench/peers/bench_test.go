@@ -33,24 +33,36 @@ type cluster struct {
 	addr string // of the data port of the first node
 }
 
-// stockade starts three nodes with default settings except for args while f measures them.
-func (b *bench) stockade(f func(*cluster), args ...string) {
+// stockade starts three nodes with default settings while f measures them.
+func (b *bench) stockade(f func(*cluster)) {
 	b.Helper()
-	c := b.cluster(b.builds[0], 3, args...)
+	c := b.cluster(b.builds[0], 3, 1)
 	defer c.Close()
 	c.settle()
 	f(c)
 }
 
+// defaultShards is the number of shards of a cluster with default settings.
+const defaultShards = 6
+
 // cluster starts nodes, and waits until they are ready.
-func (b *bench) cluster(of build, nodes int, args ...string) *cluster {
+func (b *bench) cluster(of build, nodes, activeShards int) *cluster {
 	b.Helper()
 	c := &cluster{bench: b, Servers: servers(b, 0)}
+	args := []string{"--in-use", strconv.Itoa(activeShards), "--shards", strconv.Itoa(max(activeShards, defaultShards))}
 	b.must(c.startNodes(b.Context(), of.program, nodes, args...))
 	c.addr = c.StockadeAddrs[0]
 	c.create("demo", hotUnits)
 	c.create("gone", 1)
 	return c
+}
+
+// kill stops the nodes and removes their data. Unlike Close, it does not wait seconds for an orderly shutdown.
+func (c *cluster) kill() {
+	for _, p := range c.processes {
+		_ = p.cmd.Process.Kill() // The process may have ended already.
+	}
+	c.Close()
 }
 
 // settle waits until the shards are led where they stay: after the first elections most are handed over once. Of three nodes the
@@ -65,14 +77,14 @@ func (c *cluster) create(sku string, units int) {
 	c.must(c.createSKU(c.Context(), sku, units))
 }
 
-// metric sums a metric over all shards and nodes.
+// metric sums a metric over all shards and nodes. It returns 0 if the build does not have the metric.
 func (c *cluster) metric(name string) (sum float64) {
 	c.Helper()
 	for _, url := range c.StockadeAdminURLs {
 		res, err := http.Get(url + "/metrics")
 		c.must(err)
 		for lines := bufio.NewScanner(res.Body); lines.Scan(); {
-			if strings.HasPrefix(lines.Text(), name+"{") {
+			if strings.HasPrefix(lines.Text(), name+"{") || strings.HasPrefix(lines.Text(), name+" ") {
 				v, err := strconv.ParseFloat(lines.Text()[strings.LastIndexByte(lines.Text(), ' ')+1:], 64)
 				c.must(err)
 				sum += v

@@ -3,47 +3,96 @@ package peers
 import (
 	"context"
 	"fmt"
-	"io"
-	"net/http"
-	"strings"
 	"time"
 )
 
-// catalogue is how many SKUs an ordinary shop has, and catalogueUnits how many units of each.
-const (
-	catalogue      = 20_000
-	catalogueUnits = 30
-)
-
-// catalogue compares many SKUs with few units each, alone and in carts of three, with one hot SKU on six shards, and
-// with PostgreSQL that has the same catalogue.
+// catalogue compares catalog workloads on six active shards with the hot SKU, and with one active shard.
 func (b *bench) catalogue() {
-	b.stockade(func(c *cluster) {
-		c.createCatalogue()
+	six := b.cluster(b.builds[0], 3, defaultShards)
+	defer six.kill()
+	one := b.cluster(b.builds[0], 3, 1)
+	defer one.kill()
+	for _, c := range []*cluster{six, one} {
+		c.settle()
 		c.warmUp(reserve)
-		alone := make(map[string]time.Duration)
-		for name, p := range map[string]protocol{"hot": reserve, "catalogue": any1} {
-			sale, err := p.load(1, each, c.addr)
+	}
+	for _, n := range connections {
+		rates := b.inTurns(b.load(reserve, six.addr, n), b.load(reserve, one.addr, n))
+		b.note(none, rates[0]/rates[1], "hot SKU, %d connections: six active shards ÷ one", n)
+		b.note(none, rates[0], "hot SKU, %d connections, six active shards: reservations/s", n)
+		b.note(none, rates[1], "hot SKU, %d connections, one active shard: reservations/s", n)
+	}
+	prepare(ordinaryCatalog, six)
+	b.catalogueLatencyAndReads(six)
+	for _, n := range connections {
+		b.compareShardCounts(catalogDemand, atLeast(0.7), n, six, one)
+		b.compareShardCounts(cartDemand, atLeast(0.5), n, six, one)
+	}
+	b.compareShardCounts(zipfDemand, none, connections[len(connections)-1], six, one)
+}
+
+// compareShardCounts restocks two clusters, and interleaves a workload on both with the hot SKU on six shards.
+func (b *bench) compareShardCounts(d demand, againstHot target, connections int, six, one *cluster) {
+	prepare(d.stock, six, one)
+	var onSix, onOne tally
+	transfers := six.transfers()
+	rates := b.inTurns(
+		b.load(reserve, six.addr, connections),
+		six.loadInto(&onSix, d.protocol, connections),
+		one.loadInto(&onOne, d.protocol, connections))
+	transfers = six.transfers() - transfers
+
+	name := fmt.Sprintf("%s, %d connections", d.name, connections)
+	b.note(againstHot, rates[1]/rates[0], "%s, six active shards: throughput ÷ hot SKU", name)
+	b.note(none, rates[1]/rates[2], "%s: six active shards ÷ one", name)
+	b.note(none, transfers/float64(onSix.made), "%s, six active shards: transfers per reservation", name)
+	b.noteOutcomes(name+", six active shards", onSix)
+	b.noteOutcomes(name+", one active shard", onOne)
+}
+
+// loadInto returns a load on the first node that adds its results to total.
+func (c *cluster) loadInto(total *tally, p protocol, connections int) load {
+	return func(d time.Duration) float64 {
+		run, err := p.load(connections, d, c.addr)
+		c.must(err)
+		total.add(run)
+		return run.rate()
+	}
+}
+
+// noteOutcomes records the throughput of a run, and the requests that did not succeed.
+func (b *bench) noteOutcomes(name string, run tally) {
+	b.note(none, run.rate(), "%s: reservations/s", name)
+	b.note(none, run.rejectedPercent(), "%s: rejected with 409, %%", name)
+	b.note(none, float64(run.failed()), "%s: 503, 504 and other errors", name)
+}
+
+// catalogueLatencyAndReads compares the ordinary catalog with the hot SKU for a single client, and for reads.
+func (b *bench) catalogueLatencyAndReads(six *cluster) {
+	latency := func(p protocol) load {
+		return func(d time.Duration) float64 {
+			run, err := p.load(1, d, six.addr)
 			b.must(err)
-			alone[name] = sale.p50()
+			return run.p50().Seconds()
 		}
-		b.note(atMost(2.2), alone["catalogue"].Seconds()/alone["hot"].Seconds(), "six active shards: single-client latency, catalog ÷ hot SKU")
-		for _, n := range connections {
-			rates := b.inTurns(b.load(reserve, c.addr, n), b.load(any1, c.addr, n), b.load(any3, c.addr, n))
-			b.note(atLeast(0.6), rates[1]/rates[0], "six active shards: catalog ÷ hot SKU, %d connections", n)
-			b.note(atLeast(0.35), rates[2]/rates[0], "six active shards: three-SKU carts ÷ hot SKU, %d connections", n)
-		}
-		rates := b.inTurns(b.load(window, c.addr, 64), b.load(shown, c.addr, 64))
-		b.note(atLeast(0.6), rates[0]/rates[1], "six active shards: availability reads, catalog ÷ hot SKU, 64 connections")
-	}, sixShards...)
+	}
+	latencies := b.inTurns(latency(catalogDemand.protocol), latency(reserve))
+	b.note(atMost(2.2), latencies[0]/latencies[1], "six active shards: single-client latency, catalog ÷ hot SKU")
+	rates := b.inTurns(b.load(ordinaryCatalog.readAvailability(), six.addr, 64), b.load(shown, six.addr, 64))
+	b.note(atLeast(0.6), rates[0]/rates[1], "six active shards: availability reads, catalog ÷ hot SKU, 64 connections")
+}
+
+// catalogueInPostgres compares the ordinary catalog on one active shard with the same catalog in PostgreSQL.
+func (b *bench) catalogueInPostgres() {
 	b.stockade(func(c *cluster) {
-		c.createCatalogue()
 		c.warmUp(reserve)
-		b.postgres(postgres|replicated, func(promises Peer) {
+		b.postgres(postgres|replicated, func(withStandby Peer) {
 			b.postgres(postgres, func(alone Peer) {
 				for i, n := range connections {
-					rates := b.inTurns(b.load(any1, c.addr, n), sell(b.T, promises, n), sell(b.T, alone, n))
-					b.note(none, rates[0], "catalog: reservations/s, %d connections", n)
+					prepare(ordinaryCatalog, c)
+					var run tally
+					rates := b.inTurns(c.loadInto(&run, catalogDemand.protocol, n), sell(b.T, withStandby, n), sell(b.T, alone, n))
+					b.noteOutcomes(fmt.Sprintf("catalog, %d connections", n), run)
 					b.note(atLeast(4), rates[0]/rates[1], "catalog ÷ PostgreSQL, replicated, %d connections", n)
 					b.note([]target{atLeast(4), atLeast(5)}[i], rates[0]/rates[2], "catalog ÷ PostgreSQL, unreplicated, %d connections", n)
 				}
@@ -61,24 +110,6 @@ func (b *bench) postgres(which server, f func(Peer)) {
 	b.must(err)
 	b.must(p.Stock(b.Context(), plenty()*len(connections)))
 	f(p)
-}
-
-// createCatalogue makes the SKUs of the catalogue.
-func (c *cluster) createCatalogue() {
-	c.Helper()
-	for first := 0; first < catalogue; first += 1000 {
-		var rows strings.Builder
-		for i := range 1000 {
-			fmt.Fprintf(&rows, `{"sku":"c-%05d","on_hand":%d}`+"\n", first+i, catalogueUnits)
-		}
-		res, err := http.Post(c.StockadeAdminURLs[0]+"/v1/skus/import", "application/x-ndjson", strings.NewReader(rows.String()))
-		c.must(err)
-		answer, err := io.ReadAll(res.Body)
-		c.must(err)
-		if res.Body.Close(); res.StatusCode != http.StatusOK || strings.Count(string(answer), `"status":201`) != 1000 {
-			c.Fatalf("%s: %.300s", res.Status, answer)
-		}
-	}
 }
 
 // pgCatalogue is pgOrder for many SKUs with few units each.

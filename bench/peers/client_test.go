@@ -30,14 +30,35 @@ type client struct {
 
 // tally is what came of a load.
 type tally struct {
-	made    int // successful reservations
-	unknown int // requests whose answer says that their outcome is not known
-	lasted  time.Duration
-	took    []time.Duration // by each request, sorted
+	made        int             // successful reservations
+	rejected    int             // responses with status 409
+	unknown     int             // responses with status 504, whose outcome is not known
+	unavailable []time.Duration // latency of each response with status 503
+	lasted      time.Duration
+	took        []time.Duration // by each request, sorted
 }
 
 // rate is the successful reservations per second.
 func (t tally) rate() float64 { return float64(t.made) / t.lasted.Seconds() }
+
+// completedRate returns the requests per second that were either accepted or rejected for lack of stock.
+func (t tally) completedRate() float64 { return float64(t.made+t.rejected) / t.lasted.Seconds() }
+
+// rejectedPercent returns the percentage of responses with status 409.
+func (t tally) rejectedPercent() float64 { return 100 * float64(t.rejected) / float64(len(t.took)) }
+
+// failed returns the number of responses that neither accepted nor rejected a reservation, such as 503 and 504.
+func (t tally) failed() int { return len(t.took) - t.made - t.rejected }
+
+// add adds the results of another run. Afterward, the latencies are no longer sorted.
+func (t *tally) add(run tally) {
+	t.made += run.made
+	t.rejected += run.rejected
+	t.unknown += run.unknown
+	t.unavailable = append(t.unavailable, run.unavailable...)
+	t.lasted += run.lasted
+	t.took = append(t.took, run.took...)
+}
 
 // p50 is the median latency of a request.
 func (t tally) p50() time.Duration { return percentile(t.took, 50) }
@@ -115,6 +136,17 @@ func (c *client) close() {
 
 // saturate runs a closed loop for d: each connection sends its next request as soon as it has a response.
 func (c *client) saturate(d time.Duration) (tally, error) {
+	return c.saturateUntil(func(elapsed time.Duration) bool { return elapsed >= d })
+}
+
+// sendCount runs a closed loop of the given number of requests, which must be at least the number of connections.
+func (c *client) sendCount(requests int) (tally, error) {
+	return c.saturateUntil(func(time.Duration) bool { return len(c.took)+len(c.conns) > requests })
+}
+
+// saturateUntil runs a closed loop. It calls done after each response, and stops using the response's connection if
+// done returns true.
+func (c *client) saturateUntil(done func(elapsed time.Duration) bool) (tally, error) {
 	began := c.begin()
 	for _, conn := range c.conns {
 		if err := c.send(conn, time.Now()); err != nil {
@@ -124,7 +156,7 @@ func (c *client) saturate(d time.Duration) (tally, error) {
 	busy := len(c.conns)
 	sendNext := func(conn *conn) error {
 		now := time.Now()
-		if now.Sub(began) >= d {
+		if done(now.Sub(began)) {
 			busy--
 			return nil
 		}
@@ -250,12 +282,20 @@ func (c *client) receive(from *conn) (done bool, err error) {
 		return false, nil
 	}
 	done, made := c.reply(from.answer)
-	if done {
-		c.made += made
-		if made == 0 && bytes.HasPrefix(from.answer, []byte("HTTP/1.1 504")) {
-			c.unknown++
-		}
-		c.took = append(c.took, time.Since(from.due))
+	if !done {
+		return false, nil
 	}
-	return done, nil
+	latency := time.Since(from.due)
+	c.took = append(c.took, latency)
+	switch {
+	case made > 0:
+		c.made += made
+	case bytes.HasPrefix(from.answer, []byte("HTTP/1.1 409")):
+		c.rejected++
+	case bytes.HasPrefix(from.answer, []byte("HTTP/1.1 503")):
+		c.unavailable = append(c.unavailable, latency)
+	case bytes.HasPrefix(from.answer, []byte("HTTP/1.1 504")):
+		c.unknown++
+	}
+	return true, nil
 }

@@ -2,12 +2,10 @@ package peers
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/signal"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,22 +15,48 @@ import (
 // sizes are the numbers of machines; the others are compared with the first.
 var sizes = []int{3, 6, 9}
 
-// demand is a load of TestGrowth.
+// demand is a workload.
 type demand struct {
 	name string
 	protocol
-	prefix string // of the SKUs that it takes
-	units  int    // of a reservation
-	buyers int    // connections to each machine: enough to keep it busy, and so few that they are served before their deadline
+	stock  *catalog // nil for the hot SKU
+	lines  int      // of a reservation, with one unit each
+	buyers int      // connections to each machine: enough to keep it busy, and so few that they are served before their deadline
 }
 
-var demands = []demand{{"hot SKU", reserve, "demo", 1, 128}, {"catalog", any1, "c-", 1, 96}, {"three-SKU carts", any3, "c-", 3, 48}}
+func newDemand(name string, stock *catalog, lines, buyers int) demand {
+	return demand{name: name, protocol: stock.reserve(lines), stock: stock, lines: lines, buyers: buyers}
+}
+
+// prefix returns the common prefix of the workload's SKUs.
+func (d demand) prefix() string {
+	if d.stock == nil {
+		return "demo"
+	}
+	return d.stock.prefix
+}
+
+var (
+	hotDemand     = demand{name: "hot SKU", protocol: reserve, lines: 1, buyers: 128}
+	catalogDemand = newDemand("catalog", ordinaryCatalog, 1, 96)
+	cartDemand    = newDemand("three-SKU carts", ordinaryCatalog, 3, 48)
+	zipfDemand    = newDemand("Zipf catalog", zipfCatalog, 1, 96)
+
+	demands = []demand{hotDemand, catalogDemand, cartDemand, zipfDemand}
+)
 
 // layout is a cluster that is measured.
 type layout struct {
 	build
 	nodes   int
 	sharded bool // each node leads a shard that sells; else one sells
+}
+
+func (l layout) activeShards() int {
+	if l.sharded {
+		return l.nodes
+	}
+	return 1
 }
 
 func (l layout) shards() string {
@@ -42,18 +66,26 @@ func (l layout) shards() string {
 	return "one active shard"
 }
 
+func (l layout) String() string {
+	return fmt.Sprintf("%s%d machines, %s", l.label, l.nodes, l.shards())
+}
+
 // trial is a load on a cluster.
 type trial struct {
 	layout
 	demand string
 }
 
-// yield is what came of a trial in each round. All behind refused are parts of the processor time that the machines have.
+// yield has the results of a trial in each round.
 type yield struct {
-	sales         sample // a second
-	refused       sample // part of the requests
+	sales     sample // reservations per second
+	rejected  sample // percentage of responses with status 409
+	failed    sample // number of other errors
+	transfers sample // between shards, per reservation
+
+	// The remaining fields are shares of the machines' CPU quota.
 	used, busiest sample // by all machines on average, and by one
-	idle, polling sample // by the same cluster without requests: before any, and right after a rush
+	idle          sample // by the same cluster without requests
 	history       sample // to write the history of the sales afterwards
 }
 
@@ -70,210 +102,153 @@ func TestGrowth(t *testing.T) {
 	// The control groups must be removed, also when nobody reads the output any more.
 	stopped, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
 	defer stop()
-	b, all, began := newBench(t), make(growth), time.Now()
-	var layouts []layout
-	for _, sharded := range []bool{false, true} {
-		for _, nodes := range sizes {
-			for _, of := range b.builds {
-				layouts = append(layouts, layout{of, nodes, sharded})
-			}
-		}
-	}
+	b := newBench(t)
+	t.Run("sizes", func(t *testing.T) {
+		(&bench{t, &table{}, b.programs, b.builds, b.certs}).clusterSizes(stopped, picture)
+	})
+	t.Run("minute", func(t *testing.T) {
+		(&bench{t, &table{}, b.programs, b.builds, b.certs}).longSale(stopped)
+	})
+}
+
+// forEachLayout starts a new cluster for each layout in each round, and calls measure with it.
+func (b *bench) forEachLayout(stopped context.Context, layouts []layout, measure func(layout, *machines)) {
+	began := time.Now()
+	layouts = slices.Clone(layouts)
 	for round := range rounds {
 		for i, l := range layouts {
 			b.must(stopped.Err())
-			fmt.Printf("%v, round %d of %d, cluster %d of %d: %s%d machines, %s\n",
-				time.Since(began).Round(time.Second), round+1, rounds, i+1, len(layouts), l.label, l.nodes, l.shards())
-			all.measure(b, l)
+			fmt.Printf("%v, round %d of %d, cluster %d of %d: %v\n",
+				time.Since(began).Round(time.Second), round+1, rounds, i+1, len(layouts), l)
+			m := b.startMachines(l)
+			measure(l, m)
+			m.close()
 		}
 		slices.Reverse(layouts) // so that none is always the first
 	}
-	for _, of := range b.builds {
-		fmt.Printf("\n%s%d rounds, %v per measurement\n\n%s\n", of.label, rounds, each, all.table(of))
+}
+
+// largestLayouts returns the largest cluster with one active shard for each build, the BEFORE build first. The last
+// element is the largest cluster of this build with one active shard per machine.
+func (b *bench) largestLayouts() []layout {
+	nodes := slices.Max(sizes)
+	var layouts []layout
+	for _, of := range slices.Backward(b.builds) {
+		layouts = append(layouts, layout{of, nodes, false})
 	}
+	return append(layouts, layout{b.builds[0], nodes, true})
+}
+
+// clusterSizes runs each workload briefly on clusters of all sizes, and draws the results.
+func (b *bench) clusterSizes(stopped context.Context, picture string) {
+	// Clusters whose ratios have targets are measured close together.
+	layouts := b.largestLayouts()
+	for _, nodes := range sizes[:len(sizes)-1] {
+		layouts = append(layouts, layout{b.builds[0], nodes, true}, layout{b.builds[0], nodes, false})
+	}
+	all := make(growth)
+	b.forEachLayout(stopped, layouts, all.measure)
+	b.noteGrowthRatios(all)
+	b.print()
+	fmt.Println(all.table(layouts))
 	b.must(os.WriteFile(picture, []byte(all.picture(b.builds[0])), 0o644))
 	fmt.Println("wrote the chart to", picture)
 }
 
-// measure starts a cluster, and puts each load on it once. The limits hold only during the loads.
-func (g growth) measure(b *bench, l layout) {
-	var args []string
-	if l.sharded {
-		args = []string{"--shards", strconv.Itoa(l.nodes), "--in-use", strconv.Itoa(l.nodes)}
-	}
-	m := &machines{cluster: b.cluster(l.build, l.nodes, args...), promised: make(map[string]promises)}
-	defer m.close()
-	m.confine()
-	m.createCatalogue()
-	m.settle()
-	m.writeHistory()
+// measure runs each workload once on a cluster.
+func (g growth) measure(l layout, m *machines) {
 	idle := m.rest()
-	m.sell(demands[0], time.Second/2) // to warm up
-	m.writeHistory()
-	polling := m.rest()
 	for _, d := range demands {
-		var sale tally
-		m.writeHistory()
-		used, busiest := m.limited(func() { sale = m.sell(d, each) })
-		before := m.processor()
-		m.writeHistory()
-		history := partOfQuota(m.processor()-before, sale.lasted) / float64(l.nodes)
-		m.checkBooks(d.prefix)
-		fmt.Printf("  %-15s %6.0f reservations/s, median latency %v, %.0f%% of the CPU quota, stock balanced\n",
-			d.name, sale.rate(), sale.p50().Round(time.Millisecond), 100*used)
+		run, history := m.measure(d, each)
 		y := g[trial{l, d.name}]
 		if y == nil {
 			y = new(yield)
 			g[trial{l, d.name}] = y
 		}
-		y.sales, y.refused = append(y.sales, sale.rate()), append(y.refused, 1-float64(sale.made)/float64(len(sale.took)))
-		y.used, y.busiest = append(y.used, used), append(y.busiest, busiest)
-		y.idle, y.polling, y.history = append(y.idle, idle), append(y.polling, polling), append(y.history, history)
+		y.sales = append(y.sales, run.rate())
+		y.rejected = append(y.rejected, run.rejectedPercent())
+		y.failed = append(y.failed, float64(run.failed()))
+		y.transfers = append(y.transfers, run.transfers)
+		y.used = append(y.used, run.used)
+		y.busiest = append(y.busiest, run.busiest)
+		y.idle = append(y.idle, idle)
+		y.history = append(y.history, history)
 	}
 }
 
-// table shows the yields of a build in Markdown. A ratio is of two figures of the same round.
-func (g growth) table(of build) string {
-	var text strings.Builder
-	fmt.Fprintf(&text, "| workload | shards | machines | reservations/s | speedup over %d machines | adjusted speedup |", sizes[0])
-	text.WriteString(" failed | CPU: mean; busiest | idle CPU: before; after load | history CPU |\n")
-	text.WriteString("|---|---|---|---|---|---|---|---|---|---|\n")
-	for _, d := range demands {
-		for _, sharded := range []bool{false, true} {
-			few := g[trial{layout{of, sizes[0], sharded}, d.name}]
-			for _, nodes := range sizes {
-				l := layout{of, nodes, sharded}
-				y := g[trial{l, d.name}]
-				var gross, net sample
-				for i := range y.sales {
-					gross = append(gross, y.sales[i]/few.sales[i])
-					net = append(net, gross[i]*(1-few.idle[i])/(1-y.idle[i]))
-				}
-				ratios := fmt.Sprintf("%s | %s", gross, figure(net.median()))
-				if y == few {
-					ratios = "|"
-				}
-				fmt.Fprintf(&text, "| %s | %s | %d | %s | %s | %.0f%% | %.0f%%; %.0f%% | %.0f%%; %.0f%% | %.0f%% |\n",
-					d.name, l.shards(), nodes, y.sales, ratios, 100*y.refused.median(), 100*y.used.median(), 100*y.busiest.median(),
-					100*y.idle.median(), 100*y.polling.median(), 100*y.history.median())
+// noteGrowthRatios records the ratios between layouts. Each ratio is of two figures from the same round.
+func (b *bench) noteGrowthRatios(g growth) {
+	compare := func(l, baseline layout, targets map[string]target) {
+		for _, d := range demands {
+			for round, sales := range g[trial{l, d.name}].sales {
+				ratio := sales / g[trial{baseline, d.name}].sales[round]
+				b.note(targets[d.name], ratio, "%s: (%v) ÷ (%v)", d.name, l, baseline)
 			}
+		}
+	}
+	ours, smallest, largest := b.builds[0], slices.Min(sizes), slices.Max(sizes)
+	sharded, single := layout{ours, largest, true}, layout{ours, largest, false}
+	for _, before := range b.builds[1:] {
+		baseline := layout{before, largest, false}
+		compare(sharded, baseline, map[string]target{catalogDemand.name: atLeast(1.4), cartDemand.name: atLeast(1.3)})
+		compare(single, baseline, map[string]target{catalogDemand.name: atLeast(1.4)})
+	}
+	compare(sharded, layout{ours, smallest, true},
+		map[string]target{catalogDemand.name: atLeast(2.5), cartDemand.name: atLeast(2.2)})
+	compare(single, layout{ours, smallest, false}, nil)
+	for _, nodes := range sizes {
+		compare(layout{ours, nodes, true}, layout{ours, nodes, false}, nil)
+	}
+}
+
+// table shows the yields of the layouts in Markdown.
+func (g growth) table(layouts []layout) string {
+	layouts = slices.SortedFunc(slices.Values(layouts), func(a, b layout) int {
+		return strings.Compare(fmt.Sprint(a.label, a.sharded, a.nodes), fmt.Sprint(b.label, b.sharded, b.nodes))
+	})
+	var text strings.Builder
+	text.WriteString("| workload | cluster | reservations/s | rejected with 409, % | 503, 504 and other errors |")
+	text.WriteString(" transfers per reservation | CPU: mean; busiest | idle CPU | history CPU |\n")
+	text.WriteString("|---|---|---|---|---|---|---|---|---|\n")
+	for _, d := range demands {
+		for _, l := range layouts {
+			y := g[trial{l, d.name}]
+			fmt.Fprintf(&text, "| %s | %v | %s | %s | %s | %.2f | %.0f%%; %.0f%% | %.0f%% | %.0f%% |\n",
+				d.name, l, y.sales, y.rejected, y.failed, y.transfers.median(),
+				100*y.used.median(), 100*y.busiest.median(), 100*y.idle.median(), 100*y.history.median())
 		}
 	}
 	return text.String()
 }
 
-// machines is a cluster with each node in a control group.
-type machines struct {
-	*cluster
-	groups   []cgroup
-	promised map[string]promises // by the prefix of the SKUs
-}
+const (
+	// longSaleDuration includes the write of the sales history, which starts after at most a minute.
+	longSaleDuration = 65 * time.Second
+	// longSaleUnits is the stock of each SKU. The ordinary catalog would sell out in less than half of the time.
+	longSaleUnits = 150
+)
 
-// promises are units: that buyers were told they have, and of which they were told that it is not known.
-type promises struct{ sure, unknown int }
-
-func (m *machines) confine() {
-	for i, p := range m.processes {
-		g, err := newCgroup(nodeName(i))
-		m.must(err)
-		m.groups = append(m.groups, g)
-		m.must(g.add(p.cmd.Process.Pid))
-	}
-}
-
-func (m *machines) close() {
-	for _, p := range m.processes {
-		_ = p.cmd.Process.Kill() // it may have ended; an orderly stop takes seconds, and the data goes anyway
-	}
-	m.Close()
-	for _, g := range m.groups {
-		if err := g.remove(); err != nil {
-			m.Error(err)
+// longSale runs three-SKU carts on the largest clusters for long enough to include the cost of the sales history.
+func (b *bench) longSale(stopped context.Context) {
+	stock := uniformCatalog(ordinaryCatalog.prefix, catalogue, longSaleUnits)
+	d := newDemand(cartDemand.name, stock, cartDemand.lines, cartDemand.buyers)
+	layouts := b.largestLayouts()
+	rates := make(map[layout]sample)
+	b.forEachLayout(stopped, layouts, func(l layout, m *machines) {
+		short, _ := m.measure(d, each)
+		long, history := m.measure(d, longSaleDuration)
+		rates[l] = append(rates[l], long.rate())
+		name := fmt.Sprintf("%s for %v, %v", d.name, longSaleDuration, l)
+		b.noteOutcomes(name, long.tally)
+		b.note(none, long.rate()/short.rate(), "%s: throughput ÷ a run of %v", name, each)
+		b.note(none, long.elections, "%s: elections", name)
+		b.note(none, 100*history, "%s: CPU time for the remaining history, %% of the run's quota", name)
+	})
+	sharded := layouts[len(layouts)-1]
+	for _, baseline := range layouts[:len(layouts)-1] {
+		for round, rate := range rates[sharded] {
+			b.note(none, rate/rates[baseline][round], "%s for %v: (%v) ÷ (%v)", d.name, longSaleDuration, sharded, baseline)
 		}
 	}
-}
-
-// limited holds the machines to their quota during f, and returns the part of it that they used: on average, and the most.
-func (m *machines) limited(f func()) (mean, most float64) {
-	before := make([]time.Duration, len(m.groups))
-	for i, g := range m.groups {
-		m.must(g.limit(true))
-		before[i] = m.cpuTime(m.processes[i])
-	}
-	began := time.Now()
-	f()
-	for i, g := range m.groups {
-		part := partOfQuota(m.cpuTime(m.processes[i])-before[i], time.Since(began))
-		mean, most = mean+part/float64(len(m.groups)), max(most, part)
-		m.must(g.limit(false))
-	}
-	return mean, most
-}
-
-func partOfQuota(used, within time.Duration) float64 {
-	return used.Seconds() / (within.Seconds() * quota.Seconds() / period.Seconds())
-}
-
-// sell puts a load on all nodes, and notes it for the books.
-func (m *machines) sell(d demand, long time.Duration) tally {
-	sale, err := d.load(d.buyers, long, m.StockadeAddrs...)
-	m.must(err)
-	p := m.promised[d.prefix]
-	m.promised[d.prefix] = promises{p.sure + sale.made*d.units, p.unknown + sale.unknown*d.units}
-	return sale
-}
-
-// rest is the part of their quota that the machines use in a second without requests.
-func (m *machines) rest() float64 {
-	used, _ := m.limited(func() { <-time.After(time.Second) })
-	return used
-}
-
-// writeHistory has all nodes write what they have counted, as they do for whoever asks for it. By themselves they do so ten to
-// sixty seconds after the last time, which would hit one short load and not the next.
-func (m *machines) writeHistory() {
-	m.must(m.await(m.Context(), func(ctx context.Context) error {
-		began := time.Now()
-		err := m.getAdmin(ctx, "/v1/skus/gone/history", new(struct{}))
-		if err == nil && time.Since(began) > time.Second/2 { // nodes answer after a second, done or not
-			err = errors.New("the history is still being written")
-		}
-		return err
-	}))
-}
-
-// checkBooks compares the units of some SKUs that are not for sale with what buyers were told, and audits some of these SKUs.
-func (m *machines) checkBooks(prefix string) {
-	m.must(m.await(m.Context(), func(ctx context.Context) error { // units may still be on their way between shards
-		held := 0
-		for path := "/v1/skus?with=available&limit=1000&prefix=" + prefix; ; {
-			var page struct {
-				Data []struct {
-					SKU       string
-					OnHand    int `json:"on_hand"`
-					Available int
-				}
-				Next string `json:"next_cursor"`
-			}
-			if err := m.getAdmin(ctx, path, &page); err != nil || len(page.Data) == 0 {
-				return errors.Join(err, errAnswer)
-			}
-			for _, sku := range page.Data {
-				held += sku.OnHand - sku.Available
-			}
-			var audit struct{ Balanced bool }
-			if err := m.getAdmin(ctx, "/v1/skus/"+page.Data[0].SKU+"/audit", &audit); err != nil || !audit.Balanced {
-				return errors.Join(err, fmt.Errorf("the audit of %s does not balance", page.Data[0].SKU))
-			}
-			if page.Next == "" {
-				break
-			}
-			path, _, _ = strings.Cut(path, "&cursor=")
-			path += "&cursor=" + page.Next
-		}
-		if p := m.promised[prefix]; held < p.sure || held > p.sure+p.unknown {
-			return fmt.Errorf("the books are wrong: %d units of %s… are held, %d were promised, and of %d it is unknown", held, prefix, p.sure, p.unknown)
-		}
-		return nil
-	}))
+	b.print()
 }

@@ -23,11 +23,29 @@ func (b *bench) memory() {
 	defer stop()
 	for _, s := range systems {
 		b.openIdle(s, connections[0]).close() // The first requests allocate memory that all connections share.
-		before := b.liveMemory(s)
+		before := b.liveMemory(s.Servers)
 		c := b.openIdle(s, idleConnections)
-		growth := b.liveMemory(s) - before
+		growth := b.liveMemory(s.Servers) - before
 		c.close()
 		b.note(none, float64(growth)/idleConnections/1024, "%s: memory per idle connection, KiB", s.name)
+	}
+}
+
+// millionSKUs measures the memory that a node of each build needs for a million newly created SKUs on six active shards.
+func (b *bench) millionSKUs() {
+	stock := uniformCatalog("m-", 1_000_000, catalogueUnits)
+	var megabytes []float64
+	for _, of := range b.builds {
+		c := b.cluster(of, 3, defaultShards)
+		c.settle()
+		prepare(stock, c)
+		used := float64(b.liveMemory(c.Servers)) / 1e6
+		c.kill()
+		megabytes = append(megabytes, used)
+		b.note(none, used, "%sa million SKUs on six active shards: memory of one node, MB", of.label)
+	}
+	for _, before := range megabytes[1:] {
+		b.note(atMost(1.5), megabytes[0]/before, "a million SKUs on six active shards: memory ÷ the BEFORE build")
 	}
 }
 
@@ -44,7 +62,7 @@ func (b *bench) openIdle(s *system, connections int) *client {
 var memoryInUse = regexp.MustCompile(`(?m)^# (?:HeapAlloc|Stack) = (\d+)`)
 
 // liveMemory returns the bytes of live heap objects and goroutine stacks of the node that receives the requests.
-func (b *bench) liveMemory(s *system) int {
+func (b *bench) liveMemory(s *Servers) int {
 	var profile []byte
 	for range collections {
 		var err error

@@ -3,7 +3,6 @@ package peers
 import (
 	"bytes"
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ type protocol struct {
 	text     string // the request, with order in place of each reservation's key, and article of a SKU's number
 	keys     []int  // where the keys are
 	articles []int  // and the numbers
+	pick     picker // chooses the SKUs, if the request has any numbers
 	reply    reply
 }
 
@@ -32,7 +32,9 @@ func newProtocol(text string, r reply) protocol {
 
 // withHeader returns a copy of an HTTP protocol whose request has one more header line.
 func (p protocol) withHeader(line string) protocol {
-	return newProtocol(strings.Replace(p.text, "\r\n\r\n", "\r\n"+line+"\r\n\r\n", 1), p.reply)
+	extended := newProtocol(strings.Replace(p.text, "\r\n\r\n", "\r\n"+line+"\r\n\r\n", 1), p.reply)
+	extended.pick = p.pick
+	return extended
 }
 
 // places tells where a placeholder is.
@@ -53,9 +55,12 @@ func (p *protocol) request(b []byte, n int64) []byte {
 	for i, at := range p.keys {
 		strconv.AppendInt(b[:at], n+int64(i), 10)
 	}
-	for i, at := range p.articles { // in parts, so that a cart has each SKU once
-		part := catalogue / len(p.articles)
-		copy(b[at:], fmt.Sprintf("%05d", i*part+rand.IntN(part)))
+	for line, at := range p.articles {
+		sku := p.pick(line, len(p.articles))
+		for digit := at + len(article) - 1; digit >= at; digit-- {
+			b[digit] = '0' + byte(sku%10)
+			sku /= 10
+		}
 	}
 	return b
 }
@@ -63,10 +68,6 @@ func (p *protocol) request(b []byte, n int64) []byte {
 // Requests to Stockade.
 var (
 	reserve = post("", "Idempotency-Key: "+order+"\r\n", `{"sku":"demo","quantity":1,"ttl_seconds":3600}`, "HTTP/1.1 201")
-	any1    = post("", "Idempotency-Key: "+order+"\r\n", `{"sku":"c-`+article+`","quantity":1,"ttl_seconds":3600}`, "HTTP/1.1 201")
-	any3    = post("", "Idempotency-Key: "+order+"\r\n", `{"lines":[{"sku":"c-`+article+`","quantity":1},{"sku":"c-`+article+
-		`","quantity":1},{"sku":"c-`+article+`","quantity":1}],"ttl_seconds":3600}`, "HTTP/1.1 201")
-	window  = get("/v1/skus/c-" + article + "/availability")
 	shown   = get("/v1/skus/demo/availability")
 	refuse  = post("", "", `{"sku":"gone","quantity":1}`, "HTTP/1.1 409")
 	nothing = post("", "", `{"sku":"gone","quantity":1}`, "HTTP/1.1 201")

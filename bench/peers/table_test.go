@@ -39,6 +39,20 @@ var none target
 func atLeast(v float64) target { return target{"≥", v} }
 func atMost(v float64) target  { return target{"≤", v} }
 
+// alwaysZero is the target of a count that must be zero in every round, not only in the median.
+var alwaysZero = target{"always", 0}
+
+// met reports whether the values meet the target.
+func (t target) met(values sample) bool {
+	switch t.bound {
+	case "≥":
+		return values.median() >= t.value
+	case "≤":
+		return values.median() <= t.value
+	}
+	return slices.Max(values) == 0
+}
+
 // note adds a figure to a row; the name is formatted.
 func (t *table) note(target target, v float64, format string, args ...any) {
 	name := fmt.Sprintf(format, args...)
@@ -53,14 +67,13 @@ func (t *table) note(target target, v float64, format string, args ...any) {
 func (t *table) String() string {
 	var with, without strings.Builder
 	for _, r := range t.rows {
-		median := r.values.median()
 		figures := fmt.Sprintf("| %s | %s |", r.name, r.values)
 		if r.target == none {
 			fmt.Fprintln(&without, figures)
 			continue
 		}
 		missed := ""
-		if (r.target.bound == "≥") != (median >= r.target.value) && median != r.target.value {
+		if !r.target.met(r.values) {
 			missed = ", **missed**"
 		}
 		fmt.Fprintf(&with, "%s %s %v%s |\n", figures, r.target.bound, r.target.value, missed)

@@ -48,6 +48,10 @@ func TestTargets(t *testing.T) {
 		{"shards", (*bench).shards},
 		{"unreplicated", (*bench).unreplicated},
 		{"catalogue", (*bench).catalogue},
+		{"sellout", (*bench).sellOut},
+		{"carts", (*bench).largeCarts},
+		{"million", (*bench).millionSKUs},
+		{"postgres", (*bench).catalogueInPostgres},
 		{"refusals", (*bench).refusals},
 		{"batches", (*bench).batches},
 		{"overload", (*bench).overload},
@@ -152,28 +156,26 @@ func (b *bench) inTurns(loads ...load) []float64 {
 
 // shards compares 16 shards with one.
 func (b *bench) shards() {
-	b.stockade(func(many *cluster) {
-		rest := many.atRest()
-		many.warmUp(reserve)
-		before, entries, commands := many.processor(), many.metric("stockade_raft_batch_commands_count"), many.metric("stockade_raft_batch_commands_sum")
-		b.load(reserve, many.addr, 64)(each)
-		used := (many.processor() - before).Seconds() * 1000
-		entries, commands = many.metric("stockade_raft_batch_commands_count")-entries, many.metric("stockade_raft_batch_commands_sum")-commands
-		b.note(atMost(0.45), used/entries, "CPU time per log entry (16 active shards, 64 connections), ms")
-		b.note(none, commands/entries, "commands per log entry (16 active shards, 64 connections)")
-		b.note(atMost(40), rest, "CPU time of three idle nodes (16 active shards), ms/s")
-		b.stockade(func(one *cluster) {
-			one.warmUp(reserve)
-			for i, n := range connections {
-				rates := b.inTurns(b.load(reserve, many.addr, n), b.load(reserve, one.addr, n))
-				b.note([]target{atLeast(0.5), atLeast(0.7)}[i], rates[0]/rates[1], "throughput with 16 active shards ÷ with one, %d connections", n)
-			}
-		})
-	}, "--shards", "16", "--in-use", "16")
+	many := b.cluster(b.builds[0], 3, 16)
+	defer many.Close()
+	many.settle()
+	rest := many.atRest()
+	many.warmUp(reserve)
+	before, entries, commands := many.processor(), many.metric("stockade_raft_batch_commands_count"), many.metric("stockade_raft_batch_commands_sum")
+	b.load(reserve, many.addr, 64)(each)
+	used := (many.processor() - before).Seconds() * 1000
+	entries, commands = many.metric("stockade_raft_batch_commands_count")-entries, many.metric("stockade_raft_batch_commands_sum")-commands
+	b.note(atMost(0.45), used/entries, "CPU time per log entry (16 active shards, 64 connections), ms")
+	b.note(none, commands/entries, "commands per log entry (16 active shards, 64 connections)")
+	b.note(atMost(40), rest, "CPU time of three idle nodes (16 active shards), ms/s")
+	b.stockade(func(one *cluster) {
+		one.warmUp(reserve)
+		for i, n := range connections {
+			rates := b.inTurns(b.load(reserve, many.addr, n), b.load(reserve, one.addr, n))
+			b.note([]target{atLeast(0.5), atLeast(0.7)}[i], rates[0]/rates[1], "throughput with 16 active shards ÷ with one, %d connections", n)
+		}
+	})
 }
-
-// sixShards have units move between them, as in a cluster that outgrew one machine.
-var sixShards = []string{"--in-use", "6"}
 
 // besidePeers starts Redis and Valkey, with replicas or without, for as long as f measures them.
 func (b *bench) besidePeers(replicas server, f func(redis, valkey string)) {
