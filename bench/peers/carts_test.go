@@ -8,7 +8,7 @@ import (
 
 const (
 	largeCartLines = 20
-	// overloadConnections is more connections than the cluster can serve within their deadline.
+	// overloadConnections is far more connections than the cluster needs to reach its peak throughput.
 	overloadConnections = 4096
 	// maxLargeCarts ends a run early when half of the stock is reserved, so that hardly any SKU sells out.
 	maxLargeCarts = catalogue * catalogueUnits / 2 / largeCartLines
@@ -32,7 +32,7 @@ func (b *bench) largeCartsOn(of build) {
 	}
 	measure := func(connections int) tally {
 		prepare(ordinaryCatalog, c)
-		client, err := ordinaryCatalog.reserve(largeCartLines).connect(connections, nil, c.addr)
+		client, err := ordinaryCatalog.reserve(largeCartLines).connectAccepted(connections, c.addr)
 		b.must(err)
 		defer client.close()
 		run, err := client.saturateUntil(func(elapsed time.Duration) bool {

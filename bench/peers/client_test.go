@@ -102,6 +102,31 @@ func (p protocol) connect(perAddr int, config *tls.Config, addrs ...string) (*cl
 	return c, nil
 }
 
+// connectAccepted opens many connections without TLS, and reads the hot SKU's availability on each before it opens the
+// next. A node closes a new connection whose first request it has not read after five seconds.
+func (p protocol) connectAccepted(connections int, addr string) (*client, error) {
+	c, err := shown.connect(0, nil)
+	if err != nil {
+		return nil, err
+	}
+	c.events = make([]syscall.EpollEvent, connections)
+	for i := 0; i < connections && err == nil; i++ {
+		err = c.dial(addr, nil)
+		if err == nil {
+			err = c.send(c.conns[i], time.Now())
+		}
+		for err == nil && len(c.took) <= i {
+			err = c.receiveReady(func(*conn) error { return nil })
+		}
+	}
+	if err != nil {
+		c.close()
+		return nil, fmt.Errorf("connect to %s: %w", addr, err)
+	}
+	c.protocol = p
+	return c, nil
+}
+
 // dial adds one connection.
 func (c *client) dial(addr string, config *tls.Config) error {
 	to, err := netip.ParseAddrPort(addr)
