@@ -8,6 +8,7 @@ import (
 	"stockade/allocator/ledger"
 	"stockade/raftfsm"
 	"stockade/shard/shardrpc"
+	"stockade/shard/sleep"
 	"stockade/shard/stock/line"
 )
 
@@ -25,6 +26,9 @@ const (
 	maxDeliveryBacklog = 4 * allocator.MaxMessages
 	// distributionTimeout limits the read of a batch, and then its transfers. A shard that gets nothing pulls instead.
 	distributionTimeout = 2 * time.Second
+	// A batch is read up to levelReadAttempts times, levelReadPause apart, until all shards respond.
+	levelReadAttempts = 3
+	levelReadPause    = 100 * time.Millisecond
 )
 
 // distributor sends the stock of SKUs that are likely to sell from their anchor to the other active shards. The
@@ -94,9 +98,7 @@ func (d *distributor) distributeBatch(ctx context.Context) {
 	}
 	defer d.Metrics.pendingDistribution.Sub(float64(len(skus)))
 
-	readCtx, cancel := context.WithTimeout(ctx, distributionTimeout)
-	levels := d.Cluster.ReadStock(readCtx, shardrpc.StockQuery{SKUs: skus})
-	cancel()
+	levels := d.readLevels(ctx, skus)
 	if d.deliveryIsBehind(levels[0].Cut) {
 		for _, sku := range skus {
 			d.queue.add(sku)
@@ -104,6 +106,19 @@ func (d *distributor) distributeBatch(ctx context.Context) {
 		return
 	}
 	d.transfer(ctx, d.plan(skus, levels))
+}
+
+// readLevels reads SKUs from all shards. It repeats an incomplete read, because this node may first have to discover
+// the leaders of shards that it has not contacted recently.
+func (d *distributor) readLevels(ctx context.Context, skus []allocator.SKU) []shardrpc.Gathered {
+	ctx, cancel := context.WithTimeout(ctx, distributionTimeout)
+	defer cancel()
+	for attempt := 1; ; attempt++ {
+		levels := d.Cluster.ReadStock(ctx, shardrpc.StockQuery{SKUs: skus})
+		if len(levels[0].Missing) == 0 || attempt == levelReadAttempts || !sleep.For(ctx, levelReadPause) {
+			return levels
+		}
+	}
 }
 
 // deliveryIsBehind reports whether a shard that responded to a read has too many undelivered messages. The other

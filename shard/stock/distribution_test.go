@@ -156,6 +156,18 @@ func TestUnsoldStockStaysWhereItIs(t *testing.T) {
 	}, sent.record)
 }
 
+// TestReturnedUnitsAreNotDistributedAgain plays a leader of format 5, which sends small stocks back to the anchor.
+func TestReturnedUnitsAreNotDistributedAgain(t *testing.T) {
+	inBubble(t, 3, 1, func(t *testing.T, c *simCluster) {
+		sku := skuOn(0, 3, "lamp")
+		c.create(t, sku, 30)
+		<-time.After(distributionTime)
+		c.shards[1].mustDo(t, &allocator.TransferOut{SKU: sku, To: 0, Quantity: 10})
+		<-time.After(time.Minute)
+		c.expectLevels(t, "after the return", sku, 20, 0, 10)
+	})
+}
+
 func TestCatalogueSellsOutWithFewPulls(t *testing.T) {
 	const shards, skus, units = 6, 20, 120
 	var sent traffic
@@ -352,6 +364,18 @@ func TestDistributionSkipsAnUnreachableShard(t *testing.T) {
 		c.create(t, sku, 30)
 		<-time.After(distributionTime)
 		c.expectLevels(t, "while shard 2 is down", sku, 20, 10, 0)
+	})
+}
+
+func TestDistributionRepeatsAnIncompleteRead(t *testing.T) {
+	inBubble(t, 3, 1, func(t *testing.T, c *simCluster) {
+		sku := skuOn(0, 3, "lamp")
+		c.shards[2].setDown(true)
+		c.create(t, sku, 30)
+		<-time.After(distributionDelay + levelReadPause/2)
+		c.shards[2].setDown(false)
+		<-time.After(distributionTime)
+		c.expectLevels(t, "after shard 2 responded", sku, 10, 10, 10)
 	})
 }
 
