@@ -46,26 +46,43 @@ func (r *stock) Stock(ctx context.Context, sku string, strong bool) (s Stock, er
 	return s, err
 }
 
-// Look reads many SKUs, and gives those that exist, in their order. Shards answer one after the other, so that a unit that
-// moves meanwhile may be missing.
+// Look reads many SKUs, and calls found for each one that exists, in order. The reports of each SKU count every unit
+// exactly once.
 func (r *stock) Look(ctx context.Context, skus []allocator.SKU, found func(*Stock)) error {
 	for part := range slices.Chunk(skus, shardrpc.MaxLook) {
-		bounded, end, err := r.during(ctx, anyOther)
+		asOf := r.now()
+		all, err := r.exactCuts(ctx, part)
 		if err != nil {
 			return err
 		}
-		asOf, all := r.now(), r.dispatch.Look(bounded, part, true)
-		end()
 		for i := range all {
-			if err := r.complete(all[i]); err != nil {
-				return err
-			}
 			if s, err := stockOf(part[i], all[i], asOf); err == nil {
 				found(&s)
 			}
 		}
 	}
 	return nil
+}
+
+// exactCuts reads up to shardrpc.MaxLook SKUs in one batch. The shards respond at different times, so the batch can
+// count units twice that moved in between. Such a SKU is read again.
+func (r *stock) exactCuts(ctx context.Context, skus []allocator.SKU) ([]shardrpc.Gathered, error) {
+	ctx, end, err := r.during(ctx, anyOther)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	all := r.dispatch.Look(ctx, skus, true)
+	for i := range all {
+		err = r.complete(all[i])
+		if err == nil && !all[i].Exact() {
+			all[i], err = r.exactCut(ctx, skus[i], false)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
 }
 
 // Documents is Look for who shows SKUs: bundles have what their components allow.
