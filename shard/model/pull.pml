@@ -80,6 +80,11 @@ typedef pull {
 pull p[PAIRS + LATE];
 
 byte faults = FAULTS;
+#ifdef DISTRIBUTE
+byte pushes = DISTRIBUTE;  /* transfers that may still be made without a pull */
+byte pushed;               /* units of such a transfer that are in transit */
+byte pushed_to;
+#endif
 #ifdef COUNT
 byte transfers;
 #endif
@@ -233,6 +238,37 @@ end:	do
 }
 #endif
 
+#ifdef DISTRIBUTE
+/* A transfer that no request has asked for: an anchor distributes stock, or a
+ * leader of an older release returns a small stock. The sender may have planned
+ * it long ago, so it can take any units, even those of the oldest request. Such
+ * a transfer follows an event, so there are only finitely many. */
+inline push(from, to) {
+	pushed = 1;
+	if
+	:: true
+	:: AVAIL(from, 0) > 1 -> pushed = 2
+	fi;
+	AVAIL(from, 0) = AVAIL(from, 0) - pushed;
+	pushed_to = to;
+	moving++;
+#ifndef ENDLESS
+	pushes--
+#endif
+}
+
+proctype Delivery() {
+	ready;
+end:	do
+	:: d_step { pushed > 0 ->
+		AVAIL(pushed_to, 0) = AVAIL(pushed_to, 0) + pushed;
+		moving--; pushed = 0; pushed_to = 0 }
+	od
+}
+
+#define MAY_PUSH(from) (pushes > 0 && pushed == 0 && AVAIL(from, 0) > 0)
+#endif
+
 inline goes(r) {
 	is[r] = over; home[r] = 0; age[r] = 0;
 	NEED(r, 0) = 0
@@ -321,6 +357,14 @@ end:	do
 	:: d_step { AVAIL(1, 0) > 0 -> AVAIL(1, 0) = AVAIL(1, 0) - 1; unsold[0] = unsold[0] - 1 }
 	:: d_step { AVAIL(2, 0) > 0 -> AVAIL(2, 0) = AVAIL(2, 0) - 1; unsold[0] = unsold[0] - 1 }
 #endif
+#ifdef DISTRIBUTE
+	:: atomic { MAY_PUSH(0) -> push(0, 1) }
+	:: atomic { MAY_PUSH(0) -> push(0, 2) }
+	:: atomic { MAY_PUSH(1) -> push(1, 0) }
+	:: atomic { MAY_PUSH(1) -> push(1, 2) }
+	:: atomic { MAY_PUSH(2) -> push(2, 0) }
+	:: atomic { MAY_PUSH(2) -> push(2, 1) }
+#endif
 #ifdef CRASHES
 	:: atomic { faults > 0 ->
 		faults--;
@@ -405,6 +449,9 @@ init {
 		run Late(PAIRS);
 #endif
 		run Home(0); run Home(1); run Home(2);
+#ifdef DISTRIBUTE
+		run Delivery();
+#endif
 		run World();
 		ready = true
 	}
