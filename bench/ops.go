@@ -90,7 +90,7 @@ func (o *opsPort) empty(skus []string) {
 		if err := o.do(ctx, call{method: http.MethodGet, path: skuPath(skus[i], "?consistency=strong"), into: &left}); err != nil {
 			return err
 		}
-		gone := api.AdjustRequest{Delta: -left.Available, Reason: "benchmark"}
+		gone := api.AdjustRequest{Delta: -(left.Available + left.InTransit), Reason: "benchmark"}
 		return o.do(ctx, call{method: http.MethodPost, path: skuPath(skus[i], "/adjust"), key: skus[i] + "-empty", body: gone})
 	})
 }

@@ -16,6 +16,8 @@ const (
 	// settleTime is how long the shards get to exchange their messages after a step. It includes one round
 	// of the task that sends idle units back to their anchor shard.
 	settleTime = 130 * time.Millisecond
+	// transferTime is how long units are in transit between two shards at most.
+	transferTime = 15 * time.Millisecond
 	// longestStep bounds the time that one step takes on both clusters, including the settling before and after it.
 	longestStep = 1500 * time.Millisecond
 )
@@ -204,15 +206,21 @@ func (c *comparison) record(call scriptCall, response document) {
 	}
 }
 
-// settle waits until the shards have exchanged their messages, and reads both states. Shards also send idle units
-// back periodically, and a read can coincide with such a transfer. A state that differs is therefore read once more.
+// settle waits until the shards have exchanged their messages, and reads both states. An anchor shard distributes a
+// SKU about a second after a change, and a read can coincide with that once per SKU. A state that differs is therefore
+// read again.
 func (c *comparison) settle() {
 	<-time.After(settleTime)
 	c.after = c.one.readAll()
 	c.afterSeveral = c.several.readAll()
-	if !maps.EqualFunc(c.after, c.afterSeveral, maps.Equal) {
-		<-time.After(settleTime)
+	pause := settleTime
+	for range shopSKUs {
+		if maps.EqualFunc(c.after, c.afterSeveral, maps.Equal) {
+			break
+		}
+		<-time.After(pause)
 		c.afterSeveral = c.several.readAll()
+		pause = transferTime
 	}
 	c.recordBackorders()
 }

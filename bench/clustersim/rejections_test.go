@@ -22,7 +22,7 @@ type catalogueShop struct {
 }
 
 // withCatalogue runs a test in virtual time, on a cluster in which each of the SKUs has the same stock.
-func withCatalogue(t *testing.T, shards, skus, onHand int, test func(*catalogueShop)) {
+func withCatalogue(t *testing.T, shards, skus, onHand int, test func(*catalogueShop), configure ...func(*cluster)) {
 	inVirtualTime(t, func(t *testing.T) {
 		shop := &catalogueShop{cluster: newCluster(t, 1, hosts, shards)}
 		shop.roundTrip.Store(int64(time.Millisecond))
@@ -30,6 +30,9 @@ func withCatalogue(t *testing.T, shards, skus, onHand int, test func(*catalogueS
 		shop.net = memnet.NewOver(memnet.NewWires(oneWay, nil))
 		shop.base.Metrics = &shop.collectors
 		shop.slow(usualDelay, 2*time.Millisecond)
+		for _, change := range configure {
+			change(shop.cluster)
+		}
 		defer shop.close()
 		if err := shop.openAll(); err != nil {
 			t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"stockade/router/api"
 )
@@ -178,6 +179,7 @@ func (c *conformance) calls() (all []conformanceCall) {
 }
 
 func (c *conformance) compare(outcomes []outcome) {
+	const leftTimeout = 5 * time.Second // Units are not available while they are in transit between shards.
 	if want := len(c.calls()); len(outcomes) != want {
 		c.t.Fatalf("%d outcomes of %d calls", len(outcomes), want)
 	}
@@ -202,10 +204,16 @@ func (c *conformance) compare(outcomes []outcome) {
 				c.t.Errorf("%s: %s %v took %d requests, want %d", one.Case, call.Call, call.With, sent, call.Requests)
 			}
 		}
-		var left api.Availability
-		must(c.t, http.StatusOK, http.MethodGet, c.nodes[0].HTTP, "/v1/skus/"+one.sku+"/availability?consistency=strong", "", nil).into(c.t, &left)
-		if !missing && left.Available != one.Left {
-			c.t.Errorf("%s: %d units are left, want %d", one.Case, left.Available, one.Left)
+		err := soon(leftTimeout, func() error {
+			var left api.Availability
+			must(c.t, http.StatusOK, http.MethodGet, c.nodes[0].HTTP, "/v1/skus/"+one.sku+"/availability?consistency=strong", "", nil).into(c.t, &left)
+			if !missing && left.Available != one.Left {
+				return fmt.Errorf("%d units are left, want %d", left.Available, one.Left)
+			}
+			return nil
+		})
+		if err != nil {
+			c.t.Errorf("%s: %v", one.Case, err)
 		}
 	}
 }
