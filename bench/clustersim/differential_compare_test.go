@@ -14,7 +14,7 @@ import (
 
 const (
 	// settleTime is how long the shards get to exchange their messages after a step. It includes one round
-	// of the task that sends idle units back to their anchor shard.
+	// of the task that returns units to the anchor shard if their SKU keeps its stock there.
 	settleTime = 130 * time.Millisecond
 	// transferTime is how long units are in transit between two shards at most.
 	transferTime = 15 * time.Millisecond
