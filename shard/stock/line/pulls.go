@@ -164,7 +164,7 @@ func (q *queue) claim(here *allocator.BucketReport, due allocator.Quantity, now 
 		return !l.anchor.dry
 	}
 	if len(l.lack) == 0 {
-		return here.Known
+		return here.Known && len(q.picture.missing) == 0 // After a failed read, only another read can find units.
 	}
 	l.anchor = claim{received: here.With(anchor).Received}
 	q.ask(ask{Giver: anchor, Quantity: sumOf(l.lack)}, slices.Clone(l.lack), !here.Known, now)
