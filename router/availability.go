@@ -94,7 +94,7 @@ func (r *stock) AvailableOf(ctx context.Context, skus []allocator.SKU) (map[allo
 	available, composed := make(map[allocator.SKU]int64, len(skus)), bundles(nil)
 	err = r.lookAt(ctx, skus, func(sku allocator.SKU, all shardrpc.Gathered, _ time.Time) {
 		if all.Known() {
-			available[sku] = int64(all.Available())
+			available[sku] = int64(availableOnce(all.Cut))
 		}
 		composed = composed.with(all.Cut, &api.Availability{SKU: string(sku), Status: api.SaleOn})
 	})
@@ -175,8 +175,8 @@ func (r *stock) availability(sku allocator.SKU, units allocator.Quantity, all sh
 	case a.SoldOut:
 		a.Status = api.SaleSoldOut
 	default:
-		a.Available = int64(s.Available() / units)
-		a.InStock = min(a.Available, int64(max(0, s.Units()-s.Anchor.Short)/units))
+		a.Available = int64(availableOnce(s.Cut) / units)
+		a.InStock = min(a.Available, int64(max(0, s.Units()-countedTwice(s.Cut)-s.Anchor.Short)/units))
 	}
 	return a, nil
 }

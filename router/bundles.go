@@ -164,7 +164,7 @@ func (r *stock) assemble(ctx context.Context, all bundles, strong bool) (err err
 		b := &all[i]
 		b.units, b.of.Available, b.of.InStock, b.of.SoldOut, b.of.MayReturn = math.MaxInt64, math.MaxInt64, math.MaxInt64, false, true
 		for _, c := range b.components {
-			b.units = min(b.units, int64(parts[allocator.SKU(c.SKU)].Available())/c.Quantity)
+			b.units = min(b.units, int64(availableOnce(parts[allocator.SKU(c.SKU)].Cut))/c.Quantity)
 			part, err := r.availability(allocator.SKU(c.SKU), allocator.Quantity(c.Quantity), parts[allocator.SKU(c.SKU)], asOf)
 			if err != nil { // it was deleted since
 				part = api.Availability{Status: api.SaleSoldOut, SoldOut: true}

@@ -31,10 +31,37 @@ func (r *core) exactCut(ctx context.Context, sku allocator.SKU, strong bool) (sh
 		if all.Exact() {
 			return all, nil
 		}
-		if !sleep.For(ctx, pause/2+rand.N(pause/2)) {
-			return all, unavailable(allocator.Anchor(sku, r.inUse), shardrpc.ReasonDeadline, time.Time{})
+		if err := r.pauseBeforeCut(ctx, sku, pause); err != nil {
+			return all, err
 		}
 	}
+}
+
+// pauseBeforeCut waits for at most pause before a SKU is read again. If ctx ends first, it returns an *Unavailable
+// that names the SKU's anchor shard.
+func (r *core) pauseBeforeCut(ctx context.Context, sku allocator.SKU, pause time.Duration) error {
+	if !sleep.For(ctx, pause/2+rand.N(pause/2)) {
+		return unavailable(allocator.Anchor(sku, r.inUse), shardrpc.ReasonDeadline, time.Time{})
+	}
+	return nil
+}
+
+// countedTwice returns the number of units that appear in two reports of a cut, because the sender reported before a
+// transfer and the receiver after it. It returns 0 for an exact cut.
+func countedTwice(cut allocator.Cut) (units allocator.Quantity) {
+	for i := range cut {
+		for _, flow := range cut[i].Flows {
+			if sender := cut.Of(flow.Peer); sender != nil {
+				units += max(0, flow.Received-sender.With(cut[i].Shard).Sent)
+			}
+		}
+	}
+	return units
+}
+
+// availableOnce returns the available units of a cut that may be inexact, without counting any unit twice.
+func availableOnce(cut allocator.Cut) allocator.Quantity {
+	return max(0, cut.Available()-countedTwice(cut))
 }
 
 func (r *core) cut(ctx context.Context, sku allocator.SKU, strong bool) (shardrpc.Gathered, error) {

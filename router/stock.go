@@ -65,22 +65,39 @@ func (r *stock) Look(ctx context.Context, skus []allocator.SKU, found func(*Stoc
 }
 
 // exactCuts reads up to shardrpc.MaxLook SKUs in one batch. The shards respond at different times, so the batch can
-// count units twice that moved in between. Such a SKU is read again.
+// count units twice that moved in between. All such SKUs are read again together, because a restock puts many SKUs
+// in transit at the same time.
 func (r *stock) exactCuts(ctx context.Context, skus []allocator.SKU) ([]shardrpc.Gathered, error) {
 	ctx, end, err := r.during(ctx, anyOther)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
-	all := r.dispatch.Look(ctx, skus, true)
-	for i := range all {
-		err = r.complete(all[i])
-		if err == nil && !all[i].Exact() {
-			all[i], err = r.exactCut(ctx, skus[i], false)
+	exact := make(map[allocator.SKU]shardrpc.Gathered, len(skus))
+	pending := skus
+	for pause := minCutPause; ; pause = min(2*pause, maxCutPause) {
+		var inexact []allocator.SKU
+		for i, cut := range r.dispatch.Look(ctx, pending, true) {
+			if err := r.complete(cut); err != nil {
+				return nil, err
+			}
+			if cut.Exact() {
+				exact[pending[i]] = cut
+			} else {
+				inexact = append(inexact, pending[i])
+			}
 		}
-		if err != nil {
+		if len(inexact) == 0 {
+			break
+		}
+		pending = inexact
+		if err := r.pauseBeforeCut(ctx, pending[0], pause); err != nil {
 			return nil, err
 		}
+	}
+	all := make([]shardrpc.Gathered, len(skus))
+	for i, sku := range skus {
+		all[i] = exact[sku]
 	}
 	return all, nil
 }

@@ -1,9 +1,12 @@
 package router
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
 	"stockade/allocator"
+	"stockade/shard/bubble"
 )
 
 // An import bases its counts on these figures, so units that are counted twice would corrupt the stock.
@@ -26,5 +29,65 @@ func TestLookCountsMovingUnitsOnce(t *testing.T) {
 	err := r.Look(t.Context(), []allocator.SKU{"a"}, func(s *Stock) { onHand = s.Sums().OnHand })
 	if err != nil || onHand != 10 {
 		t.Errorf("expected 10 units on hand, got %d and error %v", onHand, err)
+	}
+}
+
+// After an import, many SKUs are in transit together. One pause for each of them would exceed the deadline.
+func TestLookRepeatsInexactReadsTogether(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const staleReads = 3
+		c := newFakeCluster(t, 2)
+		r := c.router(t)
+		var skus []allocator.SKU
+		beforeTransfer := make(map[allocator.SKU]allocator.BucketReport)
+		for i := range 50 {
+			sku := allocator.SKU(fmt.Sprint("sku-", i))
+			skus = append(skus, sku)
+			put(t, r, string(sku), 10)
+			anchor := allocator.Anchor(sku, 2)
+			beforeTransfer[sku] = c.States[anchor].Bucket(sku)
+			c.Pull(1-anchor, sku)
+		}
+		reads := make(map[allocator.SKU]int)
+		c.Bend = func(report *allocator.BucketReport) {
+			if report.Anchor && reads[report.SKU] < staleReads {
+				reads[report.SKU]++
+				*report = beforeTransfer[report.SKU]
+			}
+		}
+
+		start := time.Now()
+		var onHand int64
+		err := r.Look(t.Context(), skus, func(s *Stock) { onHand += s.Sums().OnHand })
+		if err != nil || onHand != 500 {
+			t.Errorf("expected 500 units on hand, got %d and error %v", onHand, err)
+		}
+		if paused := time.Since(start); paused > staleReads*maxCutPause {
+			t.Errorf("expected %d pauses of at most %v, got %v in total", staleReads, maxCutPause, paused)
+		}
+	})
+}
+
+// The reports of a SKU with constant transfers may never be exact. Availability reads must succeed all the same.
+func TestAvailabilityCountsMovingUnitsOnce(t *testing.T) {
+	c := newFakeCluster(t, 2)
+	r := c.router(t)
+	put(t, r, "a", 10)
+	anchor := allocator.Anchor("a", 2)
+	beforeTransfer := c.States[anchor].Bucket("a")
+	c.Pull(1-anchor, "a")
+	c.Bend = func(report *allocator.BucketReport) {
+		if report.Shard == anchor {
+			*report = beforeTransfer
+		}
+	}
+
+	single, err := r.Availability(t.Context(), "a", false)
+	if err != nil || single.Available != 10 || single.InStock != 10 {
+		t.Errorf("Availability: expected 10 units, got %+v and error %v", single, err)
+	}
+	available, err := r.AvailableOf(t.Context(), []allocator.SKU{"a"})
+	if err != nil || available["a"] != 10 {
+		t.Errorf("AvailableOf: expected 10 units, got %v and error %v", available, err)
 	}
 }
