@@ -15,9 +15,9 @@ const (
 	// maxUnwatchedSKUs replaces maxSKUs while no console is open. A console that is opened during a flash sale, or
 	// just after it, still finds the chart of the busiest SKU.
 	maxUnwatchedSKUs = 2
-	// rankingPause limits the cost of ranking the SKUs, which grows with the catalogue. While no console is open, each
-	// ranking is followed by a pause that is this many times as long, up to History.
-	rankingPause = 1000
+	// rankingPausePerSKU limits the cost of ranking the SKUs, which grows with the catalogue. While no console is open,
+	// each ranking is followed by a pause of this length for each ranked SKU, up to History.
+	rankingPausePerSKU = 500 * time.Microsecond
 	// lookTime bounds the stock reads of one sample.
 	lookTime = 500 * time.Millisecond
 	// strandedAfter is how long units may be in transit between shards. A transfer takes milliseconds, and up to two
@@ -39,7 +39,7 @@ type skuSampler struct {
 func (s *skuSampler) sample(now time.Time, watched bool) (skus []api.BusySKU, partial bool) {
 	paused := !watched && now.Before(s.nextRanking)
 	if !paused {
-		s.rank()
+		s.rank(now)
 	}
 	names := s.busiest
 	if !watched {
@@ -49,11 +49,10 @@ func (s *skuSampler) sample(now time.Time, watched bool) (skus []api.BusySKU, pa
 }
 
 // rank finds the busiest SKUs, and starts the pause until the next ranking.
-func (s *skuSampler) rank() {
-	start := time.Now()
+func (s *skuSampler) rank(now time.Time) {
 	busy := s.source.Busy()
 	s.busiest = slices.Clone(busy[:min(len(busy), maxSKUs)])
-	s.nextRanking = start.Add(min(rankingPause*time.Since(start), History))
+	s.nextRanking = now.Add(min(time.Duration(len(busy))*rankingPausePerSKU, History))
 }
 
 // read reads the SKUs from all shards, and detects stranded transfers.

@@ -1,0 +1,28 @@
+package console
+
+import (
+	"testing"
+	"time"
+
+	"stockade/allocator"
+	"stockade/shard/bubble"
+)
+
+func TestStallDoesNotSuspendRanking(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		rankings := 0
+		source := new(counters).source()
+		source.Busy = func() []allocator.SKU {
+			rankings++
+			time.Sleep(300 * time.Millisecond)
+			return []allocator.SKU{"shoes"}
+		}
+		sampler := &skuSampler{source: &source}
+		start := time.Now()
+		sampler.sample(start, false)
+		sampler.sample(start.Add(time.Second), false)
+		if rankings != 2 {
+			t.Errorf("expected a ranking in each of 2 seconds, got %d", rankings)
+		}
+	})
+}
