@@ -72,6 +72,7 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 			}
 			if after != began {
 				failures = 0
+				n = nil // The stream made progress, so the reconnect is a first attempt, which avoids fallback nodes.
 			}
 			if !pause(ctx, backoff(failures)) {
 				yield(api.Event{}, ctx.Err())
