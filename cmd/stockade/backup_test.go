@@ -201,8 +201,13 @@ func TestBackupOnTheCommandLine(t *testing.T) {
 	held := hold(t, old, "shirt", "order-1")
 	says("to "+file+"\n", "backup", file)
 	says("open reservations  1\n", "backup", "verify", file)
-	if x := inspected(t, exitOK, file, "--skus"); x.Backup == nil || x.Backup.Reservations != 1 || len(x.SKUs) != 1 || x.SKUs[0] != (inspect.SKU{SKU: "shirt", Available: 9, Reserved: 1}) {
-		t.Errorf("of a backup: %+v", x)
+	contents := inspected(t, exitOK, file, "--skus")
+	if contents.Backup == nil || contents.Backup.Reservations != 1 || len(contents.SKUs) != 1 {
+		t.Fatalf("expected a backup with one reservation and one SKU, got %+v", contents)
+	}
+	shirt := contents.SKUs[0] // Some of its units may have been in transit between the shards.
+	if shirt != (inspect.SKU{SKU: "shirt", Available: 9 - shirt.InTransit, InTransit: shirt.InTransit, Reserved: 1}) {
+		t.Errorf("expected 9 units available or in transit and 1 reserved, got %+v", shirt)
 	}
 	for range 2 {
 		says("to "+many, "backup", "--to", many, "--keep", "1")
