@@ -29,7 +29,7 @@ BENCHPKG ?= ./allocator/...
 # How many times make bench, bench-tls, bench-peers and growth repeat each measurement, and how long it lasts. Set BEFORE
 # to the path of another stockade binary to compare it with this build in make bench, bench-tls and growth.
 ROUNDS  ?= 5
-SECONDS ?= $(if $(filter hot catalogue,$(PART)),2,3)
+SECONDS ?= $(if $(filter hot,$(PART)),2,3)
 
 # The version of a release and its target platforms.
 VERSION   ?= $(shell deploy/release/version.sh)

@@ -237,17 +237,21 @@ func (b *bench) longSale(stopped context.Context) {
 	b.forEachLayout(stopped, layouts, func(l layout, m *machines) {
 		short, _ := m.measure(d, each)
 		long, history := m.measure(d, longSaleDuration)
-		rates[l] = append(rates[l], long.rate())
+		// The history that is still unwritten at the end of the run would have taken CPU time from the sale.
+		chargedRate := long.rate() / (1 + history)
+		rates[l] = append(rates[l], chargedRate)
 		name := fmt.Sprintf("%s for %v, %v", d.name, longSaleDuration, l)
 		b.noteOutcomes(name, long.tally)
 		b.note(none, long.rate()/short.rate(), "%s: throughput ÷ a run of %v", name, each)
 		b.note(none, long.elections, "%s: elections", name)
 		b.note(none, 100*history, "%s: CPU time for the remaining history, %% of the run's quota", name)
+		b.note(none, chargedRate, "%s: reservations/s, including the remaining history", name)
 	})
 	sharded := layouts[len(layouts)-1]
 	for _, baseline := range layouts[:len(layouts)-1] {
 		for round, rate := range rates[sharded] {
-			b.note(none, rate/rates[baseline][round], "%s for %v: (%v) ÷ (%v)", d.name, longSaleDuration, sharded, baseline)
+			b.note(none, rate/rates[baseline][round], "%s for %v, including the remaining history: (%v) ÷ (%v)",
+				d.name, longSaleDuration, sharded, baseline)
 		}
 	}
 	b.print()

@@ -1,6 +1,9 @@
 package peers
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // The sale of a catalog that sells out has three phases, each a fixed number of three-SKU carts. A fixed duration
 // would measure a faster build later in the sale, when more carts are rejected.
@@ -69,6 +72,10 @@ func (b *bench) sellOutOn(of build, activeShards int, shards string, againstHot 
 		b.note(none, runs[i].completedRate(), "%s, %d connections: completed carts/s", name, n)
 		b.note(none, runs[i].rejectedPercent(), "%s, %d connections: rejected with 409, %%", name, n)
 	}
+	// Most carts of the sale are sent on sellOutConnections, so the hot SKU is compared at that number.
+	hotRate := hot[slices.Index(connections, sellOutConnections)]
+	b.note(none, wholeSale.completedRate()/hotRate, "%s, whole sale: completed carts ÷ hot SKU", name)
+	b.note(none, wholeSale.completedRate(), "%s, whole sale: completed carts/s", name)
 	b.noteErrors(name+", whole sale", wholeSale, alwaysZero)
 }
 
