@@ -46,6 +46,8 @@ type Arrival struct {
 	Deadline  time.Time        // when it must have been answered
 	WaitUntil time.Time        // until when it waits for units to come back; zero: it does not
 	Of        allocator.Key    // of a request that has other entries, of which one is enough; else zero
+	// Essential marks a command other than a new reservation. It is admitted and kept however long its pulls wait.
+	Essential bool
 }
 
 // Local tells what this shard has applied.
@@ -170,18 +172,18 @@ func (d *Desk) LastWait(sku allocator.SKU) (until time.Time) {
 func (d *Desk) Stranded(now time.Time, needs []Need) (anchor allocator.ShardID, ok bool) {
 	for _, n := range needs {
 		anchor = allocator.Anchor(n.SKU, d.shards)
-		if d.of[anchor] >= MaxStranded && now.Before(d.silent[anchor].Add(outage)) {
+		if d.of[anchor] >= MaxStranded && d.unresponsive(anchor, now) {
 			return anchor, true
 		}
 	}
 	return 0, false
 }
 
-// Park admits a request. It returns false if too many requests are waiting, or if the request would wait too long
-// for a pull.
+// Park admits a request. It returns false if too many requests are waiting, or if the request is not essential
+// and would wait too long for a pull.
 func (d *Desk) Park(a Arrival) (ID, bool) {
 	waits := !a.WaitUntil.IsZero()
-	if len(d.entries) >= MaxEntries || waits && d.patient >= MaxPatient || d.congested(&a) {
+	if len(d.entries) >= MaxEntries || waits && d.patient >= MaxPatient || !a.Essential && d.congested(&a) {
 		return 0, false
 	}
 	d.lastID++

@@ -19,6 +19,7 @@ type Distribution struct {
 
 // Distribute plans how the anchor tops up the other shards with a SKU. A shard that has less than half of an equal
 // share is topped up to a full share. The anchor keeps its own share and the units that its waiting requests claim.
+// If its share does not exceed the SKU's LowAt, it keeps LowAt+1 units instead.
 //
 // reports has the levels of the shards that responded. It may be stale or incomplete, which only makes the shares less
 // even. The plan opens at most maxNewBuckets buckets.
@@ -43,7 +44,8 @@ func (d *Desk) Distribute(sku allocator.SKU, reports allocator.Cut, now allocato
 	}
 
 	var plan Distribution
-	surplus := unclaimed - share
+	// If the anchor's bucket looked low while the whole stock is not, every supply scan would read all shards.
+	surplus := unclaimed - max(share, anchor.Policy.LowAt+1)
 	for i := range others {
 		if surplus <= 0 {
 			break

@@ -26,6 +26,10 @@ func TestDistribute(t *testing.T) {
 		{name: "half a share is enough", available: [4]allocator.Quantity{31, 5, 4, 0}, want: "[0 0 6 10]"},
 		{name: "the anchor keeps its share", available: [4]allocator.Quantity{14, 26, 0, 0}, want: "[0 0 4 0]"},
 		{name: "the anchor has no surplus", available: [4]allocator.Quantity{5, 35, 0, 0}, want: "[0 0 0 0]"},
+		{
+			name: "the anchor stays above low_at", available: [4]allocator.Quantity{40},
+			policy: allocator.Policy{LowAt: 15}, want: "[0 10 10 4]",
+		},
 		{name: "an unreachable shard", available: [4]allocator.Quantity{40, 0, unreachable, 0}, want: "[0 10 0 10]"},
 		{
 			name: "units in transit count", available: [4]allocator.Quantity{30},

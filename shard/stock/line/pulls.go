@@ -81,6 +81,11 @@ const silence = 250 * time.Millisecond
 // outage is for how long after that it counts as gone. Meanwhile it is asked again, if anybody needs it.
 const outage = time.Second
 
+// unresponsive reports whether a shard has recently stopped responding to pulls.
+func (d *Desk) unresponsive(shard allocator.ShardID, now time.Time) bool {
+	return now.Before(d.silent[shard].Add(outage))
+}
+
 // Unanswered reports that a shard did not respond to a Pull. The call of Granted for that pull must come next.
 // If the shard still responds to other pulls, it is only overloaded, and turning to other shards would add load.
 func (d *Desk) Unanswered(now time.Time, giver allocator.ShardID) {
@@ -94,7 +99,7 @@ func (d *Desk) Unanswered(now time.Time, giver allocator.ShardID) {
 
 // Granted answers a Pull: the giver sent that many units.
 func (d *Desk) Granted(now time.Time, sku allocator.SKU, giver allocator.ShardID, units allocator.Quantity) {
-	d.window(giver).finish(now, sku)
+	d.window(giver).finish(now, sku, units)
 	q := d.lines[sku]
 	if q == nil {
 		return

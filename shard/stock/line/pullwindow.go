@@ -41,7 +41,7 @@ type pullWindow struct {
 	upcoming int                         // new queues for SKUs of this anchor that have not been served yet
 
 	size         float64       // the limit of inFlight
-	fastest      time.Duration // the lowest latency so far
+	fastest      time.Duration // the lowest latency of a pull that granted units
 	latency      time.Duration // a moving average; zero before the first response
 	lastResponse time.Time
 	failed       bool // The pull that finishes next got no response.
@@ -80,7 +80,7 @@ func (w *pullWindow) capacity(within time.Duration, now time.Time) int {
 }
 
 // finish removes a pull from the window, and adapts the window to the pull's latency.
-func (w *pullWindow) finish(now time.Time, sku allocator.SKU) {
+func (w *pullWindow) finish(now time.Time, sku allocator.SKU, granted allocator.Quantity) {
 	sent, ok := w.inFlight[sku]
 	if !ok {
 		return
@@ -96,6 +96,8 @@ func (w *pullWindow) finish(now time.Time, sku allocator.SKU) {
 	w.latency += (latency - w.latency) / latencySmoothing
 	if !w.failed {
 		w.lastResponse = now
+	}
+	if granted > 0 { // An empty grant needs no commit, so it is faster than any real pull.
 		w.fastest = min(w.fastest, latency)
 	}
 	w.failed = false
@@ -153,8 +155,9 @@ func (d *Desk) advanceBacklogs(now time.Time) {
 	}
 }
 
-// shedExcess rejects the requests whose pulls would wait longer than shedPullWait. It spares requests that wait for
-// stock to return. It also spares requests whose turn has come, so that a cart of any size can be served.
+// shedExcess rejects the requests whose pulls would wait longer than shedPullWait. It spares essential requests and
+// requests that wait for stock to return. It also spares requests whose turn has come, so that a cart of any size can
+// be served.
 func (d *Desk) shedExcess(w *pullWindow, now time.Time) {
 	keep := max(w.capacity(shedPullWait, now), 1)
 	if len(w.backlog) <= keep {
@@ -171,7 +174,7 @@ func (d *Desk) shedExcess(w *pullWindow, now time.Time) {
 	}
 	for _, pull := range w.backlog[keep:] {
 		for _, e := range pull.queue.entries {
-			if e.id > newestSpared && e.waiting() && !e.patient(now) && !e.place(pull.queue).here {
+			if e.id > newestSpared && e.waiting() && !e.Essential && !e.patient(now) && !e.place(pull.queue).here {
 				d.act(Action{Kind: Shed, ID: e.id, Request: e.Request})
 				d.drop(e)
 			}
@@ -209,7 +212,11 @@ func (d *Desk) cancel(pull queuedPull) {
 func (d *Desk) congested(a *Arrival) bool {
 	limit := min(maxPullWait, a.Deadline.Sub(a.At)/2)
 	for _, need := range a.Needs {
-		w := d.window(allocator.Anchor(need.SKU, d.shards))
+		anchor := allocator.Anchor(need.SKU, d.shards)
+		if d.unresponsive(anchor, a.At) { // Other shards may have the units. Stranded limits these requests.
+			continue
+		}
+		w := d.window(anchor)
 		queued := len(w.inFlight) + len(w.backlog) + w.upcoming - int(w.size)
 		if len(w.inFlight) == 0 || queued <= w.capacity(limit, a.At) || d.Lined(need.SKU) {
 			continue

@@ -16,6 +16,7 @@ type loadTest struct {
 	busyUntil   time.Time
 	pending     []pendingPull
 	lastSKU     int
+	essential   bool // whether new requests are essential
 
 	served, overloaded, late, timeouts int
 	slowestRejection                   time.Duration
@@ -36,7 +37,8 @@ func (l *loadTest) request(lines int) {
 			needs = append(needs, Need{SKU: sku, Quantity: 1})
 		}
 	}
-	if _, ok := l.desk.Park(Arrival{Request: l.now, Needs: needs, At: l.now, Deadline: l.now.Add(2 * time.Second)}); !ok {
+	arrival := Arrival{Request: l.now, Needs: needs, At: l.now, Deadline: l.now.Add(2 * time.Second), Essential: l.essential}
+	if _, ok := l.desk.Park(arrival); !ok {
 		l.overloaded++
 	}
 }
@@ -179,5 +181,47 @@ func TestBurstIsLimitedBeforeTheFirstResponse(t *testing.T) {
 	}
 	if most := 2*minPullWindow/lines + 1; l.desk.Len() > most {
 		t.Errorf("expected at most %d carts to be admitted, got %d", most, l.desk.Len())
+	}
+}
+
+func TestFullWindowOfAnUnresponsiveAnchorRejectsNothing(t *testing.T) {
+	l := &loadTest{counter: newCounter(t), latency: time.Hour}
+	l.request(minPullWindow)
+	l.tick()
+	l.now = l.now.Add(responsiveFor)
+	l.desk.Unanswered(l.now, 1)
+	l.desk.Granted(l.now, l.pending[0].sku, 1, 0)
+	for range 100 {
+		l.request(1)
+	}
+	if l.overloaded > 0 {
+		t.Errorf("expected all requests to be admitted, got %d rejections", l.overloaded)
+	}
+}
+
+func TestEmptyGrantDoesNotMakeSlowPullsLookDelayed(t *testing.T) {
+	l := &loadTest{counter: newCounter(t), latency: time.Hour}
+	l.request(2)
+	l.tick()
+	l.desk.Granted(l.now.Add(time.Millisecond), l.pending[0].sku, 1, 0)
+	l.desk.Granted(l.now.Add(maxBaseLatency), l.pending[1].sku, 1, 1)
+	if w := l.desk.window(1); w.saturated {
+		t.Errorf("expected an unsaturated window, got a saturated one with a lowest latency of %v", w.fastest)
+	}
+}
+
+func TestEssentialRequestsAreNotShed(t *testing.T) {
+	const requests = 4 * minPullWindow
+	l := &loadTest{counter: newCounter(t), latency: time.Hour, essential: true}
+	l.request(minPullWindow)
+	l.tick()
+	l.now = l.now.Add(shedPullWait)
+	for range requests {
+		l.request(1)
+	}
+	l.desk.Granted(l.now, l.pending[0].sku, 1, 1) // The slow response saturates the window.
+	l.tick()
+	if l.overloaded > 0 {
+		t.Errorf("expected all %d essential requests to be kept, got %d rejections", requests, l.overloaded)
 	}
 }
