@@ -114,6 +114,9 @@ func readEvents(ctx context.Context, c *Client, n *node, after *string, yield fu
 	for {
 		line, err := lines.ReadSlice('\n')
 		if err != nil {
+			if errors.Is(context.Cause(ctx), errUnresponsive) {
+				c.nodes.suspend(n, time.Now())
+			}
 			return true, fmt.Errorf("read events from %s: %w", n.base, err)
 		}
 		silent.Reset(silence)
