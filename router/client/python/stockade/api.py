@@ -2527,8 +2527,8 @@ class Stockade(Client):
 
         Returns the policies and stock levels of up to 1,000 SKUs. SKUs that do not exist are omitted.
 
-        The shards are not read at the same instant, so the stock levels can miss units that are transferred between
-        shards during the request. For exact figures, use `GET /v1/skus/{sku}` with `consistency=strong`.
+        The stock levels of each SKU count every unit once, but different SKUs can be read at different times. For a
+        linearizable read, use `GET /v1/skus/{sku}` with `consistency=strong`.
 
         This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
 
@@ -3695,8 +3695,8 @@ class AsyncStockade(AsyncClient):
 
         Returns the policies and stock levels of up to 1,000 SKUs. SKUs that do not exist are omitted.
 
-        The shards are not read at the same instant, so the stock levels can miss units that are transferred between
-        shards during the request. For exact figures, use `GET /v1/skus/{sku}` with `consistency=strong`.
+        The stock levels of each SKU count every unit once, but different SKUs can be read at different times. For a
+        linearizable read, use `GET /v1/skus/{sku}` with `consistency=strong`.
 
         This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
 
