@@ -153,8 +153,8 @@ func TestRejectionsOfManySKUsShareReads(t *testing.T) {
 // be used, and from 125 ms a linearizable read is slow enough to report a partial result first.
 func TestSingleRejectionsOnASlowNetwork(t *testing.T) {
 	withCatalogue(t, 3, 2, 0, func(shop *catalogueShop) {
-		for _, roundTrip := range []time.Duration{70, 100, 150, 200} {
-			roundTrip *= time.Millisecond
+		for _, millis := range []int{70, 100, 150, 200} {
+			roundTrip := time.Duration(millis) * time.Millisecond
 			shop.roundTrip.Store(int64(roundTrip))
 			statuses := countStatuses(12, 1, func(i int) int { return shop.reserve(shop.hosts[i%hosts], i%2) })
 			shop.expectAll(fmt.Sprint("round trip of ", roundTrip), statuses, http.StatusConflict)
