@@ -52,13 +52,13 @@ test: cc ## Run the short tests with the race detector (3 minutes, longer with e
 	@CGO_ENABLED=1 $(TEST) -race -short -timeout 30m -p $$((2 * $$(getconf _NPROCESSORS_ONLN))) ./...
 
 # Tests of real processes often wait. What only computes runs beside them, on the processor time that they leave.
+# The console's tests start as soon as one of the two has finished.
 check: test deps lint-clients test-packages test-containers ## Run everything that CI runs: tests, linters, models, simulators, real processes, containers and deployment files
-	@$(MAKE) --no-print-directory -j2 --output-sync=recurse -o deps check-waiting check-computing
+	@$(MAKE) --no-print-directory -j2 --output-sync=recurse -o deps check-waiting check-computing console
 
 check-waiting:
 	@$(TEST) -timeout 20m ./cmd/stockade
 	@$(TEST) ./bench ./deploy/dashboards
-	@$(MAKE) -o deps console
 
 check-computing:
 	@nice -n 19 $(MAKE) -o deps lint-go manifests sim systems SEEDS=1500 MOMENTS=40 CLUSTERS=4 BULK_SKUS=2100 TIMEOUT=15m
