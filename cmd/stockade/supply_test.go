@@ -29,8 +29,12 @@ func TestSupplyIsTold(t *testing.T) {
 	defer shop.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*startTimeout)
 	defer cancel()
-	next, stop := iter.Pull2(shop.Events(ctx, "0"))
+	next, stop := iter.Pull2(shop.Events(ctx, ""))
 	defer stop()
+	// The stream opens only when it is first read. It must be open before the first event that the test expects.
+	if _, err, _ := next(); err != nil {
+		t.Fatal(err)
+	}
 	buyers := 0
 	for i, step := range []struct {
 		buy  int
