@@ -109,7 +109,7 @@ systems: ## Compile and vet for macOS and Windows
 
 # All states of transfers, refusals and pulls: see shard/model/README.md. What it finds depends on these
 # files alone, so check runs it only when they have changed since.
-model: deps ## Check the protocol models with Spin (3 minutes)
+model: deps ## Check the protocol models with Spin (5 minutes)
 	@shard/model/run.sh
 	@cd shard/model && sha256sum run.sh *.pml >checked
 
