@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
 
@@ -19,7 +20,12 @@ const (
 )
 
 // places are the capacity that requests take: among those in flight, and among those that wait for units.
-type places struct{ work, waiting int64 }
+type places struct {
+	work, waiting int64
+	// extraLines counts the cart lines after the first of each reservation in work. Each line can need a transfer,
+	// so a cart costs about as much as one reservation per line.
+	extraLines int64
+}
 
 // aPlace is what an operation takes that sends no command.
 var aPlace = places{work: 1}
@@ -33,6 +39,19 @@ func (n *places) add(wait time.Duration) {
 	}
 }
 
+// addLines counts the lines of a reservation. Reservations that wait for units have a separate limit.
+func (n *places) addLines(req *api.ReserveBatchItem) {
+	if req.WaitMS == 0 && len(req.Lines) > 1 {
+		n.extraLines += int64(len(req.Lines) - 1)
+	}
+}
+
+// cost returns how much of the in-flight limit a request uses. Extra lines use at most a quarter of the limit, so
+// that an idle router admits the largest valid batch.
+func (r *core) cost(n places) int64 {
+	return n.work + min(n.extraLines, r.limit/4)
+}
+
 // enter takes places for a request, or refuses it without asking a shard, if too many are in flight or its
 // deadline has passed. After success the caller must call leave.
 func (r *core) enter(ctx context.Context, of rank, n places) error {
@@ -42,8 +61,8 @@ func (r *core) enter(ctx context.Context, of rank, n places) error {
 	if !r.waiting.enter(n.waiting) {
 		return &Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true, Waiting: true}
 	}
-	if r.inFlight.Add(n.work) > r.limit-r.limit/int64(of) {
-		r.inFlight.Add(-n.work)
+	if r.inFlight.Add(r.cost(n)) > r.limit-r.limit/int64(of) {
+		r.inFlight.Add(-r.cost(n))
 		r.waiting.living.Add(-n.waiting)
 		return &Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true}
 	}
@@ -56,7 +75,7 @@ func (r *core) enter(ctx context.Context, of rank, n places) error {
 
 // leave gives places back.
 func (r *core) leave(n places) {
-	r.inFlight.Add(-n.work)
+	r.inFlight.Add(-r.cost(n))
 	r.metrics.inFlight.Sub(float64(n.work))
 	if n.waiting != 0 {
 		r.waiting.living.Add(-n.waiting)

@@ -15,6 +15,7 @@ func (r *reservations) ReserveBatch(ctx context.Context, reqs []api.ReserveBatch
 	var taken places
 	for i := range reqs {
 		taken.add(time.Duration(reqs[i].WaitMS) * time.Millisecond)
+		taken.addLines(&reqs[i])
 	}
 	return r.batch(ctx, aReservation, taken, func(i int) (*proposal, error) { return r.reserve(&reqs[i]) })
 }

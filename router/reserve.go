@@ -32,6 +32,7 @@ func (r *reservations) ReserveAsync(ctx context.Context, req *api.ReserveBatchIt
 		done(allocator.Result{}, err)
 		return Pending{}
 	}
+	p.places.addLines(req)
 	return r.ask(ctx, aReservation, p, done)
 }
 

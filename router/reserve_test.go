@@ -339,3 +339,42 @@ func TestNothingIsTakenTwice(t *testing.T) {
 		t.Errorf("%+v (%v)", s, err)
 	}
 }
+
+func TestAdmissionCountsCartLines(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newFakeCluster(t, 4)
+		r := c.router(t, func(r *Router) { r.limit = 16 })
+		var lines []api.Line
+		for _, sku := range []string{"a", "b", "c", "d"} {
+			put(t, r, sku, 100)
+			lines = append(lines, api.Line{SKU: sku, Quantity: 1})
+		}
+		cart := func(key string) api.ReserveBatchItem {
+			return api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: api.ReserveRequest{Lines: lines}}
+		}
+		c.Misbehave(fakeshards.Always(fakeshards.Hold))
+		var wait sync.WaitGroup
+		var batch []api.ReserveBatchItem
+		for i := range 3 {
+			item := cart(fmt.Sprint(i))
+			wait.Go(func() { reserve(t, r, item) })
+			batch = append(batch, cart(fmt.Sprint("first", i)), cart(fmt.Sprint("second", i)))
+		}
+		synctest.Wait()
+		excess := cart("excess")
+		_, err := r.Reserve(t.Context(), excess)
+		var u *Unavailable
+		if !errors.As(err, &u) || u.Reason != shardrpc.ReasonOverloaded || !u.Local {
+			t.Errorf("with 12 of 14 permits taken, a cart of 4 lines returned %v, want a local overload error", err)
+		}
+		c.Misbehave(nil)
+		c.Release()
+		wait.Wait()
+		if _, err := r.ReserveBatch(t.Context(), batch); err != nil {
+			t.Errorf("an idle router rejected a batch with more lines than permits: %v", err)
+		}
+		if n := r.inFlight.Load(); n != 0 {
+			t.Errorf("%d permits are taken after all requests ended, want 0", n)
+		}
+	})
+}
