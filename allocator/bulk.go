@@ -48,15 +48,15 @@ func (*AppendBulkEntry) RequiredRules() Rules { return Rules6 }
 
 // BulkEntry is a stored entry of a bulk job.
 type BulkEntry struct {
-	At   Millis // The log time at which the entry was appended.
-	Data []byte
+	At   Millis `json:"At"` // The log time at which the entry was appended.
+	Data []byte `json:"Data"`
 }
 
 // BulkJobPage contains consecutive entries of a bulk job. It is the zero value if the job is unknown.
 type BulkJobPage struct {
-	Entries []BulkEntry // The entries are shared with the ledger and must not be modified.
-	More    bool        // Further entries follow.
-	Evicted bool        // The job's entries were deleted before the end of BulkJobRetention.
+	Entries []BulkEntry `json:"Entries"` // The entries are shared with the ledger and must not be modified.
+	More    bool        `json:"More"`    // Further entries follow.
+	Evicted bool        `json:"Evicted"` // The job's entries were deleted before the end of BulkJobRetention.
 }
 
 // SealKey settles the outcome of a Restock, an Adjust or a PutSKU at the SKU's anchor. If a command with the key was applied,
@@ -92,8 +92,8 @@ func (*SealKey) RequiredRules() Rules { return Rules6 }
 
 // PauseChange describes the last pause or resume of a SKU. It is the zero value if there was none since format 6.
 type PauseChange struct {
-	Version uint64 // The public version that the change created.
-	Job     uint64 // The value of SetPaused.Job.
+	Version uint64 `json:"Version"` // The public version that the change created.
+	Job     uint64 `json:"Job"`     // The value of SetPaused.Job.
 }
 
 // RequiredRules implements Versioned.

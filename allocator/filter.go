@@ -7,19 +7,19 @@ import (
 
 // OpenFilter chooses open reservations; a zero field allows any.
 type OpenFilter struct {
-	SKU     SKU
-	BuyerID string
-	Buyer   Buyer  // the same, for receipts, which have no texts
-	Key     Key    // of the request
-	Before  Millis // made at this log time or earlier
-	After   uint64 // sequence numbers above this one
+	SKU     SKU    `json:"SKU"`
+	BuyerID string `json:"BuyerID"`
+	Buyer   Buyer  `json:"Buyer"`  // the same, for receipts, which have no texts
+	Key     Key    `json:"Key"`    // of the request
+	Before  Millis `json:"Before"` // made at this log time or earlier
+	After   uint64 `json:"After"`  // sequence numbers above this one
 
-	Reference string
-	Sold      bool // also those that were sold, for as long as units can be returned; by Reference as long as there is a record
-	Ended     bool // also those that ended in any way, as long as there is a record or a receipt
+	Reference string `json:"Reference"`
+	Sold      bool   `json:"Sold"`  // also those that were sold, for as long as units can be returned; by Reference as long as there is a record
+	Ended     bool   `json:"Ended"` // also those that ended in any way, as long as there is a record or a receipt
 
-	Preorders Preorders // with Sold. Since format 5
-	Spelling  Spelling  `json:",omitzero"` // nodes of earlier releases find only the exact one
+	Preorders Preorders `json:"Preorders"`         // with Sold. Since format 5
+	Spelling  Spelling  `json:"Spelling,omitzero"` // nodes of earlier releases find only the exact one
 }
 
 // Spelling says how texts are compared. Receipts have none, and are found by the exact buyer.

@@ -10,8 +10,8 @@ const MaxSeq = 1<<48 - 1
 // ReservationID is the permanent id of a reservation: the shard that decided it
 // and its number there. The zero value is none.
 type ReservationID struct {
-	Shard ShardID
-	Seq   uint64 // 1..MaxSeq
+	Shard ShardID `json:"Shard"`
+	Seq   uint64  `json:"Seq"` // 1..MaxSeq
 }
 
 // IDMark distinguishes the ids of one cluster from those of others. It is part

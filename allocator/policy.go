@@ -19,31 +19,31 @@ const (
 // Policy has the settings of a SKU's sale. Every bucket has a copy; the anchor's
 // is authoritative, and the highest Version wins.
 type Policy struct {
-	Version           uint64   // 1 at creation, one more with each change; clients see PublicVersion
-	SafetyStock       Quantity // withheld from sale, at the anchor
-	MaxPerReservation Quantity // 0: no limit
-	MaxPerBuyer       Quantity // 0: no limit
-	DefaultTTL        Millis
-	MaxTTL            Millis
-	MaxHold           Millis `json:",omitzero"` // from when a reservation was made, over all extensions; 0: no limit. Since format 5
-	SaleStarts        Millis // 0: no start
-	SaleEnds          Millis // 0: no end; else the first moment after the sale
-	LateConfirm       LateConfirm
-	Paused            bool
-	Watch             bool     // the SKU gets its own metric series
-	RequireToken      bool     // reserved only with a purchase token
-	BuyerRequired     bool     // reserved only by a buyer with an id
-	BackorderLimit    Quantity // so many may be sold before they are there
-	ExpectedAt        Millis   // when more units are to come, as the shop says; 0: it does not. Since format 5
-	LowAt             Quantity // with so many left the SKU runs low; 0: no event tells that
-	Short             bool     // a count found fewer units than are held and sold, or buyers wait for some; see ledger/count.go
-	Deleted           bool
-	Composed          bool   // the SKU consists of others and has no stock; routers know of which
-	Born              Millis // 0: no SKU was deleted before this one was made; see ledger/delete.go
-	Group             Group  `json:",omitzero"` // of SKUs that share MaxPerBuyer; see ledger/group.go. Since format 5
+	Version           uint64      `json:"Version"`           // 1 at creation, one more with each change; clients see PublicVersion
+	SafetyStock       Quantity    `json:"SafetyStock"`       // withheld from sale, at the anchor
+	MaxPerReservation Quantity    `json:"MaxPerReservation"` // 0: no limit
+	MaxPerBuyer       Quantity    `json:"MaxPerBuyer"`       // 0: no limit
+	DefaultTTL        Millis      `json:"DefaultTTL"`
+	MaxTTL            Millis      `json:"MaxTTL"`
+	MaxHold           Millis      `json:"MaxHold,omitzero"` // from when a reservation was made, over all extensions; 0: no limit. Since format 5
+	SaleStarts        Millis      `json:"SaleStarts"`       // 0: no start
+	SaleEnds          Millis      `json:"SaleEnds"`         // 0: no end; else the first moment after the sale
+	LateConfirm       LateConfirm `json:"LateConfirm"`
+	Paused            bool        `json:"Paused"`
+	Watch             bool        `json:"Watch"`          // the SKU gets its own metric series
+	RequireToken      bool        `json:"RequireToken"`   // reserved only with a purchase token
+	BuyerRequired     bool        `json:"BuyerRequired"`  // reserved only by a buyer with an id
+	BackorderLimit    Quantity    `json:"BackorderLimit"` // so many may be sold before they are there
+	ExpectedAt        Millis      `json:"ExpectedAt"`     // when more units are to come, as the shop says; 0: it does not. Since format 5
+	LowAt             Quantity    `json:"LowAt"`          // with so many left the SKU runs low; 0: no event tells that
+	Short             bool        `json:"Short"`          // a count found fewer units than are held and sold, or buyers wait for some; see ledger/count.go
+	Deleted           bool        `json:"Deleted"`
+	Composed          bool        `json:"Composed"`       // the SKU consists of others and has no stock; routers know of which
+	Born              Millis      `json:"Born"`           // 0: no SKU was deleted before this one was made; see ledger/delete.go
+	Group             Group       `json:"Group,omitzero"` // of SKUs that share MaxPerBuyer; see ledger/group.go. Since format 5
 
 	// InternalChanges counts the versions that changed only Short. Only the anchor keeps the count. Since format 6.
-	InternalChanges uint64 `json:",omitzero"`
+	InternalChanges uint64 `json:"InternalChanges,omitzero"`
 }
 
 // PublicVersion returns the version that clients see and send in If-Match. Only a user's edit changes it, whereas

@@ -3,75 +3,75 @@ package allocator
 // Vector has the numbers of a shard's last messages with every other shard,
 // indexed by ShardID. Numbers start at 1; 0 means none yet.
 type Vector struct {
-	Sent     []uint64 // last message to that shard
-	Acked    []uint64 // last message that it acknowledged
-	Received []uint64 // last message accepted from it
+	Sent     []uint64 `json:"Sent"`     // last message to that shard
+	Acked    []uint64 `json:"Acked"`    // last message that it acknowledged
+	Received []uint64 `json:"Received"` // last message accepted from it
 }
 
 // Flow is the total of one SKU's units exchanged with one other shard.
 type Flow struct {
-	Peer     ShardID
-	Sent     Quantity // total sent to Peer
-	Acked    Quantity // the part of Sent that Peer has acknowledged
-	Received Quantity // total received from Peer
+	Peer     ShardID  `json:"Peer"`
+	Sent     Quantity `json:"Sent"`     // total sent to Peer
+	Acked    Quantity `json:"Acked"`    // the part of Sent that Peer has acknowledged
+	Received Quantity `json:"Received"` // total received from Peer
 }
 
 // InTransit is a message with units that was not acknowledged yet.
 type InTransit struct {
-	To       ShardID
-	Seq      uint64
-	Quantity Quantity
+	To       ShardID  `json:"To"`
+	Seq      uint64   `json:"Seq"`
+	Quantity Quantity `json:"Quantity"`
 }
 
 // BucketReport is everything one shard knows of one SKU, and its vector at the
 // same log index. Without a bucket Known is false, and only Shard, Shards,
 // Vector, Stamp, Applied and Hash are set.
 type BucketReport struct {
-	Shard   ShardID
-	Shards  int // of the cluster that sell
-	SKU     SKU
-	Known   bool
-	Anchor  bool // this shard is the SKU's anchor
-	Policy  Policy
-	Created Millis
-	Updated Millis
+	Shard   ShardID `json:"Shard"`
+	Shards  int     `json:"Shards"` // of the cluster that sell
+	SKU     SKU     `json:"SKU"`
+	Known   bool    `json:"Known"`
+	Anchor  bool    `json:"Anchor"` // this shard is the SKU's anchor
+	Policy  Policy  `json:"Policy"`
+	Created Millis  `json:"Created"`
+	Updated Millis  `json:"Updated"`
 
-	LastPause PauseChange `json:",omitzero"` // Only the anchor knows it. Since format 6.
+	LastPause PauseChange `json:"LastPause,omitzero"` // Only the anchor knows it. Since format 6.
 
-	Deposited Quantity // total of creation and restocks (anchor)
-	Adjusted  Quantity // total of adjustments, counts and moves from and to other SKUs, may be negative
-	Counted   Quantity // what counts have added to what was booked, may be negative (anchor)
-	Short     Quantity // units for sale, held or sold that are not there; see ledger/backorder.go
-	Missing   Quantity // the part of Short that was not sold ahead (anchor), with Facts; see Lost
-	Facts     bool     // the shard goes by ledger/facts.go
-	Gone      Quantity // units that have left the house from here, less those that came back
-	Elsewhere Quantity // the same of all other shards, as far as they have told (anchor)
-	Shipping  bool     // somebody has told that units were shipped
-	Waiting   int      // reservations on the waiting list that were made here
-	Available Quantity
-	Reserved  Quantity
-	Committed Quantity
-	Safety    Quantity // withheld from sale (anchor)
+	Deposited Quantity `json:"Deposited"` // total of creation and restocks (anchor)
+	Adjusted  Quantity `json:"Adjusted"`  // total of adjustments, counts and moves from and to other SKUs, may be negative
+	Counted   Quantity `json:"Counted"`   // what counts have added to what was booked, may be negative (anchor)
+	Short     Quantity `json:"Short"`     // units for sale, held or sold that are not there; see ledger/backorder.go
+	Missing   Quantity `json:"Missing"`   // the part of Short that was not sold ahead (anchor), with Facts; see Lost
+	Facts     bool     `json:"Facts"`     // the shard goes by ledger/facts.go
+	Gone      Quantity `json:"Gone"`      // units that have left the house from here, less those that came back
+	Elsewhere Quantity `json:"Elsewhere"` // the same of all other shards, as far as they have told (anchor)
+	Shipping  bool     `json:"Shipping"`  // somebody has told that units were shipped
+	Waiting   int      `json:"Waiting"`   // reservations on the waiting list that were made here
+	Available Quantity `json:"Available"`
+	Reserved  Quantity `json:"Reserved"`
+	Committed Quantity `json:"Committed"`
+	Safety    Quantity `json:"Safety"` // withheld from sale (anchor)
 
-	Flows  []Flow      // by Peer, ascending; only peers that traded the SKU
-	Outbox []InTransit // by (To, Seq), ascending; this SKU's messages only
+	Flows  []Flow      `json:"Flows"`  // by Peer, ascending; only peers that traded the SKU
+	Outbox []InTransit `json:"Outbox"` // by (To, Seq), ascending; this SKU's messages only
 
-	Loans []Loan // what it has of other SKUs, and is to give back (anchor)
+	Loans []Loan `json:"Loans"` // what it has of other SKUs, and is to give back (anchor)
 
-	Counting bool // there is a limit for buyers, and not all that they had before counts yet
+	Counting bool `json:"Counting"` // there is a limit for buyers, and not all that they had before counts yet
 
-	Metadata []byte // anchor only
+	Metadata []byte `json:"Metadata"` // anchor only
 
 	// Rate is how many units a second were recently requested here. It is not
 	// part of the state: the shard's leader fills it in.
-	Rate float64
+	Rate float64 `json:"Rate"`
 	// Asked is how many units were requested here since the leader's term began. It is not part of the state either.
-	Asked int64
+	Asked int64 `json:"Asked"`
 
-	Vector  Vector
-	Stamp   Millis // the highest stamp applied
-	Applied uint64 // commands applied
-	Hash    uint64 // rolling hash after them
+	Vector  Vector `json:"Vector"`
+	Stamp   Millis `json:"Stamp"`   // the highest stamp applied
+	Applied uint64 `json:"Applied"` // commands applied
+	Hash    uint64 `json:"Hash"`    // rolling hash after them
 }
 
 // Held is the sum of units in the bucket itself.
@@ -100,12 +100,12 @@ func (r *BucketReport) Received() (sum Quantity) {
 
 // SKUSummary is one row of a listing.
 type SKUSummary struct {
-	SKU     SKU
-	Policy  Policy
-	Created Millis
-	Updated Millis
+	SKU     SKU    `json:"SKU"`
+	Policy  Policy `json:"Policy"`
+	Created Millis `json:"Created"`
+	Updated Millis `json:"Updated"`
 	SKUStock
-	Name string `json:",omitempty"` // of the product, which who lists finds in the metadata
+	Name string `json:"Name,omitempty"` // of the product, which who lists finds in the metadata
 }
 
 // Stats are the totals of a shard, for metrics.
@@ -132,22 +132,22 @@ type Stats struct {
 
 // Loan is units that a SKU has of another one. Those that are not sold go back there at a time.
 type Loan struct {
-	SKU   SKU
-	Home  SKU
-	At    Millis
-	Units Quantity
+	SKU   SKU      `json:"SKU"`
+	Home  SKU      `json:"Home"`
+	At    Millis   `json:"At"`
+	Units Quantity `json:"Units"`
 }
 
 // Sales is what a shard knows of the sales of a SKU.
 type Sales struct {
-	Unshipped bool // it has sold some that are still in the house, as far as it knows
-	Shipping  bool // somebody has told that units were shipped
+	Unshipped bool `json:"Unshipped"` // it has sold some that are still in the house, as far as it knows
+	Shipping  bool `json:"Shipping"`  // somebody has told that units were shipped
 }
 
 // Counted is how many units were counted, and when.
 type Counted struct {
-	Units Quantity
-	At    Millis
+	Units Quantity `json:"Units"`
+	At    Millis   `json:"At"`
 }
 
 // Watched is the units of a SKU with its own metric series.

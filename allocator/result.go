@@ -228,9 +228,9 @@ func (r *Result) PublicVersion() uint64 { return r.Version - r.InternalChanges }
 
 // SKUStock is what there is of a SKU in the house.
 type SKUStock struct {
-	OnHand Quantity
-	Booked Quantity // what came in less what has left, without the corrections of counts
-	Short  Quantity // units that are held or sold as being there, and are not
+	OnHand Quantity `json:"OnHand"`
+	Booked Quantity `json:"Booked"` // what came in less what has left, without the corrections of counts
+	Short  Quantity `json:"Short"`  // units that are held or sold as being there, and are not
 }
 
 // Shortage is what a command needs of a SKU in this shard's bucket.

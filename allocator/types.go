@@ -145,37 +145,37 @@ func (s Status) String() string {
 
 // Line is one SKU of a reservation with its quantity.
 type Line struct {
-	SKU      SKU
-	Quantity Quantity
+	SKU      SKU      `json:"SKU"`
+	Quantity Quantity `json:"Quantity"`
 }
 
 // Reservation is a reservation as its home shard sees it.
 type Reservation struct {
-	ID        ReservationID
-	Status    Status
-	Lines     []Line // quantities still held or sold; 0 after a line was returned
-	BuyerID   string
-	Reference string
-	Created   Millis
-	Expires   Millis
-	Ended     Millis // 0 while reserved
+	ID        ReservationID `json:"ID"`
+	Status    Status        `json:"Status"`
+	Lines     []Line        `json:"Lines"` // quantities still held or sold; 0 after a line was returned
+	BuyerID   string        `json:"BuyerID"`
+	Reference string        `json:"Reference"`
+	Created   Millis        `json:"Created"`
+	Expires   Millis        `json:"Expires"`
+	Ended     Millis        `json:"Ended"` // 0 while reserved
 
-	Revision uint64 // 2 after the first change, one more with each; 0: it was not changed
+	Revision uint64 `json:"Revision"` // 2 after the first change, one more with each; 0: it was not changed
 	// What was shipped and what was returned so far of a reservation that was sold; nil: nothing.
-	Shipped  []Line
-	Returned []Line
+	Shipped  []Line `json:"Shipped"`
+	Returned []Line `json:"Returned"`
 	// Backordered are the units that have not come yet.
-	Backordered []Line
+	Backordered []Line `json:"Backordered"`
 	// Ready is when the last of them came, if it was sold before; else 0.
-	Ready Millis
+	Ready Millis `json:"Ready"`
 
 	// Place is where it stands on the waiting list of its SKU, from 1 on. It is not part of the state of its shard: routers
 	// find it out.
-	Place int
+	Place int `json:"Place"`
 
 	// StatusNow is the current status, set when a repeated Reserve gets its
 	// first answer again.
-	StatusNow Status
+	StatusNow Status `json:"StatusNow"`
 }
 
 // ReadyAt returns when a pre-order became ready to ship. It returns 0 for an order that was canceled entirely before

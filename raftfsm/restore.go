@@ -67,9 +67,9 @@ type Restore struct {
 
 // RestoreState is how far a restore is in a shard.
 type RestoreState struct {
-	Empty  bool   // there is no stock and no reservation
-	Number uint64 // of the restore that has closed the shard; 0: it is open
-	Loaded bool   // the state is that of the backup
+	Empty  bool   `json:"Empty"`  // there is no stock and no reservation
+	Number uint64 `json:"Number"` // of the restore that has closed the shard; 0: it is open
+	Loaded bool   `json:"Loaded"` // the state is that of the backup
 }
 
 // Close has the shard apply no more commands. It fails with ErrNotEmpty when something would be lost.

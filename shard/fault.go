@@ -81,9 +81,9 @@ func (n *Node) mended() error {
 
 // lastWord is what a node tells the others when it ends over a fault: nobody can ask it then.
 type lastWord struct {
-	Cluster string
-	Node    shardrpc.NodeID
-	Fault   shardrpc.Fault
+	Cluster string          `json:"Cluster"`
+	Node    shardrpc.NodeID `json:"Node"`
+	Fault   shardrpc.Fault  `json:"Fault"`
 }
 
 const lastWordPath = "/ended"

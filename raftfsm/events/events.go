@@ -20,8 +20,8 @@ import (
 // log, so that it means the same on all replicas, and after their restarts. The zero Position is before
 // everything: there a reader first gets the present state.
 type Position struct {
-	Index  uint64 // of the log entry
-	Number uint32 // of the event in the entry
+	Index  uint64 `json:"Index"`  // of the log entry
+	Number uint32 `json:"Number"` // of the event in the entry
 }
 
 // Now is where the next event will be.

@@ -25,20 +25,21 @@ type question struct {
 
 // Span asks for the rows of a SKU.
 type Span struct {
-	SKU      string
-	From, To int64 // in Unix time; To is not in it
-	Step     time.Duration
-	Kept     bool `json:",omitempty"` // what is still being counted is not needed
+	SKU  string        `json:"SKU"`
+	From int64         `json:"From"` // in Unix time; To is not in it
+	To   int64         `json:"To"`
+	Step time.Duration `json:"Step"`
+	Kept bool          `json:"Kept,omitempty"` // what is still being counted is not needed
 }
 
 // Notes asks for the newest notes of a time.
 type Notes struct {
-	From   int64  // in Unix time
-	Before Mark   // they are older than this
-	SKU    string `json:",omitempty"` // only those about it; empty: all
-	Wide   bool   `json:",omitempty"` // and those about no SKU
-	Undo   string `json:",omitempty"` // instead the pieces that take this change back
-	Most   int
+	From   int64  `json:"From"`           // in Unix time
+	Before Mark   `json:"Before"`         // they are older than this
+	SKU    string `json:"SKU,omitempty"`  // only those about it; empty: all
+	Wide   bool   `json:"Wide,omitempty"` // and those about no SKU
+	Undo   string `json:"Undo,omitempty"` // instead the pieces that take this change back
+	Most   int    `json:"Most"`
 }
 
 // wants reports whether a note is one of those that are asked for.

@@ -84,7 +84,10 @@ type Stock struct {
 }
 
 // Key names who tells what of which SKU: a shard, or a process that answers requests.
-type Key struct{ SKU, Source string }
+type Key struct {
+	SKU    string `json:"SKU"`
+	Source string `json:"Source"`
+}
 
 func (k Key) compare(other Key) int {
 	if c := strings.Compare(k.SKU, other.SKU); c != 0 {

@@ -12,10 +12,11 @@ import (
 
 // Totals asks for the rows of all SKUs of a time, in the order of their names and in long steps.
 type Totals struct {
-	From, To int64 // in Unix time; To is not in it
-	Step     time.Duration
-	After    string // the SKUs are behind this one
-	Most     int
+	From  int64         `json:"From"` // in Unix time; To is not in it
+	To    int64         `json:"To"`
+	Step  time.Duration `json:"Step"`
+	After string        `json:"After"` // the SKUs are behind this one
+	Most  int           `json:"Most"`
 }
 
 // totalSteps is into how many steps a time is divided. A node that was away for a part of one is outweighed by one that was not.

@@ -46,24 +46,24 @@ const (
 
 // question is what the node that asks says.
 type question struct {
-	Ask    ask
-	Number uint64 `json:",omitempty"` // of the restore
-	Secret []byte `json:",omitempty"`
-	InUse  int    `json:",omitempty"` // with it, as the backup has them
-	Split  bool   `json:",omitempty"`
+	Ask    ask    `json:"Ask"`
+	Number uint64 `json:"Number,omitempty"` // of the restore
+	Secret []byte `json:"Secret,omitempty"`
+	InUse  int    `json:"InUse,omitempty"` // with it, as the backup has them
+	Split  bool   `json:"Split,omitempty"`
 	// Cluster is a record of formation.Cluster.
-	Cluster []byte `json:",omitempty"`
+	Cluster []byte `json:"Cluster,omitempty"`
 }
 
 // reply is the answer.
 type reply struct {
-	Reason  shardrpc.Reason      // not ReasonNone: the node does not lead the shard
-	Leader  shardrpc.NodeID      // who does, if that is known
-	Error   string               // what went wrong
-	Frozen  raftfsm.BackupOfOne  // after askFreeze
-	Split   bool                 `json:",omitempty"` // the cluster was, as the node knows it
-	Restore raftfsm.RestoreState // after what concerns a restore
-	Cluster []byte               // after askSecret
+	Reason  shardrpc.Reason      `json:"Reason"`          // not ReasonNone: the node does not lead the shard
+	Leader  shardrpc.NodeID      `json:"Leader"`          // who does, if that is known
+	Error   string               `json:"Error"`           // what went wrong
+	Frozen  raftfsm.BackupOfOne  `json:"Frozen"`          // after askFreeze
+	Split   bool                 `json:"Split,omitempty"` // the cluster was, as the node knows it
+	Restore raftfsm.RestoreState `json:"Restore"`         // after what concerns a restore
+	Cluster []byte               `json:"Cluster"`         // after askSecret
 }
 
 // orError is what went wrong: err if it is one, else what the other node says.

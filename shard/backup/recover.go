@@ -33,18 +33,18 @@ import (
 
 // Recovery is what data directories have of a cluster.
 type Recovery struct {
-	Cluster *formation.Cluster // the newest that one of them knows
-	Shards  []RecoveredShard
-	Until   time.Time // what happened later may be missing
+	Cluster *formation.Cluster `json:"Cluster"` // the newest that one of them knows
+	Shards  []RecoveredShard   `json:"Shards"`
+	Until   time.Time          `json:"Until"` // what happened later may be missing
 }
 
 // RecoveredShard is what there is of one shard.
 type RecoveredShard struct {
-	Node     shardrpc.NodeID // whose replica has the most
-	Replicas int             // how many were found
-	Index    uint64          // the last entry
-	LeftOut  uint64          // later entries that don't fit to the other shards
-	Time     time.Time       // log time at the last entry
+	Node     shardrpc.NodeID `json:"Node"`     // whose replica has the most
+	Replicas int             `json:"Replicas"` // how many were found
+	Index    uint64          `json:"Index"`    // the last entry
+	LeftOut  uint64          `json:"LeftOut"`  // later entries that don't fit to the other shards
+	Time     time.Time       `json:"Time"`     // log time at the last entry
 	fsm      *raftfsm.FSM
 }
 

@@ -63,19 +63,19 @@ func (a *agreement) result() (*Cluster, error) {
 // introduction is what a node says of itself.
 type introduction struct {
 	Member
-	Settings settings
+	Settings settings `json:"Settings"`
 	// View is the id of the cluster that it would form with everyone it has heard; empty while somebody is
 	// missing.
-	View     string
-	Formed   bool   // it belongs to the cluster already
-	Revision uint64 // of the cluster, as far as it knows
+	View     string `json:"View"`
+	Formed   bool   `json:"Formed"`   // it belongs to the cluster already
+	Revision uint64 `json:"Revision"` // of the cluster, as far as it knows
 }
 
 // reply is how a node answers. That of a question has no cluster, which may be long.
 type reply struct {
 	introduction
-	Cluster *Cluster      // that it belongs to
-	Refused *RefusedError // why the rest is empty
+	Cluster *Cluster      `json:"Cluster"` // that it belongs to
+	Refused *RefusedError `json:"Refused"` // why the rest is empty
 }
 
 // hello takes the introduction of another node, and answers with that of this one.
@@ -106,7 +106,7 @@ func (a *agreement) hear(ctx context.Context, in *introduction) {
 // lookUp asks for a cluster. A node that knows only an older revision waits for the newer one, for newsWait
 // at the most.
 type lookUp struct {
-	Revision uint64
+	Revision uint64 `json:"Revision"`
 }
 
 // newsWait leaves time for the answer before the other side gives up.
@@ -300,12 +300,12 @@ func (a *agreement) end(c *Cluster, err error) {
 
 // settings are what all initial nodes must have in common.
 type settings struct {
-	Newest      format.Version
-	Shards      int
-	InUse       int
-	Replicas    int
-	RetentionMS int64
-	Initial     []Peer // sorted by id
+	Newest      format.Version `json:"Newest"`
+	Shards      int            `json:"Shards"`
+	InUse       int            `json:"InUse"`
+	Replicas    int            `json:"Replicas"`
+	RetentionMS int64          `json:"RetentionMS"`
+	Initial     []Peer         `json:"Initial"` // sorted by id
 }
 
 func (c Config) settings() settings {

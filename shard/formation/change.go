@@ -39,23 +39,23 @@ const (
 
 // Change is one change of a cluster.
 type Change struct {
-	Op      Op
-	Node    shardrpc.NodeID  // whom it is about; with Handoff who shall lead, empty: the next host
-	Shard   int              // with Handoff
-	Member  Member           // with Join
-	Token   Token            // with the changes of tokens; of RevokeToken its name is enough
-	Format  format.Version   // with Upgrade
-	Stop    bool             `json:",omitzero"` // with SetSales
-	Sales   Sales            `json:",omitzero"` // with SetSales: since when, and by whom
-	Returns allocator.Millis `json:",omitzero"` // with SetReturns
+	Op      Op               `json:"Op"`
+	Node    shardrpc.NodeID  `json:"Node"`             // whom it is about; with Handoff who shall lead, empty: the next host
+	Shard   int              `json:"Shard"`            // with Handoff
+	Member  Member           `json:"Member"`           // with Join
+	Token   Token            `json:"Token"`            // with the changes of tokens; of RevokeToken its name is enough
+	Format  format.Version   `json:"Format"`           // with Upgrade
+	Stop    bool             `json:"Stop,omitzero"`    // with SetSales
+	Sales   Sales            `json:"Sales,omitzero"`   // with SetSales: since when, and by whom
+	Returns allocator.Millis `json:"Returns,omitzero"` // with SetReturns
 	secret  string           // with NewSecret; Ask does not send it
 	inUse   int              // nor these
 	split   bool
 
 	// Key is the idempotency key of the request, or empty. It is ignored before format 6.
-	Key string `json:",omitzero"`
+	Key string `json:"Key,omitzero"`
 	// IfSalesVersion makes SetSales conditional on Sales.Version, unless it is 0. It is ignored before format 6.
-	IfSalesVersion uint64 `json:",omitzero"`
+	IfSalesVersion uint64 `json:"IfSalesVersion,omitzero"`
 }
 
 // Forget is the last change of a node that was removed.
@@ -68,11 +68,11 @@ func Rekey(secret [hashSecretBytes]byte, inUse int, split bool) Change {
 
 // RefusedError says why a change can't work, and what to do.
 type RefusedError struct {
-	Reason  string
-	Unknown bool // there is no such node or shard
+	Reason  string `json:"Reason"`
+	Unknown bool   `json:"Unknown"` // there is no such node or shard
 
 	// Outdated reports that Change.IfSalesVersion did not match.
-	Outdated bool `json:",omitzero"`
+	Outdated bool `json:"Outdated,omitzero"`
 }
 
 // Error gives the reason.

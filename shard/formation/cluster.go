@@ -33,8 +33,8 @@ const (
 
 // Peer is a node with the address of its peer port.
 type Peer struct {
-	ID   shardrpc.NodeID
-	Addr string
+	ID   shardrpc.NodeID `json:"ID"`
+	Addr string          `json:"Addr"`
 }
 
 // String gives the peer as --initial-cluster spells it.

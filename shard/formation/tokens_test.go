@@ -104,6 +104,7 @@ func TestDocumentFixtures(t *testing.T) {
 		Introduction introduction
 		Reply        reply
 		Change       Change
+		LookUp       lookUp
 	}](t, "documents")
 }
 

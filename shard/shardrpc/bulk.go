@@ -8,17 +8,17 @@ import (
 
 // BulkJobRequest asks the leader of allocator.BulkJobShard for the entries of a bulk job. The read is linearizable.
 type BulkJobRequest struct {
-	Job  allocator.Key
-	From int // The index of the first entry to return.
+	Job  allocator.Key `json:"Job"`
+	From int           `json:"From"` // The index of the first entry to return.
 }
 
 func (r BulkJobRequest) valid() bool { return r.From >= 0 }
 
 // BulkJobAnswer is the response to a BulkJobRequest.
 type BulkJobAnswer struct {
-	Page   allocator.BulkJobPage
-	Reason Reason // Page is valid only if this is ReasonNone.
-	Leader NodeID
+	Page   allocator.BulkJobPage `json:"Page"`
+	Reason Reason                `json:"Reason"` // Page is valid only if this is ReasonNone.
+	Leader NodeID                `json:"Leader"`
 }
 
 // BulkJob implements Node.

@@ -21,7 +21,7 @@ var errNoStream = errors.New("the stock level stream has ended")
 
 // levelsPoll is a LevelsRequest on a stream.
 type levelsPoll struct {
-	Stream uint64
+	Stream uint64 `json:"Stream"`
 	LevelsRequest
 }
 

@@ -50,8 +50,8 @@ func handle[Q interface{ valid() bool }, A any](mux *http.ServeMux, path string,
 // statusRequest names the node and the cluster that the sender expects, so that an outdated address can't lead
 // it to another one. Either may be empty.
 type statusRequest struct {
-	Node    NodeID
-	Cluster string
+	Node    NodeID `json:"Node"`
+	Cluster string `json:"Cluster"`
 }
 
 // mismatch returns an error if this is not the node that was meant.
@@ -67,6 +67,6 @@ func (r statusRequest) mismatch(self Status) error {
 
 // eventsPart is a part of the answer to an EventsRequest. The last one has no entries.
 type eventsPart struct {
-	Entries []byte
+	Entries []byte `json:"Entries"`
 	EventsAnswer
 }

@@ -32,9 +32,9 @@ var fullReservation = allocator.Reservation{
 	Lines: []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "b"}}, BuyerID: "buyer", Reference: "ref", Created: 1, Expires: 2, Ended: 3,
 }
 
-// TestDocumentFixtures: nodes of other versions understand what is asked and answered.
+// TestDocumentFixtures checks that nodes of other releases understand every request and response.
 func TestDocumentFixtures(t *testing.T) {
-	formattest.Documents[struct {
+	type documents struct {
 		Buckets          BucketsRequest
 		BucketsAnswer    []BucketAnswer
 		Reservation      ReservationRequest
@@ -53,7 +53,10 @@ func TestDocumentFixtures(t *testing.T) {
 		LevelsReply      LevelsReply
 		BulkJob          BulkJobRequest
 		BulkJobAnswer    BulkJobAnswer
-	}](t, "documents")
+	}
+	formattest.Documents[documents](t, "documents")
+	// Format 5 gained fields after its fixture was written. This fixture has all fields of the release.
+	formattest.Documents[documents](t, "released")
 }
 
 // TestReports: a report arrives as it is, unless nobody could compute with it.

@@ -13,15 +13,15 @@ import (
 
 // SKUsRequest asks an anchor shard for its SKUs in order.
 type SKUsRequest struct {
-	Shard    allocator.ShardID
-	Prefix   string
-	After    allocator.SKU // exclusive
-	Limit    int
-	Composed bool // only those with components
+	Shard    allocator.ShardID `json:"Shard"`
+	Prefix   string            `json:"Prefix"`
+	After    allocator.SKU     `json:"After"` // exclusive
+	Limit    int               `json:"Limit"`
+	Composed bool              `json:"Composed"` // only those with components
 
 	// Nodes of earlier releases skip what follows.
-	Filter Filter `json:",omitzero"`
-	Count  bool   `json:",omitzero"` // tell how many there are, instead of which
+	Filter Filter `json:"Filter,omitzero"`
+	Count  bool   `json:"Count,omitzero"` // tell how many there are, instead of which
 }
 
 func (r SKUsRequest) valid() bool {
@@ -35,10 +35,10 @@ func (r SKUsRequest) Brief() bool {
 
 // SKUsAnswer answers a SKUsRequest.
 type SKUsAnswer struct {
-	SKUs   []allocator.SKUSummary
-	Count  int `json:",omitzero"`
-	Reason Reason
-	Leader NodeID
+	SKUs   []allocator.SKUSummary `json:"SKUs"`
+	Count  int                    `json:"Count,omitzero"`
+	Reason Reason                 `json:"Reason"`
+	Leader NodeID                 `json:"Leader"`
 }
 
 // Trait is something that a SKU has or has not; several are a set.
@@ -55,9 +55,10 @@ const (
 
 // Filter selects SKUs. The zero value takes all.
 type Filter struct {
-	Words         []string // in lower case: each is a part of the SKU, or of the name of its product
-	With, Without Trait
-	Now           allocator.Millis
+	Words   []string         `json:"Words"` // in lower case: each is a part of the SKU, or of the name of its product
+	With    Trait            `json:"With"`
+	Without Trait            `json:"Without"`
+	Now     allocator.Millis `json:"Now"`
 }
 
 // Takes reports whether a SKU is selected, but for SoldOut. name is only called if it matters.

@@ -1,23 +1,31 @@
 package formattest
 
 import (
+	"encoding"
+	stdjson "encoding/json"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/go-json-experiment/json"
+	jsonv1 "github.com/go-json-experiment/json/v1"
 
 	"stockade/raftfsm/format"
 )
 
-// Documents is Fixtures for the JSON documents that nodes send each other, which are the fields of D. The
-// names of their fields are the format: what any version has sent must still have its place.
+// Documents runs Fixtures for the JSON documents that nodes send to each other. Each field of D is one document.
+// Every JSON key that any format version has sent must still be accepted, and every field of a document must have
+// an explicit JSON name, so that renaming a Go field cannot change the wire format.
 func Documents[D any](t *testing.T, kind string) {
 	t.Helper()
+	for document := range reflect.TypeFor[D]().Fields() {
+		requireJSONNames(t, document.Type)
+	}
 	write := func() []byte {
 		var d D
 		fill(reflect.ValueOf(&d).Elem())
-		b, err := json.Marshal(d)
+		b, err := json.Marshal(d, jsonv1.FormatDurationAsNano(true))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -25,13 +33,36 @@ func Documents[D any](t *testing.T, kind string) {
 	}
 	Fixtures(t, kind, write, func(t *testing.T, _ format.Version, b []byte) {
 		var d D
-		if err := json.Unmarshal(b, &d, json.RejectUnknownMembers(true)); err != nil {
+		if err := json.Unmarshal(b, &d, json.RejectUnknownMembers(true), jsonv1.FormatDurationAsNano(true)); err != nil {
 			t.Error(err)
 		}
 	})
 }
 
-// fill sets everything in v.
+// requireJSONNames reports each exported field in typ, at any depth, that has no JSON name in its tag.
+func requireJSONNames(t *testing.T, typ reflect.Type) {
+	t.Helper()
+	switch typ.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		requireJSONNames(t, typ.Elem())
+	case reflect.Struct:
+		if typ.Implements(reflect.TypeFor[encoding.TextMarshaler]()) {
+			return
+		}
+		for field := range typ.Fields() {
+			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+			if name == "-" || !field.IsExported() && !field.Anonymous {
+				continue
+			}
+			if name == "" && !field.Anonymous {
+				t.Errorf("%s.%s is sent between nodes but has no JSON name; add a json tag", typ, field.Name)
+			}
+			requireJSONNames(t, field.Type)
+		}
+	}
+}
+
+// fill sets every exported field in v to a nonzero value.
 func fill(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Struct:
@@ -48,6 +79,10 @@ func fill(v reflect.Value) {
 		v.Set(reflect.New(v.Type().Elem()))
 		fill(v.Elem())
 	case reflect.Slice:
+		if v.Type() == reflect.TypeFor[stdjson.RawMessage]() {
+			v.SetBytes([]byte(`"x"`))
+			return
+		}
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		fill(v.Index(0))
 	case reflect.Map:

@@ -1,0 +1,14 @@
+package shard
+
+import (
+	"testing"
+
+	"stockade/raftfsm/format/formattest"
+)
+
+// TestDocumentFixtures checks that nodes of other releases understand the JSON documents of this package.
+func TestDocumentFixtures(t *testing.T) {
+	formattest.Documents[struct {
+		FaultReport lastWord
+	}](t, "documents")
+}
