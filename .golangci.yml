@@ -45,7 +45,7 @@ linters:
     depguard:
       rules:
         planners:
-          files: ["**/shard/stock/*/*.go", "**/shard/placement/*.go", "!$test"]
+          files: ["**/shard/leader/*/*.go", "**/shard/cluster/placement/*.go", "!$test"]
           deny:
             - {pkg: os, desc: "planners are simulated, so they are pure"}
             - {pkg: net, desc: "planners are simulated, so they are pure"}
@@ -54,25 +54,25 @@ linters:
             - {pkg: github.com, desc: planners have no libraries}
             - {pkg: google.golang.org, desc: planners have no libraries}
         only-nodes:
-          files: ["**/router/**/*.go", "**/bench/*.go", "**/shard/membership/*.go", "**/shard/shardrpc/*.go", "**/shard/levels/*.go", "**/shard/peernet/*.go", "**/shard/peerport/*.go", "**/shard/formation/*.go", "!**/router/history/*.go", "!$test"]
+          files: ["**/router/**/*.go", "**/bench/*.go", "**/shard/cluster/gossip/*.go", "**/shard/shardrpc/*.go", "**/shard/levels/*.go", "**/shard/transport/peernet/*.go", "**/shard/transport/peerport/*.go", "**/shard/cluster/clusterconfig/*.go", "!**/router/history/*.go", "!$test"]
           deny:
             - {pkg: github.com/hashicorp/raft, desc: consensus is the node's business}
             - {pkg: go.etcd.io/bbolt, desc: only a node has a disk}
             - {pkg: stockade/raftfsm$, desc: "routers know nodes by shard/shardrpc"}
             - {pkg: stockade/shard$, desc: "routers know nodes by shard/shardrpc"}
         storage:
-          files: ["**/shard/journal/*.go", "**/shard/snapshots/*.go", "**/shard/internal/durable/*.go", "!$test"]
+          files: ["**/shard/storage/wal/*.go", "**/shard/storage/snapshots/*.go", "**/internal/atomicfile/*.go", "!$test"]
           deny:
             - {pkg: stockade/allocator, desc: "storage keeps bytes; raftfsm knows what they mean"}
             - {pkg: stockade/raftfsm, desc: "storage keeps bytes; raftfsm knows what they mean"}
         routers-have-no-stock:
-          files: ["**/router/**/*.go", "!**/router/fakeshards/*.go", "!$test"]
+          files: ["**/router/**/*.go", "!**/internal/testutil/fakeshards/*.go", "!$test"]
           deny:
             - {pkg: stockade/allocator/ledger, desc: "only replicas have a state; routers send commands"}
         only-membership:
-          files: ["**/*.go", "!**/shard/membership/*.go", "!$test"]
+          files: ["**/*.go", "!**/shard/cluster/gossip/*.go", "!$test"]
           deny:
-            - {pkg: github.com/hashicorp/memberlist, desc: who is a member is found out in shard/membership}
+            - {pkg: github.com/hashicorp/memberlist, desc: who is a member is found out in shard/cluster/gossip}
         clients:
           list-mode: lax  # what is allowed is an exception
           files: ["**/router/client/*.go", "**/router/api/*.go", "!$test"]
@@ -171,7 +171,7 @@ linters:
       - path: ^cmd/
         linters: [revive]
         text: ^exported  # nobody imports a program
-      - path: shard/snapshots/store\.go
+      - path: shard/storage/snapshots/store\.go
         linters: [revive]
         text: ^argument-limit  # the signature is that of raft.SnapshotStore
       - path: _test\.go

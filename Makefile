@@ -63,7 +63,7 @@ check-waiting:
 check-computing:
 	@nice -n 19 $(MAKE) -o deps lint-go manifests sim systems SEEDS=1500 MOMENTS=40 CLUSTERS=4 BULK_SKUS=2100 TIMEOUT=15m
 	@nice -n 19 $(TEST) -timeout 15m ./allocator/...
-	@cd shard/model && sha256sum --quiet --check checked 2>/dev/null || nice -n 19 $(MAKE) -o deps -C ../.. model
+	@cd tests/model && sha256sum --quiet --check checked 2>/dev/null || nice -n 19 $(MAKE) -o deps -C ../.. model
 
 # install COMMAND:PACKAGES…: installs packages of Debian whose command is not there.
 define install
@@ -98,7 +98,7 @@ lint-clients: deps
 lint-go:
 	@$(LINT) run ./...
 	@cd bench/peers && $(GO) vet ./...
-	@cd bench/browser && $(GO) vet ./...
+	@cd tests/browser && $(GO) vet ./...
 
 # What is only looked at needs no optimization. The program's own tests start Unix tools, so that Windows can't even compile them.
 systems: OTHER = -gcflags='all=-N -l'
@@ -107,19 +107,19 @@ systems: ## Compile and vet for macOS and Windows
 	@GOOS=windows GOARCH=amd64 $(GO) vet $(OTHER) $$($(GO) list ./... | grep -v '/cmd/stockade$$')
 	@GOOS=windows GOARCH=amd64 $(GO) build $(OTHER) -o /dev/null ./cmd/stockade
 
-# All states of transfers, refusals and pulls: see shard/model/README.md. What it finds depends on these
+# All states of transfers, refusals and pulls: see tests/model/README.md. What it finds depends on these
 # files alone, so check runs it only when they have changed since.
 model: deps ## Check the protocol models with Spin (5 minutes)
-	@shard/model/run.sh
-	@cd shard/model && sha256sum run.sh *.pml >checked
+	@tests/model/run.sh
+	@cd tests/model && sha256sum run.sh *.pml >checked
 
 # Simulated disks sync nothing by themselves, but what is beside them is real: on a
 # file system in memory it is twice as fast.
 sim: ## Run the simulators: SEEDS protocol runs (default 10000), MOMENTS power failures (default 500), CLUSTERS whole clusters (default 50), bulk jobs of BULK_SKUS SKUs (default 20000) and fixed scenarios (several minutes)
-	@STOCKADE_SIM_SEEDS=$(SEEDS) $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestProtocol$$' -v ./shard/stock/line
+	@STOCKADE_SIM_SEEDS=$(SEEDS) $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestProtocol$$' -v ./shard/leader/waitqueue
 	@[ ! -w /dev/shm ] || export TMPDIR=/dev/shm; \
 	  POWERLOSS_MOMENTS=$(MOMENTS) $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestPowerLoss$$' -v ./shard && \
-	  CLUSTERSIM_SEEDS=$(CLUSTERS) CLUSTERSIM_FAULTS=60 CLUSTERSIM_BULK_SKUS=$(BULK_SKUS) $(TEST) -timeout $(TIMEOUT) -count 1 -v ./bench/clustersim
+	  CLUSTERSIM_SEEDS=$(CLUSTERS) CLUSTERSIM_FAULTS=60 CLUSTERSIM_BULK_SKUS=$(BULK_SKUS) $(TEST) -timeout $(TIMEOUT) -count 1 -v ./tests/clustersim
 
 # It has networks and disks of its own, which end with it.
 chaos: deps ## Inject faults under load for MINUTES (default 10) and check responses and alerts; 60 minutes cover each fault several times (requires root)
@@ -132,7 +132,7 @@ soak: ## Apply a steady load for MINUTES (default 60) and monitor memory, disk, 
 	@SOAK_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -run '^TestSoak$$' -v ./cmd/stockade
 
 console: deps ## Test the console in a browser during a demo sale (2 minutes); set PICTURES to a directory to save screenshots
-	@mkdir -p $(or $(PICTURES),.) && cd bench/browser && CONSOLE_PICTURES=$(abspath $(PICTURES)) $(TEST) -count 1 -timeout 10m .
+	@mkdir -p $(or $(PICTURES),.) && cd tests/browser && CONSOLE_PICTURES=$(abspath $(PICTURES)) $(TEST) -count 1 -timeout 10m .
 
 manifests: ## Validate the Kubernetes manifests against the Kubernetes API types
 	@cd deploy/kubernetes && $(GO) test ./...

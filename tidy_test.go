@@ -126,10 +126,10 @@ func TestNobodySleeps(t *testing.T) {
 			continue
 		}
 		if strings.Contains(text, "synctest.Test(") {
-			t.Errorf("%s: use shard/bubble instead of synctest, it says why", name)
+			t.Errorf("%s: use internal/testutil/simtime instead of synctest, it says why", name)
 		}
-		if strings.Contains(text, "time.Sleep(") && !strings.Contains(text, `/shard/bubble"`) && !strings.Contains(text, `"testing/synctest"`) {
-			t.Errorf("%s: wait for the event instead of sleeping, or use shard/bubble", name)
+		if strings.Contains(text, "time.Sleep(") && !strings.Contains(text, `/internal/testutil/simtime"`) && !strings.Contains(text, `"testing/synctest"`) {
+			t.Errorf("%s: wait for the event instead of sleeping, or use internal/testutil/simtime", name)
 		}
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"stockade/allocator/internal/store"
+	"stockade/allocator/internal/container"
 )
 
 // ErrCommand is wrapped with a reason when bytes are not a command, or beyond
@@ -157,5 +157,5 @@ func (x *coder) lend(b []byte) string {
 	if x.copies {
 		return string(b)
 	}
-	return store.Shared(b)
+	return container.Shared(b)
 }

@@ -4,13 +4,13 @@ import (
 	"encoding/binary"
 	"math/bits"
 
-	"stockade/allocator/internal/store"
+	"stockade/allocator/internal/container"
 )
 
 // Anchor is the shard that owns a SKU's policy and deposits. It depends on
 // nothing but the arguments. shards must be at least 1.
 func Anchor(sku SKU, shards int) ShardID {
-	shard, _ := bits.Mul64(store.HashBytes(store.HashSecond, []byte(sku)), uint64(max(shards, 1)))
+	shard, _ := bits.Mul64(container.HashBytes(container.HashSecond, []byte(sku)), uint64(max(shards, 1)))
 	return ShardID(shard)
 }
 

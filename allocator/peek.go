@@ -3,7 +3,7 @@ package allocator
 import (
 	"encoding/binary"
 
-	"stockade/allocator/internal/store"
+	"stockade/allocator/internal/container"
 )
 
 // CommandKind reads the kind of an encoded command; 0 if it is empty.
@@ -38,7 +38,7 @@ func AttemptKey(cmd []byte) (key Key, ok bool) {
 		return ReserveKey(cmd)
 	}
 	if c, err := DecodeCommand(cmd); err == nil {
-		binary.LittleEndian.PutUint64(key[:], store.HashBytes(keyNumber(key), appendLines(nil, c.(*Reserve).Lines)))
+		binary.LittleEndian.PutUint64(key[:], container.HashBytes(keyNumber(key), appendLines(nil, c.(*Reserve).Lines)))
 	}
 	return key, true
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/bench/fuzzing"
+	"stockade/internal/testutil/fuzzing"
 )
 
 // FuzzReadItems reads arbitrary answers to batches. There must be an outcome per item, and

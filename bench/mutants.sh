@@ -48,7 +48,7 @@ plant() {
 	fi
 }
 
-protocol=(./shard/stock/line 'TestProtocol$')
+protocol=(./shard/leader/waitqueue 'TestProtocol$')
 model=(./allocator/ledger '(TestModel|TestScripts|TestPrecedence|TestReservePrecedence)')
 
 # The stock of one shard.
@@ -76,15 +76,15 @@ plant "an old policy overwrites a newer one" allocator/ledger/transfer.go \
 	'&& policy.Version > b.policy.Version' '&& policy.Version != b.policy.Version' "${model[@]}"
 plant "units in transit are not counted" allocator/cut.go \
 	'return c.Available() + c.InTransit()' 'return c.Available()' "${protocol[@]}"
-plant "a transfer that timed out is not retried" shard/stock/delivery/delivery.go \
+plant "a transfer that timed out is not retried" shard/leader/outbox/delivery.go \
 	'r.taken = true, r.acked' 'r.taken = true, r.sent' "${protocol[@]}"
-plant "the newer of two competing requests keeps its units" shard/stock/line/claims.go \
-	'cmp.Compare(d.home, asker)) < 0' 'cmp.Compare(d.home, asker)) > 0' ./shard/stock/line Test
+plant "the newer of two competing requests keeps its units" shard/leader/waitqueue/claims.go \
+	'cmp.Compare(d.home, asker)) < 0' 'cmp.Compare(d.home, asker)) > 0' ./shard/leader/waitqueue Test
 plant "stale stock levels justify a rejection" allocator/cut.go \
 	'const MaxCutAge = 50' 'const MaxCutAge = 50_000' ./shard/levels TestLevels
 plant "after shard activation, the old home shard still accepts some moved keys" allocator/ledger/reserve.go \
 	'if s.moved(&v.Key, &v.Buyer) {' 'if s.moved(&v.Key, &v.Buyer) && v.Key[9]%4 != 1 {' "${protocol[@]}"
-plant "the new home shard does not consult the old one" shard/stock/line/moved.go \
+plant "the new home shard does not consult the old one" shard/leader/waitqueue/moved.go \
 	'!former(func(st *ledger.State) { stays, _ = st.Decides(command) }) || stays' 'stays = former == nil; stays' "${protocol[@]}"
 plant "after shard activation, a SKU's additional shards are not reported" allocator/ledger/read.go \
 	'shards: s.homes, known: true' 'shards: s.cfg.InUse, known: true' "${protocol[@]}"
@@ -92,15 +92,15 @@ plant "a moved buyer can reserve at the old home shard again" allocator/ledger/r
 	' || s.moved(&allocator.Key{}, buyer)' '' "${protocol[@]}"
 
 # Raft and time.
-plant "a strong read does not wait for committed entries to be applied" shard/group/barrier.go \
+plant "a strong read does not wait for committed entries to be applied" shard/raftgroup/barrier.go \
 	'b.raft.Barrier(acceptTimeout).Error()' 'b.raft.VerifyLeader().Error()' ./shard 'TestBarrierMeansApplied$'
 plant "a new leader serves requests before it has applied earlier entries" shard/leadership.go \
 	'if err := r.group.Barrier(ctx); err != nil {' 'if err := ctx.Err(); err != nil {' ./shard 'TestBarrierMeansApplied$'
-plant "a follower treats its own uncommitted entries as committed" shard/group/gate.go \
-	'req.LeaderCommitIndex = min(' '_ = min(' ./shard/group 'TestOnlySharedEntriesAreCommitted$'
+plant "a follower treats its own uncommitted entries as committed" shard/raftgroup/gate.go \
+	'req.LeaderCommitIndex = min(' '_ = min(' ./shard/raftgroup 'TestOnlySharedEntriesAreCommitted$'
 plant "log time follows any jump of the wall clock" raftfsm/clock.go \
 	'max(0, min(ahead, ppm(at-c.at, maxSlew)))' 'max(0, ahead)' ./raftfsm TestClock
-plant "new directory entries are not fsynced" shard/internal/durable/durable.go \
+plant "new directory entries are not fsynced" internal/atomicfile/durable.go \
 	'return platform.SyncDir(above)' 'return nil' ./shard 'TestPowerLoss$'
 
 # Pre-orders and products.

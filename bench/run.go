@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"time"
 
-	"stockade/platform"
+	"stockade/internal/platform"
 	"stockade/router/client"
 )
 

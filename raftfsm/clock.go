@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/platform"
+	"stockade/internal/platform"
 )
 
 // Log time is the allocator's only time. The leader puts a stamp on each entry,

@@ -17,8 +17,8 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/outcome"
-	"stockade/shard/bubble"
 )
 
 // TestClusterSellsThroughPartitions runs three replicas on the real Raft and its
@@ -28,7 +28,7 @@ import (
 // hash, each key must be reserved once, and log time must match the virtual
 // clock although the nodes' wall clocks are wrong.
 func TestClusterSellsThroughPartitions(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		sold := c.sell(4, 400)
 		c.heal()
@@ -93,7 +93,7 @@ func newCluster(t *testing.T, size int) *cluster {
 
 func (c *cluster) newNode(name string, members raft.Configuration, skew time.Duration) *clusterNode {
 	c.t.Helper()
-	n := &clusterNode{name: name, clocks: &skewedClock{bubble.Clock{}, skew}, notify: make(chan bool, 64), done: make(chan struct{})}
+	n := &clusterNode{name: name, clocks: &skewedClock{simtime.Clock{}, skew}, notify: make(chan bool, 64), done: make(chan struct{})}
 	n.machine = newMachine(c.t, func(cfg *FSMConfig) {
 		cfg.Clock = NewLogClock(n.clocks)
 	})

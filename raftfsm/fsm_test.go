@@ -14,8 +14,8 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
-	"stockade/shard/bubble"
 )
 
 func TestFSMAppliesAndAnswersInOrder(t *testing.T) {
@@ -376,7 +376,7 @@ func history(n int) []*raft.Log {
 
 func TestNewFSMChecksItsConfiguration(t *testing.T) {
 	good := FSMConfig{
-		ClusterID: testCluster, Allocator: testConfig, Clock: NewLogClock(bubble.Clock{}),
+		ClusterID: testCluster, Allocator: testConfig, Clock: NewLogClock(simtime.Clock{}),
 		Format: newestFormat, Newest: format.Newest, Metrics: NewMetrics(nil, 0), Fatal: func(error) {},
 	}
 	for name, change := range map[string]func(*FSMConfig){

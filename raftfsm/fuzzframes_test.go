@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"stockade/bench/fuzzing"
+	"stockade/internal/testutil/fuzzing"
 )
 
 // Memory limits for reading frames: the largest length that a frame may claim, which is

@@ -11,8 +11,8 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
-	"stockade/shard/bubble"
 )
 
 const (
@@ -84,7 +84,7 @@ func newMachine(t *testing.T, change func(*FSMConfig)) *machine {
 		Allocator: testConfig,
 		Format:    newestFormat,
 		Newest:    format.Newest,
-		Clock:     NewLogClock(bubble.Clock{}),
+		Clock:     NewLogClock(simtime.Clock{}),
 		Metrics:   NewMetrics(m.registry, testConfig.Shard),
 		OnApplied: func(index uint64) {
 			m.mu.Lock()

@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/outcome"
-	"stockade/shard/bubble"
 )
 
 func TestProposerAnswersWithTheRightResults(t *testing.T) {
@@ -353,7 +353,7 @@ func TestProposerStartIsIdempotentWithinATerm(t *testing.T) {
 }
 
 func TestProposerNeedsAClock(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		m := newMachine(t, nil)
 		p, err := NewProposer(ProposerConfig{Raft: &fakeRaft{fsm: m.FSM}, FSM: m.FSM, Limits: DefaultLimits(), ReturnsFor: testReturns})
 		if err != nil {
@@ -367,7 +367,7 @@ func TestProposerNeedsAClock(t *testing.T) {
 }
 
 func TestProposerWithoutAResult(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := newRig(t, nil, nil)
 		r.start(1)
 		tk := r.submit(putSKU(), 0)

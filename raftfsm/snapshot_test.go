@@ -11,7 +11,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/bench/fuzzing"
+	"stockade/internal/testutil/fuzzing"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/outcome"
-	"stockade/shard/bubble"
 )
 
 // storm submits from many goroutines to one proposer while Raft commits, fails,
@@ -37,7 +37,7 @@ const (
 
 func TestProposerInAStorm(t *testing.T) {
 	for seed := range uint64(4) {
-		bubble.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			s := &storm{
 				rig:      newRig(t, nil, func(l *Limits) { l.MaxQueueCommands, l.MaxBatchCommands = 200, 50 }),
 				random:   rand.New(rand.NewPCG(seed, 9)),

@@ -10,8 +10,8 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/outcome"
-	"stockade/shard/bubble"
 )
 
 // reserved is how many units the state holds.
@@ -62,7 +62,7 @@ func TestTickWhenSomethingIsDue(t *testing.T) {
 
 // sleepyClock is of a machine that may sleep: its clocks go on, and Go's timers don't.
 type sleepyClock struct {
-	bubble.Clock
+	simtime.Clock
 	slept atomic.Int64
 }
 
@@ -178,7 +178,7 @@ func TestNoTicksWithoutLeadership(t *testing.T) {
 }
 
 func TestTermIsOpenedWithAStamp(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := newRig(t, nil, nil)
 		r.raft.set(func(f *fakeRaft) { f.refuse = raft.ErrLeadershipTransferInProgress })
 		r.start(1)

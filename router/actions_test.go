@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
-	"stockade/router/fakeshards"
-	"stockade/shard/bubble"
 )
 
 func TestActions(t *testing.T) {
@@ -123,7 +123,7 @@ func TestBatchEndsWithItsCaller(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				c := newFakeCluster(t, 1)
 				r := c.router(t)
 				put(t, r, "a", 10)

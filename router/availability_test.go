@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
-	"stockade/shard/bubble"
 	"stockade/shard/levels"
 )
 
@@ -105,7 +105,7 @@ func TestAvailabilityFromLevels(t *testing.T) {
 
 // TestSalesOpenByLogTime: a sale is open when its shards say so, whatever the clock of this machine shows, here 27 years less.
 func TestSalesOpenByLogTime(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
 		put(t, r, "a", 3, func(p *api.PatchSKURequest) {

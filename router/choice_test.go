@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
-	"stockade/router/fakeshards"
 	"stockade/shard/shardrpc"
 )
 

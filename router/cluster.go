@@ -10,7 +10,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/router/api"
-	"stockade/router/findings"
+	"stockade/router/diagnose"
 	"stockade/shard/shardrpc"
 )
 
@@ -145,7 +145,7 @@ func lostSince(all []shardrpc.MemberStatus, id shardrpc.NodeID) (since time.Time
 func tolerance(v *api.Cluster) int {
 	least := len(v.Nodes)
 	for i := range v.Shards {
-		least = min(least, findings.Spare(v, &v.Shards[i]))
+		least = min(least, diagnose.Spare(v, &v.Shards[i]))
 	}
 	return max(least, 0)
 }
@@ -207,6 +207,6 @@ func mergeShard(shard allocator.ShardID, all []shardrpc.MemberStatus) api.Shard 
 		v.LeaderSince = api.TimeOf(lostSince(all, best.Leader))
 	}
 	slices.SortFunc(v.Replicas, func(a, b api.Replica) int { return cmp.Compare(a.Node, b.Node) })
-	v.Lag = findings.Lag(v.CommitIndex, slowest)
+	v.Lag = diagnose.Lag(v.CommitIndex, slowest)
 	return v
 }

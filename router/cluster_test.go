@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
-	"stockade/router/findings"
-	"stockade/shard/bubble"
+	"stockade/router/diagnose"
 	"stockade/shard/shardrpc"
 )
 
@@ -32,7 +32,7 @@ func TestCluster(t *testing.T) {
 		if want == "n2" {
 			want = ""
 		}
-		if leaderOf(&s) != string(want) || findings.Spare(&v, &s) != 0 || len(s.Voters) != 3 {
+		if leaderOf(&s) != string(want) || diagnose.Spare(&v, &s) != 0 || len(s.Voters) != 3 {
 			t.Errorf("shard %d: %+v, want the leader %q", i, s, want)
 		}
 	}
@@ -40,7 +40,7 @@ func TestCluster(t *testing.T) {
 
 // TestNodesIsShared: a read of the nodes serves all requests within a second, and continues
 // if its first request ends.
-func TestNodesIsShared(t *testing.T) { bubble.Test(t, nodesIsShared) }
+func TestNodesIsShared(t *testing.T) { simtime.Test(t, nodesIsShared) }
 
 func nodesIsShared(t *testing.T) {
 	c := newFakeCluster(t, 4)

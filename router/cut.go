@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/sleep"
 	"stockade/shard/shardrpc"
-	"stockade/shard/sleep"
 )
 
 // Limits of the pause before reports that don't fit together are read again:

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/sleep"
 	"stockade/shard/shardrpc"
-	"stockade/shard/sleep"
 )
 
 // DeleteSKU ends a SKU that is paused, or whose sale is over, at all shards, and of which nobody holds anything.

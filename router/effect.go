@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/sleep"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
-	"stockade/shard/sleep"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
-	"stockade/shard/bubble"
 	"stockade/shard/shardrpc"
 )
 
@@ -61,7 +61,7 @@ func TestPauseSaysWhenItHolds(t *testing.T) {
 // TestPauseWaitsForItsMessages: a pause takes effect as soon as its messages
 // have arrived, not before.
 func TestPauseWaitsForItsMessages(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
 		put(t, r, "a", 10)
@@ -88,7 +88,7 @@ func TestPauseWaitsForItsMessages(t *testing.T) {
 // TestManyChangesLookTogether: who changes hundreds of SKUs at once has the shards asked for all of them, not for each.
 func TestManyChangesLookTogether(t *testing.T) {
 	const changes = 500
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
 		for i := range changes {
@@ -123,7 +123,7 @@ func TestManyChangesLookTogether(t *testing.T) {
 // TestPauseNamesWhoIsNotTold: shards that can't be asked, and shards without the
 // message, are named before the request's deadline.
 func TestPauseNamesWhoIsNotTold(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 6)
 		r := c.router(t)
 		put(t, r, "a", 10)
@@ -159,7 +159,7 @@ func TestPauseNamesWhoIsNotTold(t *testing.T) {
 // is not paused, at a shard that the pause has not reached. So a shard without a
 // bucket does not count as paused.
 func TestOldPolicyOnItsWay(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 3)
 		r := c.router(t)
 		put(t, r, "a", 10)

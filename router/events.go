@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/sleep"
 	"stockade/raftfsm/events"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
-	"stockade/shard/sleep"
 )
 
 const (

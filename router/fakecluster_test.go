@@ -9,9 +9,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
 	"stockade/router/api"
-	"stockade/router/fakeshards"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // fakeCluster makes routers before a fakeshards.Cluster.
@@ -29,7 +29,7 @@ func (c *fakeCluster) router(t *testing.T, change ...func(*Router)) *Router {
 }
 
 func (c *fakeCluster) withSecret(t *testing.T, secret [16]byte, change ...func(*Router)) *Router {
-	members := &fakeMembers{cluster: formation.Cluster{
+	members := &fakeMembers{cluster: clusterconfig.Cluster{
 		ID: "c1", Shards: len(c.States), HashSecret: hex.EncodeToString(secret[:]), RetentionMS: (15 * time.Minute).Milliseconds(),
 	}}
 	r := New(Config{Members: members, Dispatcher: c.Dispatcher(t), Metrics: NewMetrics(prometheus.NewRegistry())})
@@ -41,15 +41,15 @@ func (c *fakeCluster) withSecret(t *testing.T, secret [16]byte, change ...func(*
 
 // fakeMembers lose the results of the first changes.
 type fakeMembers struct {
-	cluster formation.Cluster
+	cluster clusterconfig.Cluster
 	asked   int
 	lose    int
 	refused error
 }
 
-func (f *fakeMembers) Cluster() *formation.Cluster { return &f.cluster }
+func (f *fakeMembers) Cluster() *clusterconfig.Cluster { return &f.cluster }
 
-func (f *fakeMembers) Change(context.Context, formation.Change) (*formation.Cluster, error) {
+func (f *fakeMembers) Change(context.Context, clusterconfig.Change) (*clusterconfig.Cluster, error) {
 	f.asked++
 	if f.lose--; f.lose >= 0 {
 		return nil, context.DeadlineExceeded

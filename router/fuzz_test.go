@@ -7,7 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"stockade/allocator"
-	"stockade/bench/fuzzing"
+	"stockade/internal/testutil/fuzzing"
 )
 
 // Memory limits for parsing a text: some copies of it, and an error.

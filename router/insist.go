@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"stockade/internal/sleep"
 	"stockade/shard/shardrpc"
-	"stockade/shard/sleep"
 )
 
 // What a shard could not take, or did not answer, is tried so often, with such a pause: longer than the election of a leader takes.

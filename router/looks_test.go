@@ -11,14 +11,14 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
 // TestManyWhoLookShareTheQuestions: whoever comes while shards are being asked waits for the next look, which
 // begins after that and is for all of them.
 func TestManyWhoLookShareTheQuestions(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var asked []int // SKUs of each look
 		var mu sync.Mutex
 		l := &looks{ask: func(ctx context.Context, skus []allocator.SKU) (all []shardrpc.Gathered) {
@@ -60,7 +60,7 @@ func TestManyWhoLookShareTheQuestions(t *testing.T) {
 // TestNobodyLooksForThoseWhoHaveLeft: while a shard does not answer, what nobody waits for any more must not pile up
 // before those who come later.
 func TestNobodyLooksForThoseWhoHaveLeft(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var asked atomic.Int64
 		l := &looks{ask: func(_ context.Context, skus []allocator.SKU) []shardrpc.Gathered {
 			asked.Add(1)

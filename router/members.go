@@ -8,17 +8,17 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/sleep"
 	"stockade/router/api"
-	"stockade/router/findings"
-	"stockade/shard/formation"
+	"stockade/router/diagnose"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
-	"stockade/shard/sleep"
 )
 
 // Members knows which nodes the cluster has and where its replicas shall be, and changes both.
 type Members interface {
-	Cluster() *formation.Cluster
-	Change(ctx context.Context, change formation.Change) (*formation.Cluster, error)
+	Cluster() *clusterconfig.Cluster
+	Change(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error)
 }
 
 // changeAgain is the pause before a change without a result is repeated.
@@ -35,9 +35,9 @@ const (
 )
 
 // ChangeCluster changes who belongs to the cluster, and where its replicas are. The error is a
-// formation.RefusedError if that can't work. A change is sent only while shard 0, which decides it, has a
+// clusterconfig.RefusedError if that can't work. A change is sent only while shard 0, which decides it, has a
 // leader, so that without one nothing was done.
-func (r *cluster) ChangeCluster(ctx context.Context, change formation.Change) error {
+func (r *cluster) ChangeCluster(ctx context.Context, change clusterconfig.Change) error {
 	ctx, end, err := r.during(ctx, anyOther)
 	if err != nil {
 		return err
@@ -51,7 +51,7 @@ func (r *cluster) ChangeCluster(ctx context.Context, change formation.Change) er
 			}
 			sent = true
 			_, err := r.members.Change(ctx, change)
-			if _, refused := errors.AsType[*formation.RefusedError](err); err == nil || refused {
+			if _, refused := errors.AsType[*clusterconfig.RefusedError](err); err == nil || refused {
 				return err
 			}
 		} else if err := r.lost(&v, 0); err != nil && !sent {
@@ -69,9 +69,9 @@ func (r *cluster) ChangeCluster(ctx context.Context, change formation.Change) er
 
 // spared refuses to drain, remove or replace a node when those that answer can't do its part, and an upgrade while one
 // does not know the format.
-func spared(c *formation.Cluster, v *api.Cluster, by formation.Change) error {
-	if waits := findings.AwaitsFormat(v); by.Op == formation.Upgrade && waits != "" {
-		return formation.Refuse("%s", waits)
+func spared(c *clusterconfig.Cluster, v *api.Cluster, by clusterconfig.Change) error {
+	if waits := diagnose.AwaitsFormat(v); by.Op == clusterconfig.Upgrade && waits != "" {
+		return clusterconfig.Refuse("%s", waits)
 	}
 	by.Key = ""              // Recording a key does not affect any node.
 	next, _ := c.Changed(by) // if it can't be, the leader of shard 0 says why
@@ -85,22 +85,22 @@ func spared(c *formation.Cluster, v *api.Cluster, by formation.Change) error {
 		why = "start the unreachable nodes first (" + strings.Join(silent, ", ") + ")"
 	}
 	switch by.Op {
-	case formation.Drain: // it will be stopped
+	case clusterconfig.Drain: // it will be stopped
 		has := func(s *api.Shard) bool { return slices.Contains(s.Voters, node) }
-		if lost := shardsThat(v, func(s *api.Shard) bool { return has(s) && findings.Spare(&rest, s) < 0 }); lost != nil {
-			return formation.Refuse("without node %s, %s would lose quorum: %s", node, api.ShardList(lost), why)
+		if lost := shardsThat(v, func(s *api.Shard) bool { return has(s) && diagnose.Spare(&rest, s) < 0 }); lost != nil {
+			return clusterconfig.Refuse("without node %s, %s would lose quorum: %s", node, api.ShardList(lost), why)
 		}
 		if lost := shardsThat(v, func(s *api.Shard) bool { return has(s) && heir(next, &rest, s) == "" }); lost != nil {
-			return formation.Refuse("no other node can lead %s: the other replicas are on drained or unreachable nodes", api.ShardList(lost))
+			return clusterconfig.Refuse("no other node can lead %s: the other replicas are on drained or unreachable nodes", api.ShardList(lost))
 		}
-	case formation.Remove, formation.Replace:
-		if lost := shardsThat(v, func(s *api.Shard) bool { return slices.Contains(c.Hosts[s.Shard], node) && findings.Spare(v, s) < 0 }); lost != nil {
-			return formation.Refuse("cannot change the replicas of %s without a quorum: %s", api.ShardList(lost), why)
+	case clusterconfig.Remove, clusterconfig.Replace:
+		if lost := shardsThat(v, func(s *api.Shard) bool { return slices.Contains(c.Hosts[s.Shard], node) && diagnose.Spare(v, s) < 0 }); lost != nil {
+			return clusterconfig.Refuse("cannot change the replicas of %s without a quorum: %s", api.ShardList(lost), why)
 		}
 		for shard, hosts := range next.Hosts {
 			for _, h := range hosts {
 				if h != node && !slices.Contains(c.Hosts[shard], h) && !answers(v, h) {
-					return formation.Refuse("node %s must receive a replica of shard %d: %s", h, shard, why)
+					return clusterconfig.Refuse("node %s must receive a replica of shard %d: %s", h, shard, why)
 				}
 			}
 		}
@@ -132,9 +132,9 @@ func silentNodes(v *api.Cluster) (silent []string) {
 }
 
 // heir is the host that should lead a shard: the first that answers and is not drained; "": none.
-func heir(c *formation.Cluster, v *api.Cluster, s *api.Shard) string {
+func heir(c *clusterconfig.Cluster, v *api.Cluster, s *api.Shard) string {
 	for _, h := range c.Hosts[s.Shard] {
-		if m, _ := c.Member(shardrpc.NodeID(h)); m.State == formation.Serving && answers(v, h) {
+		if m, _ := c.Member(shardrpc.NodeID(h)); m.State == clusterconfig.Serving && answers(v, h) {
 			return h
 		}
 	}
@@ -153,7 +153,7 @@ func (r *cluster) Majorities(ctx context.Context) error {
 // lost returns an *Unavailable if a shard can't have a leader, because too many nodes don't answer.
 func (r *cluster) lost(v *api.Cluster, shard allocator.ShardID) error {
 	silent := silentNodes(v)
-	if len(silent) == 0 || findings.Spare(v, &v.Shards[shard]) >= 0 {
+	if len(silent) == 0 || diagnose.Spare(v, &v.Shards[shard]) >= 0 {
 		return nil
 	}
 	r.dispatch.Directory().Failed(shard, shardrpc.ReasonNotLeader, time.Time{})
@@ -164,7 +164,7 @@ func (r *cluster) lost(v *api.Cluster, shard allocator.ShardID) error {
 }
 
 // Agreed is what the nodes have agreed on, such as their states and the bearer tokens.
-func (r *cluster) Agreed() *formation.Cluster { return r.members.Cluster() }
+func (r *cluster) Agreed() *clusterconfig.Cluster { return r.members.Cluster() }
 
 // Removal lists what the cluster would have to do if a node were removed, and how many nodes could fail after that.
 // The error is that of the change.
@@ -176,8 +176,8 @@ func (r *cluster) Removal(ctx context.Context, node shardrpc.NodeID) (left api.O
 	return removal(r.members.Cluster(), v, node)
 }
 
-func removal(c *formation.Cluster, v api.Cluster, node shardrpc.NodeID) (left api.Operations, err error) {
-	change := formation.Change{Op: formation.Remove, Node: node}
+func removal(c *clusterconfig.Cluster, v api.Cluster, node shardrpc.NodeID) (left api.Operations, err error) {
+	change := clusterconfig.Change{Op: clusterconfig.Remove, Node: node}
 	next, err := c.Changed(change)
 	if err == nil {
 		err = spared(c, &v, change)
@@ -200,15 +200,15 @@ func (r *cluster) Operations(v *api.Cluster) api.Operations {
 }
 
 // operationsOf compares what is there with what is wanted.
-func operationsOf(c *formation.Cluster, v *api.Cluster) api.Operations {
+func operationsOf(c *clusterconfig.Cluster, v *api.Cluster) api.Operations {
 	all := []api.Operation{}
 	for _, m := range c.Members {
 		switch m.State {
-		case formation.Leaving:
+		case clusterconfig.Leaving:
 			all = append(all, api.Operation{Kind: leaves, Node: string(m.ID)})
-		case formation.Lost:
+		case clusterconfig.Lost:
 			all = append(all, api.Operation{Kind: missing, Node: string(m.ID)})
-		case formation.Serving, formation.Drained:
+		case clusterconfig.Serving, clusterconfig.Drained:
 		}
 	}
 	for i := range v.Shards {
@@ -217,9 +217,9 @@ func operationsOf(c *formation.Cluster, v *api.Cluster) api.Operations {
 	return api.Operations{Operations: all}
 }
 
-func shardOperations(c *formation.Cluster, v *api.Cluster, s *api.Shard) (all []api.Operation) {
+func shardOperations(c *clusterconfig.Cluster, v *api.Cluster, s *api.Shard) (all []api.Operation) {
 	hosts := c.Hosts[s.Shard]
-	if findings.Spare(v, s) < 0 {
+	if diagnose.Spare(v, s) < 0 {
 		for _, h := range hosts {
 			if !answers(v, h) {
 				all = append(all, api.Operation{Kind: awaited, Node: h, Shard: &s.Shard})

@@ -6,22 +6,22 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
-	"stockade/shard/bubble"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
 func TestChangeOfTheClusterIsRepeated(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		change := func(members *fakeMembers) error {
 			r := newFakeCluster(t, 1).router(t, func(r *Router) { r.members = members })
-			return r.ChangeCluster(t.Context(), formation.Change{Op: formation.Drain, Node: "n1"})
+			return r.ChangeCluster(t.Context(), clusterconfig.Change{Op: clusterconfig.Drain, Node: "n1"})
 		}
 		if err := change(&fakeMembers{lose: 2}); err != nil {
 			t.Errorf("a result that was lost twice: %v", err)
 		}
-		refused := formation.Refuse("no")
+		refused := clusterconfig.Refuse("no")
 		if err := change(&fakeMembers{lose: 1, refused: refused}); !errors.Is(err, refused) {
 			t.Errorf("got %v, want a refusal", err)
 		}
@@ -37,7 +37,7 @@ func TestChangeWithoutMajority(t *testing.T) {
 	r := c.router(t, func(r *Router) { r.members = members })
 	c.SetDown("n1", true)
 	c.SetDown("n3", true)
-	for _, err := range []error{r.ChangeCluster(t.Context(), formation.Change{Op: formation.Drain, Node: "n1"}), r.Majorities(t.Context())} {
+	for _, err := range []error{r.ChangeCluster(t.Context(), clusterconfig.Change{Op: clusterconfig.Drain, Node: "n1"}), r.Majorities(t.Context())} {
 		gone, _ := errors.AsType[*Unavailable](err)
 		if gone == nil || gone.Shard != 0 || gone.Since.IsZero() || !slices.Equal(gone.Silent, []string{"n1", "n3"}) || members.asked > 0 {
 			t.Errorf("got %+v, asked %d times", err, members.asked)
@@ -49,30 +49,30 @@ func TestChangeWithoutMajority(t *testing.T) {
 // majority is not done.
 func TestSparedNodes(t *testing.T) {
 	all := []string{"a", "b", "c", "d"}
-	change := func(op formation.Op) formation.Change { return formation.Change{Op: op, Node: "a"} }
+	change := func(op clusterconfig.Op) clusterconfig.Change { return clusterconfig.Change{Op: op, Node: "a"} }
 	for name, row := range map[string]struct {
 		down, drained string
-		change        formation.Change
+		change        clusterconfig.Change
 		refused       string
 		left          int
 	}{
-		"all is well":                   {"", "", change(formation.Drain), "", 0},
-		"it is down itself":             {"a", "", change(formation.Drain), "", 0},
-		"another one is down":           {"b", "", change(formation.Drain), "without node a, shards 0-1 would lose quorum: start the unreachable nodes first (b)", 0},
-		"nobody else could lead":        {"", "bc", change(formation.Drain), "no other node can lead shards 0-1", 0},
-		"its heir is down":              {"d", "", change(formation.Remove), "node d must receive a replica of shard 0: start the unreachable nodes first (d)", 0},
-		"one of two is down, remove":    {"b", "", change(formation.Remove), "", 0},
-		"a majority is gone, remove":    {"bc", "", change(formation.Remove), "cannot change the replicas of shards 0-1 without a quorum: start the unreachable nodes first (b, c)", 4},
-		"a majority is gone, replace":   {"ab", "", change(formation.Replace), "unreachable nodes first (b)", 4},
-		"it is down, and replaced":      {"a", "", change(formation.Replace), "", 0},
-		"nobody asks who can be spared": {"bc", "", formation.Change{Op: formation.Undrain, Node: "a"}, "", 4},
+		"all is well":                   {"", "", change(clusterconfig.Drain), "", 0},
+		"it is down itself":             {"a", "", change(clusterconfig.Drain), "", 0},
+		"another one is down":           {"b", "", change(clusterconfig.Drain), "without node a, shards 0-1 would lose quorum: start the unreachable nodes first (b)", 0},
+		"nobody else could lead":        {"", "bc", change(clusterconfig.Drain), "no other node can lead shards 0-1", 0},
+		"its heir is down":              {"d", "", change(clusterconfig.Remove), "node d must receive a replica of shard 0: start the unreachable nodes first (d)", 0},
+		"one of two is down, remove":    {"b", "", change(clusterconfig.Remove), "", 0},
+		"a majority is gone, remove":    {"bc", "", change(clusterconfig.Remove), "cannot change the replicas of shards 0-1 without a quorum: start the unreachable nodes first (b, c)", 4},
+		"a majority is gone, replace":   {"ab", "", change(clusterconfig.Replace), "unreachable nodes first (b)", 4},
+		"it is down, and replaced":      {"a", "", change(clusterconfig.Replace), "", 0},
+		"nobody asks who can be spared": {"bc", "", clusterconfig.Change{Op: clusterconfig.Undrain, Node: "a"}, "", 4},
 	} {
-		c := &formation.Cluster{Replicas: 3, Shards: 2, Hosts: [][]string{{"a", "b", "c"}, {"a", "b", "c"}}}
+		c := &clusterconfig.Cluster{Replicas: 3, Shards: 2, Hosts: [][]string{{"a", "b", "c"}, {"a", "b", "c"}}}
 		var v api.Cluster
 		for _, id := range all {
-			m := formation.Member{ID: shardrpc.NodeID(id)}
+			m := clusterconfig.Member{ID: shardrpc.NodeID(id)}
 			if strings.Contains(row.drained, id) {
-				m.State = formation.Drained
+				m.State = clusterconfig.Drained
 			}
 			c.Members = append(c.Members, m)
 			v.Nodes = append(v.Nodes, api.Node{ID: id, Alive: !strings.Contains(row.down, id)})
@@ -92,9 +92,9 @@ func TestSparedNodes(t *testing.T) {
 
 // TestEarlyUpgrade: an upgrade is refused with the names of the nodes that keep the cluster from it.
 func TestEarlyUpgrade(t *testing.T) {
-	c := &formation.Cluster{Format: 4}
+	c := &clusterconfig.Cluster{Format: 4}
 	v := api.Cluster{Format: 4, Nodes: []api.Node{{ID: "a", Alive: true, Format: 5}, {ID: "b", Alive: true, Format: 4}, {ID: "c", Format: 5}}}
-	upgrade := formation.Change{Op: formation.Upgrade, Format: 5}
+	upgrade := clusterconfig.Change{Op: clusterconfig.Upgrade, Format: 5}
 	if err := spared(c, &v, upgrade); err == nil || !strings.Contains(err.Error(), "waiting for b; c, which is unreachable") {
 		t.Error(err)
 	}
@@ -106,10 +106,10 @@ func TestEarlyUpgrade(t *testing.T) {
 
 // TestRemoval: who asks what a removal would do hears who gets the replicas, and how many nodes could fail after it.
 func TestRemoval(t *testing.T) {
-	c, leader := &formation.Cluster{Replicas: 3, Shards: 1, Hosts: [][]string{{"a", "b", "c"}}}, "a"
+	c, leader := &clusterconfig.Cluster{Replicas: 3, Shards: 1, Hosts: [][]string{{"a", "b", "c"}}}, "a"
 	v := api.Cluster{Shards: []api.Shard{{Voters: c.Hosts[0], Leader: &leader}}}
 	for _, id := range []string{"a", "b", "c", "d"} {
-		c.Members = append(c.Members, formation.Member{ID: shardrpc.NodeID(id)})
+		c.Members = append(c.Members, clusterconfig.Member{ID: shardrpc.NodeID(id)})
 		v.Nodes = append(v.Nodes, api.Node{ID: id, Alive: id != "b"})
 	}
 	left, err := removal(c, v, "b")
@@ -122,7 +122,7 @@ func TestRemoval(t *testing.T) {
 	}
 	c.Members = c.Members[:3]
 	_, err = removal(c, v, "b")
-	if refused, _ := errors.AsType[*formation.RefusedError](err); refused == nil {
+	if refused, _ := errors.AsType[*clusterconfig.RefusedError](err); refused == nil {
 		t.Errorf("the last three: %v", err)
 	}
 }

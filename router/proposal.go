@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/trace"
 	"stockade/shard/shardrpc"
-	"stockade/shard/trace"
 )
 
 // proposal is a request for a shard, from its encoding to its answer.

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
-	"stockade/router/fakeshards"
-	"stockade/shard/bubble"
 	"stockade/shard/shardrpc"
 )
 
@@ -154,7 +154,7 @@ func TestAdministrationActsOnceWithoutAKey(t *testing.T) {
 }
 
 func TestUnknownIsSaid(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
 		put(t, r, "a", 10)
@@ -172,7 +172,7 @@ func TestUnknownIsSaid(t *testing.T) {
 }
 
 func TestNoLeaderIsSaidWithinTheDeadline(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 3)
 		r := c.router(t)
 		put(t, r, "a", 10)
@@ -209,7 +209,7 @@ func TestShardOverloadIsPassedOnAtOnce(t *testing.T) {
 }
 
 func TestRouterBoundsWhatIsInFlight(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t, func(r *Router) { r.limit = 2 })
 		put(t, r, "a", 10)
@@ -234,7 +234,7 @@ func TestRouterBoundsWhatIsInFlight(t *testing.T) {
 // TestReadsAreRefusedFirst under overload, then reservations, and confirmations
 // and the like last.
 func TestReadsAreRefusedFirst(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t, func(r *Router) { r.limit = 16 })
 		put(t, r, "a", 100)
@@ -341,7 +341,7 @@ func TestNothingIsTakenTwice(t *testing.T) {
 }
 
 func TestAdmissionCountsCartLines(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t, func(r *Router) { r.limit = 16 })
 		var lines []api.Line

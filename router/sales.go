@@ -9,7 +9,7 @@ import (
 	"stockade/allocator"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -30,10 +30,10 @@ func (r *cluster) SetSales(ctx context.Context, req SalesRequest) (s api.Sales, 
 	if err := r.knows(format.Facts); err != nil {
 		return s, err
 	}
-	change := formation.Change{
-		Op:             formation.SetSales,
+	change := clusterconfig.Change{
+		Op:             clusterconfig.SetSales,
 		Stop:           req.Stop,
-		Sales:          formation.Sales{Since: r.now().UTC().Truncate(time.Millisecond), By: req.By},
+		Sales:          clusterconfig.Sales{Since: r.now().UTC().Truncate(time.Millisecond), By: req.By},
 		Key:            req.Key,
 		IfSalesVersion: req.IfVersion,
 	}
@@ -59,7 +59,7 @@ func (r *cluster) SetSales(ctx context.Context, req SalesRequest) (s api.Sales, 
 }
 
 // SalesOf tells whether a cluster sells.
-func SalesOf(c *formation.Cluster) api.Sales {
+func SalesOf(c *clusterconfig.Cluster) api.Sales {
 	sales := api.Sales{Stopped: c.Sales.Turn.Stopped(), Since: api.TimeOf(c.Sales.Since), By: c.Sales.By}
 	if c.Format >= format.Rules {
 		sales.Version = c.Sales.Version()
@@ -86,7 +86,7 @@ func (r *cluster) SetReturnsFor(ctx context.Context, span time.Duration, key str
 		return s, asUnavailable(err)
 	}
 	keep := allocator.Millis(span.Milliseconds())
-	if err := r.ChangeCluster(ctx, formation.Change{Op: formation.SetReturns, Returns: keep, Key: key}); err != nil {
+	if err := r.ChangeCluster(ctx, clusterconfig.Change{Op: clusterconfig.SetReturns, Returns: keep, Key: key}); err != nil {
 		return s, err
 	}
 	// Leaders never lower it by themselves, and one that has not heard of the change raises it again.

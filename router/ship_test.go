@@ -6,15 +6,15 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
-	"stockade/router/fakeshards"
-	"stockade/shard/bubble"
 	"stockade/shard/shardrpc"
 )
 
 func TestShipSoldLimitsCommandsInFlight(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 1)
 		r := c.router(t, func(r *Router) { r.members.Cluster().Format = format.Newest })
 		const skus = 3 * maxShipSoldInFlight

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/sleep"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
-	"stockade/shard/sleep"
 )
 
 // skus are the operations that change SKUs, their counts and their sales.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
-	"stockade/shard/bubble"
 	"stockade/shard/shardrpc"
 )
 
@@ -188,7 +188,7 @@ func TestSoldOutAndUnknown(t *testing.T) {
 // TestCutsThatDoNotFitAreTakenAgain returns inconsistent reports for a while:
 // the view must wait until they fit together.
 func TestCutsThatDoNotFitAreTakenAgain(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 2)
 		r := c.router(t)
 		put(t, r, "a", 10)
@@ -212,7 +212,7 @@ func TestCutsThatDoNotFitAreTakenAgain(t *testing.T) {
 }
 
 func TestReadsNameTheShardThatIsMissing(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 3)
 		r := c.router(t)
 		put(t, r, "a", 10)
@@ -242,7 +242,7 @@ func TestReadsNameTheShardThatIsMissing(t *testing.T) {
 // TestAvailableOfAList reads the availability of a whole page: it includes all
 // shards, and names one that can't be asked.
 func TestAvailableOfAList(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 3)
 		r := c.router(t)
 		skus, want := []allocator.SKU{"gone"}, map[allocator.SKU]int64{}

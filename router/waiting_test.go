@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
-	"stockade/router/fakeshards"
-	"stockade/shard/bubble"
 	"stockade/shard/shardrpc"
 )
 
@@ -39,7 +39,7 @@ func TestWaitAndDeadline(t *testing.T) {
 		{10 * time.Second, 0, 10 * time.Second, 0},
 	} {
 		for _, batch := range []bool{false, true} {
-			bubble.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				c := newFakeCluster(t, 1)
 				r := c.router(t)
 				put(t, r, "a", 10)
@@ -124,7 +124,7 @@ func settle() {
 // TestWhoWaitsTakesNobodysPlace: waiting requests have a limit of their own. Beyond it they
 // are refused at once, and others are served.
 func TestWhoWaitsTakesNobodysPlace(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 2)
 		r := c.router(t, func(r *Router) { r.limit, r.core.waiting.limit = 1, 3 })
 		put(t, r, "a", 10)
@@ -161,7 +161,7 @@ func TestClientThatLeavesTheLine(t *testing.T) {
 	for _, key := range []string{"", "key"} {
 		for _, batch := range []bool{false, true} {
 			t.Run(fmt.Sprintf("key %q, batch %v", key, batch), func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) { clientLeaves(t, key, batch) })
+				simtime.Test(t, func(t *testing.T) { clientLeaves(t, key, batch) })
 			})
 		}
 	}
@@ -216,7 +216,7 @@ func clientLeaves(t *testing.T, key string, batch bool) {
 // TestClientsThatComeAndGoDoNotFillTheLines: the proposals that they leave behind are
 // limited.
 func TestClientsThatComeAndGoDoNotFillTheLines(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const limit = 4
 		c := newFakeCluster(t, 1)
 		r := c.router(t, func(r *Router) { r.core.waiting.limit = limit })
@@ -241,7 +241,7 @@ func TestClientsThatComeAndGoDoNotFillTheLines(t *testing.T) {
 // TestBatchKnowsWhatCameBeforeTheClientLeft: answered items keep their answers, the others
 // are unknown.
 func TestBatchKnowsWhatCameBeforeTheClientLeft(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 2)
 		r := c.router(t)
 		put(t, r, "a", 10)
@@ -266,7 +266,7 @@ func TestBatchKnowsWhatCameBeforeTheClientLeft(t *testing.T) {
 // TestBatchIsNotTriedOnForWhoHasLeft: another router may have told the client that nothing
 // was done, so no attempt may follow.
 func TestBatchIsNotTriedOnForWhoHasLeft(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 1)
 		r := c.router(t)
 		put(t, r, "a", 10)

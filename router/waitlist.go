@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/sleep"
 	"stockade/router/api"
-	"stockade/shard/sleep"
 )
 
 // offerTTL is how long units are held for who has waited for them, unless the request says otherwise: who gets the mail at

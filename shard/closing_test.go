@@ -6,15 +6,15 @@ import (
 	"testing"
 	"time"
 
-	"stockade/shard/bubble"
-	"stockade/shard/journal"
-	"stockade/shard/memnet"
+	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/storage/wal"
 )
 
 // A node whose peers fell silent is stopped while it dials them: the packets vanish,
 // so nobody refuses, and the dial goes on for seconds.
 func TestCloseDoesNotWaitForDials(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.net = memnet.NewOver(memnet.NewWires(func() time.Duration { return time.Millisecond }, nil))
 		c.startAll()
@@ -41,7 +41,7 @@ func TestCloseDoesNotWaitForDials(t *testing.T) {
 
 // A node that is stopped while its disk hangs can't end in time, and says why.
 func TestCloseNamesAHungDisk(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -55,7 +55,7 @@ func TestCloseNamesAHungDisk(t *testing.T) {
 		go old.Dispatcher().Do(ctx, 0, putSKU("a", 1).AppendTo(nil)) // which Close waits for
 		<-time.After(100 * time.Millisecond)
 		err := old.Close(ctx)
-		if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, journal.ErrHung) {
+		if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, wal.ErrHung) {
 			t.Fatalf("close: %v", err)
 		}
 		if err := old.Close(ctx); !errors.Is(err, context.DeadlineExceeded) {

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 )
 
 // Three nodes form a cluster, elect, commit, lose a leader, go on, and find
 // everything again after a restart of all.
 func TestClusterLives(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -49,7 +49,7 @@ func TestClusterLives(t *testing.T) {
 // Many groups share one port; each gets a leader, and every node can have a
 // command applied on every shard.
 func TestManyGroups(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const shards = 8
 		c := newTestCluster(t, 3, shards, nil)
 		c.startAll()
@@ -69,7 +69,7 @@ func TestManyGroups(t *testing.T) {
 // TestCommitTimeoutDelaysNothing checks that neither commits nor followers wait for Raft's CommitTimeout. The network
 // takes no virtual time, so the test measures only waiting.
 func TestCommitTimeoutDelaysNothing(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()

@@ -3,7 +3,7 @@ package shard
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -60,7 +60,7 @@ func (c *stateCollector) collect(ch chan<- prometheus.Metric, r *replica) {
 	if leading {
 		nodes := make(map[shardrpc.NodeID]uint64) // one that replaces itself is there twice
 		for server, lag := range r.group.Lags() {
-			node := formation.NodeOf(server)
+			node := clusterconfig.NodeOf(server)
 			nodes[node] = max(nodes[node], lag)
 		}
 		for node, lag := range nodes {

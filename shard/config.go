@@ -11,12 +11,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
+	"stockade/internal/trace"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
-	"stockade/shard/formation"
-	"stockade/shard/journal"
-	"stockade/shard/peerport"
-	"stockade/shard/trace"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/storage/wal"
+	"stockade/shard/transport/peerport"
 )
 
 const (
@@ -28,8 +28,8 @@ const (
 // Config is what a Node is made from. It does not change afterwards. Start from
 // DefaultConfig.
 type Config struct {
-	formation.Config        // who the node is, and its cluster
-	Listen           string // address of the peer port
+	clusterconfig.Config        // who the node is, and its cluster
+	Listen               string // address of the peer port
 
 	Timing  Timing
 	Storage Storage
@@ -53,7 +53,7 @@ type Config struct {
 	// address may be another than they were started with: Listen.
 	Movable bool
 	Network peerport.Network      // nil: TCP
-	Files   journal.Files         // for the journal's segments; nil: the machine's
+	Files   wal.Files             // for the journal's segments; nil: the machine's
 	Clock   raftfsm.Clock         // nil: the machine's
 	Logger  *slog.Logger          // nil: slog.Default()
 	Metrics prometheus.Registerer // of this node alone; nil: metrics are kept and not registered
@@ -96,7 +96,7 @@ type Storage struct {
 // start, Initial are to be set.
 func DefaultConfig() Config {
 	return Config{
-		Config: formation.Config{
+		Config: clusterconfig.Config{
 			Shards:    DefaultShards,
 			Retention: time.Duration(allocator.DefaultRetention) * time.Millisecond,
 			Newest:    format.Newest,

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"stockade/shard/bubble"
-	"stockade/shard/formation"
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // A follower that has another entry at the last index of a snapshot that it is sent can't go on
@@ -15,7 +15,7 @@ import (
 // snapshot's last entry, or behind it.
 func TestSnapshotBesideAnotherHistory(t *testing.T) {
 	for _, beyond := range []uint64{0, 10} {
-		t.Run(fmt.Sprintf("%d entries beyond", beyond), func(t *testing.T) { bubble.Test(t, conflictCase{beyond}.isEnded) })
+		t.Run(fmt.Sprintf("%d entries beyond", beyond), func(t *testing.T) { simtime.Test(t, conflictCase{beyond}.isEnded) })
 	}
 }
 
@@ -72,7 +72,7 @@ func (k conflictCase) isEnded(t *testing.T) {
 	delete(c.nodes, name)
 	select {
 	case err := <-node.Fatal():
-		says(t, err.Error(), formation.ReplicaDir(node.cfg.DataDir, 0), "uncommitted entries", "the snapshot has term", "restart it")
+		says(t, err.Error(), clusterconfig.ReplicaDir(node.cfg.DataDir, 0), "uncommitted entries", "the snapshot has term", "restart it")
 	case <-time.After(time.Minute):
 		t.Fatal("the node goes on")
 	}

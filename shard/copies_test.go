@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 )
 
 // TestMajorityFromOldCopies has n3 come back from an old copy of its disk beside n2, which was away
@@ -36,7 +36,7 @@ type otherHistory struct {
 }
 
 func majorityFromOldCopies(t *testing.T, other otherHistory) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Storage.Trailing = 0 })
 		clear(c.disks) // their files are to be copied
 		c.startAll()
@@ -87,7 +87,7 @@ func majorityFromOldCopies(t *testing.T, other otherHistory) {
 // TestOldCopyBesideOneWhoKnows has n3 come back from an old copy while n1 runs, which knows that it had more.
 // When n1 is cut off before n3 has caught up, n3 and n2, which was away, must not elect each other.
 func TestOldCopyBesideOneWhoKnows(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var log logBuffer
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 		clear(c.disks)

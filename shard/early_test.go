@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
@@ -15,7 +15,7 @@ import (
 func TestNothingIsCommittedBeforeTheLeadersSync(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				c := newTestCluster(t, size, 1, nil)
 				c.startAll()
 				defer c.stopAll()

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"stockade/internal/sleep"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
-	"stockade/shard/sleep"
 )
 
 const (

@@ -13,11 +13,11 @@ import (
 
 	"stockade/allocator"
 	"stockade/raftfsm/format"
-	"stockade/shard/formation"
-	"stockade/shard/internal/peerhttp"
-	"stockade/shard/journal"
-	"stockade/shard/peernet"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
+	"stockade/shard/storage/wal"
+	"stockade/shard/transport/peerhttp"
+	"stockade/shard/transport/peernet"
 )
 
 // A node ends before it would answer from data that is damaged or differs from the others'. Who watches it
@@ -35,7 +35,7 @@ func (e *brokenError) Unwrap() error { return e.error }
 // NeedsHelp reports whether a node that ended for this reason would end again after a restart: its data is damaged
 // or differs from that of the others, or it is the copy of a node that runs.
 func NeedsHelp(err error) bool {
-	var damage *journal.DamageError
+	var damage *wal.DamageError
 	return errors.As(err, &damage) || errors.Is(err, peernet.ErrTwin)
 }
 
@@ -44,9 +44,9 @@ func (n *Node) keepFault(err error) {
 	cfg := &n.cfg
 	f := shardrpc.Fault{Reason: err.Error(), At: cfg.Clock.Wall().UTC()}
 	var broken *brokenError
-	var damage *journal.DamageError
+	var damage *wal.DamageError
 	switch {
-	case errors.Is(err, format.ErrUnknown), journal.Unread(err): // an older program was started, or by another user
+	case errors.Is(err, format.ErrUnknown), wal.Unread(err): // an older program was started, or by another user
 		return
 	case errors.As(err, &broken):
 		f.Shard = &broken.shard
@@ -56,25 +56,25 @@ func (n *Node) keepFault(err error) {
 		f.Data = true
 	}
 	for i := range cfg.Shards {
-		if damage != nil && strings.HasPrefix(damage.Path, formation.ReplicaDir(cfg.DataDir, i)) {
+		if damage != nil && strings.HasPrefix(damage.Path, clusterconfig.ReplicaDir(cfg.DataDir, i)) {
 			shard := allocator.ShardID(i)
 			f.Shard = &shard
 		}
 	}
 	n.ending.fault.Store(&f)
-	if had := formation.Fault(cfg.DataDir); had != nil && !had.Data && f.Data {
+	if had := clusterconfig.Fault(cfg.DataDir); had != nil && !had.Data && f.Data {
 		return // nobody has seen to that yet, and it is worse
 	}
-	if err := formation.KeepFault(cfg.DataDir, &f); err != nil {
+	if err := clusterconfig.KeepFault(cfg.DataDir, &f); err != nil {
 		cfg.Logger.Error("cannot save the exit reason to the data directory", "error", err)
 	}
 }
 
 // mended forgets damage when the node has opened all that it has.
 func (n *Node) mended() error {
-	if f := formation.Fault(n.cfg.DataDir); f != nil && f.Data {
+	if f := clusterconfig.Fault(n.cfg.DataDir); f != nil && f.Data {
 		n.log.Info("previous data fault is resolved", "was", f.Reason)
-		return os.Remove(filepath.Join(n.cfg.DataDir, formation.FaultFile))
+		return os.Remove(filepath.Join(n.cfg.DataDir, clusterconfig.FaultFile))
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (n *Node) sayLastWord() {
 }
 
 func (n *Node) hearLastWord(ctx context.Context, w lastWord) (struct{}, error) {
-	if err := formation.CallerOf(ctx).CheckNode(string(w.Node)); err != nil {
+	if err := clusterconfig.CallerOf(ctx).CheckNode(string(w.Node)); err != nil {
 		return struct{}{}, err
 	}
 	if c := n.Cluster(); c != nil && c.ID == w.Cluster {
@@ -151,7 +151,7 @@ type faultCollector struct {
 
 func newFaultCollector(cfg *Config) *faultCollector {
 	return &faultCollector{cfg.DataDir, cfg.Shards, prometheus.NewDesc("stockade_invariant_violations_total",
-		"Despite its name, this metric is either 0 or 1. It is 1 if an earlier run of this node exited because an internal consistency check failed. The node records the failure in "+formation.FaultFile+" in its data directory. The value returns to 0 when you delete that file.",
+		"Despite its name, this metric is either 0 or 1. It is 1 if an earlier run of this node exited because an internal consistency check failed. The node records the failure in "+clusterconfig.FaultFile+" in its data directory. The value returns to 0 when you delete that file.",
 		[]string{"shard"}, nil)}
 }
 
@@ -160,7 +160,7 @@ func (c *faultCollector) Describe(ch chan<- *prometheus.Desc) { ch <- c.desc }
 
 // Collect implements prometheus.Collector.
 func (c *faultCollector) Collect(ch chan<- prometheus.Metric) {
-	f := formation.Fault(c.dataDir)
+	f := clusterconfig.Fault(c.dataDir)
 	for i := range c.shards {
 		of := allocator.ShardID(i)
 		concerns := f != nil && !f.Data && (f.Shard == nil || *f.Shard == of)

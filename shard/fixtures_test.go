@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"testing"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
-	"stockade/shard/bubble"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // A node opens the data directory of each format: its identity, the cluster, the journal with the votes, a
@@ -20,14 +20,14 @@ import (
 func TestDataDirFixtures(t *testing.T) {
 	formattest.Fixtures(t, "node", func() []byte { return newDataDir(t) }, func(t *testing.T, _ format.Version, b []byte) {
 		for _, snapshots := range []bool{true, false} {
-			bubble.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				c := newTestCluster(t, 1, 1, nil)
 				files, err := zip.NewReader(bytes.NewReader(b), int64(len(b)))
 				check(t, err)
 				dir := c.config("n1").DataDir
 				check(t, os.CopyFS(dir, files))
 				if !snapshots {
-					check(t, os.RemoveAll(filepath.Join(formation.ReplicaDir(dir, 0), "snapshots")))
+					check(t, os.RemoveAll(filepath.Join(clusterconfig.ReplicaDir(dir, 0), "snapshots")))
 				}
 				c.startAll()
 				defer c.stopAll()
@@ -37,7 +37,7 @@ func TestDataDirFixtures(t *testing.T) {
 						t.Errorf("with snapshots: %v: %s is missing", snapshots, sku)
 					}
 				}
-				_, err = n.Change(t.Context(), formation.Change{Op: formation.Upgrade, Format: format.Newest})
+				_, err = n.Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: format.Newest})
 				check(t, err)
 			})
 		}
@@ -47,7 +47,7 @@ func TestDataDirFixtures(t *testing.T) {
 // newDataDir is a data directory in a zip file. A backup was restored there.
 func newDataDir(t *testing.T) []byte {
 	var packed, backup bytes.Buffer
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		small := func(cfg *Config) { cfg.Storage.SegmentSize = testSegment }
 		old, c := newTestCluster(t, 1, 1, small), newTestCluster(t, 1, 1, small)
 		old.startAll()

@@ -18,13 +18,13 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
-	"stockade/shard/bubble"
-	"stockade/shard/formation"
-	"stockade/shard/memnet"
-	"stockade/shard/peernet"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
-	"stockade/shard/simdisk"
+	"stockade/shard/storage/simdisk"
+	"stockade/shard/transport/peernet"
 )
 
 // testSegment is small, so that tests use many.
@@ -61,12 +61,12 @@ func newTestCluster(t testing.TB, size, shards int, change func(*Config)) *testC
 	c := &testCluster{t: t, net: memnet.New(), base: DefaultConfig(), dir: t.TempDir(), nodes: map[string]*Node{}, disks: map[string]*simdisk.Disk{}}
 	for i := range size {
 		name := fmt.Sprintf("n%d", i+1)
-		c.base.Initial = append(c.base.Initial, formation.Peer{ID: shardrpc.NodeID(name), Addr: name})
+		c.base.Initial = append(c.base.Initial, clusterconfig.Peer{ID: shardrpc.NodeID(name), Addr: name})
 		c.disks[name] = simdisk.New(1, func() time.Duration { return 0 })
 	}
 	c.base.Shards = shards
 	c.base.Logger = testLogger(t)
-	c.base.Clock = laterClock{bubble.Clock{}}
+	c.base.Clock = laterClock{simtime.Clock{}}
 	c.base.Storage.SegmentSize = 1 << 20
 	if change != nil {
 		change(&c.base)

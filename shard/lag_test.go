@@ -6,12 +6,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 )
 
 // TestLagOfWhoWasNeverHeard: a leader that has just started must not tell that a node that is away lacks the whole log.
 func TestLagOfWhoWasNeverHeard(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.each = func(cfg *Config) { cfg.Metrics = prometheus.NewRegistry() }
 		c.startAll()

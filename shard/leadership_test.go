@@ -16,10 +16,10 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
-	"stockade/shard/bubble"
 	"stockade/shard/shardrpc"
-	"stockade/shard/simdisk"
+	"stockade/shard/storage/simdisk"
 )
 
 // hang has the disk of a replica's node not answer, until the returned function is called. If the
@@ -38,7 +38,7 @@ func hang(r *replica) (release func()) {
 // with it, the node ends itself and the others take over.
 func TestLeaderWithAHungDisk(t *testing.T) {
 	t.Run("without a deadline", func(t *testing.T) {
-		bubble.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Timing.Write = time.Hour })
 			c.startAll()
 			defer c.stopAll()
@@ -59,7 +59,7 @@ func TestLeaderWithAHungDisk(t *testing.T) {
 		})
 	})
 	t.Run("with it", func(t *testing.T) {
-		bubble.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			c := newTestCluster(t, 3, 1, nil)
 			c.startAll()
 			defer c.stopAll()
@@ -90,7 +90,7 @@ func TestLeaderWithAHungDisk(t *testing.T) {
 // Hazard: NotifyCh blocks Raft. Notices are taken while a term is led, and each ends the term
 // before it. Only the newest one is led then.
 func TestNoticesNeverBlockRaft(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		l, notices := newLeadership(), make(chan bool)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -154,7 +154,7 @@ func TestReadyMeansApplied(t *testing.T) {
 // Ready is for one term: a replica that has lost its term and won another is
 // not made ready for the first.
 func TestReadyForOneTerm(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -216,7 +216,7 @@ func TestBarrierMeansApplied(t *testing.T) {
 
 // Raft is set up so that a replica that is removed does not shut down.
 func TestRemovedReplicaStays(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -234,7 +234,7 @@ func TestRemovedReplicaStays(t *testing.T) {
 
 // The leader and since when it leads are known on every node.
 func TestLeaderIsKnown(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 2, nil)
 		began := time.Now()
 		c.startAll()
@@ -294,7 +294,7 @@ func offsets(own time.Time, by []time.Duration) (walls []time.Time) {
 
 // TestFailedHandOversBecomeRare: the node that should lead has a disk too slow to be elected, and each attempt pauses the sale.
 func TestFailedHandOversBecomeRare(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var slow atomic.Bool
 		var log logBuffer
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })

@@ -4,13 +4,13 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/shard/bubble"
-	"stockade/shard/memnet"
+	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 )
 
 // TestCutLink has the node lead that reaches both ends of a link that is cut, until it works again.
 func TestCutLink(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 3, nil)
 		c.net = slowNetwork(0)
 		c.startAll()

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 )
 
 // logBuffer is a log in memory that several nodes may write to.
@@ -34,7 +34,7 @@ func (b *logBuffer) take() string {
 
 // That streams to a node end when it is stopped is not worth a line of the log.
 func TestStreamsEndQuietlyAtAStop(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var log logBuffer
 		c := newTestCluster(t, 3, 1, func(cfg *Config) {
 			cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
@@ -55,7 +55,7 @@ func TestStreamsEndQuietlyAtAStop(t *testing.T) {
 // TestNoMajorityIsSaidOnce names the nodes that can't be reached, with their addresses, and
 // Raft's messages about the same are for debugging.
 func TestNoMajorityIsSaidOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var log logBuffer
 		c := newTestCluster(t, 3, 4, func(cfg *Config) {
 			cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelInfo}))
@@ -91,7 +91,7 @@ func TestNoMajorityIsSaidOnce(t *testing.T) {
 // TestMovedNodeIsNamed: a node that has moved dials the others, and they still look for it at
 // its old address. They have a connection, but can't ask it everything.
 func TestMovedNodeIsNamed(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var log logBuffer
 		c := newTestCluster(t, 3, 4, func(cfg *Config) {
 			cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))

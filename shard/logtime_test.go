@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
@@ -16,9 +16,9 @@ import (
 // take it for the present. Here both followers restart after 20 idle minutes and
 // then the leader stops: whoever follows must not be 20 minutes behind.
 func TestLogTimeOutlivesRestarts(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		// The true clocks of the bubble: the wall clock says what log time is.
-		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Clock = bubble.Clock{} })
+		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Clock = simtime.Clock{} })
 		c.startAll()
 		defer c.stopAll()
 		first := c.leader(0)
@@ -45,8 +45,8 @@ func TestLogTimeOutlivesRestarts(t *testing.T) {
 // clocks of the others must not be as old as that afterwards: after a start of all nodes log
 // time would be late by it for good.
 func TestClocksDoNotWait(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Clock = bubble.Clock{} })
+	simtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Clock = simtime.Clock{} })
 		c.net = slowNetwork(time.Millisecond)
 		c.startAll()
 		defer c.stopAll()
@@ -74,8 +74,8 @@ func TestClocksDoNotWait(t *testing.T) {
 // A leader that does not know log time takes it from whoever knows, before any
 // wall clock: here all of them are an hour ahead of log time.
 func TestLogTimeComesBeforeWallClocks(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		wall := &shiftedClock{Clock: bubble.Clock{}}
+	simtime.Test(t, func(t *testing.T) {
+		wall := &shiftedClock{Clock: simtime.Clock{}}
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Clock = wall })
 		c.startAll()
 		defer c.stopAll()
@@ -100,7 +100,7 @@ func TestLogTimeComesBeforeWallClocks(t *testing.T) {
 // After a start of all nodes a leader has to ask others for the time. One that looks for them
 // where they are no longer, but has been dialled by them, leaves its shards to those.
 func TestLeaderThatCannotAskHandsOver(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const shards = 8
 		c := newTestCluster(t, 3, shards, nil)
 		c.startAll()

@@ -12,10 +12,10 @@ import (
 	"stockade/allocator"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
-	"stockade/shard/formation"
-	"stockade/shard/peernet"
-	"stockade/shard/peerport"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
+	"stockade/shard/transport/peernet"
+	"stockade/shard/transport/peerport"
 )
 
 // How a node follows the cluster while nodes come and go. What the cluster is stands in the log of
@@ -31,7 +31,7 @@ const tellTimeout = 500 * time.Millisecond
 
 // members is a node's part in the cluster that its members agree on.
 type members struct {
-	formation *formation.Formation
+	formation *clusterconfig.Formation
 	network   peerport.Network
 	newest    format.Version    // that this node knows
 	wayBack   wayBack           // from that to the format that the cluster uses
@@ -49,23 +49,23 @@ type members struct {
 }
 
 // Cluster is the newest cluster that the node knows.
-func (m *members) Cluster() *formation.Cluster { return m.formation.Cluster() }
+func (m *members) Cluster() *clusterconfig.Cluster { return m.formation.Cluster() }
 
 // Change changes the cluster, here or by asking the other nodes. The error is a
-// formation.RefusedError if the change can't work.
-func (m *members) Change(ctx context.Context, change formation.Change) (*formation.Cluster, error) {
+// clusterconfig.RefusedError if the change can't work.
+func (m *members) Change(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
 	c, err := m.change(ctx, change)
-	if !errors.Is(err, formation.ErrNotHere) {
+	if !errors.Is(err, clusterconfig.ErrNotHere) {
 		return c, err
 	}
-	if c, err = formation.Ask(ctx, m.network, m.peers.Addresses(), change); err == nil {
+	if c, err = clusterconfig.Ask(ctx, m.network, m.peers.Addresses(), change); err == nil {
 		err = m.adopt(c)
 	}
 	return c, err
 }
 
 // change changes the cluster if this node leads shard 0, also while that is being restored.
-func (m *members) change(ctx context.Context, change formation.Change) (*formation.Cluster, error) {
+func (m *members) change(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
 	select {
 	case m.changing <- struct{}{}:
 		defer func() { <-m.changing }()
@@ -74,7 +74,7 @@ func (m *members) change(ctx context.Context, change formation.Change) (*formati
 	}
 	r := m.replicas.of(0)
 	if r == nil || !r.group.Leading() || r.group.Barrier(ctx) != nil {
-		return nil, formation.ErrNotHere
+		return nil, clusterconfig.ErrNotHere
 	}
 	now, err := m.recorded(r)
 	if err == nil {
@@ -109,7 +109,7 @@ func (m *members) change(ctx context.Context, change formation.Change) (*formati
 func (m *members) tell(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, tellTimeout)
 	defer cancel()
-	var there []formation.Peer
+	var there []clusterconfig.Peer
 	for _, p := range m.peers.others() {
 		if p.client.Down().IsZero() {
 			there = append(there, p.Peer)
@@ -119,30 +119,30 @@ func (m *members) tell(ctx context.Context) {
 }
 
 // recorded is the cluster as the log of shard 0 has it. Until it is changed that has none.
-func (m *members) recorded(r *replica) (*formation.Cluster, error) {
+func (m *members) recorded(r *replica) (*clusterconfig.Cluster, error) {
 	if record := r.fsm.Record(); record.Revision > 0 {
-		return formation.Parse([]byte(record.Content), "the cluster configuration in shard 0")
+		return clusterconfig.Parse([]byte(record.Content), "the cluster configuration in shard 0")
 	}
 	return m.Cluster(), nil
 }
 
 // permits refuses a change that does not fit how the nodes and shards are now.
-func (m *members) permits(ctx context.Context, now *formation.Cluster, change formation.Change) error {
-	if change.Op == formation.Replace && m.answers(change.Node) {
-		return formation.Refuse("cannot replace node %s because it is running: replace is only for a node that has lost its data; to decommission a node, use stockade cluster remove", change.Node)
+func (m *members) permits(ctx context.Context, now *clusterconfig.Cluster, change clusterconfig.Change) error {
+	if change.Op == clusterconfig.Replace && m.answers(change.Node) {
+		return clusterconfig.Refuse("cannot replace node %s because it is running: replace is only for a node that has lost its data; to decommission a node, use stockade cluster remove", change.Node)
 	}
 	if change.Format > now.Format && m.commonFormat(ctx, now) < change.Format {
-		return formation.Refuse("not all nodes support format %d", change.Format)
+		return clusterconfig.Refuse("not all nodes support format %d", change.Format)
 	}
-	if known, _ := now.Member(change.Member.ID); change.Op == formation.Join && known.Incarnation != change.Member.Incarnation {
-		if err := formation.Meet(ctx, m.network, change.Member); err != nil {
+	if known, _ := now.Member(change.Member.ID); change.Op == clusterconfig.Join && known.Incarnation != change.Member.Incarnation {
+		if err := clusterconfig.Meet(ctx, m.network, change.Member); err != nil {
 			return err
 		}
 	}
 	// A node that knows a changed cluster leaves the first entries of its groups to others. So all
 	// groups must have begun before the first change. For a restore they have: it closes them first.
 	// And a split needs one that can take over.
-	if now.Revision > 0 && change.Op != formation.Split || change.Op == formation.NewSecret {
+	if now.Revision > 0 && change.Op != clusterconfig.Split || change.Op == clusterconfig.NewSecret {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, clockTimeout)
@@ -189,8 +189,8 @@ func (m *members) hear(ctx context.Context, from shardrpc.NodeID) {
 }
 
 // fetch asks a node that knows a newer cluster for it.
-func (m *members) fetch(ctx context.Context, from formation.Peer) {
-	c, err := formation.LookUp(ctx, m.network, []formation.Peer{from}, 0)
+func (m *members) fetch(ctx context.Context, from clusterconfig.Peer) {
+	c, err := clusterconfig.LookUp(ctx, m.network, []clusterconfig.Peer{from}, 0)
 	if err == nil {
 		err = m.adopt(c)
 	}
@@ -201,7 +201,7 @@ func (m *members) fetch(ctx context.Context, from formation.Peer) {
 
 // adopt takes over a cluster if it is newer than the one that the node knows. A node that is no member
 // of it can't go on.
-func (m *members) adopt(c *formation.Cluster) error {
+func (m *members) adopt(c *clusterconfig.Cluster) error {
 	m.adopting.Lock()
 	defer m.adopting.Unlock()
 	before := m.Cluster().Format
@@ -332,7 +332,7 @@ func (m *members) tellZone(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, clockTimeout)
 	defer cancel()
-	if _, err := m.Change(ctx, formation.Change{Op: formation.Join, Node: self.ID, Member: self}); err != nil {
+	if _, err := m.Change(ctx, clusterconfig.Change{Op: clusterconfig.Join, Node: self.ID, Member: self}); err != nil {
 		m.log.Info("cannot record this node's new zone yet", "zone", self.Zone, "error", err)
 	}
 }
@@ -344,14 +344,14 @@ func (m *members) forgetRemoved(ctx context.Context) {
 		return
 	}
 	cluster := m.Cluster()
-	i := slices.IndexFunc(cluster.Members, func(m formation.Member) bool { return m.State == formation.Leaving })
+	i := slices.IndexFunc(cluster.Members, func(m clusterconfig.Member) bool { return m.State == clusterconfig.Leaving })
 	if i < 0 {
 		return
 	}
 	asking, cancel := context.WithTimeout(ctx, clockTimeout)
 	defer cancel()
 	if gone := cluster.Members[i]; without(m.everybody(asking), cluster.Shards, gone.Server()) {
-		if _, err := m.change(ctx, formation.Forget(gone.ID)); err != nil {
+		if _, err := m.change(ctx, clusterconfig.Forget(gone.ID)); err != nil {
 			m.log.Info("cannot complete node removal yet", "of", string(gone.ID), "error", err)
 		}
 	}

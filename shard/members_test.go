@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/shard/bubble"
-	"stockade/shard/formation"
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
-	"stockade/shard/simdisk"
+	"stockade/shard/storage/simdisk"
 )
 
 // join starts a node that is none of the initial ones.
@@ -27,12 +27,12 @@ func (c *testCluster) join(name string) {
 }
 
 // change changes the cluster through any node.
-func (c *testCluster) change(op formation.Op, node string) error {
+func (c *testCluster) change(op clusterconfig.Op, node string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	for _, n := range c.nodes {
 		if string(n.ID()) != node {
-			_, err := n.Change(ctx, formation.Change{Op: op, Node: shardrpc.NodeID(node)})
+			_, err := n.Change(ctx, clusterconfig.Change{Op: op, Node: shardrpc.NodeID(node)})
 			return err
 		}
 	}
@@ -41,7 +41,7 @@ func (c *testCluster) change(op formation.Op, node string) error {
 
 // misplaced says what is not yet as the cluster wants it, as all running nodes see it; empty: nothing.
 func (c *testCluster) misplaced() string {
-	var newest *formation.Cluster
+	var newest *clusterconfig.Cluster
 	for _, n := range c.nodes {
 		if now := n.Cluster(); newest == nil || now.Revision > newest.Revision {
 			newest = now
@@ -91,15 +91,15 @@ func (c *testCluster) settled() {
 // When a change is done all nodes know it, also those that don't have the shard whose log it is in: a new token is
 // good everywhere.
 func TestAllNodesKnowAChange(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 4, 1, nil)
 		c.startAll()
 		defer c.stopAll()
 		c.leader(0)
-		for _, op := range []formation.Op{formation.Drain, formation.Undrain} {
+		for _, op := range []clusterconfig.Op{clusterconfig.Drain, clusterconfig.Undrain} {
 			check(t, c.change(op, "n4"))
 			for name, n := range c.nodes {
-				if m, _ := n.Cluster().Member("n4"); (m.State == formation.Drained) != (op == formation.Drain) {
+				if m, _ := n.Cluster().Member("n4"); (m.State == clusterconfig.Drained) != (op == clusterconfig.Drain) {
 					t.Errorf("%s does not know of %s", name, op)
 				}
 			}
@@ -110,7 +110,7 @@ func TestAllNodesKnowAChange(t *testing.T) {
 // A cluster that began with one node gets three replicas of each shard when there are three nodes, and
 // spreads over more. Nodes that are removed end, and what they had is deleted.
 func TestNodesComeAndGo(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const shards = 4
 		var log logBuffer
 		c := newTestCluster(t, 1, shards, func(cfg *Config) {
@@ -129,14 +129,14 @@ func TestNodesComeAndGo(t *testing.T) {
 			}
 		}
 		for _, name := range []string{"n1", "n4"} {
-			check(t, c.change(formation.Remove, name))
+			check(t, c.change(clusterconfig.Remove, name))
 			gone := c.nodes[name]
 			says(t, (<-gone.Fatal()).Error(), "was removed", "empty data directory")
 			check(t, gone.Close(context.Background()))
 			delete(c.nodes, name)
 			_, err := Open(t.Context(), c.config(name))
 			says(t, err.Error(), "was removed", "empty data directory")
-			if found, _, err := formation.Inspect(c.config(name).DataDir); !errors.Is(err, formation.ErrRemoved) || string(found.NodeID) != name || found.Cluster == nil {
+			if found, _, err := clusterconfig.Inspect(c.config(name).DataDir); !errors.Is(err, clusterconfig.ErrRemoved) || string(found.NodeID) != name || found.Cluster == nil {
 				t.Errorf("in the directory of a node that was removed is %+v: %v", found, err)
 			}
 			c.settled()
@@ -144,7 +144,7 @@ func TestNodesComeAndGo(t *testing.T) {
 				t.Errorf("%s was removed, and asks to join as a node of its zone", name)
 			}
 		}
-		says(t, c.change(formation.Remove, "n2").Error(), "3 replicas", "2 nodes", "add a node first")
+		says(t, c.change(clusterconfig.Remove, "n2").Error(), "3 replicas", "2 nodes", "add a node first")
 		for shard := range allocator.ShardID(shards) {
 			for _, n := range c.nodes {
 				if sku := skuOn(shard, shards, "sku"); !knows(n, shard, sku) {
@@ -158,7 +158,7 @@ func TestNodesComeAndGo(t *testing.T) {
 // Nodes get their zones by a restart each, one after the other. The cluster knows them then, and no shard has two
 // replicas in one zone any more.
 func TestZoneIsThatOfTheLastStart(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		zones := map[string]string{"n1": "x", "n2": "x", "n3": "y", "n4": "z"}
 		c := newTestCluster(t, len(zones), 4, nil)
 		c.startAll()
@@ -184,16 +184,16 @@ func TestZoneIsThatOfTheLastStart(t *testing.T) {
 
 // A node that lost its disk comes back as a new one of the same name, and takes its place.
 func TestLostNodeIsReplaced(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 2, nil)
 		c.startAll()
 		defer c.stopAll()
 		c.settled()
 		c.put(c.leader(0), 0, "a")
-		says(t, c.change(formation.Replace, "n2").Error(), "n2 because it is running")
+		says(t, c.change(clusterconfig.Replace, "n2").Error(), "n2 because it is running")
 		c.stop("n2")
 		check(t, os.RemoveAll(c.config("n2").DataDir))
-		eventually(t, "n2 is missed", func() bool { return c.change(formation.Replace, "n2") == nil })
+		eventually(t, "n2 is missed", func() bool { return c.change(clusterconfig.Replace, "n2") == nil })
 		c.join("n2")
 		c.settled()
 		if !knows(c.nodes["n2"], 0, "a") {
@@ -207,7 +207,7 @@ func TestLostNodeIsReplaced(t *testing.T) {
 // A machine that is gone refuses no connection, and lets who asks it wait. The cluster is changed all the same within the
 // time of a request, also if the node that is asked has to find out who decides.
 func TestChangeBesideASilentMachine(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 6, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -228,14 +228,14 @@ func TestChangeBesideASilentMachine(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), shardrpc.DefaultTimeout/2) // the router has looked at the cluster before
 		defer cancel()
-		_, err = asked.Change(ctx, formation.Change{Op: formation.Replace, Node: "n1"})
+		_, err = asked.Change(ctx, clusterconfig.Change{Op: clusterconfig.Replace, Node: "n1"})
 		check(t, err)
 	})
 }
 
 // A drained node leads nothing, until it is to lead again.
 func TestDrainedNodeLeadsNothing(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 3, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -248,9 +248,9 @@ func TestDrainedNodeLeadsNothing(t *testing.T) {
 			}
 			return n
 		}
-		check(t, c.change(formation.Drain, "n1"))
+		check(t, c.change(clusterconfig.Drain, "n1"))
 		eventually(t, "n1 leads nothing", func() bool { return leads("n1") == 0 && leads("n2")+leads("n3") == 3 })
-		check(t, c.change(formation.Undrain, "n1"))
+		check(t, c.change(clusterconfig.Undrain, "n1"))
 		c.settled()
 	})
 }

@@ -16,20 +16,20 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/internal/atomicfile"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
 	"stockade/shard/backup"
-	"stockade/shard/formation"
-	"stockade/shard/group"
-	"stockade/shard/internal/durable"
-	"stockade/shard/internal/peerhttp"
-	"stockade/shard/journal"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/leader"
 	"stockade/shard/levels"
-	"stockade/shard/peernet"
-	"stockade/shard/peerport"
-	"stockade/shard/raftnet"
+	"stockade/shard/raftgroup"
 	"stockade/shard/shardrpc"
-	"stockade/shard/stock"
+	"stockade/shard/storage/wal"
+	"stockade/shard/transport/peerhttp"
+	"stockade/shard/transport/peernet"
+	"stockade/shard/transport/peerport"
+	"stockade/shard/transport/raftnet"
 )
 
 // Node is one process's part of a cluster: its data directory, its peer port
@@ -42,7 +42,7 @@ import (
 type Node struct {
 	cfg       Config
 	log       *slog.Logger
-	formation *formation.Formation
+	formation *clusterconfig.Formation
 
 	port       *peerport.Port
 	server     *http.Server
@@ -52,7 +52,7 @@ type Node struct {
 	dispatcher *shardrpc.Dispatcher
 	levels     *levels.Table
 
-	journal   *journal.Journal
+	journal   *wal.Journal
 	replicas  replicas
 	metrics   *metrics
 	room      *room
@@ -103,7 +103,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 func (n *Node) open(ctx context.Context) (err error) {
 	// 1. The data directory, and with it who this node is. Its lock comes before
 	// everything that writes.
-	if n.formation, err = formation.Open(n.cfg.Config, n.cfg.Network, n.log); err != nil {
+	if n.formation, err = clusterconfig.Open(n.cfg.Config, n.cfg.Network, n.log); err != nil {
 		return err
 	}
 	// 2. The peer port. It serves introductions from now on, so that nodes that
@@ -150,7 +150,7 @@ func (n *Node) openPort() (err error) {
 	peerhttp.Handle(mux, lastWordPath, n.hearLastWord)
 	n.server = peerhttp.NewServer(mux, n.log)
 	n.server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		return formation.WithCaller(ctx, c.(formation.Caller))
+		return clusterconfig.WithCaller(ctx, c.(clusterconfig.Caller))
 	}
 	n.tasks.run(func(context.Context) { _ = n.server.Serve(n.port.Requests()) }) // until the server is closed
 	return nil
@@ -173,7 +173,7 @@ func (n *Node) meetPeers() {
 		Shards: cluster.Shards, Metrics: metrics, Leaderless: n.replicas.leaderless,
 	})
 	n.dispatcher = shardrpc.NewDispatcher(shardrpc.DispatcherConfig{Directory: directory, Metrics: metrics})
-	n.peers = NewPeers(n.cfg.NodeID, directory, func(m formation.Member, addr string) *shardrpc.Client {
+	n.peers = NewPeers(n.cfg.NodeID, directory, func(m clusterconfig.Member, addr string) *shardrpc.Client {
 		return shardrpc.NewClient(shardrpc.ClientConfig{
 			Node: m.ID, Cluster: cluster.ID, Address: addr, Dial: n.port.Dial, Peer: n.streams.Peer(m.Server()),
 		})
@@ -206,7 +206,9 @@ func (n *Node) openStreams(metrics *shardrpc.Metrics) {
 	cluster, self := n.Cluster(), n.formation.Self().Server()
 	n.streams = peernet.New(peernet.Config{
 		Cluster: cluster.ID, Self: self, Format: func() format.Version { return n.Cluster().Format }, Newest: n.cfg.Newest,
-		Dial: n.dial, Check: func(c net.Conn, as string) error { return c.(formation.Caller).CheckNode(string(formation.NodeOf(as))) },
+		Dial: n.dial, Check: func(c net.Conn, as string) error {
+			return c.(clusterconfig.Caller).CheckNode(string(clusterconfig.NodeOf(as)))
+		},
 		Count: metrics.Connect, Twin: n.fatal, Log: n.log,
 	})
 	shardrpc.Serve(n.streams, answers{n}, n.cfg.Traces)
@@ -217,7 +219,7 @@ func (n *Node) openStreams(metrics *shardrpc.Metrics) {
 
 // dial connects with the node of a server.
 func (n *Node) dial(ctx context.Context, server string) (net.Conn, error) {
-	node := formation.NodeOf(server)
+	node := clusterconfig.NodeOf(server)
 	addr, ok := n.peers.addr(node)
 	if !ok {
 		return nil, fmt.Errorf("no address is known for node %q", node)
@@ -228,8 +230,8 @@ func (n *Node) dial(ctx context.Context, server string) (net.Conn, error) {
 // openJournal opens the log of all replicas. In a cluster that has formed before, replicas without
 // one have lost it.
 func (n *Node) openJournal() (err error) {
-	n.journal, err = journal.Open(journal.Config{
-		Dir: filepath.Join(n.cfg.DataDir, formation.JournalDir), Shards: n.Cluster().Shards, Rebuild: n.formation.Bootstrapped(),
+	n.journal, err = wal.Open(wal.Config{
+		Dir: filepath.Join(n.cfg.DataDir, clusterconfig.JournalDir), Shards: n.Cluster().Shards, Rebuild: n.formation.Bootstrapped(),
 		SegmentSize: n.cfg.Storage.SegmentSize, Recent: n.cfg.Storage.CacheSize, Deadline: n.cfg.Timing.Write,
 		Files: n.cfg.Files, Fatal: n.fatal,
 		Wrote: func(all, sync time.Duration) {
@@ -244,7 +246,7 @@ func (n *Node) openJournal() (err error) {
 // cluster.
 func (n *Node) openReplicas() error {
 	// A separate call, because an earlier start may have crashed before the directory's name was synced.
-	if err := durable.MakeDir(filepath.Join(n.cfg.DataDir, formation.ShardsDir)); err != nil {
+	if err := atomicfile.MakeDir(filepath.Join(n.cfg.DataDir, clusterconfig.ShardsDir)); err != nil {
 		return fmt.Errorf("create shard directory: %w", err)
 	}
 	if err := n.replicas.start(n.environment(), n.formation); err != nil {
@@ -253,7 +255,7 @@ func (n *Node) openReplicas() error {
 	n.formation.OnNews(n.members.hear)
 	n.members.following.Go(func() { n.members.follow(n.tasks.ctx) })
 	if n.cfg.Metrics != nil {
-		return errors.Join(n.cfg.Metrics.Register(newFaultCollector(&n.cfg)), n.cfg.Metrics.Register(newStateCollector(n.replicas.all)), n.cfg.Metrics.Register(stock.NewCollector(n.replicas.stocks)))
+		return errors.Join(n.cfg.Metrics.Register(newFaultCollector(&n.cfg)), n.cfg.Metrics.Register(newStateCollector(n.replicas.all)), n.cfg.Metrics.Register(leader.NewCollector(n.replicas.stocks)))
 	}
 	return nil
 }
@@ -263,13 +265,13 @@ func (n *Node) environment() *environment {
 	return &environment{
 		cfg: n.cfg, cluster: n.Cluster, room: n.room, links: &n.links,
 		recorded: n.members.wake,
-		group: group.Config{
+		group: raftgroup.Config{
 			Self: raft.ServerID(n.formation.Self().Server()), Formed: n.formation.Bootstrapped(), Journal: n.journal, Net: n.raft,
-			Raft: n.cfg.raftConfig(), Before: n.askBefore(), Wall: n.cfg.Clock.Wall, Metrics: group.NewMetrics(n.cfg.Metrics), Fatal: n.fatal,
+			Raft: n.cfg.raftConfig(), Before: n.askBefore(), Wall: n.cfg.Clock.Wall, Metrics: raftgroup.NewMetrics(n.cfg.Metrics), Fatal: n.fatal,
 		},
-		stock: stock.Config{
-			Selling: n.dispatcher.Directory().Selling, Anchors: func() int { return n.Cluster().Used() }, Former: n.replicas.former, Cluster: n.dispatcher, Levels: n.levels, Metrics: stock.NewMetrics(n.cfg.Metrics),
-			Reader: stock.NewReader(n.tasks.ctx, n.dispatcher, n.dispatcher.Directory().Selling),
+		stock: leader.Config{
+			Selling: n.dispatcher.Directory().Selling, Anchors: func() int { return n.Cluster().Used() }, Former: n.replicas.former, Cluster: n.dispatcher, Levels: n.levels, Metrics: leader.NewMetrics(n.cfg.Metrics),
+			Reader: leader.NewReader(n.tasks.ctx, n.dispatcher, n.dispatcher.Directory().Selling),
 		},
 		statuses: n.peers.statuses, led: n.replicas.led,
 	}

@@ -15,11 +15,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
-	"stockade/shard/bubble"
-	"stockade/shard/formation"
-	"stockade/shard/peerport"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
+	"stockade/shard/transport/peerport"
 )
 
 // Three real nodes on loopback.
@@ -122,7 +122,7 @@ func checkMetrics(t *testing.T, n *Node) {
 }
 
 func TestPortInUse(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		l, err := c.net.Host("n1").Listen("n1")
 		check(t, err)
@@ -145,11 +145,11 @@ func TestConfigIsValidated(t *testing.T) {
 		"lease":       {func(c *Config) { c.Timing.Lease = time.Hour }, "two leaders"},
 		"segment":     {func(c *Config) { c.Storage.SegmentSize = 1 }, "segment"},
 		"no address":  {func(c *Config) { c.Listen = "" }, "no peer address"},
-		"bad address": {func(c *Config) { c.Initial = []formation.Peer{{ID: "n1"}} }, "and an address"},
+		"bad address": {func(c *Config) { c.Initial = []clusterconfig.Peer{{ID: "n1"}} }, "and an address"},
 	}
 	for name, tt := range tests {
 		cfg := good
-		cfg.Initial = append([]formation.Peer{}, good.Initial...)
+		cfg.Initial = append([]clusterconfig.Peer{}, good.Initial...)
 		tt.change(&cfg)
 		if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %q", name, err, tt.want)
@@ -163,7 +163,7 @@ func TestConfigIsValidated(t *testing.T) {
 // A graceful stop answers everyone: each proposal is applied or certainly not,
 // and leadership is handed over, so that the others go on at once.
 func TestGracefulStop(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 4, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -198,7 +198,7 @@ func TestGracefulStop(t *testing.T) {
 // A node that is stopped while it waits for others to form a cluster leaves
 // nothing behind that keeps it from starting again.
 func TestStopWhileForming(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 2, 1, nil)
 		ctx, cancel := context.WithCancel(context.Background())
 		time.AfterFunc(time.Second, cancel)
@@ -214,7 +214,7 @@ func TestStopWhileForming(t *testing.T) {
 // Only some nodes host a shard when there are more nodes than replicas; all can
 // reach it.
 func TestMoreNodesThanReplicas(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const shards = 5
 		c := newTestCluster(t, 5, shards, nil)
 		c.startAll()
@@ -238,7 +238,7 @@ func TestMoreNodesThanReplicas(t *testing.T) {
 
 // A damaged journal keeps the node from starting, and moving it away has all replicas rebuilt.
 func TestDamagedJournal(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 2, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -246,7 +246,7 @@ func TestDamagedJournal(t *testing.T) {
 			c.put(c.leader(1), 1, skuOn(1, 2, fmt.Sprint(i)))
 		}
 		c.stop("n1")
-		dir := filepath.Join(c.config("n1").DataDir, formation.JournalDir)
+		dir := filepath.Join(c.config("n1").DataDir, clusterconfig.JournalDir)
 		flip(t, filepath.Join(dir, "000001.log"), 0.0002)
 		says(t, refusesDamage(t, c.config("n1")), "000001.log", "at offset", "followed by a valid one", "move the directory "+dir)
 
@@ -273,7 +273,7 @@ func TestDamagedJournal(t *testing.T) {
 
 // The state machine's fatal errors end the node.
 func TestFatalIsToldOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -284,7 +284,7 @@ func TestFatalIsToldOnce(t *testing.T) {
 		if len(leader.Fatal()) != 0 {
 			t.Error("it was told twice")
 		}
-		if f := formation.Fault(c.config(string(leader.ID())).DataDir); f == nil || f.Shard == nil || f.Reason != "replicas differ" {
+		if f := clusterconfig.Fault(c.config(string(leader.ID())).DataDir); f == nil || f.Shard == nil || f.Reason != "replicas differ" {
 			t.Errorf("the next start will know %+v", f)
 		}
 		delete(c.nodes, string(leader.ID()))
@@ -298,7 +298,7 @@ func TestFatalIsToldOnce(t *testing.T) {
 // A node whose log can't be written has nothing to hand over and nobody to wait
 // for: Raft's goroutine, which would give the leadership away, has ended.
 func TestFailedNodeClosesAtOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()

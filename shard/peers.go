@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -17,7 +17,7 @@ import (
 type Peers struct {
 	self      shardrpc.NodeID
 	directory *shardrpc.Directory
-	connect   func(m formation.Member, addr string) *shardrpc.Client
+	connect   func(m clusterconfig.Member, addr string) *shardrpc.Client
 
 	mu  sync.Mutex
 	all map[shardrpc.NodeID]peer
@@ -25,20 +25,20 @@ type Peers struct {
 
 // NewPeers makes peers without any, for the node self, or for a router if that is empty. The directory
 // is told who there is.
-func NewPeers(self shardrpc.NodeID, directory *shardrpc.Directory, connect func(m formation.Member, addr string) *shardrpc.Client) *Peers {
+func NewPeers(self shardrpc.NodeID, directory *shardrpc.Directory, connect func(m clusterconfig.Member, addr string) *shardrpc.Client) *Peers {
 	return &Peers{self: self, directory: directory, connect: connect, all: make(map[shardrpc.NodeID]peer)}
 }
 
 // peer is another node.
 type peer struct {
-	formation.Peer
+	clusterconfig.Peer
 	server string
 	client *shardrpc.Client
 }
 
 // Follow makes clients for nodes that are new in the cluster, which begin to connect, and ends those of
 // nodes that are gone. Addresses in known count more than those in the cluster.
-func (p *Peers) Follow(c *formation.Cluster, known []formation.Peer) {
+func (p *Peers) Follow(c *clusterconfig.Cluster, known []clusterconfig.Peer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.directory.SetSelling(c.Selling())
@@ -123,7 +123,7 @@ func (p *Peers) lost() map[shardrpc.NodeID]time.Time {
 
 // Addresses are where the other nodes are. Those that can't be reached come last: a machine that is gone lets who asks
 // it wait.
-func (p *Peers) Addresses() (all []formation.Peer) {
+func (p *Peers) Addresses() (all []clusterconfig.Peer) {
 	others := p.others()
 	slices.SortStableFunc(others, func(a, b peer) int { return a.client.Down().Compare(b.client.Down()) })
 	for _, peer := range others {

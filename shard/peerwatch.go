@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"stockade/raftfsm"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -26,8 +26,8 @@ const (
 // their memory is full, and logs which can't be reached.
 type peerWatch struct {
 	peers   *Peers
-	cluster func() *formation.Cluster
-	newer   func(ctx context.Context, from formation.Peer) // another node knows a newer cluster
+	cluster func() *clusterconfig.Cluster
+	newer   func(ctx context.Context, from clusterconfig.Peer) // another node knows a newer cluster
 	clock   raftfsm.Clock
 	metrics *metrics
 	room    *room

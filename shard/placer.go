@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"stockade/shard/formation"
-	"stockade/shard/group"
-	"stockade/shard/placement"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/cluster/placement"
+	"stockade/shard/raftgroup"
 	"stockade/shard/shardrpc"
 )
 
@@ -27,7 +27,7 @@ const (
 // whoever leads next goes on.
 type placer struct {
 	replica *replica
-	group   *group.Group
+	group   *raftgroup.Group
 	self    string // this replica's server
 	term    uint64
 	since   time.Time      // since when another replica should lead, or the last attempt; zero: this one should
@@ -90,14 +90,14 @@ var changes = map[placement.Action]string{
 }
 
 // hosts names the replicas that the shard shall have, those first that should rather lead.
-func (p *placer) hosts(c *formation.Cluster) []string {
+func (p *placer) hosts(c *clusterconfig.Cluster) []string {
 	servers := c.Servers(p.replica.shard)
 	reluctance := func(server string) int {
-		node := formation.NodeOf(server)
+		node := clusterconfig.NodeOf(server)
 		switch m, _ := c.Member(node); {
 		case !p.group.KeepsUp(server):
 			return 3
-		case m.State != formation.Serving:
+		case m.State != clusterconfig.Serving:
 			return 2
 		case p.replica.env.links.miss(node):
 			return 1
@@ -115,7 +115,7 @@ func (p *placer) ready(ctx context.Context, server string) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, clockTimeout)
 	defer cancel()
-	for _, status := range p.replica.env.statuses(ctx, []shardrpc.NodeID{formation.NodeOf(server)}) {
+	for _, status := range p.replica.env.statuses(ctx, []shardrpc.NodeID{clusterconfig.NodeOf(server)}) {
 		for _, s := range status.Shards {
 			if s.Shard == p.replica.shard {
 				return !s.Rebuilding

@@ -19,9 +19,9 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/shard/bubble"
-	"stockade/shard/internal/durable"
-	"stockade/shard/recdisk"
+	"stockade/internal/atomicfile"
+	"stockade/internal/testutil/crashdisk"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
@@ -48,13 +48,13 @@ const (
 // who the node is.
 func TestPowerLoss(t *testing.T) {
 	if dir := os.Getenv(powerLossDir); dir != "" {
-		bubble.Test(t, func(t *testing.T) { newLosing(t, dir).live() })
+		simtime.Test(t, func(t *testing.T) { newLosing(t, dir).live() })
 		return
 	}
 	if kept := os.Getenv(powerLossLeft); kept != "" {
 		left := t.TempDir()
 		copyDir(t, kept, left)
-		bubble.Test(t, func(t *testing.T) { newLosing(t, left).goOn(readAll(t, filepath.Join(kept, powerLossMarks))) })
+		simtime.Test(t, func(t *testing.T) { newLosing(t, left).goOn(readAll(t, filepath.Join(kept, powerLossMarks))) })
 		return
 	}
 	losePower(t)
@@ -98,22 +98,22 @@ type powerLoss struct {
 }
 
 // again records what a cluster does that was killed, or lost its power, at some moment.
-func (p *powerLoss) again(first *recdisk.Recording) {
+func (p *powerLoss) again(first *crashdisk.Recording) {
 	if p.t.Failed() {
 		return
 	}
 	before := first.Disk()
 	at := p.random.IntN(first.Len() + 1)
 	check(p.t, before.Go(at))
-	l, root := recdisk.Draw(p.random), p.t.TempDir()
+	l, root := crashdisk.Draw(p.random), p.t.TempDir()
 	check(p.t, before.Leave(root, l, p.random))
 	marks := filepath.Join(root, powerLossMarks)
-	check(p.t, os.WriteFile(marks, before.Content(powerLossMarks), durable.FileMode)) // clients have no power failure
+	check(p.t, os.WriteFile(marks, before.Content(powerLossMarks), atomicfile.FileMode)) // clients have no power failure
 	found := p.t.TempDir()
 	copyDir(p.t, root, found)
 	second := p.record(root)
 	p.t.Logf("at %d left is %s", at, l)
-	if l == recdisk.Everything { // it was killed: the disk does not have it all
+	if l == crashdisk.Everything { // it was killed: the disk does not have it all
 		before.Continue(second)
 		p.end(before, second, 30)
 		return
@@ -124,7 +124,7 @@ func (p *powerLoss) again(first *recdisk.Recording) {
 }
 
 // end ends a recorded life at random moments, and has clusters go on from there.
-func (p *powerLoss) end(disk *recdisk.Disk, life *recdisk.Recording, count int) {
+func (p *powerLoss) end(disk *crashdisk.Disk, life *crashdisk.Recording, count int) {
 	moments := make([]int, count)
 	for i := range moments {
 		moments[i] = life.Moment(p.random)
@@ -143,16 +143,16 @@ func (p *powerLoss) end(disk *recdisk.Disk, life *recdisk.Recording, count int) 
 }
 
 // goOn has a cluster go on from what is left, which is kept if it does not.
-func (p *powerLoss) goOn(disk *recdisk.Disk, at int) bool {
+func (p *powerLoss) goOn(disk *crashdisk.Disk, at int) bool {
 	dir, err := os.MkdirTemp("", "powerloss-*")
 	check(p.t, err)
 	left, marks := p.t.TempDir(), disk.Content(powerLossMarks)
 	what, err := p.leave(disk, dir)
 	check(p.t, err)
-	check(p.t, os.WriteFile(filepath.Join(dir, powerLossMarks), marks, durable.FileMode)) // clients have no power failure
+	check(p.t, os.WriteFile(filepath.Join(dir, powerLossMarks), marks, atomicfile.FileMode)) // clients have no power failure
 	copyDir(p.t, dir, left)
 	ok := p.t.Run(fmt.Sprintf("%d, left is %s", at, what), func(t *testing.T) {
-		bubble.Test(t, func(t *testing.T) { newLosing(t, left).goOn(marks) })
+		simtime.Test(t, func(t *testing.T) { newLosing(t, left).goOn(marks) })
 	})
 	if !ok {
 		p.t.Logf("again: %s=%s go test -count=1 -run '^TestPowerLoss$' ./shard", powerLossLeft, dir)
@@ -163,16 +163,16 @@ func (p *powerLoss) goOn(disk *recdisk.Disk, at int) bool {
 }
 
 // leave draws what is left, of all hosts alike or of each for itself.
-func (p *powerLoss) leave(disk *recdisk.Disk, dir string) (what string, err error) {
+func (p *powerLoss) leave(disk *crashdisk.Disk, dir string) (what string, err error) {
 	if p.random.IntN(3) == 0 {
 		return disk.LeaveEach(dir, p.random)
 	}
-	l := recdisk.Draw(p.random)
+	l := crashdisk.Draw(p.random)
 	return l.String(), disk.Leave(dir, l, p.random)
 }
 
 // record has this test run in a process of its own that is recorded.
-func (p *powerLoss) record(root string) *recdisk.Recording {
+func (p *powerLoss) record(root string) *crashdisk.Recording {
 	if testing.Short() {
 		p.t.Skip("records processes: make check")
 	}
@@ -182,7 +182,7 @@ func (p *powerLoss) record(root string) *recdisk.Recording {
 	ctx, cancel := context.WithTimeout(p.t.Context(), 2*time.Minute)
 	defer cancel()
 	trace := filepath.Join(p.t.TempDir(), "trace")
-	args := recdisk.Command(trace, os.Args[0], "-test.run", "^"+p.t.Name()+"$", "-test.count", "1")
+	args := crashdisk.Command(trace, os.Args[0], "-test.run", "^"+p.t.Name()+"$", "-test.count", "1")
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), powerLossDir+"="+root)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -191,7 +191,7 @@ func (p *powerLoss) record(root string) *recdisk.Recording {
 	file, err := os.Open(trace)
 	check(p.t, err)
 	defer file.Close()
-	life, err := recdisk.Read(file, root)
+	life, err := crashdisk.Read(file, root)
 	check(p.t, err)
 	return life
 }
@@ -234,7 +234,7 @@ func (l *losing) live() {
 		check(l.t, err)
 	}
 	l.asked = uint32(bytes.Count(before, []byte("asked")))
-	l.marks, err = os.OpenFile(marks, os.O_CREATE|os.O_APPEND|os.O_WRONLY, durable.FileMode)
+	l.marks, err = os.OpenFile(marks, os.O_CREATE|os.O_APPEND|os.O_WRONLY, atomicfile.FileMode)
 	check(l.t, err)
 	defer l.marks.Close()
 	l.c.startAll()

@@ -6,15 +6,15 @@ import (
 	"testing"
 	"time"
 
-	"stockade/shard/bubble"
-	"stockade/shard/formation"
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // moveAway takes the directory of a stopped node's replica of shard 0 away, as
 // the messages about damage advise.
 func (c *testCluster) moveAway(name string) {
 	c.t.Helper()
-	dir := filepath.Join(c.config(name).DataDir, formation.ShardsDir, "0000")
+	dir := filepath.Join(c.config(name).DataDir, clusterconfig.ShardsDir, "0000")
 	if err := os.Rename(dir, filepath.Join(c.dir, name+"-damaged")); err != nil {
 		c.t.Fatal(err)
 	}
@@ -27,7 +27,7 @@ func (c *testCluster) rebuilding(name string) bool {
 // A replica whose directory was moved away is filled from the others, and then
 // votes again.
 func TestReplicaIsRebuilt(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -55,7 +55,7 @@ func TestReplicaIsRebuilt(t *testing.T) {
 // A replica that is filled by a snapshot of all there is votes again, also when nothing is
 // written any more.
 func TestReplicaIsRebuiltOnAnIdleShard(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) {
 			cfg.Storage.Trailing = 0
 		})
@@ -79,7 +79,7 @@ func TestReplicaIsRebuiltOnAnIdleShard(t *testing.T) {
 // n1 and n2 have "b", n2 loses its disk, n1 is down, n3 never heard of "b".
 // Without votes being withheld n2 and n3 would elect n3, and "b" would be gone.
 func TestEmptyReplicaDoesNotVote(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()

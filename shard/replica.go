@@ -10,10 +10,10 @@ import (
 	"stockade/raftfsm"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
-	"stockade/shard/formation"
-	"stockade/shard/group"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/leader"
+	"stockade/shard/raftgroup"
 	"stockade/shard/shardrpc"
-	"stockade/shard/stock"
 )
 
 // A replica is this node's copy of one shard: its part in the Raft group, the state machine, and
@@ -28,13 +28,13 @@ type replica struct {
 	env   *environment
 	log   *slog.Logger
 
-	group      *group.Group
+	group      *raftgroup.Group
 	fsm        *raftfsm.FSM
 	events     *events.Log
 	time       *logTime
 	proposer   *raftfsm.Proposer
 	leadership *leadership
-	stock      *stock.Stock
+	stock      *leader.Stock
 	// wake tells that a batch was applied or a snapshot restored. Take the
 	// channel of wake.next before looking at the state.
 	wake broadcast
@@ -47,9 +47,9 @@ type replica struct {
 // environment is what the replicas of a node share.
 type environment struct {
 	cfg      Config
-	cluster  func() *formation.Cluster // the newest
-	group    group.Config              // what is the same for all shards, as in stock
-	stock    stock.Config
+	cluster  func() *clusterconfig.Cluster // the newest
+	group    raftgroup.Config              // what is the same for all shards, as in stock
+	stock    leader.Config
 	room     *room
 	links    *links
 	statuses func(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status // see logTime
@@ -62,7 +62,7 @@ type environment struct {
 const eventsMemory = 32 << 20
 
 // eventsPart is that of one shard. One that sells nothing needs none before the cluster is split.
-func eventsPart(c *formation.Cluster, shard allocator.ShardID) int {
+func eventsPart(c *clusterconfig.Cluster, shard allocator.ShardID) int {
 	if int(shard) < c.Used() {
 		return eventsMemory / c.Used()
 	}
@@ -76,9 +76,9 @@ func openReplica(env *environment, shard allocator.ShardID, metrics *raftfsm.Met
 		leadership: newLeadership(), tasks: newTasks(), ended: make(chan struct{}),
 	}
 	cfg := env.group
-	cfg.Shard, cfg.Dir, cfg.Log = shard, formation.ReplicaDir(env.cfg.DataDir, int(shard)), r.log
+	cfg.Shard, cfg.Dir, cfg.Log = shard, clusterconfig.ReplicaDir(env.cfg.DataDir, int(shard)), r.log
 	var err error
-	if r.group, err = group.Open(cfg); err == nil {
+	if r.group, err = raftgroup.Open(cfg); err == nil {
 		r.time = &logTime{
 			shard: shard, self: env.cfg.NodeID, leader: r.group.Leader,
 			clock: raftfsm.NewLogClock(env.cfg.Clock), wall: env.cfg.Clock, statuses: env.statuses,
@@ -114,7 +114,7 @@ func (r *replica) makeFSM(metrics *raftfsm.Metrics) (err error) {
 
 // selling is how many shards decide reservations by a record of shard 0.
 func selling(r raftfsm.Record) int {
-	c, err := formation.Parse([]byte(r.Content), "the cluster configuration in shard 0")
+	c, err := clusterconfig.Parse([]byte(r.Content), "the cluster configuration in shard 0")
 	if err != nil {
 		return 0 // who adopts it will say why that can't be
 	}
@@ -143,7 +143,7 @@ func (r *replica) start() (err error) {
 	}
 	cfg := r.env.stock
 	cfg.Shard, cfg.Replica, cfg.Log = r.shard, r, r.log
-	r.stock = stock.New(cfg)
+	r.stock = leader.New(cfg)
 	r.tasks.run(func(ctx context.Context) { r.leadership.each(ctx, r.lead) })
 	r.tasks.run(r.group.Run)
 	r.tasks.run(r.time.learn)
@@ -202,7 +202,7 @@ func (r *replica) Voters() (nodes []shardrpc.NodeID) {
 		if !s.Voter {
 			continue
 		}
-		node := formation.NodeOf(s.Name)
+		node := clusterconfig.NodeOf(s.Name)
 		if m, ok := cluster.Member(node); !ok || m.Server() != s.Name {
 			node = shardrpc.NodeID(s.Name)
 		}

@@ -15,12 +15,12 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/platform"
+	"stockade/internal/platform"
 	"stockade/raftfsm"
 	"stockade/shard/backup"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/leader"
 	"stockade/shard/shardrpc"
-	"stockade/shard/stock"
 )
 
 // replicas are those of a node. Nobody sees one before it runs, and at the start of the node before
@@ -43,7 +43,7 @@ type running struct {
 
 // start opens the replicas that are placed on this node, gives them their first entry in a
 // new cluster, and starts them when all have it on disk.
-func (s *replicas) start(env *environment, f *formation.Formation) error {
+func (s *replicas) start(env *environment, f *clusterconfig.Formation) error {
 	s.env, s.metrics = env, make(map[allocator.ShardID]*raftfsm.Metrics)
 	cluster := env.cluster()
 	for i, hosts := range cluster.Hosts {
@@ -77,7 +77,7 @@ func (s *replicas) has(shard allocator.ShardID, hosts []string) (bool, error) {
 	if slices.Contains(hosts, string(s.env.cfg.NodeID)) {
 		return true, nil
 	}
-	dir := formation.ReplicaDir(s.env.cfg.DataDir, int(shard))
+	dir := clusterconfig.ReplicaDir(s.env.cfg.DataDir, int(shard))
 	if err := os.RemoveAll(dir + deletedSuffix); err != nil {
 		return false, err
 	}
@@ -108,7 +108,7 @@ func (s *replicas) openOne(shard allocator.ShardID, hosts []string) (*replica, e
 // bootstrap gives each replica of a new cluster its first entry, and notes that
 // all have it. A crash in between repeats it for those that have none: no
 // replica has voted by then.
-func (s *replicas) bootstrap(cluster *formation.Cluster, f *formation.Formation) error {
+func (s *replicas) bootstrap(cluster *clusterconfig.Cluster, f *clusterconfig.Formation) error {
 	if f.Bootstrapped() {
 		return nil
 	}
@@ -152,7 +152,7 @@ func (s *replicas) remove(ctx context.Context, r *replica) error {
 	}
 	s.opened = slices.DeleteFunc(s.opened, func(o *replica) bool { return o == r })
 	s.publish()
-	dir := formation.ReplicaDir(s.env.cfg.DataDir, int(r.shard))
+	dir := clusterconfig.ReplicaDir(s.env.cfg.DataDir, int(r.shard))
 	gone := dir + deletedSuffix
 	if err := errors.Join(os.RemoveAll(gone), os.Rename(dir, gone), platform.SyncDir(filepath.Dir(gone)), os.RemoveAll(gone)); err != nil {
 		return fmt.Errorf("delete relocated replica: %w", err)
@@ -215,7 +215,7 @@ func (s *replicas) forBackup(shard allocator.ShardID) *backup.Replica {
 	return &backup.Replica{Group: r.group, FSM: r.fsm, Now: r.time.now, Serves: r.serves}
 }
 
-// former implements stock.Former.
+// former implements leader.Former.
 func (s *replicas) former(look func(*ledger.State)) (split bool) {
 	r := s.of(0)
 	if r == nil {
@@ -241,7 +241,7 @@ func (s *replicas) leaderless(shard allocator.ShardID) time.Time {
 }
 
 // stocks are those of the replicas.
-func (s *replicas) stocks() (all []*stock.Stock) {
+func (s *replicas) stocks() (all []*leader.Stock) {
 	for _, r := range s.all() {
 		all = append(all, r.stock)
 	}

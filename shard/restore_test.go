@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
 	"stockade/shard/backup"
-	"stockade/shard/bubble"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -21,7 +21,7 @@ import (
 // on where it was. Then the cluster uses as many shards as the old one, and its nodes can still apply what their
 // logs have from before.
 func TestHalfRestored(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const shards = 2
 		old := newTestCluster(t, 1, shards, nil)
 		old.startAll()
@@ -65,7 +65,7 @@ func TestHalfRestored(t *testing.T) {
 				}
 			}
 		}
-		_, err = c.leader(0).change(t.Context(), formation.Rekey([16]byte(reader.Header.HashSecret), reader.Header.Used(), false))
+		_, err = c.leader(0).change(t.Context(), clusterconfig.Rekey([16]byte(reader.Header.HashSecret), reader.Header.Used(), false))
 		check(t, err)
 		c.leader(1)
 		for s := range allocator.ShardID(shards) {

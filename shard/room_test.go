@@ -7,14 +7,14 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
 // A follower with less memory than the others is full. Its leader hears of it and takes no new reservations, until
 // there is room again.
 func TestFullFollowerStopsNewReservations(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var used atomic.Uint64
 		c := newTestCluster(t, 3, 1, nil)
 		c.each = func(cfg *Config) {

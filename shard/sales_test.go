@@ -4,21 +4,21 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/shard/bubble"
-	"stockade/shard/formation"
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // TestSalesFollowTheRecord tells no shard of a stop, as when the router dies: its leader takes it from the cluster's record before the next
 // reservation, and an idle one resumes by itself.
 func TestSalesFollowTheRecord(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 2, nil)
 		c.startAll()
 		defer c.stopAll()
 		sku := skuOn(1, 2, "cup")
 		c.put(c.leader(1), 1, sku)
 		change := func(stop bool) {
-			if _, err := c.leader(0).Change(t.Context(), formation.Change{Op: formation.SetSales, Stop: stop}); err != nil {
+			if _, err := c.leader(0).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.SetSales, Stop: stop}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -10,16 +10,16 @@ import (
 	"testing"
 	"time"
 
-	"stockade/shard/bubble"
-	"stockade/shard/formation"
-	"stockade/shard/internal/durable"
+	"stockade/internal/atomicfile"
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
 // snapshotsOf lists the snapshots of a node's replica of shard 0, oldest first.
 func snapshotsOf(t *testing.T, cfg Config) []string {
 	t.Helper()
-	all, err := filepath.Glob(filepath.Join(cfg.DataDir, formation.ShardsDir, "0000", "snapshots", "*-*-*"))
+	all, err := filepath.Glob(filepath.Join(cfg.DataDir, clusterconfig.ShardsDir, "0000", "snapshots", "*-*-*"))
 	check(t, err)
 	slices.SortFunc(all, func(a, b string) int { return cmp.Compare(snapshotIndex(a), snapshotIndex(b)) })
 	return all
@@ -54,7 +54,7 @@ func withSnapshots(t *testing.T) *testCluster {
 }
 
 func TestSnapshotsAreUsed(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := withSnapshots(t)
 		c.startAll()
 		defer c.stopAll()
@@ -69,11 +69,11 @@ func TestSnapshotsAreUsed(t *testing.T) {
 
 // A damaged snapshot keeps the node from starting.
 func TestDamagedSnapshot(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := withSnapshots(t)
 		newest := snapshotsOf(t, c.config("n1"))[1]
 		flip(t, filepath.Join(newest, "state.bin"), 0.5)
-		replica := filepath.Join(c.config("n1").DataDir, formation.ShardsDir, "0000")
+		replica := filepath.Join(c.config("n1").DataDir, clusterconfig.ShardsDir, "0000")
 		says(t, refusesDamage(t, c.config("n1")), newest, "cannot read the snapshot", "move the directory "+replica+" away")
 	})
 }
@@ -83,13 +83,13 @@ func flip(t *testing.T, path string, place float64) {
 	t.Helper()
 	b := readAll(t, path)
 	b[int(place*float64(len(b)))] ^= 0xff
-	check(t, os.WriteFile(path, b, durable.FileMode))
+	check(t, os.WriteFile(path, b, atomicfile.FileMode))
 }
 
 // A snapshot of another cluster is whole by Raft's checksum; the state machine
 // refuses it, and Raft must not fall back.
 func TestForeignSnapshotIsRefused(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c, other := withSnapshots(t), withSnapshots(t)
 		all, foreign := snapshotsOf(t, c.config("n1")), snapshotsOf(t, other.config("n1"))
 		from := foreign[len(foreign)-1]
@@ -104,7 +104,7 @@ func TestForeignSnapshotIsRefused(t *testing.T) {
 
 // A follower that missed more than the log reaches back is sent a snapshot.
 func TestFollowerCatchesUpBySnapshot(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) {
 			cfg.Storage.Trailing = 2
 		})

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"stockade/shard/bubble"
-	"stockade/shard/formation"
-	"stockade/shard/peerport"
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/transport/peerport"
 )
 
 // openErrors opens nodes with their own configurations side by side, expects all
@@ -46,7 +46,7 @@ func refusesDamage(t *testing.T, cfg Config) string {
 	files := func() string {
 		var b strings.Builder
 		check(t, filepath.WalkDir(cfg.DataDir, func(path string, e fs.DirEntry, err error) error {
-			if err == nil && !e.IsDir() && e.Name() != "lock" && e.Name() != formation.FaultFile {
+			if err == nil && !e.IsDir() && e.Name() != "lock" && e.Name() != clusterconfig.FaultFile {
 				fmt.Fprintf(&b, "%s %x\n", path, sha256.Sum256(readAll(t, path)))
 			}
 			return err
@@ -73,7 +73,7 @@ func says(t *testing.T, err string, want ...string) {
 
 // A cluster that can't form says so on all its nodes, and can be started again.
 func TestNodesThatDontAgree(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 2, 4, nil)
 		other := c.config("n2")
 		other.Retention = time.Hour
@@ -88,7 +88,7 @@ func TestNodesThatDontAgree(t *testing.T) {
 
 // Later starts may leave the list of initial nodes away, or give new addresses in it.
 func TestAddressesOfALaterStart(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		c.put(c.leader(0), 0, "a")
@@ -101,7 +101,7 @@ func TestAddressesOfALaterStart(t *testing.T) {
 		c.stopAll()
 
 		for _, p := range full {
-			c.base.Initial = append(c.base.Initial, formation.Peer{ID: p.ID, Addr: "new-" + p.Addr})
+			c.base.Initial = append(c.base.Initial, clusterconfig.Peer{ID: p.ID, Addr: "new-" + p.Addr})
 		}
 		c.moved = "new-"
 		c.startAll()
@@ -126,7 +126,7 @@ func (n translated) Dial(ctx context.Context, node, addr string) (net.Conn, erro
 
 // A node behind a translation of addresses tells others the one that they know.
 func TestTranslatedNode(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -146,7 +146,7 @@ func TestTranslatedNode(t *testing.T) {
 // A node that is given the data directory of another cluster, with the same
 // names in it, is told so and ends; the others go on.
 func TestDirectoryOfAnotherCluster(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		other := newTestCluster(t, 3, 1, nil)
 		other.startAll()
 		other.stopAll()

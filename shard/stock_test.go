@@ -11,9 +11,9 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
-	"stockade/shard/simdisk"
+	"stockade/shard/storage/simdisk"
 )
 
 // reserve makes a command for one line with a key of its own.
@@ -28,7 +28,7 @@ func reserve(n int, sku allocator.SKU, q allocator.Quantity) *allocator.Reserve 
 // in the log, behind a cancellation. What is applied then has nothing left, and a
 // refusal of the repetition would be followed by a reservation that nobody knows of.
 func TestRefusalSettlesARequest(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		// The followers' disks are slow, the leader's is not: its Raft is never away
 		// writing, so that an entry is applied as soon as it is committed.
 		slow, leader := time.Duration(0), shardrpc.NodeID("")
@@ -129,7 +129,7 @@ func attempts(t *testing.T, n *Node) func(cmd allocator.Command) allocator.Resul
 // delayed duplicate comes to the next leader: the confirmation must not do what its client believes to be refused, and
 // the correction tells what is so, and is told again until it is taken.
 func TestARefusalStays(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 2, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -171,7 +171,7 @@ func TestARefusalStays(t *testing.T) {
 // TestConfirmationsAgree sends a late confirmation again while its refusal is on its way
 // through the log, and gives the unit back in between: both get the same answer.
 func TestConfirmationsAgree(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const commit = 10 * time.Millisecond // of a disk
 		c := newTestCluster(t, 3, 1, nil)
 		c.each = func(cfg *Config) { cfg.Files = simdisk.New(1, func() time.Duration { return commit }) }
@@ -208,7 +208,7 @@ func TestConfirmationsAgree(t *testing.T) {
 // TestRefusedIsAskedForAgain asks again, knowing that it was refused, when a unit has come
 // back: here, and through another node.
 func TestRefusedIsAskedForAgain(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -237,7 +237,7 @@ func TestRefusedIsAskedForAgain(t *testing.T) {
 // home shard the time to say which shard is missing: an unknown outcome would be
 // wrong, because nothing was done.
 func TestDeadStockIsNamed(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 4, 2, func(cfg *Config) { cfg.Replicas = 3 })
 		c.startAll()
 		defer c.stopAll()
@@ -267,7 +267,7 @@ func TestDeadStockIsNamed(t *testing.T) {
 // that another has taken over it must not say that a SKU does not exist: the other
 // may have made it, and sold of it.
 func TestDeposedAnchorDeniesNothing(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()

@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/certs"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
-	"stockade/shard/bubble"
-	"stockade/shard/certs"
-	"stockade/shard/formation"
-	"stockade/shard/internal/peerhttp"
-	"stockade/shard/peernet"
-	"stockade/shard/peerport"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
+	"stockade/shard/transport/peerhttp"
+	"stockade/shard/transport/peernet"
+	"stockade/shard/transport/peerport"
 )
 
 // secured is a network on which connections are TLS.
@@ -48,7 +48,7 @@ func (s secured) Dial(ctx context.Context, node, addr string) (net.Conn, error) 
 
 // peerQuestions are the requests that the peer port takes. Only a node may say who it is.
 var peerQuestions = map[string]any{
-	"/hello": nil, "/cluster": struct{}{}, "/change": formation.Change{Op: formation.Undrain, Node: "n1"}, "/status": struct{}{}, "/samples": 0,
+	"/hello": nil, "/cluster": struct{}{}, "/change": clusterconfig.Change{Op: clusterconfig.Undrain, Node: "n1"}, "/status": struct{}{}, "/samples": 0,
 	"/buckets": shardrpc.BucketsRequest{SKU: "a", Shards: []allocator.ShardID{0}}, "/skus": shardrpc.SKUsRequest{Limit: 1}, "/exist": shardrpc.ExistRequest{},
 	"/open": shardrpc.OpenRequest{Limit: 1}, "/reservation": shardrpc.ReservationRequest{}, "/events": shardrpc.EventsRequest{},
 }
@@ -86,7 +86,7 @@ func askEverything(t *testing.T, c *testCluster, of map[string]*certs.Certs, ask
 // TestEachNodeProvesItsName: nodes form a cluster over TLS and sell, and nobody takes part under the name
 // of a node with another certificate, neither before nor after.
 func TestEachNodeProvesItsName(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "certs")
 		ca, err := certs.OpenAuthority(dir)
 		check(t, err)

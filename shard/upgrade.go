@@ -8,12 +8,12 @@ import (
 
 	"stockade/allocator"
 	"stockade/raftfsm/format"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
 // Nodes of two versions work together, because all write the format that the cluster uses (package
-// format). It changes to a newer one when somebody asks for it (formation.Upgrade), or else by itself when
+// format). It changes to a newer one when somebody asks for it (clusterconfig.Upgrade), or else by itself when
 // all nodes have known that for a day. Until then each of them can go back to its old version.
 
 // upgradeAfter is how long there is a way back if nobody gives it up.
@@ -72,13 +72,13 @@ func (m *members) upgrade(ctx context.Context) {
 	if m.left() != overdue || r == nil || !r.ready() || m.commonFormat(ctx, m.Cluster()) < m.newest {
 		return
 	}
-	if _, err := m.change(ctx, formation.Change{Op: formation.Upgrade, Format: m.newest}); err != nil {
+	if _, err := m.change(ctx, clusterconfig.Change{Op: clusterconfig.Upgrade, Format: m.newest}); err != nil {
 		m.log.Info("cannot upgrade the cluster format yet", "format", m.newest, "error", err)
 	}
 }
 
 // commonFormat is the newest format that all nodes of the cluster know; 0 if one does not answer.
-func (m *members) commonFormat(ctx context.Context, c *formation.Cluster) format.Version {
+func (m *members) commonFormat(ctx context.Context, c *clusterconfig.Cluster) format.Version {
 	ctx, cancel := context.WithTimeout(ctx, clockTimeout)
 	defer cancel()
 	knows := make(map[shardrpc.NodeID]format.Version)

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
-	"stockade/shard/bubble"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -15,7 +15,7 @@ const oldFormat, newFormat = format.Newest, format.Newest + 1
 
 // TestUpgradeByItself gives a node a version that knows a newer format. A day later the cluster uses it.
 func TestUpgradeByItself(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -36,21 +36,21 @@ func TestUpgradeByItself(t *testing.T) {
 
 // TestUpgradeByCommand has a cluster use a newer format as soon as all nodes know it, and not before.
 func TestUpgradeByCommand(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
 		c.base.Newest = newFormat
 		for _, name := range []string{"n1", "n2", "n3"} {
 			c.leader(0)
-			if _, err := c.leader(0).Change(t.Context(), formation.Change{Op: formation.Upgrade, Format: newFormat}); err == nil {
+			if _, err := c.leader(0).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: newFormat}); err == nil {
 				t.Errorf("the cluster was upgraded before %s", name)
 			}
 			c.stop(name)
 			c.start(name)
 		}
 		eventually(t, "all nodes use the newer format", func() bool {
-			_, err := c.other(c.leader(0)).Change(t.Context(), formation.Change{Op: formation.Upgrade, Format: newFormat})
+			_, err := c.other(c.leader(0)).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: newFormat})
 			for _, n := range c.nodes {
 				if n.Cluster().Format != newFormat {
 					return false
@@ -64,7 +64,7 @@ func TestUpgradeByCommand(t *testing.T) {
 // TestWayBack restarts nodes, one after the other, while the day runs: it goes on. When one is back at the old
 // version it ends, and begins anew when that node has the new one again.
 func TestWayBack(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var nodes [3]*wayBack // nil: it is down
 		began := time.Now()
 		pass := func(d time.Duration) {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
@@ -47,7 +47,7 @@ func TestWedgedTransferChild(t *testing.T) {
 	if name == "" {
 		t.Skip("only for TestWedgedTransfer")
 	}
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		defer func() { // the goroutines of the transfer never end
 			if t.Failed() {
 				os.Exit(1)

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/internal/container"
 	"stockade/allocator/internal/records"
-	"stockade/allocator/internal/store"
 )
 
 const (
@@ -132,8 +132,8 @@ func (f *benchState) apply(b *testing.B, n int) {
 
 // setKey sets the n-th key, spread as evenly as a keyed hash.
 func setKey(cmd []byte, n uint64) []byte {
-	binary.LittleEndian.PutUint64(cmd[1:], store.Fold(n*store.HashSeed, store.HashFirst))
-	binary.LittleEndian.PutUint64(cmd[9:], store.Fold(n*store.HashSeed, store.HashSecond))
+	binary.LittleEndian.PutUint64(cmd[1:], container.Fold(n*container.HashSeed, container.HashFirst))
+	binary.LittleEndian.PutUint64(cmd[9:], container.Fold(n*container.HashSeed, container.HashSecond))
 	return cmd
 }
 
@@ -270,7 +270,7 @@ func (f *benchState) someLive() []allocator.ReservationID {
 	ids := make([]allocator.ReservationID, 0, f.want/10)
 	for len(ids) < cap(ids) {
 		f.drawn++
-		seq := f.s.records.Last() - store.Fold(f.drawn*store.HashSeed, store.HashSecond)%uint64(f.want)
+		seq := f.s.records.Last() - container.Fold(f.drawn*container.HashSeed, container.HashSecond)%uint64(f.want)
 		h, ok := f.s.records.ByID(seq)
 		if !ok || picked[seq] {
 			continue

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"stockade/allocator"
-	"stockade/allocator/internal/store"
+	"stockade/allocator/internal/container"
 )
 
 // ErrInvariant is returned when the state contradicts itself, by a bug or
@@ -86,7 +86,7 @@ type flow struct {
 }
 
 // sku is in the memory of the bucket, and so of others: who keeps it should copy it.
-func (b *bucket) sku() allocator.SKU { return allocator.SKU(store.Shared(b.name[:b.nameLen])) }
+func (b *bucket) sku() allocator.SKU { return allocator.SKU(container.Shared(b.name[:b.nameLen])) }
 
 // onHand is what is in the house, in all shards, as far as the anchor knows: a unit that came back at another
 // shard may be here before the word of it.
@@ -125,12 +125,12 @@ func (b *bucket) check() error {
 // stock is all buckets of a shard. Every movement of units goes through its
 // methods, which update the totals and record which buckets to check.
 type stock struct {
-	buckets  store.Paged[bucket]
-	flows    store.Paged[flow]
-	metadata store.Paged[[]byte]
-	journals store.Paged[journal]
-	backlogs store.Paged[backlog]
-	byName   store.Index
+	buckets  container.Paged[bucket]
+	flows    container.Paged[flow]
+	metadata container.Paged[[]byte]
+	journals container.Paged[journal]
+	backlogs container.Paged[backlog]
+	byName   container.Index
 	epoch    uint64
 	accounts [accountCount]allocator.Quantity // totals over all buckets
 	transit  allocator.Quantity
@@ -150,7 +150,7 @@ type stock struct {
 }
 
 func newStock() stock {
-	return stock{byName: store.NewIndex(), groups: make(map[allocator.Group][]uint32)}
+	return stock{byName: container.NewIndex(), groups: make(map[allocator.Group][]uint32)}
 }
 
 // freeze is for a view, as those of records, receipts and purchases: it leaves out what views don't need.
@@ -387,8 +387,8 @@ func (s *stock) bytes() int64 {
 		int64(s.metadata.Cap())*sliceSize + int64(s.journals.Cap())*journalSize + s.meta + s.byName.Bytes()
 }
 
-func hashSKU(name allocator.SKU) uint64 { return store.HashBytes(store.HashSeed, []byte(name)) }
+func hashSKU(name allocator.SKU) uint64 { return container.HashBytes(container.HashSeed, []byte(name)) }
 
 func hashDeleted(name allocator.SKU, born allocator.Millis) uint64 {
-	return store.HashPair(store.HashSeed, hashSKU(name), uint64(born))
+	return container.HashPair(container.HashSeed, hashSKU(name), uint64(born))
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"stockade/allocator"
-	"stockade/allocator/internal/store"
+	"stockade/allocator/internal/container"
 )
 
 const (
@@ -165,7 +165,7 @@ func (s *data) BulkJob(id allocator.Key, from int) allocator.BulkJobPage {
 	}
 }
 
-func (j *bulkJobs) writeTo(w *store.Writer) {
+func (j *bulkJobs) writeTo(w *container.Writer) {
 	w.Words(uint64(len(j.all)))
 	for _, job := range j.all {
 		w.Bytes(job.id[:])

@@ -2,7 +2,7 @@ package ledger
 
 import "stockade/allocator"
 
-// The anchor's leader uses these reads to distribute stock to other shards. See shard/stock/DESIGN.md.
+// The anchor's leader uses these reads to distribute stock to other shards. See shard/leader/DESIGN.md.
 
 // RemoteBuckets returns the number of buckets in other shards that have exchanged units with the SKUs that this shard
 // anchors. The number never decreases, because buckets are never freed.

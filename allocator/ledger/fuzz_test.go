@@ -12,7 +12,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/bench/fuzzing"
+	"stockade/internal/testutil/fuzzing"
 )
 
 // Memory limits for decoders, per byte of input and in addition. A message of 40

@@ -5,7 +5,7 @@ import (
 	"math/bits"
 
 	"stockade/allocator"
-	"stockade/allocator/internal/store"
+	"stockade/allocator/internal/container"
 )
 
 // An audit may be up to checkpoints*checkpointEvery commands late.
@@ -34,7 +34,7 @@ type checkpoint struct {
 // end: a zero factor can't erase it.
 func (h *history) applied(cmd, result []byte) {
 	// The processor computes the two hashes in parallel.
-	h.hash = store.HashPair(h.tail, store.HashBytes(store.HashFirst, cmd), store.HashBytes(store.HashSecond, result)) + h.tail
+	h.hash = container.HashPair(h.tail, container.HashBytes(container.HashFirst, cmd), container.HashBytes(container.HashSecond, result)) + h.tail
 	h.tail = h.hash
 	h.count++
 	if h.count%checkpointEvery == 0 {
@@ -44,7 +44,7 @@ func (h *history) applied(cmd, result []byte) {
 
 // expired adds an expiry.
 func (h *history) expired(at allocator.Millis, seq uint64) {
-	h.tail = store.HashPair(h.tail, uint64(at), bits.RotateLeft64(seq, 32))
+	h.tail = container.HashPair(h.tail, uint64(at), bits.RotateLeft64(seq, 32))
 }
 
 func (h *history) place(count uint64) *checkpoint {

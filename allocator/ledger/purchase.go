@@ -2,7 +2,7 @@ package ledger
 
 import (
 	"stockade/allocator"
-	"stockade/allocator/internal/store"
+	"stockade/allocator/internal/container"
 )
 
 // purchase counts what one buyer holds and has bought of one SKU. It outlives
@@ -18,19 +18,19 @@ type purchase struct {
 
 // purchases holds the counters of all (buyer, SKU) pairs that have a limit.
 type purchases struct {
-	entries store.Paged[purchase]
-	byPair  store.Index
+	entries container.Paged[purchase]
+	byPair  container.Index
 	free    uint32 // first free entry, plus one; 0: none
 	epoch   uint64
 	buyers  map[allocator.Buyer]uint32 // for how many SKUs each has units; nil: the cluster was not split
 }
 
-func newPurchases() purchases { return purchases{byPair: store.NewIndex()} }
+func newPurchases() purchases { return purchases{byPair: container.NewIndex()} }
 
 func (p *purchases) freeze() purchases { return purchases{entries: p.entries.Freeze(), free: p.free} }
 
 func hashPurchase(buyer *allocator.Buyer, bucket uint32) uint64 {
-	return store.HashKey(buyer) ^ store.Fold(uint64(bucket)+store.HashSeed, store.HashFirst)
+	return container.HashKey(buyer) ^ container.Fold(uint64(bucket)+container.HashSeed, container.HashFirst)
 }
 
 // find returns the number of a pair's counter plus one, or 0.

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"stockade/allocator"
+	"stockade/allocator/internal/container"
 	"stockade/allocator/internal/records"
-	"stockade/allocator/internal/store"
 )
 
 // When a SKU gets a limit for buyers, what they hold and have bought already counts too. Until then nothing did. So a
@@ -195,7 +195,7 @@ func (c *recount) freeze() recount {
 	return frozen
 }
 
-func (c *recount) writeTo(w *store.Writer, done int) {
+func (c *recount) writeTo(w *container.Writer, done int) {
 	w.Words(uint64(done), c.part, c.next, c.until)
 	for _, list := range [...][]uint32{c.buckets, c.waiting} {
 		w.Words(uint64(len(list)))

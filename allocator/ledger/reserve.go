@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"stockade/allocator"
+	"stockade/allocator/internal/container"
 	"stockade/allocator/internal/records"
-	"stockade/allocator/internal/store"
 )
 
 // tokenSkew is how much the clocks of routers and shards may differ where a purchase token must be younger than
@@ -195,7 +195,7 @@ func (s *State) addShortage(p *planned) {
 	}
 }
 
-func (s *State) hold(v *allocator.Reserve, place *store.Probe, lines []planned) error {
+func (s *State) hold(v *allocator.Reserve, place *container.Probe, lines []planned) error {
 	if err := s.roomForRecord(); err != nil {
 		return err
 	}
@@ -224,7 +224,7 @@ func (s *State) hold(v *allocator.Reserve, place *store.Probe, lines []planned) 
 
 // newReservation adds the record of a reservation, without its lines.
 func (s *State) newReservation(
-	v *allocator.Reserve, place *store.Probe, ttl allocator.Millis, lines int,
+	v *allocator.Reserve, place *container.Probe, ttl allocator.Millis, lines int,
 ) (records.Handle, *records.Page, *records.Record) {
 	h, page, r := s.records.Add(place, &v.Key, v.Body, s.clock.now)
 	r.Kind, r.Status, r.TTL, r.Lines = allocator.KindReserve, allocator.StatusReserved, uint32(ttl), uint8(lines)

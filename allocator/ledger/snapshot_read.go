@@ -4,18 +4,18 @@ import (
 	"io"
 
 	"stockade/allocator"
-	"stockade/allocator/internal/store"
+	"stockade/allocator/internal/container"
 )
 
 // ErrSnapshot is wrapped with a reason when a snapshot is damaged, incomplete, or of another version.
-var ErrSnapshot = store.ErrSnapshot
+var ErrSnapshot = container.ErrSnapshot
 
 // Restore reads a state from a snapshot, which must be everything in r. It
 // allocates only as data arrives, validates every reference, and checks all
 // invariants at the end. It fails with ErrSnapshot, ErrInvariant or the error of
 // r.
 func Restore(r io.Reader) (*State, error) {
-	in := reader{store.NewReader(r)}
+	in := reader{container.NewReader(r)}
 	s := in.scalars()
 	if in.Err != nil {
 		return nil, in.Err
@@ -45,7 +45,7 @@ func Restore(r io.Reader) (*State, error) {
 }
 
 // reader reads the parts of a state from a snapshot.
-type reader struct{ *store.Reader }
+type reader struct{ *container.Reader }
 
 func (r reader) quantity() allocator.Quantity { return allocator.Quantity(r.U64()) }
 
@@ -103,7 +103,7 @@ func (r reader) scalars() *State {
 }
 
 func (r reader) buckets(s *State) {
-	for n := r.UpTo(store.MaxIndexed, "buckets"); n > 0 && r.Err == nil; n-- {
+	for n := r.UpTo(container.MaxIndexed, "buckets"); n > 0 && r.Err == nil; n-- {
 		var b bucket
 		if r.bucket(&b); r.Err != nil {
 			return
@@ -169,7 +169,7 @@ func (r reader) gone(b *bucket) {
 }
 
 func (r reader) flows(s *State) {
-	n := r.UpTo(store.MaxIndexed, "flows")
+	n := r.UpTo(container.MaxIndexed, "flows")
 	for i := uint64(0); i < n && r.Err == nil; i++ {
 		f := flow{sent: r.quantity(), acked: r.quantity(), received: r.quantity()}
 		f.bucket, f.next, f.peer = r.U32(), r.U32(), allocator.ShardID(r.U16())
@@ -204,7 +204,7 @@ func (r reader) journals(s *State) {
 	for i := uint64(0); i < n && r.Err == nil; i++ {
 		j := s.stock.journals.Edit(s.stock.journals.Grow(s.stock.epoch), s.stock.epoch)
 		j.epoch = s.stock.epoch
-		for m := r.UpTo(store.MaxIndexed, "stock movement count"); m > 0 && r.Err == nil; m-- {
+		for m := r.UpTo(container.MaxIndexed, "stock movement count"); m > 0 && r.Err == nil; m-- {
 			b := booking{units: r.quantity(), at: r.moment("stock movement time")}
 			r.Check(len(j.all) == 0 || j.all[len(j.all)-1].at < b.at, "stock movements out of order")
 			j.all = append(j.all, b)
@@ -217,7 +217,7 @@ func (r reader) journals(s *State) {
 
 func (r reader) purchases(s *State) {
 	p := &s.purchases
-	n := r.UpTo(store.MaxIndexed, "purchases")
+	n := r.UpTo(container.MaxIndexed, "purchases")
 	p.free = uint32(r.UpTo(n, "free purchase"))
 	for i := uint64(0); i < n && r.Err == nil; i++ {
 		e := purchase{buyer: r.Bytes16(), units: r.quantity(), bucket: r.U32(), next: r.U32()}
@@ -237,7 +237,7 @@ func (r reader) outboxes(s *State) {
 	for to := range s.outboxes {
 		box := &s.outboxes[to]
 		acked, sent := r.UpTo(allocator.MaxSeq, "message number"), r.UpTo(allocator.MaxSeq, "message number")
-		r.Check(acked <= sent && sent-acked <= store.MaxIndexed, "outbox too long")
+		r.Check(acked <= sent && sent-acked <= container.MaxIndexed, "outbox too long")
 		box.acked, box.sent = acked, acked
 		for box.sent < sent && r.Err == nil {
 			l := outboxEntry{quantity: r.quantity(), bucket: r.U32()}
@@ -302,7 +302,7 @@ func (r reader) waitlists(s *State) {
 }
 
 func (r reader) loans(s *State) {
-	for n := r.UpTo(store.MaxIndexed, "loans"); n > 0 && r.Err == nil; n-- {
+	for n := r.UpTo(container.MaxIndexed, "loans"); n > 0 && r.Err == nil; n-- {
 		l := loan{bucket: uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket")), at: r.moment("time"), units: r.quantity()}
 		l.home = allocator.SKU(r.Bytes(int(r.UpTo(allocator.MaxSKULen, "SKU length"))))
 		sorted := len(s.loans) == 0 || s.loans[len(s.loans)-1].bucket <= l.bucket
@@ -352,7 +352,7 @@ func (r reader) backlogs(s *State) {
 }
 
 func (r reader) queue(s *State) (q queue) {
-	n := r.UpTo(store.MaxIndexed, "tickets")
+	n := r.UpTo(container.MaxIndexed, "tickets")
 	for q.given = uint32(r.UpTo(allocator.MaxQuantity, "units")); n > 0 && r.Err == nil; n-- {
 		q.tickets = append(q.tickets, r.ticket(s))
 	}

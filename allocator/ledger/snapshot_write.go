@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"stockade/allocator"
-	"stockade/allocator/internal/store"
+	"stockade/allocator/internal/container"
 )
 
 // A snapshot is a sequence of little-endian fields: a header, the scalars, then
@@ -45,7 +45,7 @@ var letterBits = [...]uint32{
 // WriteTo writes a snapshot for Restore. It returns the number of bytes written,
 // and the error of out.
 func (v *View) WriteTo(out io.Writer) (int64, error) {
-	w := store.NewWriter(out)
+	w := container.NewWriter(out)
 	switch w.Version = snapshotVersion; { // clusters of older formats must read it
 	case v.records.Receipts.Keep == 0:
 		w.Version = 2
@@ -75,7 +75,7 @@ func (v *View) WriteTo(out io.Writer) (int64, error) {
 	return w.N, w.Err
 }
 
-func (v *View) writeScalars(w *store.Writer) {
+func (v *View) writeScalars(w *container.Writer) {
 	w.Words(snapshotMagic, w.Version)
 	idle := v.cfg.Shards - v.cfg.InUse // mostly 0, as older programs know it
 	w.Words(uint64(v.cfg.Shard), uint64(v.cfg.Shards)|uint64(idle)<<32, uint64(v.cfg.Retention), uint64(v.cfg.ExpiryPerStamp))
@@ -94,7 +94,7 @@ func (v *View) writeScalars(w *store.Writer) {
 	}
 }
 
-func (v *View) writeStock(w *store.Writer) {
+func (v *View) writeStock(w *container.Writer) {
 	w.Words(uint64(v.stock.buckets.Len()))
 	for no := range uint32(v.stock.buckets.Len()) {
 		b := v.stock.buckets.At(no)
@@ -137,7 +137,7 @@ func (v *View) writeStock(w *store.Writer) {
 	}
 }
 
-func (v *View) writeJournals(w *store.Writer) {
+func (v *View) writeJournals(w *container.Writer) {
 	w.Words(uint64(v.stock.journals.Len()))
 	for no := range uint32(v.stock.journals.Len()) {
 		all := v.stock.journals.At(no).all
@@ -148,7 +148,7 @@ func (v *View) writeJournals(w *store.Writer) {
 	}
 }
 
-func (v *View) writePurchases(w *store.Writer) {
+func (v *View) writePurchases(w *container.Writer) {
 	w.Words(uint64(v.purchases.entries.Len()), uint64(v.purchases.free))
 	for no := range uint32(v.purchases.entries.Len()) {
 		e := v.purchases.entries.At(no)
@@ -160,7 +160,7 @@ func (v *View) writePurchases(w *store.Writer) {
 	}
 }
 
-func (v *View) writeOutboxes(w *store.Writer) {
+func (v *View) writeOutboxes(w *container.Writer) {
 	w.Words(v.received...)
 	for to := range v.outboxes {
 		box := &v.outboxes[to]
@@ -181,7 +181,7 @@ func (v *View) writeOutboxes(w *store.Writer) {
 	}
 }
 
-func (w *waitlists) writeTo(out *store.Writer) {
+func (w *waitlists) writeTo(out *container.Writer) {
 	out.Words(uint64(w.due), uint64(len(w.lists)))
 	for _, l := range w.lists {
 		out.Words(uint64(l.bucket), uint64(len(l.tickets)))
@@ -197,9 +197,9 @@ func (w *waitlists) writeTo(out *store.Writer) {
 	}
 }
 
-func (t ticket) writeTo(w *store.Writer) { w.Words(t.seq, uint64(t.home)<<32|uint64(t.units)) }
+func (t ticket) writeTo(w *container.Writer) { w.Words(t.seq, uint64(t.home)<<32|uint64(t.units)) }
 
-func (v *View) writeBacklogs(w *store.Writer) {
+func (v *View) writeBacklogs(w *container.Writer) {
 	behind := uint64(0)
 	if v.behind {
 		behind = 1
@@ -218,7 +218,7 @@ func (v *View) writeBacklogs(w *store.Writer) {
 	}
 }
 
-func (l loans) writeTo(w *store.Writer) {
+func (l loans) writeTo(w *container.Writer) {
 	w.Words(uint64(len(l)))
 	for _, o := range l {
 		w.Words(uint64(o.bucket), uint64(o.at), uint64(o.units), uint64(len(o.home)))
@@ -226,7 +226,7 @@ func (l loans) writeTo(w *store.Writer) {
 	}
 }
 
-func (b *bucket) writeTo(w *store.Writer) {
+func (b *bucket) writeTo(w *container.Writer) {
 	w.Room(bucketBytes + allocator.MaxSKULen)
 	le := binary.LittleEndian
 	to := b.policy.AppendFixed(w.Buf)

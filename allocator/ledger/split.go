@@ -7,7 +7,7 @@ import "stockade/allocator"
 // a new request stays with it only if it counts units for the buyer; else
 // another home decides. What shard 0 does not know then it will never know, so
 // whoever asks may ask any of its replicas that has this entry, however old
-// (shard/model/split.pml).
+// (tests/model/split.pml).
 
 // Split says how many shards decide reservations, by the newest record that was
 // applied. It is not part of snapshots. Only shard 0 is told; those that sell since

@@ -11,7 +11,7 @@ import (
 )
 
 // TestSplit has a buyer and a stranger reserve, cancel, and confirm too late at both shards of a cluster that is
-// split meanwhile, as shard/model/split.pml has it, and give reservations to each other: who asks the new home may come from a replica of shard 0 that
+// split meanwhile, as tests/model/split.pml has it, and give reservations to each other: who asks the new home may come from a replica of shard 0 that
 // is behind, and each request may come again anywhere. No key gets two reservations, and the buyer never has more
 // than the limit.
 func TestSplit(t *testing.T) {

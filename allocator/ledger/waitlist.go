@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"stockade/allocator"
+	"stockade/allocator/internal/container"
 	"stockade/allocator/internal/records"
-	"stockade/allocator/internal/store"
 )
 
 // Who comes too late can wait. A Wait makes a reservation that holds nothing yet, at the buyer's home: there it has its key and counts
@@ -116,7 +116,7 @@ func (w *waitlists) before(now, at allocator.Millis) bool {
 }
 
 // wait puts a buyer on the waiting list of a SKU. code is what speaks against a reservation.
-func (s *State) wait(v *allocator.Reserve, holds allocator.Millis, place *store.Probe, code allocator.Code) error {
+func (s *State) wait(v *allocator.Reserve, holds allocator.Millis, place *container.Probe, code allocator.Code) error {
 	p := &s.plan[0]
 	if code == allocator.CodeInsufficientStock {
 		code = allocator.CodeOK

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"stockade/bench"
-	"stockade/bench/fuzzing"
+	"stockade/internal/testutil/fuzzing"
 )
 
 // sample is a result with data in every part.

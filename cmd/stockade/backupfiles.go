@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"stockade/platform"
+	"stockade/internal/platform"
 	"stockade/raftfsm"
 )
 

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"stockade/bench/history"
+	"stockade/tests/checker"
 )
 
 const (
@@ -69,7 +69,7 @@ type campaign struct {
 	buyers   int
 	nodes    []*process
 	doors    []*process // that clients ask: the nodes, and routers if there are some
-	recorder *history.Recorder
+	recorder *checker.Recorder
 	heard    func(status int) // is told of each answer; may be nil
 	ships    bool
 	done     atomic.Int64 // final answers
@@ -90,7 +90,7 @@ type campaign struct {
 // a version that does not know shipments and counts.
 func newCampaign(t *testing.T, seed uint64, nodes []*process, ships bool) *campaign {
 	t.Helper()
-	c := &campaign{t: t, seed: seed, buyers: campaignClients, nodes: nodes, doors: nodes, recorder: history.NewRecorder(), recent: map[string]time.Time{}, ended: make(chan struct{}), ships: ships}
+	c := &campaign{t: t, seed: seed, buyers: campaignClients, nodes: nodes, doors: nodes, recorder: checker.NewRecorder(), recent: map[string]time.Time{}, ended: make(chan struct{}), ships: ships}
 	t.Cleanup(c.stop)
 	must(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+plenty, "", map[string]any{"on_hand": plentyStock, "default_ttl_seconds": 86_400})
 	c.open(0)
@@ -176,15 +176,15 @@ type buyer struct {
 func (b *buyer) buy(key string) {
 	long, brief := skusOf(b.c.sale.Load())
 	sku := []string{long, plenty, brief}[b.rand.IntN(3)]
-	call := history.Call{Client: b.number, Kind: history.Reserve, Key: key, SKU: sku, Units: 1 + b.rand.IntN(3)}
+	call := checker.Call{Client: b.number, Kind: checker.Reserve, Key: key, SKU: sku, Units: 1 + b.rand.IntN(3)}
 	body := map[string]any{"sku": sku, "quantity": call.Units}
 	got := b.reserve(call, body)
-	if got.Outcome != history.Held {
+	if got.Outcome != checker.Held {
 		return
 	}
-	action := [...]history.Kind{history.Confirm, history.Cancel, ""}[b.rand.IntN(3)]
-	if sku != plenty && action == history.Confirm && b.rand.IntN(20) > 2 || sku == long && action == "" {
-		action = history.Cancel
+	action := [...]checker.Kind{checker.Confirm, checker.Cancel, ""}[b.rand.IntN(3)]
+	if sku != plenty && action == checker.Confirm && b.rand.IntN(20) > 2 || sku == long && action == "" {
+		action = checker.Cancel
 	}
 	call.ID = got.ID
 	wait := time.Duration(0)
@@ -200,11 +200,11 @@ func (b *buyer) buy(key string) {
 		return
 	}
 	done := b.act(call, action, nil, false)
-	if action != history.Confirm || done.Outcome != history.Sold {
+	if action != checker.Confirm || done.Outcome != checker.Sold {
 		return
 	}
 	if b.c.ships && b.rand.IntN(2) == 0 {
-		b.act(call, history.Ship, nil, b.rand.IntN(4) == 0)
+		b.act(call, checker.Ship, nil, b.rand.IntN(4) == 0)
 	}
 	if b.rand.IntN(3) == 0 {
 		b.takeBack(call)
@@ -212,7 +212,7 @@ func (b *buyer) buy(key string) {
 }
 
 // reserve sends a reservation, sometimes to two nodes at once.
-func (b *buyer) reserve(call history.Call, body any) history.Answer {
+func (b *buyer) reserve(call checker.Call, body any) checker.Answer {
 	first, twice := b.rand.IntN(len(b.c.doors)), b.rand.IntN(10) == 0
 	var again sync.WaitGroup
 	if twice {
@@ -225,7 +225,7 @@ func (b *buyer) reserve(call history.Call, body any) history.Answer {
 
 // insist sends a request to one node after the other until it has a final answer. Each
 // attempt is a call in the history.
-func (c *campaign) insist(first int, call history.Call, path string, body any) (got history.Answer) {
+func (c *campaign) insist(first int, call checker.Call, path string, body any) (got checker.Answer) {
 	c.selling.RLock()
 	defer c.selling.RUnlock()
 	_, err := insist(c.doors, first, 2*startTimeout, func(p *process) (answer, error) {
@@ -233,13 +233,13 @@ func (c *campaign) insist(first int, call history.Call, path string, body any) (
 		attempt := c.recorder.Begin(call)
 		addr, key := p.HTTP, call.Op
 		switch call.Kind {
-		case history.Reserve:
+		case checker.Reserve:
 			key = call.Key
-		case history.Restock, history.Adjust, history.Count:
+		case checker.Restock, checker.Adjust, checker.Count:
 			addr, key = p.Ops, call.Key
 		}
 		a, err := c.send(addr, path, key, body)
-		got = history.ParseAnswer(call.Kind, a.status, a.body)
+		got = checker.ParseAnswer(call.Kind, a.status, a.body)
 		attempt.End(got)
 		if c.heard != nil && err == nil {
 			c.heard(a.status)
@@ -248,7 +248,7 @@ func (c *campaign) insist(first int, call history.Call, path string, body any) (
 	})
 	switch {
 	case got.Code == belowReserved && err == nil: // a valid refusal
-	case err != nil || got.Outcome == history.Refused || got.Outcome == history.Unknown || got.Outcome == history.Odd:
+	case err != nil || got.Outcome == checker.Refused || got.Outcome == checker.Unknown || got.Outcome == checker.Odd:
 		c.t.Errorf("client %d, %s of %s: %s %s %v", call.Client, call.Kind, call.Key, got.Outcome, got.Code, err)
 	case got.ID != "":
 		c.mu.Lock()
@@ -274,8 +274,8 @@ func (c *campaign) send(addr, path, key string, body any) (answer, error) {
 }
 
 // campaignRules are the limits that a history is checked with.
-func campaignRules(calls []history.Call) history.Rules {
-	r := history.Rules{
+func campaignRules(calls []checker.Call) checker.Rules {
+	r := checker.Rules{
 		Stock: map[string]int{plenty: plentyStock}, Slack: campaignSlack, Late: campaignLate, Stale: campaignStale,
 		Retake: true,
 	}
@@ -291,13 +291,13 @@ func campaignRules(calls []history.Call) history.Rules {
 func (c *campaign) verify(healed []time.Time) {
 	final := c.look()
 	calls := c.recorder.Calls()
-	report := history.Check(calls, campaignRules(calls), &final)
+	report := checker.Check(calls, campaignRules(calls), &final)
 	showReport(c.t, report)
 	since := make([]time.Duration, len(healed))
 	for i, at := range healed {
 		since[i] = c.recorder.Since(at)
 	}
-	for _, at := range history.Progress(calls, since, chaosProgress) {
+	for _, at := range checker.Progress(calls, since, chaosProgress) {
 		c.t.Errorf("nothing succeeded within %v after %v, when a fault had gone", chaosProgress, at)
 	}
 	c.contested(calls)
@@ -309,8 +309,8 @@ func (c *campaign) verify(healed []time.Time) {
 
 // contested fails a campaign without competition: sales that sold nothing, or served
 // everybody, test little.
-func (c *campaign) contested(calls []history.Call) {
-	late := map[history.Outcome]int{}
+func (c *campaign) contested(calls []checker.Call) {
+	late := map[checker.Outcome]int{}
 	from := calls[len(calls)-1].Begin * 2 / 3 // by time: a node that starts refuses hundreds of calls a second
 	for _, call := range calls {
 		if call.Begin > from && call.SKU != plenty {
@@ -322,13 +322,13 @@ func (c *campaign) contested(calls []history.Call) {
 		c.t.Logf("only %d calls: this machine does much else", len(calls))
 		return
 	}
-	if late[history.Held] == 0 || late[history.Short] == 0 || late[history.Canceled] == 0 {
+	if late[checker.Held] == 0 || late[checker.Short] == 0 || late[checker.Canceled] == 0 {
 		c.t.Error("there was nothing to compete for until the end")
 	}
 }
 
 // showReport fails the test if there are violations.
-func showReport(t *testing.T, report history.Report) {
+func showReport(t *testing.T, report checker.Report) {
 	t.Helper()
 	t.Log(report)
 	for _, v := range report.Violations[:min(len(report.Violations), 20)] {
@@ -337,8 +337,8 @@ func showReport(t *testing.T, report history.Report) {
 }
 
 // look reads the final state of the cluster.
-func (c *campaign) look() history.Final {
-	final := history.Final{Status: map[string]history.Outcome{}, Has: map[string]int{}, Taken: map[string]int{}, OnHand: map[string]int{}}
+func (c *campaign) look() checker.Final {
+	final := checker.Final{Status: map[string]checker.Outcome{}, Has: map[string]int{}, Taken: map[string]int{}, OnHand: map[string]int{}}
 	<-time.After(3 * briefHold) // short holds have ended, extended ones too
 	final.At = c.recorder.Since(time.Now())
 	for id, at := range c.recent {
@@ -351,7 +351,7 @@ func (c *campaign) look() history.Final {
 		if err != nil {
 			c.t.Errorf("read %s: %v", id, err)
 		}
-		got := history.ParseAnswer(history.Read, a.status, a.body)
+		got := checker.ParseAnswer(checker.Read, a.status, a.body)
 		final.Status[id], final.Has[id] = got.Outcome, got.Has
 	}
 	agree(c.t, c.nodes)
@@ -369,9 +369,9 @@ func (c *campaign) look() history.Final {
 
 // keep writes the history of a failed campaign, and a drawing of the key of the first
 // violation.
-func (c *campaign) keep(calls []history.Call, report history.Report) {
+func (c *campaign) keep(calls []checker.Call, report checker.Report) {
 	name := filepath.Join(historyDir, fmt.Sprintf("history-%d.jsonl", c.seed))
-	err := writeTo(name, func(w io.Writer) error { return history.Write(w, calls) })
+	err := writeTo(name, func(w io.Writer) error { return checker.Write(w, calls) })
 	c.t.Logf("the history is in %s (%v); again: %s=%s go test -count=1 -run '^TestKeptHistory$' -v ./cmd/stockade", name, err, historyFileEnv, name)
 	for _, v := range report.Violations {
 		if len(v.Calls) > 0 {
@@ -382,15 +382,15 @@ func (c *campaign) keep(calls []history.Call, report history.Report) {
 }
 
 // drawKey draws the calls of one key, and says where.
-func drawKey(calls []history.Call, key string) string {
-	var of []history.Call
+func drawKey(calls []checker.Call, key string) string {
+	var of []checker.Call
 	for _, call := range calls {
 		if call.Key == key {
 			of = append(of, call)
 		}
 	}
 	name := filepath.Join(historyDir, "history-"+key+".html")
-	err := writeTo(name, func(w io.Writer) error { return history.Draw(w, of, campaignRules(calls)) })
+	err := writeTo(name, func(w io.Writer) error { return checker.Draw(w, of, campaignRules(calls)) })
 	return fmt.Sprintf("key %s is drawn in %s (%v)", key, name, err)
 }
 
@@ -417,11 +417,11 @@ func TestKeptHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	calls, err := history.Parse(f)
+	calls, err := checker.Parse(f)
 	if err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
-	report := history.Check(calls, campaignRules(calls), nil)
+	report := checker.Check(calls, campaignRules(calls), nil)
 	showReport(t, report)
 	if report.Calls == 0 || report.Keys == 0 {
 		t.Errorf("%s has no calls", name)

@@ -13,8 +13,8 @@ import (
 
 	"stockade/cmd/stockade/server"
 	"stockade/cmd/stockade/settings"
-	"stockade/shard/certs"
-	"stockade/shard/membership"
+	"stockade/internal/certs"
+	"stockade/shard/cluster/gossip"
 )
 
 // maxCertDays is as long as an authority lasts.
@@ -134,9 +134,9 @@ func makeCerts(dir string, members []certs.Member, life time.Duration) (made []s
 	if made, err = issue(a, members, life); err != nil {
 		return nil, err
 	}
-	keys, err := membership.ReadKeys(filepath.Join(dir, server.GossipKeys))
+	keys, err := gossip.ReadKeys(filepath.Join(dir, server.GossipKeys))
 	if errors.Is(err, fs.ErrNotExist) {
-		if keys, err = membership.NewKeys(membership.NewKey()); err == nil {
+		if keys, err = gossip.NewKeys(gossip.NewKey()); err == nil {
 			err = keys.Write(filepath.Join(dir, server.GossipKeys))
 		}
 	}

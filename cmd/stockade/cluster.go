@@ -17,7 +17,7 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
-	"stockade/router/findings"
+	"stockade/router/diagnose"
 	"stockade/router/httpapi/problems"
 )
 
@@ -319,10 +319,10 @@ func showCluster(w io.Writer, c *api.Cluster) {
 	if c.ReturnsForSeconds > 0 {
 		fmt.Fprintf(w, "Return window: %s\n", inWords(c.ReturnsForSeconds))
 	}
-	if len(c.Operations) > 0 || findings.Outage(c) == nil {
+	if len(c.Operations) > 0 || diagnose.Outage(c) == nil {
 		showOperations(w, &api.Operations{Operations: c.Operations})
 	}
-	for _, t := range findings.Of(c) {
+	for _, t := range diagnose.Of(c) {
 		fmt.Fprintf(w, "\n%s%s\n  %s%s\n", t.What, since(t.Since), t.Do, helps(t.Command, t.Nodes, t.Runbook))
 	}
 }

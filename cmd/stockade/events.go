@@ -15,9 +15,9 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/server"
 	"stockade/cmd/stockade/settings"
+	"stockade/cmd/stockade/sink"
 	"stockade/router/api"
 	"stockade/router/client"
-	"stockade/router/sink"
 )
 
 func newEventsCommand() *cobra.Command {

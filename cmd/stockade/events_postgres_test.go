@@ -14,8 +14,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"stockade/cmd/stockade/sink"
 	"stockade/router/api"
-	"stockade/router/sink"
 )
 
 // do runs statements as the administrator of a database.

@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/sleep"
 	"stockade/router/api"
-	"stockade/shard/sleep"
 )
 
 // faultyProxy is before the nodes, and does the next of its faults to each request. When none is left, requests

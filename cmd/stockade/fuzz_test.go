@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"stockade/bench/fuzzing"
 	"stockade/bench/report"
 	"stockade/cmd/stockade/admin"
+	"stockade/internal/testutil/fuzzing"
 )
 
 // Memory limits for showing an answer. An empty shard is three bytes of input; its struct

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"stockade/cmd/stockade/admin"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // TestHarmIsTold: what can't be taken back says what it would hit. The file for support has no secret.
@@ -124,7 +124,7 @@ func TestOnceRunAsRoot(t *testing.T) {
 	if code, says := p.wait(t), p.logTail(); code != exitError || !strings.Contains(says, "belongs to root") || !strings.Contains(says, "chown -R nobody") || strings.Contains(says, "move the") {
 		t.Errorf("it ends with %d: %s", code, says)
 	}
-	if fault := formation.Fault(p.data()); fault != nil {
+	if fault := clusterconfig.Fault(p.data()); fault != nil {
 		t.Errorf("it keeps %+v", fault)
 	}
 }

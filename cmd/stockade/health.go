@@ -12,7 +12,7 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/settings"
-	"stockade/shard/sleep"
+	"stockade/internal/sleep"
 )
 
 // healthTimeout is shorter than what callers of health checks usually wait.

@@ -13,7 +13,7 @@ import (
 
 	"stockade/cmd/stockade/inspect"
 	"stockade/shard"
-	"stockade/shard/snapshots"
+	"stockade/shard/storage/snapshots"
 )
 
 // TestInspect looks at what a node wrote: while it runs, when it is whole, and with one bit flipped

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"stockade/shard/membership"
+	"stockade/shard/cluster/gossip"
 )
 
 func newKeysCommand() *cobra.Command {
@@ -36,7 +36,7 @@ The commands identify each key by a short name that does not reveal the key.`,
 	}
 	path := cmd.PersistentFlags().String("gossip-key-file", "", "`FILE` that contains the keys")
 	cmd.PersistentFlags().Bool("json", false, "print the key names as JSON")
-	save := func(cmd *cobra.Command, keys *membership.Keys, err error) error {
+	save := func(cmd *cobra.Command, keys *gossip.Keys, err error) error {
 		if err == nil {
 			err = keys.Write(*path)
 		}
@@ -45,13 +45,13 @@ The commands identify each key by a short name that does not reveal the key.`,
 		}
 		return printKeys(cmd, keys)
 	}
-	change := func(use, short string, do func(*membership.Keys, []byte) error) *cobra.Command {
+	change := func(use, short string, do func(*gossip.Keys, []byte) error) *cobra.Command {
 		return &cobra.Command{Use: use + " NAME", Short: short, Args: cobra.ExactArgs(1), RunE: func(cmd *cobra.Command, args []string) error {
 			keys, err := readKeys(*path)
 			if err != nil {
 				return err
 			}
-			i := slices.IndexFunc(keys.All(), func(key []byte) bool { return args[0] == membership.KeyName(key) })
+			i := slices.IndexFunc(keys.All(), func(key []byte) bool { return args[0] == gossip.KeyName(key) })
 			if i < 0 {
 				return fmt.Errorf(`%s has no key named %q: run "stockade cluster keys list" to see the key names`, *path, args[0])
 			}
@@ -67,28 +67,28 @@ The commands identify each key by a short name that does not reveal the key.`,
 			return printKeys(cmd, keys)
 		}},
 		&cobra.Command{Use: "add", Short: "Generate a key and add it to the accepted keys", RunE: func(cmd *cobra.Command, _ []string) error {
-			key := membership.NewKey()
+			key := gossip.NewKey()
 			keys, err := readKeys(*path)
 			switch {
 			case err == nil:
 				err = keys.Add(key)
 			case errors.Is(err, fs.ErrNotExist): // the first one
-				keys, err = membership.NewKeys(key)
+				keys, err = gossip.NewKeys(key)
 			}
 			return save(cmd, keys, err)
 		}},
-		change("use", "Make a key the primary key, which encrypts outgoing gossip", (*membership.Keys).Use),
-		destructive(change("remove", "Remove a key from the accepted keys", (*membership.Keys).Remove)),
+		change("use", "Make a key the primary key, which encrypts outgoing gossip", (*gossip.Keys).Use),
+		destructive(change("remove", "Remove a key from the accepted keys", (*gossip.Keys).Remove)),
 	)
 	return cmd
 }
 
 // readKeys reads the file that --gossip-key-file names.
-func readKeys(path string) (*membership.Keys, error) {
+func readKeys(path string) (*gossip.Keys, error) {
 	if path == "" {
 		return nil, errors.New("--gossip-key-file is required")
 	}
-	return membership.ReadKeys(path)
+	return gossip.ReadKeys(path)
 }
 
 // keyNames are the names of the keys in a file.
@@ -98,10 +98,10 @@ type keyNames struct {
 }
 
 // printKeys prints the keys' names.
-func printKeys(cmd *cobra.Command, keys *membership.Keys) error {
+func printKeys(cmd *cobra.Command, keys *gossip.Keys) error {
 	var names keyNames
 	for _, key := range keys.All() {
-		names.Accepts = append(names.Accepts, membership.KeyName(key))
+		names.Accepts = append(names.Accepts, gossip.KeyName(key))
 	}
 	names.SendsWith = names.Accepts[0]
 	return output(cmd, names, func(w io.Writer, names keyNames) {

@@ -17,8 +17,8 @@ import (
 
 	"stockade/cmd/stockade/server"
 	"stockade/cmd/stockade/settings"
-	"stockade/router/sink"
-	"stockade/shard/formation"
+	"stockade/cmd/stockade/sink"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -63,7 +63,7 @@ func TestMetricsPage(t *testing.T) {
 func metricsCluster(t *testing.T, shards int) []*server.Service {
 	t.Helper()
 	p := server.New(flagsOfNode(t), "test", io.Discard)
-	nodes, initial := make([]*server.Service, 3), make([]formation.Peer, 3)
+	nodes, initial := make([]*server.Service, 3), make([]clusterconfig.Peer, 3)
 	start := func(ctx context.Context) error {
 		for i := range nodes {
 			id := string("abc"[i])
@@ -72,7 +72,7 @@ func metricsCluster(t *testing.T, shards int) []*server.Service {
 			if nodes[i], err = p.OpenNode(ctx, s); err != nil {
 				return err
 			}
-			initial[i] = formation.Peer{ID: shardrpc.NodeID(id), Addr: nodes[i].Addresses.Peer}
+			initial[i] = clusterconfig.Peer{ID: shardrpc.NodeID(id), Addr: nodes[i].Addresses.Peer}
 		}
 		started := make(chan error)
 		for _, n := range nodes { // at the first start they wait for each other

@@ -16,8 +16,8 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/openapitest"
 	"stockade/router/api"
-	"stockade/router/httpapi/openapitest"
 	"stockade/shard"
 )
 

@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"stockade/cmd/stockade/server"
-	"stockade/platform"
+	"stockade/internal/platform"
 	"stockade/router/api"
 )
 

@@ -19,9 +19,9 @@ import (
 	"testing"
 
 	"stockade/deploy/dashboards"
+	"stockade/internal/certs"
 	"stockade/router/client"
-	"stockade/shard/certs"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 const deployedPrometheus = "../../deploy/prometheus"
@@ -181,7 +181,7 @@ func (w *watched) damagesNode(t *testing.T) {
 	p := w.nodes[2]
 	p.signal(t, syscall.SIGTERM)
 	p.wait(t)
-	journal := filepath.Join(p.data(), formation.JournalDir)
+	journal := filepath.Join(p.data(), clusterconfig.JournalDir)
 	overwrite(t, filepath.Join(journal, "000001.log"), 4096)
 	p.start(t)
 	if p.wait(t) == exitOK {

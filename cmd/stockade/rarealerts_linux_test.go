@@ -22,7 +22,7 @@ import (
 
 	"stockade/router/api"
 	"stockade/router/client"
-	"stockade/router/findings"
+	"stockade/router/diagnose"
 )
 
 // TestRareAlerts gives a cluster that sells the faults that take long or can't be had otherwise, each for its alert.
@@ -73,7 +73,7 @@ func (r *rareFaults) wrongClock(t *testing.T) {
 
 func (r *rareFaults) panics(t *testing.T) {
 	r.says(t, fmt.Sprintf("stockade_http_panics_total{instance=%q}", r.nodes[0].Ops), "0") // or there is no increase
-	defer redirect(t, r.nodes[0], findings.Of, func(*api.Cluster) []api.Trouble { panic("a fault of the program") })()
+	defer redirect(t, r.nodes[0], diagnose.Of, func(*api.Cluster) []api.Trouble { panic("a fault of the program") })()
 	_, _ = call(http.MethodGet, r.nodes[0].Ops, "/console/stream", "", nil)
 	r.fires(t, "StockadePanic", fmt.Sprintf("instance=%q", r.nodes[0].Ops))
 }
@@ -121,7 +121,7 @@ func (r *rareFaults) lostShard(t *testing.T) {
 		}
 		return nil
 	})
-	lost := findings.Selling(&c)[0].Voters[:2]
+	lost := diagnose.Selling(&c)[0].Voters[:2]
 	for _, p := range r.all {
 		if slices.Contains(lost, p.id) {
 			p.kill(t)

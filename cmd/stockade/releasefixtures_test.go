@@ -18,14 +18,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/history"
 	"stockade/router/httpapi"
 	"stockade/shard"
-	"stockade/shard/bubble"
-	"stockade/shard/formation"
-	"stockade/shard/memnet"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -63,7 +63,7 @@ func TestReleaseFixtures(t *testing.T) {
 				}
 				expectSameResponses(driver, manifest.Calls, changedFields[r.format])
 				driver.advance(r.format)
-				_, err := node.Change(t.Context(), formation.Change{Op: formation.Upgrade, Format: format.Newest})
+				_, err := node.Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: format.Newest})
 				noError(t, err)
 				driver.advance(format.Newest)
 				driver.finish()
@@ -109,7 +109,7 @@ func withFixture(t *testing.T, r *release, f func(t *testing.T, dir string, mani
 	}
 	emptyPools()
 	defer emptyPools()
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		<-time.After(time.Until(manifest.StoppedAt))
 		f(t, dir, &manifest)
 	})
@@ -118,7 +118,7 @@ func withFixture(t *testing.T, r *release, f func(t *testing.T, dir string, mani
 // openVirtualNode opens the only node of a cluster, on a simulated network. It creates the cluster if dataDir is new.
 func openVirtualNode(t *testing.T, dataDir string) *virtualNode {
 	t.Helper()
-	found, exists, err := formation.Inspect(dataDir)
+	found, exists, err := clusterconfig.Inspect(dataDir)
 	noError(t, err)
 	cfg := shard.DefaultConfig()
 	cfg.NodeID = "n1"
@@ -126,13 +126,13 @@ func openVirtualNode(t *testing.T, dataDir string) *virtualNode {
 	if exists {
 		cfg.Listen = found.Peer
 	}
-	cfg.Initial = []formation.Peer{{ID: cfg.NodeID, Addr: cfg.Listen}}
+	cfg.Initial = []clusterconfig.Peer{{ID: cfg.NodeID, Addr: cfg.Listen}}
 	cfg.DataDir = dataDir
 	cfg.Shards = fixtureShards
 	cfg.InUse = fixtureShards
 	cfg.Retention = fixtureRetention
 	cfg.Network = memnet.New().Host(cfg.Listen)
-	cfg.Clock = bubble.Clock{}
+	cfg.Clock = simtime.Clock{}
 	cfg.Logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
 	var store *history.Store
 	cfg.History = func(ctx context.Context, question []byte) ([]byte, error) { return store.Answer(ctx, question) }

@@ -18,13 +18,13 @@ import (
 
 	"stockade/allocator"
 	"stockade/cmd/stockade/admin"
+	"stockade/internal/sleep"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/httpapi/imports"
 	"stockade/router/httpapi/input"
 	"stockade/router/httpapi/problems"
 	"stockade/router/stockfile"
-	"stockade/shard/sleep"
 )
 
 // importFlags are the parameters of an import that are texts, each with its help.

@@ -21,7 +21,7 @@ import (
 	"stockade/cmd/stockade/inspect"
 	"stockade/cmd/stockade/settings"
 	"stockade/router/api"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 func newSupportCommand() *cobra.Command {
@@ -147,7 +147,7 @@ func (b *bundle) machine(ctx context.Context, dataDir string) {
 	}
 	contents, err := inspect.Read(dataDir, false, false)
 	b.document("inspect.json", contents, err)
-	if f := formation.Fault(dataDir); f != nil {
-		b.document(formation.FaultFile, f, nil)
+	if f := clusterconfig.Fault(dataDir); f != nil {
+		b.document(clusterconfig.FaultFile, f, nil)
 	}
 }

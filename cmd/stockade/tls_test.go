@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"stockade/cmd/stockade/server"
+	"stockade/internal/certs"
 	"stockade/router/client"
-	"stockade/shard/certs"
 )
 
 // certified makes certificates for processes in a directory, each for its name and address.

@@ -10,7 +10,7 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
-	"stockade/router/findings"
+	"stockade/router/diagnose"
 )
 
 func newUpgradeCommand() *cobra.Command {
@@ -42,8 +42,8 @@ On a terminal, the command shows what will change and asks for confirmation.`,
 		if err := decode(body, &c); err != nil {
 			return err
 		}
-		newest := findings.NewestFormat(&c)
-		if waits := findings.AwaitsFormat(&c); waits != "" {
+		newest := diagnose.NewestFormat(&c)
+		if waits := diagnose.AwaitsFormat(&c); waits != "" {
 			return errors.New("cannot finalize the upgrade: " + waits)
 		}
 		if newest > c.Format && !*yes && isTerminal(cmd.InOrStdin()) {

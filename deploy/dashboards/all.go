@@ -1,6 +1,6 @@
 package dashboards
 
-import "stockade/router/findings"
+import "stockade/router/diagnose"
 
 // leads selects the current leader of each shard. Only leaders report stock, but a rate
 // would include earlier leaders.
@@ -64,7 +64,7 @@ func flashSale() Dashboard {
 				{"Reservation outcomes", "Reservations that end per second, by outcome. If many expire, a shorter TTL makes their units available again sooner.", Graph, PerSecond,
 					one(`sum by (how) (rate(stockade_shard_reservations_ended_total[1m])`+leads+`)`, "{{how}}"), nil},
 				{"Expiry lag", "How long the most overdue reservation has been past its expiry time. Its units cannot be sold until the shard releases them.", Graph, Seconds,
-					one(`max by (shard) (stockade_shard_expiry_lag_seconds`+leads+`)`, "shard {{shard}}"), bad(findings.ExpiryLag.Seconds())},
+					one(`max by (shard) (stockade_shard_expiry_lag_seconds`+leads+`)`, "shard {{shard}}"), bad(diagnose.ExpiryLag.Seconds())},
 			}},
 		},
 	}
@@ -115,13 +115,13 @@ func shards() Dashboard {
 				{"Commit latency", "Time from proposing a log entry until it is applied. This includes two fsyncs and a network round trip.", Graph, Seconds,
 					quantiles(`sum by (le) (rate(stockade_raft_commit_seconds_bucket[1m]))`), bad(0.1)},
 				{"Log write latency", "p99 latency of writes to each node's write-ahead log, including fsync.", Graph, Seconds,
-					one(`histogram_quantile(0.99, sum by (le, instance) (rate(stockade_log_write_seconds_bucket[1m])))`, "{{instance}}"), bad(findings.SlowWrite)},
+					one(`histogram_quantile(0.99, sum by (le, instance) (rate(stockade_log_write_seconds_bucket[1m])))`, "{{instance}}"), bad(diagnose.SlowWrite)},
 				{"Fsync latency", "p99 latency of fsync on each node's write-ahead log. This is the part of the log write latency that is spent waiting for the disk.", Graph, Seconds,
-					one(`histogram_quantile(0.99, sum by (le, instance) (rate(stockade_log_sync_seconds_bucket[1m])))`, "{{instance}}"), bad(findings.SlowWrite)},
+					one(`histogram_quantile(0.99, sum by (le, instance) (rate(stockade_log_sync_seconds_bucket[1m])))`, "{{instance}}"), bad(diagnose.SlowWrite)},
 				{"Commands per log entry", "Average number of commands in a Raft log entry. Under load, the leader batches more commands into each entry.", Graph, Count,
 					one(`sum by (shard) (rate(stockade_raft_batch_commands_sum[1m])) / sum by (shard) (rate(stockade_raft_batch_commands_count[1m]))`, "shard {{shard}}"), nil},
 				{"Follower lag", "Entries in the leader's log that each follower has not acknowledged.", Graph, Count,
-					one(`max by (shard, peer) (stockade_shard_follower_lag_entries)`, "shard {{shard}} on {{peer}}"), bad(findings.FarBehind)},
+					one(`max by (shard, peer) (stockade_shard_follower_lag_entries)`, "shard {{shard}} on {{peer}}"), bad(diagnose.FarBehind)},
 				{"Snapshots written", "Snapshots that each node wrote in the last hour, including snapshots received from a leader.", Graph, Count,
 					one(`sum by (instance) (increase(stockade_snapshots_written_total[1h]))`, "{{instance}}"), nil},
 				{"Snapshot size", "Size of each shard's latest snapshot. It grows with the number of SKUs and retained reservations.", Graph, Bytes, one(`max by (shard) (stockade_snapshot_size_bytes)`, "shard {{shard}}"), nil},
@@ -143,13 +143,13 @@ func nodes() Dashboard {
 				{"Open files", "Open file descriptors of each process, as a percentage of its limit.", Graph, Ratio,
 					one(`process_open_fds{job="stockade"} / process_max_fds{job="stockade"}`, "{{instance}}"), bad(0.8)},
 				{"Disk usage", "Used space on the file system that contains each node's data directory. A node exits if its disk fills up.", Graph, Ratio,
-					one(`1 - stockade_data_free_bytes / stockade_data_size_bytes`, "{{instance}}"), bad(1 - findings.LeastFree)},
+					one(`1 - stockade_data_free_bytes / stockade_data_size_bytes`, "{{instance}}"), bad(1 - diagnose.LeastFree)},
 				{"Goroutines", "Goroutines in each process. The number grows with open connections and waiting requests.", Graph, Count, one(`go_goroutines{job="stockade"}`, "{{instance}}"), nil},
 			}},
 			{"Network and clocks", []Panel{
 				{"Round-trip time", "Round-trip time of a small status request from one node to another.", Graph, Seconds, one(`stockade_peer_round_trip_seconds`, "{{instance}} to {{peer}}"), bad(0.05)},
 				{"Clock offset", "Difference between the wall clocks of two nodes. Clock skew cannot cause overselling, but it can shift reservation expiry and sale windows.", Graph, Seconds,
-					one(`abs(stockade_peer_clock_offset_seconds)`, "{{instance}} to {{peer}}"), bad(findings.MostOffset.Seconds())},
+					one(`abs(stockade_peer_clock_offset_seconds)`, "{{instance}} to {{peer}}"), bad(diagnose.MostOffset.Seconds())},
 				{"Unresponsive gossip members", "Number of nodes and routers that each process considers dead because they do not respond to gossip.", Graph, Count,
 					one(`sum by (instance) (stockade_gossip_members{state="dead"})`, "{{instance}}"), bad(1)},
 				{"Broken peer connections", "Connections from each process to nodes that broke in the last 5 minutes.", Graph, Count,

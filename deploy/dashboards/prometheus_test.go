@@ -14,7 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"stockade/router/findings"
+	"stockade/router/diagnose"
 )
 
 const (
@@ -134,14 +134,14 @@ func TestRunbooksNameWhatThereIs(t *testing.T) {
 // TestAlertsHaveTheLimits by which doctor and the console judge too.
 func TestAlertsHaveTheLimits(t *testing.T) {
 	limits := map[string]string{
-		"StockadeFollowerBehind":  fmt.Sprint("> ", findings.FarBehind),
-		"StockadeMemoryFilling":   fmt.Sprint("> ", findings.MemoryFilling),
-		"StockadeDiskFilling":     fmt.Sprint("< ", findings.LeastFree),
-		"StockadeClockSkew":       fmt.Sprint("> ", findings.MostOffset.Seconds()),
-		"StockadeSlowSync":        fmt.Sprint("> ", findings.SlowWrite),
-		"StockadeBackupOld":       fmt.Sprint("> ", findings.OldBackup.Seconds(), " "),
-		"StockadeCertificateEnds": fmt.Sprint("< ", findings.CertsLeft.Hours()/24, " * 86400"),
-		"StockadeExpiryLag":       fmt.Sprint("> ", findings.ExpiryLag.Seconds()),
+		"StockadeFollowerBehind":  fmt.Sprint("> ", diagnose.FarBehind),
+		"StockadeMemoryFilling":   fmt.Sprint("> ", diagnose.MemoryFilling),
+		"StockadeDiskFilling":     fmt.Sprint("< ", diagnose.LeastFree),
+		"StockadeClockSkew":       fmt.Sprint("> ", diagnose.MostOffset.Seconds()),
+		"StockadeSlowSync":        fmt.Sprint("> ", diagnose.SlowWrite),
+		"StockadeBackupOld":       fmt.Sprint("> ", diagnose.OldBackup.Seconds(), " "),
+		"StockadeCertificateEnds": fmt.Sprint("< ", diagnose.CertsLeft.Hours()/24, " * 86400"),
+		"StockadeExpiryLag":       fmt.Sprint("> ", diagnose.ExpiryLag.Seconds()),
 	}
 	for _, g := range readRules(t, "alerts.yml").Groups {
 		for _, r := range g.Rules {
@@ -155,7 +155,7 @@ func TestAlertsHaveTheLimits(t *testing.T) {
 		t.Errorf("there are no such alerts: %v", limits)
 	}
 	page, err := os.ReadFile("../../router/console/assets/cluster.js")
-	if err != nil || !strings.Contains(string(page), fmt.Sprint("behind > ", findings.FarBehind, " ")) {
+	if err != nil || !strings.Contains(string(page), fmt.Sprint("behind > ", diagnose.FarBehind, " ")) {
 		t.Errorf("the console's table of nodes has another limit (%v)", err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // A token is the mark, its name and a random secret, as in stk_shop_L3KJ…; the name finds it in the table.
@@ -34,21 +34,21 @@ func NewSecret(name string) (token string, hash []byte) {
 
 // Control has the tokens of a cluster. It is safe for concurrent use.
 type Control struct {
-	cluster func() *formation.Cluster
+	cluster func() *clusterconfig.Cluster
 	always  bool
 	now     atomic.Pointer[table]
 }
 
 // table is the tokens of a cluster by name. It does not change.
 type table struct {
-	of       *formation.Cluster
+	of       *clusterconfig.Cluster
 	tokens   map[string]*Token
 	required bool // there is an administrator's
 }
 
 // New makes a control. cluster gives the newest cluster that the process knows, the same pointer until there
 // is a newer one. With always, requests need a token in any case.
-func New(cluster func() *formation.Cluster, always bool) *Control {
+func New(cluster func() *clusterconfig.Cluster, always bool) *Control {
 	return &Control{cluster: cluster, always: always}
 }
 
@@ -58,14 +58,14 @@ func (c *Control) Required() bool { return c.always || c.table().required }
 
 // Token is a token with what was sent lately.
 type Token struct {
-	formation.Token
+	clusterconfig.Token
 	policy string // value of the header RateLimit-Policy
 	sent   *rate.Limiter
 	used   atomic.Int64 // the last second
 }
 
 // Mark tells a token from earlier ones of its name.
-func Mark(t *formation.Token) string { return t.Name + " " + hex.EncodeToString(t.Hash[:4]) }
+func Mark(t *clusterconfig.Token) string { return t.Name + " " + hex.EncodeToString(t.Hash[:4]) }
 
 // Ended reports whether the token's time is over.
 func (t *Token) Ended() bool { return t.Ends != 0 && time.Now().UnixMilli() >= t.Ends }
@@ -108,7 +108,7 @@ func (c *Control) table() *table {
 			}
 		}
 		next.tokens[t.Name] = added
-		next.required = next.required || t.Role == formation.RoleAdmin
+		next.required = next.required || t.Role == clusterconfig.RoleAdmin
 	}
 	c.now.CompareAndSwap(old, next) // another request may have been faster
 	return next
@@ -148,9 +148,9 @@ func (t *Token) Charge(n int) {
 func (t *Token) For(sku string) bool { return strings.HasPrefix(sku, t.SKUPrefix) }
 
 // roles are in the order in which each may do what the one before may.
-var roles = []formation.Role{formation.RoleRead, formation.RoleSell, formation.RoleStock, formation.RoleAdmin}
+var roles = []clusterconfig.Role{clusterconfig.RoleRead, clusterconfig.RoleSell, clusterconfig.RoleStock, clusterconfig.RoleAdmin}
 
 // Has reports whether the token has a role or one that may do more.
-func (t *Token) Has(role formation.Role) bool {
+func (t *Token) Has(role clusterconfig.Role) bool {
 	return slices.Index(roles, t.Role) >= slices.Index(roles, role)
 }

@@ -5,15 +5,15 @@ import (
 	"testing"
 	"time"
 
-	"stockade/shard/bubble"
-	"stockade/shard/formation"
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // world is a cluster with a token of each kind, whose secrets are by name.
-func world() (cluster *formation.Cluster, secrets map[string]string) {
-	cluster, secrets = &formation.Cluster{}, make(map[string]string)
-	for _, t := range []formation.Token{
-		{Name: "a_b", Role: formation.RoleAdmin}, {Name: "shop", Role: formation.RoleSell, Limit: 10}, {Name: "watch", Role: formation.RoleRead, SKUPrefix: "w:"},
+func world() (cluster *clusterconfig.Cluster, secrets map[string]string) {
+	cluster, secrets = &clusterconfig.Cluster{}, make(map[string]string)
+	for _, t := range []clusterconfig.Token{
+		{Name: "a_b", Role: clusterconfig.RoleAdmin}, {Name: "shop", Role: clusterconfig.RoleSell, Limit: 10}, {Name: "watch", Role: clusterconfig.RoleRead, SKUPrefix: "w:"},
 	} {
 		secrets[t.Name], t.Hash = NewSecret(t.Name)
 		cluster.Tokens = append(cluster.Tokens, t)
@@ -23,7 +23,7 @@ func world() (cluster *formation.Cluster, secrets map[string]string) {
 
 func TestFind(t *testing.T) {
 	cluster, secrets := world()
-	c := New(func() *formation.Cluster { return cluster }, false)
+	c := New(func() *clusterconfig.Cluster { return cluster }, false)
 	for name, secret := range secrets {
 		for _, scheme := range []string{"Bearer ", "bearer "} {
 			if got := c.Find(scheme + secret); got == nil || got.Name != name {
@@ -46,29 +46,29 @@ func TestFind(t *testing.T) {
 	if n := testing.AllocsPerRun(100, func() { c.Find(with) }); n != 0 {
 		t.Errorf("finding a token takes %v allocations", n)
 	}
-	cluster = &formation.Cluster{Tokens: cluster.Tokens[:1]}
+	cluster = &clusterconfig.Cluster{Tokens: cluster.Tokens[:1]}
 	if c.Find(with) != nil || c.Find("Bearer "+secrets["a_b"]) == nil {
 		t.Error("a change of the tokens does not count")
 	}
 	if !c.Required() {
 		t.Error("there is an administrator's token, and none is required")
 	}
-	cluster = &formation.Cluster{Tokens: []formation.Token{{Name: "shop", Role: formation.RoleSell}}}
-	if c.Required() || !New(func() *formation.Cluster { return cluster }, true).Required() {
+	cluster = &clusterconfig.Cluster{Tokens: []clusterconfig.Token{{Name: "shop", Role: clusterconfig.RoleSell}}}
+	if c.Required() || !New(func() *clusterconfig.Cluster { return cluster }, true).Required() {
 		t.Error("without an administrator's token, one is required, or not if it always is")
 	}
 }
 
 func TestRolesAndSKUs(t *testing.T) {
-	may := map[formation.Role]string{formation.RoleRead: "read", formation.RoleSell: "read sell", formation.RoleStock: "read sell stock", formation.RoleAdmin: "read sell stock admin"}
+	may := map[clusterconfig.Role]string{clusterconfig.RoleRead: "read", clusterconfig.RoleSell: "read sell", clusterconfig.RoleStock: "read sell stock", clusterconfig.RoleAdmin: "read sell stock admin"}
 	for has, all := range may {
 		for need := range may {
-			if got := (&Token{Token: formation.Token{Role: has}}).Has(need); got != strings.Contains(all, string(need)) {
+			if got := (&Token{Token: clusterconfig.Token{Role: has}}).Has(need); got != strings.Contains(all, string(need)) {
 				t.Errorf("%s has %s: %v", has, need, got)
 			}
 		}
 	}
-	scoped := &Token{Token: formation.Token{SKUPrefix: "w:"}}
+	scoped := &Token{Token: clusterconfig.Token{SKUPrefix: "w:"}}
 	if !scoped.For("w:1") || scoped.For("w") || scoped.For("") || !new(Token).For("w") {
 		t.Error("a token's prefix does not count")
 	}
@@ -76,9 +76,9 @@ func TestRolesAndSKUs(t *testing.T) {
 
 // TestLimit: a token may send as many at once as in a second, and a batch counts as its items.
 func TestLimit(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		cluster, secrets := world()
-		c := New(func() *formation.Cluster { return cluster }, false)
+		c := New(func() *clusterconfig.Cluster { return cluster }, false)
 		take := func() (q Quota) {
 			q, _ = c.Find("Bearer " + secrets["shop"]).Take()
 			return q
@@ -110,7 +110,7 @@ func TestLimit(t *testing.T) {
 // BenchmarkFind is what a token costs each request.
 func BenchmarkFind(b *testing.B) {
 	cluster, secrets := world()
-	c, with := New(func() *formation.Cluster { return cluster }, false), "Bearer "+secrets["watch"]
+	c, with := New(func() *clusterconfig.Cluster { return cluster }, false), "Bearer "+secrets["watch"]
 	b.ReportAllocs()
 	for b.Loop() {
 		c.Find(with)

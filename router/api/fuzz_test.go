@@ -3,7 +3,7 @@ package api
 import (
 	"testing"
 
-	"stockade/bench/fuzzing"
+	"stockade/internal/testutil/fuzzing"
 )
 
 // FuzzTime reads times as documents have them. What is written of one is read as the same

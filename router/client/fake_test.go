@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
-	"stockade/shard/bubble"
 )
 
 // fakeNodes are the nodes of a cluster as an http.RoundTripper: each test
@@ -184,7 +184,7 @@ func failing(replies ...fakeReply) func(*fakeRequest) fakeReply {
 // inBubble runs a test in virtual time with a client and fake nodes.
 func inBubble(t *testing.T, cfg Config, f *fakeNodes, test func(t *testing.T, c *Client)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		cfg.HTTP = &http.Client{Transport: f}
 		if cfg.Nodes == nil {
 			cfg.Nodes = []string{"n1:1"}

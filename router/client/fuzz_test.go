@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"stockade/bench/fuzzing"
+	"stockade/internal/testutil/fuzzing"
 	"stockade/router/api"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"stockade/router/api"
-	"stockade/router/findings"
+	"stockade/router/diagnose"
 )
 
 // failing is over how many seconds failed requests are added up.
@@ -16,11 +16,11 @@ func problems(m *api.Moment) []api.Trouble {
 	for i := range m.Busy {
 		all = append(all, stockProblems(&m.Busy[i])...)
 	}
-	if findings.Outage(&m.Cluster) == nil { // else this is what follows from it
+	if diagnose.Outage(&m.Cluster) == nil { // else this is what follows from it
 		all = append(all, requestProblems(m.Seconds)...)
 	}
-	all = append(all, findings.Of(&m.Cluster)...)
-	findings.WorstFirst(all)
+	all = append(all, diagnose.Of(&m.Cluster)...)
+	diagnose.WorstFirst(all)
 	return all
 }
 

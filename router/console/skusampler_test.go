@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 )
 
 func TestStallDoesNotSuspendRanking(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		rankings := 0
 		source := new(counters).source()
 		source.Busy = func() []allocator.SKU {

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/sleep"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
-	"stockade/shard/sleep"
 )
 
 const (

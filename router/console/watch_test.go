@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/shard/bubble"
 	"stockade/shard/shardrpc"
 )
 
@@ -87,7 +87,7 @@ func (*fakeRouter) Stock(_ context.Context, sku string, _ bool) (s router.Stock,
 // TestWatch has two nodes sell for some seconds. Who looks later sees all of them, added up; two who look
 // at the same time cost one question.
 func TestWatch(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		stop := make(chan struct{})
 		defer close(stop)
 		var sells [2]counters

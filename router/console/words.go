@@ -9,7 +9,7 @@ import (
 
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/findings"
+	"stockade/router/diagnose"
 )
 
 // paceOver is over how many seconds it is measured how much is asked for.
@@ -53,7 +53,7 @@ func uncounted(m *api.Moment, err error) string {
 		return "" // it was read, or there is none
 	}
 	var without []string
-	used := findings.Selling(&m.Cluster)
+	used := diagnose.Selling(&m.Cluster)
 	for i := range used {
 		if s := &used[i]; s.Leader == nil {
 			without = append(without, strconv.Itoa(s.Shard))
@@ -122,7 +122,7 @@ func health(m *api.Moment) api.Trouble {
 			up++
 		}
 	}
-	nodes, shards := count(int64(len(v.Nodes)), "node"), count(int64(len(findings.Selling(v))), "active shard")
+	nodes, shards := count(int64(len(v.Nodes)), "node"), count(int64(len(diagnose.Selling(v))), "active shard")
 	p := api.Trouble{What: fmt.Sprintf("Healthy: %d of %s up, %s.", up, nodes, shards)}
 	switch {
 	case len(m.Operations.Operations) > 0:

@@ -10,7 +10,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/platform"
+	"stockade/internal/platform"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
 )

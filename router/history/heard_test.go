@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 )
 
 // tellCatalogue tells a store of a sale and a refusal of each of so many SKUs.
@@ -56,7 +56,7 @@ func TestHeard(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				s := openStore(t, t.TempDir())
 				defer s.Close()
 				tellCatalogue(t, s, manySeries+1)

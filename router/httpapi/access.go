@@ -13,7 +13,7 @@ import (
 	"stockade/router/api"
 	"stockade/router/history"
 	"stockade/router/httpapi/problems"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // Who may do what. A request shows who sends it by a bearer token, or by a certificate of the cluster,
@@ -83,7 +83,7 @@ func (c *call) entitle() error {
 }
 
 // needs refuses a token that lacks a role.
-func (s sender) needs(role formation.Role) error {
+func (s sender) needs(role clusterconfig.Role) error {
 	if s.token == nil || s.token.Has(role) {
 		return nil
 	}

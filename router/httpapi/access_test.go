@@ -12,19 +12,19 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/openapitest"
 	"stockade/router/access"
 	"stockade/router/api"
-	"stockade/router/httpapi/openapitest"
 	"stockade/router/httpapi/problems"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // The senders of the tests below: three without a valid token, one for each role, and two administrators for
 // a part of the SKUs, of which the second one's does not exist.
-var senders = []formation.Token{
+var senders = []clusterconfig.Token{
 	{Name: "none"}, {Name: "wrong"}, {Name: "revoked"},
-	{Name: "reader", Role: formation.RoleRead}, {Name: "seller", Role: formation.RoleSell}, {Name: "store", Role: formation.RoleStock}, {Name: "boss", Role: formation.RoleAdmin},
-	{Name: "own", Role: formation.RoleAdmin, SKUPrefix: "de"}, {Name: "other", Role: formation.RoleAdmin, SKUPrefix: "x:"},
+	{Name: "reader", Role: clusterconfig.RoleRead}, {Name: "seller", Role: clusterconfig.RoleSell}, {Name: "store", Role: clusterconfig.RoleStock}, {Name: "boss", Role: clusterconfig.RoleAdmin},
+	{Name: "own", Role: clusterconfig.RoleAdmin, SKUPrefix: "de"}, {Name: "other", Role: clusterconfig.RoleAdmin, SKUPrefix: "x:"},
 }
 
 // withTokens gives a harness with the senders' tokens, and their Authorization headers by name.
@@ -41,7 +41,7 @@ func withTokens(t *testing.T) (h *harness, headers map[string]string) {
 			h.members.cluster.Tokens = append(h.members.cluster.Tokens, token)
 		}
 	}
-	slices.SortFunc(h.members.cluster.Tokens, func(a, b formation.Token) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(h.members.cluster.Tokens, func(a, b clusterconfig.Token) int { return strings.Compare(a.Name, b.Name) })
 	return h, headers
 }
 
@@ -131,7 +131,7 @@ func TestStreamsEndWithTheirToken(t *testing.T) {
 			h.members.mu.Lock()
 			defer h.members.mu.Unlock()
 			next := *cluster
-			next.Tokens = slices.DeleteFunc(slices.Clone(cluster.Tokens), func(t formation.Token) bool { return t.Name == "reader" })
+			next.Tokens = slices.DeleteFunc(slices.Clone(cluster.Tokens), func(t clusterconfig.Token) bool { return t.Name == "reader" })
 			h.members.cluster = &next
 		}}
 		handler := h.ops

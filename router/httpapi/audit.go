@@ -12,11 +12,11 @@ import (
 	"strconv"
 	"time"
 
+	"stockade/internal/trace"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
-	"stockade/shard/trace"
 )
 
 // Who did what: a request that needs an administrator or a warehouse leaves one line in the log when it has been answered, unless it
@@ -208,7 +208,7 @@ func stateOfReservation(ctx context.Context, c *call) (any, error) {
 
 func stateOfToken(_ context.Context, c *call) (any, error) {
 	all := c.Router.Agreed().Tokens
-	i := slices.IndexFunc(all, func(t formation.Token) bool { return t.Name == c.args[0] })
+	i := slices.IndexFunc(all, func(t clusterconfig.Token) bool { return t.Name == c.args[0] })
 	if i < 0 {
 		return nil, nil
 	}

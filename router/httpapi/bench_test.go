@@ -14,8 +14,8 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/access"
-	"stockade/router/edge"
-	"stockade/shard/formation"
+	"stockade/router/eventloop"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/levels"
 	"stockade/shard/shardrpc"
 )
@@ -47,7 +47,7 @@ func before(b *testing.B, node shardrpc.Node, shards int, levels func(*shardrpc.
 	directory.SetMember("n1", node)
 	dispatcher := shardrpc.NewDispatcher(shardrpc.DispatcherConfig{Directory: directory})
 	b.Cleanup(func() { dispatcher.Close(); directory.Close() })
-	registry, members := prometheus.NewRegistry(), &fakeMembers{cluster: &formation.Cluster{Shards: shards}}
+	registry, members := prometheus.NewRegistry(), &fakeMembers{cluster: &clusterconfig.Cluster{Shards: shards}}
 	r := router.New(router.Config{Members: members, Dispatcher: dispatcher, Levels: levels(directory), Metrics: router.NewMetrics(registry)})
 	data, _ := New(Config{Router: r, Metrics: NewMetrics(registry), Log: slog.New(slog.DiscardHandler), Access: control})
 	return data
@@ -72,12 +72,12 @@ func hammer(b *testing.B, data http.Handler, path, text string, headers ...strin
 // respond at once.
 func loopRequest(data http.Handler, path, text string, headers ...string) func() int {
 	var respond func()
-	x := &edge.Exchange{Finish: func(f func()) { respond = f }}
+	x := &eventloop.Exchange{Finish: func(f func()) { respond = f }}
 	x.Request.CopyFrom(newRequest(http.MethodPost, path, text, headers...))
 	x.Request.Body = []byte(text)
 	return func() int {
 		x.Response.Reset()
-		data.(edge.Handler).ServeAsync(x)
+		data.(eventloop.Handler).ServeAsync(x)
 		respond()
 		return x.Response.Status
 	}
@@ -87,8 +87,8 @@ func loopRequest(data http.Handler, path, text string, headers ...string) func()
 // costs, and what a bad one costs beside a refusal for lack of stock.
 func BenchmarkHandleReserve(b *testing.B) {
 	secret, hash := access.NewSecret("shop")
-	cluster := &formation.Cluster{Tokens: []formation.Token{{Name: "shop", Role: formation.RoleSell, Hash: hash}}}
-	tokens := access.New(func() *formation.Cluster { return cluster }, true)
+	cluster := &clusterconfig.Cluster{Tokens: []clusterconfig.Token{{Name: "shop", Role: clusterconfig.RoleSell, Hash: hash}}}
+	tokens := access.New(func() *clusterconfig.Cluster { return cluster }, true)
 	reserved := instant{result: allocator.Result{Reservation: aReservation}.AppendTo(nil)}
 	soldOut := instant{result: allocator.Result{Code: allocator.CodeInsufficientStock, SKU: "demo", Requested: 1}.AppendTo(nil)}
 	for _, row := range []struct {

@@ -7,11 +7,11 @@ import (
 	"sync"
 	"time"
 
+	"stockade/internal/trace"
 	"stockade/raftfsm/format"
 	"stockade/router"
-	"stockade/router/edge"
+	"stockade/router/eventloop"
 	"stockade/router/httpapi/input"
-	"stockade/shard/trace"
 )
 
 // maxPooled is the largest buffer kept for the next request: a few big batches
@@ -29,7 +29,7 @@ type call struct {
 	pending
 	seen observed
 
-	copied edge.Request // head points here when net/http serves the request.
+	copied eventloop.Request // head points here when net/http serves the request.
 }
 
 // calls keeps calls with their buffers for the next request.
@@ -49,7 +49,7 @@ func newCall(a *app) *call {
 }
 
 // begin starts the call for a request.
-func (c *call) begin(head *edge.Request) {
+func (c *call) begin(head *eventloop.Request) {
 	c.head, c.ctx = head, head.Context
 	c.id = appendRequestID(c.id, head.Header.Only(headerRequestID))
 	c.code, c.noBody = codeOK, head.Method == http.MethodHead

@@ -11,9 +11,9 @@ import (
 	"stockade/raftfsm/format"
 	"stockade/router/access"
 	"stockade/router/api"
-	"stockade/router/findings"
+	"stockade/router/diagnose"
 	"stockade/router/httpapi/problems"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -39,21 +39,21 @@ func showOperations(c *call) error {
 func showRemoval(c *call) error { return c.answer(c.Router.Removal(c.ctx, shardrpc.NodeID(c.args[0]))) }
 
 // changeNode gives the handler of a change that is about the node in the path.
-func changeNode(op formation.Op) func(*call) error {
+func changeNode(op clusterconfig.Op) func(*call) error {
 	return with(func(c *call, _ *struct{}) error {
-		return c.changeCluster(formation.Change{Op: op, Node: shardrpc.NodeID(c.args[0])})
+		return c.changeCluster(clusterconfig.Change{Op: op, Node: shardrpc.NodeID(c.args[0])})
 	})
 }
 
 // handoff is POST /v1/cluster/shards/{shard}/handoff.
 func handoff(c *call, _ *struct{}) error {
 	shard, _ := strconv.Atoi(c.args[0]) // it was checked
-	return c.changeCluster(formation.Change{Op: formation.Handoff, Shard: shard, Node: shardrpc.NodeID(c.query.Get("to"))})
+	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.Handoff, Shard: shard, Node: shardrpc.NodeID(c.query.Get("to"))})
 }
 
 // splitCluster is POST /v1/cluster/split.
 func splitCluster(c *call, _ *struct{}) error {
-	return c.changeCluster(formation.Change{Op: formation.Split})
+	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.Split})
 }
 
 // upgradeCluster is POST /v1/cluster/upgrade.
@@ -62,7 +62,7 @@ func upgradeCluster(c *call, _ *struct{}) error {
 	if err != nil {
 		return err
 	}
-	return c.changeCluster(formation.Change{Op: formation.Upgrade, Format: format.Version(findings.NewestFormat(&v))})
+	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.Upgrade, Format: format.Version(diagnose.NewestFormat(&v))})
 }
 
 // setReturnsFor is PUT /v1/cluster/returns-for.
@@ -73,7 +73,7 @@ func setReturnsFor(c *call, body *api.ReturnsForRequest) error {
 }
 
 // changeCluster makes a change, and answers with what the cluster has to do then.
-func (c *call) changeCluster(change formation.Change) error {
+func (c *call) changeCluster(change clusterconfig.Change) error {
 	change.Key = c.key
 	err := c.Router.ChangeCluster(c.ctx, change)
 	if err != nil {
@@ -100,7 +100,7 @@ func listTokens(c *call) error {
 }
 
 // tokenDocument shows a token without its hash.
-func tokenDocument(t *formation.Token) api.Token {
+func tokenDocument(t *clusterconfig.Token) api.Token {
 	return api.Token{Name: t.Name, Role: api.Role(t.Role), SKUPrefix: t.SKUPrefix, RequestsPerSecond: int64(t.Limit), ExpiresAt: api.Time(t.Ends)}
 }
 
@@ -110,15 +110,15 @@ func putToken(c *call, body *api.PutTokenRequest) error {
 		c.badHeader(headerIfMatch, "is not supported for API tokens, which have no versions")
 		return c.faults()
 	}
-	t := formation.Token{Name: c.args[0], Role: formation.Role(body.Role), SKUPrefix: body.SKUPrefix, Limit: int(body.RequestsPerSecond), Ends: int64(body.ExpiresAt)}
+	t := clusterconfig.Token{Name: c.args[0], Role: clusterconfig.Role(body.Role), SKUPrefix: body.SKUPrefix, Limit: int(body.RequestsPerSecond), Ends: int64(body.ExpiresAt)}
 	if t.Hash, _ = hex.DecodeString(body.SHA256); t.Hash != nil { // it was checked
 		c.seen.detail = map[string]bool{"new_secret": true}
 	}
-	op, status := formation.SetToken, http.StatusOK
+	op, status := clusterconfig.SetToken, http.StatusOK
 	if c.ifNoneMatch {
-		op = formation.NewToken
+		op = clusterconfig.NewToken
 	}
-	if !slices.ContainsFunc(c.Router.Agreed().Tokens, func(o formation.Token) bool { return o.Name == t.Name }) {
+	if !slices.ContainsFunc(c.Router.Agreed().Tokens, func(o clusterconfig.Token) bool { return o.Name == t.Name }) {
 		status = http.StatusCreated
 	}
 	if c.Access != nil && !c.Access.Required() && !c.certified() && t.Role != admin { // while a cluster turns secure, clients get theirs first
@@ -133,15 +133,15 @@ func putToken(c *call, body *api.PutTokenRequest) error {
 
 // revokeToken is DELETE /v1/cluster/tokens/{token}.
 func revokeToken(c *call, _ *struct{}) error {
-	return c.noContent(c.changeToken(formation.RevokeToken, formation.Token{Name: c.args[0]}))
+	return c.noContent(c.changeToken(clusterconfig.RevokeToken, clusterconfig.Token{Name: c.args[0]}))
 }
 
-func (c *call) changeToken(op formation.Op, t formation.Token) error {
+func (c *call) changeToken(op clusterconfig.Op, t clusterconfig.Token) error {
 	if err := c.lasting(); err != nil {
 		return err
 	}
-	err := c.Router.ChangeCluster(c.ctx, formation.Change{Op: op, Token: t, Key: c.key})
-	if refused, ok := errors.AsType[*formation.RefusedError](err); ok && refused.Unknown {
+	err := c.Router.ChangeCluster(c.ctx, clusterconfig.Change{Op: op, Token: t, Key: c.key})
+	if refused, ok := errors.AsType[*clusterconfig.RefusedError](err); ok && refused.Unknown {
 		return &problems.Error{Code: problems.NoToken, Detail: refused.Reason}
 	}
 	return err

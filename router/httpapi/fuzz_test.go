@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/bench/fuzzing"
+	"stockade/internal/testutil/fuzzing"
 	"stockade/router/httpapi/input"
 )
 

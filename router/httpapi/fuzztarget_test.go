@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"testing"
 
-	"stockade/bench/fuzzing"
+	"stockade/internal/testutil/fuzzing"
 )
 
 // The most that a handler may take, with its answer and what it logs: up to 41 KiB were

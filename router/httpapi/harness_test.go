@@ -23,14 +23,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
 	"stockade/router"
 	"stockade/router/access"
 	"stockade/router/api"
 	"stockade/router/console"
-	"stockade/router/edge"
-	"stockade/router/fakeshards"
+	"stockade/router/eventloop"
 	"stockade/router/httpapi/problems"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -69,13 +69,13 @@ func TestMain(m *testing.M) {
 
 // serve answers a request in the way that is being tested.
 func serve(h http.Handler, w http.ResponseWriter, r *http.Request) {
-	if async, ok := h.(edge.Handler); !ok || !onLoops || !serveOnLoop(async, w, r) {
+	if async, ok := h.(eventloop.Handler); !ok || !onLoops || !serveOnLoop(async, w, r) {
 		h.ServeHTTP(w, r)
 	}
 }
 
 // serveOnLoop serves a request as an event loop does. It returns false if a loop would leave it to net/http.
-func serveOnLoop(h edge.Handler, w http.ResponseWriter, r *http.Request) bool {
+func serveOnLoop(h eventloop.Handler, w http.ResponseWriter, r *http.Request) bool {
 	const maxLoopBody = 8 << 10
 	if r.Method == http.MethodHead || r.ContentLength < 0 || r.ContentLength > maxLoopBody {
 		return false
@@ -84,7 +84,7 @@ func serveOnLoop(h edge.Handler, w http.ResponseWriter, r *http.Request) bool {
 	_, err := received.ReadFrom(io.LimitReader(r.Body, maxLoopBody))
 	r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(received.Bytes()), r.Body))
 	finished := make(chan func(), 1)
-	x := &edge.Exchange{Finish: func(respond func()) { finished <- respond }}
+	x := &eventloop.Exchange{Finish: func(respond func()) { finished <- respond }}
 	x.Request.CopyFrom(r)
 	x.Request.Body = received.Bytes()
 	if err != nil || int64(received.Len()) != r.ContentLength || !h.ServeAsync(x) {
@@ -190,27 +190,27 @@ func (h *harness) asked() int {
 // fakeMembers are a cluster whose nodes are all there.
 type fakeMembers struct {
 	mu      sync.Mutex
-	cluster *formation.Cluster
+	cluster *clusterconfig.Cluster
 }
 
 func newFakeMembers() *fakeMembers {
-	m := &fakeMembers{cluster: &formation.Cluster{ID: "c-1", Shards: shards, RetentionMS: (15 * time.Minute).Milliseconds()}}
+	m := &fakeMembers{cluster: &clusterconfig.Cluster{ID: "c-1", Shards: shards, RetentionMS: (15 * time.Minute).Milliseconds()}}
 	for range shards {
 		m.cluster.Hosts = append(m.cluster.Hosts, []string{"n1", "n2", "n3"})
 	}
 	for _, id := range []shardrpc.NodeID{"n1", "n2", "n3"} {
-		m.cluster.Members = append(m.cluster.Members, formation.Member{ID: id, State: formation.Serving})
+		m.cluster.Members = append(m.cluster.Members, clusterconfig.Member{ID: id, State: clusterconfig.Serving})
 	}
 	return m
 }
 
-func (m *fakeMembers) Cluster() *formation.Cluster {
+func (m *fakeMembers) Cluster() *clusterconfig.Cluster {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.cluster
 }
 
-func (m *fakeMembers) Change(_ context.Context, change formation.Change) (*formation.Cluster, error) {
+func (m *fakeMembers) Change(_ context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	next, err := m.cluster.Changed(change)

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/fakeshards"
 	"stockade/router/api"
-	"stockade/router/fakeshards"
 	"stockade/router/httpapi/problems"
 	"stockade/shard/shardrpc"
 )

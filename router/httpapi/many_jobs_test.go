@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
-	"stockade/router/fakeshards"
 	"stockade/router/httpapi/problems"
-	"stockade/shard/bubble"
 	"stockade/shard/shardrpc"
 )
 
@@ -233,7 +233,7 @@ func TestEditDuringBulkPolicyChange(t *testing.T) {
 }
 
 func TestBulkRetryAfterTheSaleHasStarted(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newGoods(t)
 		body := fmt.Sprintf(`{"skus":["mug"],"rules":{"sale_starts_at":"%s"}}`, api.TimeOf(time.Now().Add(time.Minute)))
 		h.bulk("", body, jobKey)
@@ -247,7 +247,7 @@ func TestBulkRetryAfterTheSaleHasStarted(t *testing.T) {
 func TestBulkChangeDuringOutage(t *testing.T) {
 	for name, kind := range map[string]allocator.Kind{"restock": allocator.KindRestock, "seal": allocator.KindSealKey} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				h := newGoods(t)
 				const body = `{"skus":["mug"],"delta":3}`
 				duringOutage := func(lost allocator.Kind, path, body string) {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
 	"stockade/router/api"
-	"stockade/router/fakeshards"
 )
 
 // TestMove puts units aside for SKUs whose anchors are the same shard and others.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/router/httpapi/openapitest"
+	"stockade/internal/testutil/openapitest"
 )
 
 // TestOperationExamples validates the example request and response that the API reference shows for each operation.

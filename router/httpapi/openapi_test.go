@@ -21,11 +21,11 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"stockade/cmd/stockade/sink"
+	"stockade/internal/testutil/openapitest"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/openapitest"
 	"stockade/router/httpapi/problems"
-	"stockade/router/sink"
 )
 
 // The tests in this file hold the handlers against openapi.json: every answer

@@ -5,14 +5,14 @@ import (
 	"net/http"
 	"net/http/pprof"
 
+	"stockade/internal/rejectlog"
+	"stockade/internal/trace"
 	"stockade/router"
 	"stockade/router/access"
 	"stockade/router/console"
 	"stockade/router/history"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
-	"stockade/shard/strangers"
-	"stockade/shard/trace"
 )
 
 // Config is what the handlers are made of.
@@ -51,7 +51,7 @@ func New(c Config) (data, ops http.Handler) {
 }
 
 func newApp(c Config, routes []route) *app {
-	a := &app{Config: c, routes: newRouteTable(routes, c.Metrics), origins: http.NewCrossOriginProtection(), strangers: strangers.NewLog(c.Log)}
+	a := &app{Config: c, routes: newRouteTable(routes, c.Metrics), origins: http.NewCrossOriginProtection(), strangers: rejectlog.NewLog(c.Log)}
 	if c.Router != nil {
 		a.ids = c.Router.IDs()
 	}
@@ -82,12 +82,12 @@ const (
 
 // What a token must have for an operation, or everybody, who needs none.
 const (
-	everybody = formation.Role("everybody")
+	everybody = clusterconfig.Role("everybody")
 
-	read  = formation.RoleRead
-	sell  = formation.RoleSell
-	stock = formation.RoleStock
-	admin = formation.RoleAdmin
+	read  = clusterconfig.RoleRead
+	sell  = clusterconfig.RoleSell
+	stock = clusterconfig.RoleStock
+	admin = clusterconfig.RoleAdmin
 )
 
 const (
@@ -159,10 +159,10 @@ var opsRoutes = []route{
 	{method: "GET", path: "/v1/cluster", op: "cluster", role: read, handle: showCluster},
 	{method: "GET", path: "/v1/cluster/operations", op: "cluster_operations", role: read, handle: showOperations},
 	{method: "GET", path: ofNode + "/removal", op: "show_removal", role: read, handle: showRemoval},
-	{method: "POST", path: ofNode + "/drain", op: "drain_node", role: admin, repeatable: true, body: optional, state: stateOfNode, handle: changeNode(formation.Drain)},
-	{method: "POST", path: ofNode + "/undrain", op: "undrain_node", role: admin, repeatable: true, body: optional, state: stateOfNode, handle: changeNode(formation.Undrain)},
-	{method: "POST", path: ofNode + "/replace", op: "replace_node", role: admin, repeatable: true, body: optional, state: stateOfNode, handle: changeNode(formation.Replace)},
-	{method: "DELETE", path: ofNode, op: "remove_node", role: admin, repeatable: true, body: optional, state: stateOfNode, handle: changeNode(formation.Remove)},
+	{method: "POST", path: ofNode + "/drain", op: "drain_node", role: admin, repeatable: true, body: optional, state: stateOfNode, handle: changeNode(clusterconfig.Drain)},
+	{method: "POST", path: ofNode + "/undrain", op: "undrain_node", role: admin, repeatable: true, body: optional, state: stateOfNode, handle: changeNode(clusterconfig.Undrain)},
+	{method: "POST", path: ofNode + "/replace", op: "replace_node", role: admin, repeatable: true, body: optional, state: stateOfNode, handle: changeNode(clusterconfig.Replace)},
+	{method: "DELETE", path: ofNode, op: "remove_node", role: admin, repeatable: true, body: optional, state: stateOfNode, handle: changeNode(clusterconfig.Remove)},
 	{method: "POST", path: "/v1/cluster/shards/{shard}/handoff", op: "handoff_shard", role: admin, query: []string{"to"}, repeatable: true, body: optional, state: stateOfShard, handle: with(handoff)},
 	{method: "POST", path: "/v1/cluster/split", op: "split_cluster", role: admin, repeatable: true, body: optional, state: stateOfSplit, handle: with(splitCluster)},
 	{method: "POST", path: "/v1/cluster/stop-sales", op: opStopSales, role: admin, repeatable: true, body: optional, state: stateOfSales, handle: with(setSales(true))},

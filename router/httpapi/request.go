@@ -12,7 +12,7 @@ import (
 
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/edge"
+	"stockade/router/eventloop"
 	"stockade/router/httpapi/input"
 	"stockade/router/stockfile"
 )
@@ -27,9 +27,9 @@ const (
 // request is what a client asks for: it reads the parameters, the headers and the body, and collects
 // what is wrong with them. See params.go for the former two.
 type request struct {
-	head  *edge.Request   // Operations that run on an event loop must use this instead of r.
-	r     *http.Request   // It is nil on an event loop.
-	ctx   context.Context // with the request's deadline
+	head  *eventloop.Request // Operations that run on an event loop must use this instead of r.
+	r     *http.Request      // It is nil on an event loop.
+	ctx   context.Context    // with the request's deadline
 	route *endpoint
 	allow string // without a route: the methods that the path takes
 	args  pathArgs

@@ -7,13 +7,13 @@ import (
 	"strconv"
 
 	"stockade/router/api"
-	"stockade/router/edge"
+	"stockade/router/eventloop"
 )
 
 // response is what a client gets. An operation answers with one of its methods, which writes all of it.
 // The few that write their answer in pieces use w, and cannot run on an event loop.
 type response struct {
-	onLoop *edge.Response      // It is nil unless the request is served on an event loop.
+	onLoop *eventloop.Response // It is nil unless the request is served on an event loop.
 	w      http.ResponseWriter // It is nil on an event loop.
 
 	id      []byte // Request-Id

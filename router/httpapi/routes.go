@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/router/httpapi/input"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // route is one operation of the API: the method and path it answers, and how.
@@ -21,7 +21,7 @@ type route struct {
 	handle func(*call) error
 	raw    func(*call) // instead of handle: writes its answer itself and knows its own parameters
 
-	role  formation.Role                            // that a token needs; forgotten: an administrator's
+	role  clusterconfig.Role                        // that a token needs; forgotten: an administrator's
 	state func(context.Context, *call) (any, error) // reads what the operation changes, for the log; see audit.go
 	sees  bool                                      // a token for some SKUs only is good for it: the operation compares them itself
 
@@ -70,7 +70,7 @@ func newRouteTable(routes []route, m *Metrics) *routeTable {
 			}
 		}
 		r.ended = newAnswerCounts(r, m)
-		if r.async || r.role == formation.RoleSell {
+		if r.async || r.role == clusterconfig.RoleSell {
 			r.seconds = m.seconds.WithLabelValues(r.op)
 		}
 		if strings.ContainsAny(r.path, "{*") {

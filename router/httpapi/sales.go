@@ -11,7 +11,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // setSales is POST /v1/cluster/stop-sales and /resume-sales.
@@ -40,7 +40,7 @@ func (c *call) setClusterSales(stop bool) error {
 		return err
 	}
 	sales, err := c.Router.SetSales(c.ctx, request)
-	if refused, ok := errors.AsType[*formation.RefusedError](err); ok && refused.Outdated {
+	if refused, ok := errors.AsType[*clusterconfig.RefusedError](err); ok && refused.Outdated {
 		return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: refused.Reason}
 	}
 	return c.answer(sales, err)

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/fakeshards"
 	"stockade/router/httpapi/problems"
 	"stockade/shard/shardrpc"
 )

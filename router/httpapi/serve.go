@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/rejectlog"
 	"stockade/router"
-	"stockade/router/edge"
+	"stockade/router/eventloop"
 	"stockade/router/httpapi/problems"
-	"stockade/shard/strangers"
 )
 
 // The media types of bodies.
@@ -33,7 +33,7 @@ type app struct {
 	port  string // "data port" or "admin port", for error messages
 	other *app   // the handler of the other port; nil in some tests
 
-	strangers *strangers.Log // whose refused requests have been logged
+	strangers *rejectlog.Log // whose refused requests have been logged
 }
 
 // ServeHTTP answers one request, and waits for what decides it.
@@ -48,9 +48,9 @@ func (a *app) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// ServeAsync implements edge.Handler: it serves requests whose operation needs no goroutine
+// ServeAsync implements eventloop.Handler: it serves requests whose operation needs no goroutine
 // that waits.
-func (a *app) ServeAsync(x *edge.Exchange) bool {
+func (a *app) ServeAsync(x *eventloop.Exchange) bool {
 	route, args, _ := a.routes.find(x.Request.Method, x.Request.Path)
 	if route == nil || !route.async {
 		return false

@@ -16,10 +16,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
+	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/openapitest"
 	"stockade/router/api"
-	"stockade/router/edge"
-	"stockade/router/fakeshards"
-	"stockade/router/httpapi/openapitest"
+	"stockade/router/eventloop"
 	"stockade/router/httpapi/problems"
 	"stockade/shard/shardrpc"
 )
@@ -83,7 +83,7 @@ func TestOverTheWire(t *testing.T) {
 	h := newHarness(t)
 	server := httptest.NewUnstartedServer(h.data)
 	if onLoops {
-		loops := edge.New(&http.Server{Handler: h.data}, 100, nil)
+		loops := eventloop.New(&http.Server{Handler: h.data}, 100, nil)
 		defer loops.Close()
 		go loops.Serve(server.Listener) //nolint:errcheck // it ends with the test
 		server.URL = "http://" + server.Listener.Addr().String()

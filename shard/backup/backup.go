@@ -15,9 +15,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
-	"stockade/shard/formation"
-	"stockade/shard/peernet"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
+	"stockade/shard/transport/peernet"
 )
 
 // Backups makes backups of the cluster and restores them, and takes part in those that other nodes
@@ -37,7 +37,7 @@ func New(cfg Config) *Backups {
 	if cfg.Metrics != nil {
 		cfg.Metrics.MustRegister(b.written)
 	}
-	if at := formation.LastBackup(cfg.DataDir); !at.IsZero() {
+	if at := clusterconfig.LastBackup(cfg.DataDir); !at.IsZero() {
 		b.written.Set(float64(at.Unix()))
 	}
 	b.server.cfg = &b.cfg

@@ -8,10 +8,10 @@ import (
 
 	"stockade/allocator"
 	"stockade/raftfsm"
-	"stockade/shard/formation"
-	"stockade/shard/group"
-	"stockade/shard/peernet"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/raftgroup"
 	"stockade/shard/shardrpc"
+	"stockade/shard/transport/peernet"
 )
 
 // Config is what Backups are made from.
@@ -23,9 +23,9 @@ type Config struct {
 	Directory *shardrpc.Directory
 	Streams   *peernet.Endpoint // to the other nodes; New handles those for backups
 
-	Cluster func() *formation.Cluster
-	Change  func(context.Context, formation.Change) (*formation.Cluster, error) // where shard 0 is led
-	Adopt   func(*formation.Cluster) error
+	Cluster func() *clusterconfig.Cluster
+	Change  func(context.Context, clusterconfig.Change) (*clusterconfig.Cluster, error) // where shard 0 is led
+	Adopt   func(*clusterconfig.Cluster) error
 	Replica func(allocator.ShardID) *Replica // nil: there is none here
 
 	Metrics prometheus.Registerer // may be nil
@@ -34,7 +34,7 @@ type Config struct {
 
 // Replica is this node's replica of a shard.
 type Replica struct {
-	Group *group.Group
+	Group *raftgroup.Group
 	FSM   *raftfsm.FSM
 	Now   func() allocator.Millis // log time; 0: unknown
 	// Serves is why the replica may not answer for its shard, and who else to ask; ReasonNone: it may. A strong answer

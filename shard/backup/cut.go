@@ -12,7 +12,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/raftfsm"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // A backup is one state of the whole cluster, taken while it sells. The leader of each shard freezes
@@ -62,7 +62,7 @@ func (b *Backups) Backup(ctx context.Context, w io.Writer) error {
 		return fmt.Errorf("finish backup: %w", err)
 	}
 	b.written.Set(float64(taken.Unix()))
-	if err := formation.KeepBackup(b.cfg.DataDir, taken); err != nil {
+	if err := clusterconfig.KeepBackup(b.cfg.DataDir, taken); err != nil {
 		b.cfg.Log.Warn("cannot save the backup time; it will be lost when this node restarts", "error", err)
 	}
 	return nil

@@ -18,10 +18,10 @@ import (
 	"stockade/allocator/ledger"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
-	"stockade/shard/formation"
-	"stockade/shard/journal"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
-	"stockade/shard/snapshots"
+	"stockade/shard/storage/snapshots"
+	"stockade/shard/storage/wal"
 )
 
 // A shard whose majority of replicas is lost for good elects no leader any more. What the data
@@ -33,9 +33,9 @@ import (
 
 // Recovery is what data directories have of a cluster.
 type Recovery struct {
-	Cluster *formation.Cluster `json:"Cluster"` // the newest that one of them knows
-	Shards  []RecoveredShard   `json:"Shards"`
-	Until   time.Time          `json:"Until"` // what happened later may be missing
+	Cluster *clusterconfig.Cluster `json:"Cluster"` // the newest that one of them knows
+	Shards  []RecoveredShard       `json:"Shards"`
+	Until   time.Time              `json:"Until"` // what happened later may be missing
 }
 
 // RecoveredShard is what there is of one shard.
@@ -50,9 +50,9 @@ type RecoveredShard struct {
 
 // survivor is the data directory of a node that does not run.
 type survivor struct {
-	formation.Found
+	clusterconfig.Found
 	dir    string
-	log    *journal.Reader
+	log    *wal.Reader
 	newest time.Time // log time of its newest entry
 }
 
@@ -97,21 +97,21 @@ func Recover(dirs []string) (*Recovery, error) {
 
 // openSurvivor opens a data directory to read it.
 func openSurvivor(dir string) (*survivor, error) {
-	found, ok, err := formation.Inspect(dir)
+	found, ok, err := clusterconfig.Inspect(dir)
 	switch {
 	case err != nil:
 		return nil, err
 	case !ok || found.Cluster == nil:
 		return nil, fmt.Errorf("%s is not the data directory of a cluster member", dir)
 	}
-	process, err := formation.User(dir)
+	process, err := clusterconfig.User(dir)
 	if err != nil {
 		return nil, err
 	}
 	if process != "" {
 		return nil, fmt.Errorf("node %s is still running with data directory %s (process %s): stop it first", found.NodeID, dir, process)
 	}
-	log, err := journal.OpenReader(filepath.Join(dir, formation.JournalDir), found.Shards)
+	log, err := wal.OpenReader(filepath.Join(dir, clusterconfig.JournalDir), found.Shards)
 	return &survivor{Found: found, dir: dir, log: log}, err
 }
 
@@ -183,7 +183,7 @@ func (r *Recovery) best(all []*survivor, shard int) (best *replay, replicas int,
 func (s *survivor) last(shard int) snapshots.Last {
 	held := s.log.Held[shard]
 	last := snapshots.Last{Index: held.Last, Term: held.LastTerm}
-	if found, _ := snapshots.Find(formation.ReplicaDir(s.dir, shard)); len(found) > 0 && found[0].Index > last.Index { // replay has its errors
+	if found, _ := snapshots.Find(clusterconfig.ReplicaDir(s.dir, shard)); len(found) > 0 && found[0].Index > last.Index { // replay has its errors
 		last = found[0].Last
 	}
 	return last
@@ -237,7 +237,7 @@ func (r *Recovery) replay(from *survivor, shard int, until uint64) (*replay, err
 
 // load brings in the newest snapshot, and gives the entries of the log that follow it.
 func (p *replay) load(shard int) (first, end uint64, err error) {
-	dir, held := formation.ReplicaDir(p.from.dir, shard), p.from.log.Held[shard]
+	dir, held := clusterconfig.ReplicaDir(p.from.dir, shard), p.from.log.Held[shard]
 	found, err := snapshots.Find(dir)
 	if err != nil {
 		return 0, 0, err

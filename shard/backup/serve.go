@@ -11,7 +11,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/raftfsm"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -166,7 +166,7 @@ func (s *server) rekey(q question) ([]byte, error) {
 	if len(q.Secret) != len([16]byte{}) {
 		return nil, errors.New("the hash secret has the wrong length")
 	}
-	c, err := s.cfg.Change(ctx, formation.Rekey([16]byte(q.Secret), q.InUse, q.Split))
+	c, err := s.cfg.Change(ctx, clusterconfig.Rekey([16]byte(q.Secret), q.InUse, q.Split))
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func (s *server) rekey(q question) ([]byte, error) {
 func (s *server) takeCluster(x *exchange, q question) error {
 	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), openLimit)
 	defer cancel()
-	c, err := formation.Parse(q.Cluster, "the cluster configuration in the restore request")
+	c, err := clusterconfig.Parse(q.Cluster, "the cluster configuration in the restore request")
 	if err == nil {
 		err = s.cfg.Adopt(c)
 	}

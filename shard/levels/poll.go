@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"stockade/internal/sleep"
 	"stockade/shard/shardrpc"
-	"stockade/shard/sleep"
 )
 
 const (

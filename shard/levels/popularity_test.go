@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
 func TestRarelyUsedSKUsAreNotPolled(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
 		defer directory.Close()
 		table := NewTable(Config{Directory: directory})

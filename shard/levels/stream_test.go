@@ -10,7 +10,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
@@ -71,7 +71,7 @@ func openStream(t *testing.T, replicas ...Replica) func(add, drop []allocator.SK
 
 // TestStreamTellsChanges polls a node that is alone, so that each answer is as of its poll.
 func TestStreamTellsChanges(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := newFakeReplica(t, 0, 1)
 		r.put(t, "a")
 		poll := openStream(t, r)
@@ -115,7 +115,7 @@ func TestStreamTellsChanges(t *testing.T) {
 // TestLongRepliesAreDivided asks for more than one reply takes, and for more than a stream does.
 // What was not told to the end is not as of anything.
 func TestLongRepliesAreDivided(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const shards = 30
 		var replicas []Replica
 		for i := range allocator.ShardID(shards) {

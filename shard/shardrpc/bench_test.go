@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"stockade/platform"
+	"stockade/internal/platform"
 )
 
 // BenchmarkProposals sends commands of the size of a reservation through a

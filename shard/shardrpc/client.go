@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"stockade/raftfsm/format"
-	"stockade/shard/internal/peerhttp"
-	"stockade/shard/peernet"
+	"stockade/shard/transport/peerhttp"
+	"stockade/shard/transport/peernet"
 )
 
 // statusTimeout limits one request for a node's status.

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/shard/bubble"
-	"stockade/shard/memnet"
-	"stockade/shard/peernet"
+	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/transport/peernet"
 )
 
 const testCluster = "c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1"
@@ -378,7 +378,7 @@ func TestSilentNodeIsGivenUp(t *testing.T) {
 // TestReadsEndWithTheirNode: a read without a deadline ends soon after its node falls silent, and leaves
 // nothing behind.
 func TestReadsEndWithTheirNode(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		wires := memnet.NewWires(func() time.Duration { return time.Millisecond }, nil)
 		t.Cleanup(wires.Wait) // what is still on its way arrives in virtual time, which ends with the test
 		hang := make(chan struct{})

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/shard/sleep"
+	"stockade/internal/sleep"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 )
 
 func newTestDirectory(t *testing.T, shards int, nodes map[NodeID]Node) *Directory {
@@ -27,7 +27,7 @@ func (d *Directory) leaderName(shard allocator.ShardID) NodeID {
 }
 
 func TestDirectoryAsksWhoLeads(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		d := newTestDirectory(t, 4, map[NodeID]Node{
 			"n1": &fakeNode{status: leads("n1", 1, 0, 2)},
 			"n2": &fakeNode{status: leads("n2", 1, 1)},
@@ -48,7 +48,7 @@ func TestDirectoryAsksWhoLeads(t *testing.T) {
 
 // TestDirectoryKnowsLogTime: it goes on from what the leader of shard 0 said, and asks again after a while.
 func TestDirectoryKnowsLogTime(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		told := time.Now().Add(-time.Hour)
 		status := leads("n1", 1, 0)
 		status.Shards[0].LogTime = allocator.Millis(told.UnixMilli())
@@ -68,7 +68,7 @@ func TestDirectoryKnowsLogTime(t *testing.T) {
 }
 
 func TestDirectoryAsksAtABoundedRate(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		d := newTestDirectory(t, 1, nil)
 		before := time.Now()
 		rounds := 0
@@ -159,7 +159,7 @@ func TestDirectoryTakesHearsayForAHint(t *testing.T) {
 }
 
 func TestDirectoryKeepsTheFirstFailureSinceTheLastSuccess(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		d := newTestDirectory(t, 1, nil)
 		first := time.Now()
 		d.Failed(0, ReasonNotLeader, time.Time{})
@@ -185,7 +185,7 @@ func TestDirectoryKeepsTheFirstFailureSinceTheLastSuccess(t *testing.T) {
 // success: an unused connection may have been broken for long, and so may an
 // isolated replica, while the shard worked.
 func TestOutageBeginsAfterTheLastSuccess(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var heard time.Time
 		d := NewDirectory(DirectoryConfig{Shards: 1, Leaderless: func(allocator.ShardID) time.Time { return heard }})
 		defer d.Close()

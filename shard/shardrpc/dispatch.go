@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
-	"stockade/shard/pending"
+	"stockade/internal/deadlines"
 )
 
 const (
@@ -59,7 +59,7 @@ type Dispatcher struct {
 	underWay  prometheus.Gauge
 
 	mu     sync.Mutex
-	flying *pending.Set[*inflight]
+	flying *deadlines.Set[*inflight]
 	nextID uint64
 	closed bool
 }
@@ -74,7 +74,7 @@ func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
 	if d.limit <= 0 {
 		d.limit = MaxUnderWay
 	}
-	d.flying = pending.New[*inflight](d.expire)
+	d.flying = deadlines.New[*inflight](d.expire)
 	return d
 }
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/outcome"
-	"stockade/shard/bubble"
 )
 
 // script is a node that answers attempts with the given responses, and repeats
@@ -73,7 +73,7 @@ func TestEndOfProposals(t *testing.T) {
 		"no outcome at all":             {[]Response{{}, overloaded}, false, Unknown, ReasonNone, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				s := &script{answers: c.answers}
 				d := cluster(t, map[NodeID]*fakeNode{"n1": {status: leads("n1", 1, 0), propose: s.propose}})
 				got := newCollected(t)
@@ -115,7 +115,7 @@ func TestEveryReasonIsRepeatedOrNot(t *testing.T) {
 }
 
 func TestHintsAreFollowedAtOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n1, n2 := &script{answers: []Response{toN2}}, &script{answers: []Response{applied}}
 		d := cluster(t, map[NodeID]*fakeNode{"n1": {propose: n1.propose}, "n2": {propose: n2.propose}})
 		began := time.Now()
@@ -144,7 +144,7 @@ func TestMissingStockNamesItsShard(t *testing.T) {
 
 // TestNodesThatNameEachOther must not cause a busy loop.
 func TestNodesThatNameEachOther(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n1, n2 := &script{answers: []Response{toN2}}, &script{answers: []Response{toN1}}
 		d := cluster(t, map[NodeID]*fakeNode{"n1": {propose: n1.propose}, "n2": {propose: n2.propose}})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -161,7 +161,7 @@ func TestNodesThatNameEachOther(t *testing.T) {
 }
 
 func TestUnavailableSaysSinceWhen(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		d := cluster(t, map[NodeID]*fakeNode{"n1": {propose: (&script{answers: []Response{notLeader}}).propose}})
 		began := time.Now()
 		first := d.Do(t.Context(), 0, []byte("x"))
@@ -181,7 +181,7 @@ func TestUnavailableSaysSinceWhen(t *testing.T) {
 // TestAttemptUnderWayAtTheDeadline may still be applied, so the outcome is
 // unknown.
 func TestAttemptUnderWayAtTheDeadline(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var held *Proposal
 		d := cluster(t, map[NodeID]*fakeNode{"n1": {propose: func(p *Proposal) { held = p }}})
 		got := newCollected(t)
@@ -195,7 +195,7 @@ func TestAttemptUnderWayAtTheDeadline(t *testing.T) {
 }
 
 func TestSecondAnswerOfANodeIsIgnored(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		asked := 0
 		d := cluster(t, map[NodeID]*fakeNode{"n1": {status: leads("n1", 1, 0), propose: func(p *Proposal) {
 			asked++
@@ -213,7 +213,7 @@ func TestSecondAnswerOfANodeIsIgnored(t *testing.T) {
 }
 
 func TestDispatcherBoundsWhatIsUnderWay(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		dir := NewDirectory(DirectoryConfig{Shards: 1})
 		d := NewDispatcher(DispatcherConfig{Directory: dir, MaxUnderWay: 2})
 		got := newCollected(t)
@@ -254,7 +254,7 @@ func TestProposalsThatCanNotBegin(t *testing.T) {
 }
 
 func TestCloseEndsProposalsByWhatMayHaveHappened(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		waiting := cluster(t, map[NodeID]*fakeNode{"n1": {propose: (&script{answers: []Response{notLeader}}).propose}})
 		asked := cluster(t, map[NodeID]*fakeNode{"n1": {propose: func(*Proposal) {}}})
 		got := newCollected(t)

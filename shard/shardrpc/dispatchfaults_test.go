@@ -10,9 +10,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"stockade/internal/deadlines"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/outcome"
-	"stockade/shard/bubble"
-	"stockade/shard/pending"
 )
 
 // TestDispatcherTellsTheTruth sends proposals to three nodes with all faults of
@@ -30,7 +30,7 @@ func TestDispatcherTellsTheTruth(t *testing.T) {
 		seed := rapid.Uint64().Draw(rt, "seed")
 		faults := rapid.IntRange(0, 100).Draw(rt, "faults in percent")
 		var problems []string
-		bubble.Test(t, func(*testing.T) { problems = faultyRun(seed, faults) })
+		simtime.Test(t, func(*testing.T) { problems = faultyRun(seed, faults) })
 		for _, p := range problems {
 			rt.Error(p)
 		}
@@ -84,7 +84,7 @@ func (c *faultyCluster) send(d *Dispatcher, name string, once bool) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			c.ended[name] = append(c.ended[name], r)
-			if time.Now().After(deadline.Add(2 * pending.SweepInterval)) {
+			if time.Now().After(deadline.Add(2 * deadlines.SweepInterval)) {
 				c.late = append(c.late, name)
 			}
 		},

@@ -7,13 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 )
 
 // TestEveryAttemptMayWaitInLine: every attempt must have the time that the proposal may
 // wait for units.
 func TestEveryAttemptMayWaitInLine(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		until := time.Now().Add(300 * time.Millisecond)
 		var seen []time.Time
 		answer := func(answers ...Response) func(*Proposal) {
@@ -68,7 +68,7 @@ func TestWhoWaitsIsToldOverTheWire(t *testing.T) {
 // TestDoEndsWithItsContext: after a cancellation the outcome is unknown; at the deadline
 // the proposal's own outcome is better than the context's error.
 func TestDoEndsWithItsContext(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		held := make(chan *Proposal, 1)
 		d := cluster(t, map[NodeID]*fakeNode{"n1": {status: leads("n1", 1, 0), propose: func(p *Proposal) { held <- p }}})
 		do := func(ctx context.Context) chan Response {
@@ -113,7 +113,7 @@ func TestNoAttemptAfterWhoAskedHasLeft(t *testing.T) {
 		{first: lost, unkeyed: true, attempts: 2}, // the reservation is found, to be canceled
 	} {
 		t.Run(fmt.Sprintf("%v unkeyed %v", c.first.Outcome, c.unkeyed), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				held := make(chan *Proposal, 2)
 				d := cluster(t, map[NodeID]*fakeNode{"n1": {status: leads("n1", 1, 0), propose: func(p *Proposal) { held <- p }}})
 				var left atomic.Bool
@@ -148,7 +148,7 @@ func TestNoAttemptAfterWhoAskedHasLeft(t *testing.T) {
 // TestFinalProposalsAreNotHeldUp: proposals that bring units must be accepted while all
 // others wait for units.
 func TestFinalProposalsAreNotHeldUp(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		node := &fakeNode{status: leads("n1", 1, 0), propose: func(p *Proposal) {
 			if p.Final {
 				p.Done(applied)

@@ -4,14 +4,14 @@ import (
 	"io"
 	"testing"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
-	"stockade/shard/bubble"
 )
 
 // TestInterruptedEventsAreNotRepeated breaks a response after its events. Asking the next replica in the same call
 // would deliver those events twice.
 func TestInterruptedEventsAreNotRepeated(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		interrupted := func(_ EventsRequest, take func([]byte) error) (EventsAnswer, error) {
 			_ = take([]byte("events"))
 			return EventsAnswer{}, io.ErrUnexpectedEOF

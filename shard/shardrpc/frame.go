@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/shard/trace"
+	"stockade/internal/trace"
 )
 
 // The format of proposals and answers. Each is the body of a peernet frame, whose header has the

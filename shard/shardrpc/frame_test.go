@@ -13,9 +13,9 @@ import (
 	"pgregory.net/rapid"
 
 	"stockade/allocator"
-	"stockade/bench/fuzzing"
+	"stockade/internal/testutil/fuzzing"
+	"stockade/internal/trace"
 	"stockade/raftfsm/outcome"
-	"stockade/shard/trace"
 )
 
 var claims = rapid.Custom(func(t *rapid.T) Claim {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 )
 
 // twoNodes is a cluster of 100 shards: n1 leads the even ones, n2 the odd ones.
@@ -30,7 +30,7 @@ func twoNodes(n1, n2 *fakeNode) *Dispatcher {
 }
 
 func TestBucketsAsksEachLeaderOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var asked atomic.Int64
 		n1, n2 := &fakeNode{}, &fakeNode{}
 		count := func(r BucketsRequest) ([]BucketAnswer, error) {
@@ -57,7 +57,7 @@ func TestBucketsAsksEachLeaderOnce(t *testing.T) {
 }
 
 func TestBucketsRepeatsWhatIsMissing(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n1, n2 := &fakeNode{}, &fakeNode{}
 		tries := 0
 		n2.buckets = func(r BucketsRequest) ([]BucketAnswer, error) {
@@ -82,7 +82,7 @@ func TestBucketsRepeatsWhatIsMissing(t *testing.T) {
 }
 
 func TestBucketsNamesWhoIsMissing(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n1, n2 := &fakeNode{}, &fakeNode{}
 		n2.buckets = func(BucketsRequest) ([]BucketAnswer, error) { return nil, errors.New("down") }
 		d := twoNodes(n1, n2)
@@ -100,7 +100,7 @@ func TestBucketsNamesWhoIsMissing(t *testing.T) {
 }
 
 func TestBucketsSplitsBigQuestions(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var shards []allocator.ShardID
 		for s := range allocator.ShardID(3*MaxBucketsPerRequest - 1) {
 			shards = append(shards, s)
@@ -124,7 +124,7 @@ func TestBucketsSplitsBigQuestions(t *testing.T) {
 }
 
 func TestReadsFollowTheLeader(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n1 := &fakeNode{reservation: func(ReservationRequest) (ReservationAnswer, error) {
 			return ReservationAnswer{Reason: ReasonNotLeader, Leader: "n2"}, nil
 		}}
@@ -141,7 +141,7 @@ func TestReadsFollowTheLeader(t *testing.T) {
 }
 
 func TestReadsEndWithTheirCaller(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		d := cluster(t, map[NodeID]*fakeNode{"n1": {skus: func(SKUsRequest) (SKUsAnswer, error) {
 			return SKUsAnswer{Reason: ReasonNotReady}, nil
 		}}})

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"stockade/shard/internal/peerhttp"
-	"stockade/shard/peernet"
+	"stockade/shard/transport/peerhttp"
+	"stockade/shard/transport/peernet"
 )
 
 // Polls for levels are peernet requests with JSON documents. A stream ends with its connection, or when

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 )
 
 // TestMoved follows a proposal whose shard says that another one decides it: that is told who has said so, and an
@@ -21,7 +21,7 @@ func TestMoved(t *testing.T) {
 		"unknown before, and then found": {[]Response{lost}, applied, Applied},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				first := &script{answers: append(c.first, Response{Outcome: NotApplied, Reason: ReasonMoved, Shard: 1})}
 				dir := NewDirectory(DirectoryConfig{Shards: 2})
 				dir.SetMember("n1", &fakeNode{status: leads("n1", 1, 0, 1), propose: func(p *Proposal) {

@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"stockade/raftfsm/format"
-	"stockade/shard/internal/peerhttp"
-	"stockade/shard/peernet"
+	"stockade/shard/transport/peerhttp"
+	"stockade/shard/transport/peernet"
 )
 
 // testPort serves a node like its peer port: proposals over peernet, reads over HTTP.

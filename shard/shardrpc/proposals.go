@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/shard/peernet"
-	"stockade/shard/trace"
+	"stockade/internal/trace"
+	"stockade/shard/transport/peernet"
 )
 
 // Each proposal is a peernet request. Concurrent ones are sent with one write, together with Raft's

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"stockade/shard/internal/peerhttp"
+	"stockade/shard/transport/peerhttp"
 )
 
 var errBounds = errors.New("the request exceeds a limit")

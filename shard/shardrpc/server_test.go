@@ -12,11 +12,11 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/bench/fuzzing"
+	"stockade/internal/testutil/fuzzing"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format/formattest"
-	"stockade/shard/internal/peerhttp"
-	"stockade/shard/peernet"
+	"stockade/shard/transport/peerhttp"
+	"stockade/shard/transport/peernet"
 )
 
 var fullReport = allocator.BucketReport{

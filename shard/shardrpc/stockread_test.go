@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/shard/bubble"
+	"stockade/internal/testutil/simtime"
 )
 
 var stockSKUs = []allocator.SKU{"a", "absent", "bb", "ccc"}
@@ -58,7 +58,7 @@ func stockNode(t *testing.T, version int, requests *atomic.Int64) *fakeNode {
 func TestReadStockFromNodesOfEveryFormat(t *testing.T) {
 	for version, wantRequests := range map[int]int64{3: 1 + int64(len(stockSKUs)), 5: 2, 6: 2} {
 		t.Run(fmt.Sprint("format ", version), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				var requests atomic.Int64
 				d := twoNodes(stockNode(t, 6, &requests), stockNode(t, version, &requests))
 				defer d.Directory().Close()
@@ -83,7 +83,7 @@ func TestReadStockFromNodesOfEveryFormat(t *testing.T) {
 }
 
 func TestReadStockDoesNotWaitForAnElection(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		leaderless := &fakeNode{buckets: func(request BucketsRequest) (answers []BucketAnswer, _ error) {
 			for _, shard := range request.Shards {
 				answers = append(answers, BucketAnswer{Shard: shard, Reason: ReasonNotLeader})
@@ -102,7 +102,7 @@ func TestReadStockDoesNotWaitForAnElection(t *testing.T) {
 }
 
 func TestSlowStockReadReportsAPartialResultFirst(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		fast := stockNode(t, 6, new(atomic.Int64))
 		slow := &fakeNode{buckets: func(request BucketsRequest) ([]BucketAnswer, error) {
 			<-time.After(time.Second)

@@ -5,13 +5,13 @@ import (
 	"slices"
 
 	"stockade/allocator"
-	"stockade/allocator/internal/store"
+	"stockade/allocator/internal/container"
 )
 
 // Find finds what was done with a key: a record or, if its page was dropped, a receipt. If there is none, place is where to insert
 // it.
-func (t *Table) Find(key *allocator.Key) (h Handle, place store.Probe, ok bool) {
-	p := t.byKey.Probe(store.HashKey(key))
+func (t *Table) Find(key *allocator.Key) (h Handle, place container.Probe, ok bool) {
+	p := t.byKey.Probe(container.HashKey(key))
 	for ref, ok := p.Next(); ok; ref, ok = p.Next() {
 		h := Handle{ref / PerPage, int(ref % PerPage)}
 		if *t.keyAt(h) == *key {
@@ -37,13 +37,13 @@ func (t *Table) enterKeys(p *ReceiptPage) {
 	p.slot = t.addPage(nil)
 	t.left[p.slot] = p.Number + 1
 	for key, place := range p.keys() {
-		t.byKey.Insert(store.HashKey(key), p.slot*PerPage+uint32(place))
+		t.byKey.Insert(container.HashKey(key), p.slot*PerPage+uint32(place))
 	}
 }
 
 // leads reports whether the index leads from a key to a place.
 func (t *Table) leads(key *allocator.Key, to Handle) bool {
-	p := t.byKey.Probe(store.HashKey(key))
+	p := t.byKey.Probe(container.HashKey(key))
 	for ref, ok := p.Next(); ok; ref, ok = p.Next() {
 		if ref == to.Slot*PerPage+uint32(to.At) {
 			return true
@@ -63,7 +63,7 @@ func (t *Table) DropReceipts(at int) {
 		return
 	}
 	for key, place := range p.keys() {
-		t.byKey.Remove(store.HashKey(key), p.slot*PerPage+uint32(place))
+		t.byKey.Remove(container.HashKey(key), p.slot*PerPage+uint32(place))
 	}
 	t.left[p.slot] = 0
 	t.free = append(t.free, p.slot)
@@ -87,11 +87,11 @@ func (t *Table) Disown(h Handle) {
 	p := t.Edit(h.Slot)
 	r := &p.Records[h.At]
 	place := h.Slot*PerPage + uint32(h.At)
-	t.byKey.Remove(store.HashKey(&r.Key), place)
+	t.byKey.Remove(container.HashKey(&r.Key), place)
 	r.Key = allocator.Key{}
 	binary.LittleEndian.PutUint64(r.Key[:], p.Seq(h.At))
 	binary.LittleEndian.PutUint64(r.Key[8:], ^uint64(0)) // no hash of a key looks like this
-	t.byKey.Insert(store.HashKey(&r.Key), place)
+	t.byKey.Insert(container.HashKey(&r.Key), place)
 }
 
 // DisownDone is Disown for what remains of a keyed operation.
@@ -99,7 +99,7 @@ func (t *Table) DisownDone(h Handle) {
 	page, _ := t.Receipts.Search(t.left[h.Slot] - 1)
 	p := t.Receipts.Edit(page)
 	at, _ := p.findDone(uint8(h.At))
-	t.byKey.Remove(store.HashKey(&p.done[at].key), h.Slot*PerPage+uint32(h.At))
+	t.byKey.Remove(container.HashKey(&p.done[at].key), h.Slot*PerPage+uint32(h.At))
 	p.done = slices.Delete(p.done, at, at+1)
 	t.Receipts.done--
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"stockade/allocator"
-	"stockade/allocator/internal/store"
+	"stockade/allocator/internal/container"
 )
 
 // Record is one reservation or one finished keyed operation, with its key. It is
@@ -154,7 +154,7 @@ func (p *Page) BuyerOf(r *Record) (b allocator.Buyer) {
 
 // TextsOf returns the buyer id and the reference of a reservation.
 func (p *Page) TextsOf(r *Record) (buyerID, reference string) {
-	text := store.Shared(p.textOf(r))
+	text := container.Shared(p.textOf(r))
 	text = text[len(text)-int(r.buyer)-int(r.ref):]
 	return text[:r.buyer], text[r.buyer:]
 }

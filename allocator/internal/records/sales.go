@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"stockade/allocator"
-	"stockade/allocator/internal/store"
+	"stockade/allocator/internal/container"
 )
 
 // The sales index lists the sales of each bucket, so that a command can visit them without reading the records of
@@ -44,9 +44,9 @@ func (q *saleQueue) pop() uint64 {
 
 // salesIndex has a queue for each bucket.
 type salesIndex struct {
-	queues     store.Paged[saleQueue] // never frozen, so the epoch is always 0
-	deltaBytes int                    // the total length of all queues
-	visited    uint64                 // see SalesVisited
+	queues     container.Paged[saleQueue] // never frozen, so the epoch is always 0
+	deltaBytes int                        // the total length of all queues
+	visited    uint64                     // see SalesVisited
 }
 
 // queue returns the queue of a bucket.

@@ -4,11 +4,11 @@ import (
 	"encoding/binary"
 
 	"stockade/allocator"
-	"stockade/allocator/internal/store"
+	"stockade/allocator/internal/container"
 )
 
 // Read reads what Write wrote into an empty table. Lines may name so many buckets and counters of purchases.
-func (t *Table) Read(from *store.Reader, buckets, purchases int) {
+func (t *Table) Read(from *container.Reader, buckets, purchases int) {
 	r := &reader{Reader: from, buckets: buckets, purchases: purchases}
 	if r.records(t); r.Version > 2 && r.Err == nil {
 		r.receipts(t)
@@ -19,7 +19,7 @@ func (t *Table) Read(from *store.Reader, buckets, purchases int) {
 }
 
 type reader struct {
-	*store.Reader
+	*container.Reader
 	buckets, purchases int
 }
 
@@ -139,7 +139,7 @@ func (r *reader) enter(t *Table, p *Page) {
 	t.text += int64(len(p.text))
 	t.lines += int64(len(p.lines))
 	for i := range p.Count {
-		t.byKey.Insert(store.HashKey(&p.Records[i].Key), slot*PerPage+uint32(i))
+		t.byKey.Insert(container.HashKey(&p.Records[i].Key), slot*PerPage+uint32(i))
 	}
 	if p.Open > 0 {
 		moment, at := p.nextExpiry()

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"stockade/allocator"
-	"stockade/allocator/internal/store"
+	"stockade/allocator/internal/container"
 )
 
 // Sizes of the fixed parts in a snapshot.
@@ -18,7 +18,7 @@ const (
 )
 
 // Write writes the part of a snapshot that has the records and, since version 3, the receipts.
-func (t *Table) Write(w *store.Writer) {
+func (t *Table) Write(w *container.Writer) {
 	w.Words(t.next, uint64(len(t.Numbers(0, allocator.MaxSeq))))
 	for _, p := range t.Sorted() {
 		w.Words(p.Number, uint64(p.Base), uint64(p.Count), uint64(len(p.lines)), uint64(len(p.text)))
@@ -40,7 +40,7 @@ func (t *Table) Write(w *store.Writer) {
 	}
 }
 
-func (t *Receipts) writeTo(w *store.Writer) {
+func (t *Receipts) writeTo(w *container.Writer) {
 	w.Words(uint64(t.Keep), t.From, t.over, uint64(t.Settled), uint64(len(t.Pages)))
 	for _, p := range t.Pages {
 		w.Words(p.Number, uint64(p.Base), uint64(len(p.Receipts)), uint64(len(p.lines)))
@@ -69,7 +69,7 @@ func (t *Receipts) writeTo(w *store.Writer) {
 	}
 }
 
-func (p *ReceiptPage) writeDone(w *store.Writer) {
+func (p *ReceiptPage) writeDone(w *container.Writer) {
 	w.Words(uint64(p.LastEnded), uint64(len(p.done)))
 	for i := range p.done {
 		d := &p.done[i]
@@ -81,7 +81,7 @@ func (p *ReceiptPage) writeDone(w *store.Writer) {
 	}
 }
 
-func (m Moves) writeTo(w *store.Writer) {
+func (m Moves) writeTo(w *container.Writer) {
 	w.Words(uint64(len(m)))
 	for _, e := range m {
 		w.Room(moveBytes + 8)

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"stockade/allocator"
-	"stockade/allocator/internal/store"
+	"stockade/allocator/internal/container"
 )
 
 // Table is every record of a shard: pages by slot, an index by key, and two
@@ -21,8 +21,8 @@ type Table struct {
 	pages    []*Page  // by slot; nil: free, or dropped with keys that are still known
 	left     []uint64 // by slot: the number of the page whose receipts have such keys, plus one; 0: none
 	free     []uint32
-	byNumber store.Index // of pages, to their slots
-	byKey    store.Index // to slot*PerPage + place in the page
+	byNumber container.Index // of pages, to their slots
+	byKey    container.Index // to slot*PerPage + place in the page
 	expiry   pageHeap
 	release  pageHeap
 	keep     allocator.Millis // how long finished records stay
@@ -52,13 +52,13 @@ type Handle struct {
 }
 
 // maxSlots keeps slot*PerPage + place within what an index can hold.
-const maxSlots = store.MaxIndexed/PerPage - 1
+const maxSlots = container.MaxIndexed/PerPage - 1
 
 // NewTable makes a table that keeps finished records for some time.
 func NewTable(keep allocator.Millis) Table {
 	sales := new(salesIndex)
 	return Table{
-		byNumber: store.NewIndex(), byKey: store.NewIndex(), keep: keep,
+		byNumber: container.NewIndex(), byKey: container.NewIndex(), keep: keep,
 		Receipts: Receipts{sales: sales}, sales: sales,
 	}
 }
@@ -121,7 +121,9 @@ func (t *Table) Numbers(from, to uint64) []uint64 {
 	return all
 }
 
-func hashPageNumber(number uint64) uint64 { return store.Fold(number^store.HashFirst, store.HashSeed) }
+func hashPageNumber(number uint64) uint64 {
+	return container.Fold(number^container.HashFirst, container.HashSeed)
+}
 
 // ByID finds a record by its sequence number, which may be 0 for none.
 func (t *Table) ByID(seq uint64) (Handle, bool) {
@@ -174,7 +176,7 @@ func (t *Table) Edit(slot uint32) *Page {
 
 // Add allocates a record for a key that Find did not find, and returns it with
 // its page. The caller fills it in, then calls Opened or Closed.
-func (t *Table) Add(place *store.Probe, key *allocator.Key, body allocator.Fingerprint, now allocator.Millis) (Handle, *Page, *Record) {
+func (t *Table) Add(place *container.Probe, key *allocator.Key, body allocator.Fingerprint, now allocator.Millis) (Handle, *Page, *Record) {
 	slot := t.filling(now)
 	p := t.Edit(slot)
 	h := Handle{slot, p.Count}
@@ -382,7 +384,7 @@ func (t *Table) Opened(h Handle, p *Page, expires allocator.Millis) {
 func (t *Table) Closed(h Handle, answer allocator.Kept, now allocator.Millis) {
 	p, r := t.At(h)
 	r.Flags, r.ref, r.TTL = answer.Flags, answer.Code, uint32(len(answer.Parts))
-	t.write(p, store.Shared(answer.Parts))
+	t.write(p, container.Shared(answer.Parts))
 	p.expires[h.At] = uint64(now) | endedBit
 	r.Ended = now
 	p.LastEnded = now
@@ -474,7 +476,7 @@ func (t *Table) Drop(slot uint32, keyed bool, shippedBefore func(bucket uint32) 
 	receipts := t.Receipts.leave(p, keyed, shippedBefore)
 	for i := range p.Count {
 		if receipts == nil || receipts.keyAt(uint8(i)) == nil {
-			t.byKey.Remove(store.HashKey(&p.Records[i].Key), slot*PerPage+uint32(i))
+			t.byKey.Remove(container.HashKey(&p.Records[i].Key), slot*PerPage+uint32(i))
 		}
 	}
 	t.byNumber.Remove(hashPageNumber(p.Number), slot)

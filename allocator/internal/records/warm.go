@@ -2,7 +2,7 @@ package records
 
 import (
 	"stockade/allocator"
-	"stockade/allocator/internal/store"
+	"stockade/allocator/internal/container"
 )
 
 // WarmBatch is how many commands Warm handles at once: enough to keep the
@@ -17,7 +17,7 @@ func (t *Table) Warm(cmds [][]byte) (sum uint64) {
 	keys, named := 0, 0
 	for _, cmd := range cmds[:min(len(cmds), WarmBatch)] {
 		if key := allocator.KeyOf(cmd); key != nil {
-			hashes[keys] = store.HashKey(key)
+			hashes[keys] = container.HashKey(key)
 			keys++
 		} else if h, ok := t.ByID(allocator.SeqOf(cmd)); ok {
 			handles[named] = h

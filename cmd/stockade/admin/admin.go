@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"stockade/cmd/stockade/settings"
+	"stockade/internal/certs"
 	"stockade/router/api"
-	"stockade/shard/certs"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"stockade/internal/sleep"
 	"stockade/router/api"
 	"stockade/router/client"
-	"stockade/shard/sleep"
 )
 
 // demo sells by itself in a dev, so that there is something to see: one SKU after the other comes in

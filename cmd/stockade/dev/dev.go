@@ -18,12 +18,12 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/server"
 	"stockade/cmd/stockade/settings"
-	"stockade/platform"
+	"stockade/internal/platform"
+	"stockade/internal/sleep"
 	"stockade/router/api"
 	"stockade/router/client"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
-	"stockade/shard/sleep"
 )
 
 const (
@@ -40,7 +40,7 @@ type cluster struct {
 	settings settings.Values
 	dir      *dataDir
 	nodes    []node
-	initial  []formation.Peer
+	initial  []clusterconfig.Peer
 	admin    *admin.Client // of the first node
 }
 
@@ -123,7 +123,7 @@ func (c *cluster) start(ctx context.Context) error {
 			return err
 		}
 		at := c.nodes[i].running.Addresses
-		c.initial = append(c.initial, formation.Peer{ID: shardrpc.NodeID(nodeID(i)), Addr: at.Peer})
+		c.initial = append(c.initial, clusterconfig.Peer{ID: shardrpc.NodeID(nodeID(i)), Addr: at.Peer})
 		// If it is killed and started again, it has the same ports.
 		c.nodes[i].settings = s.With("http", at.HTTP).With("ops", at.Ops).With("peer", at.Peer)
 	}
@@ -196,7 +196,7 @@ func (c *cluster) nodeDir(i int) string { return filepath.Join(c.dir.path, nodeI
 func (c *cluster) nodeCount() (int, error) {
 	wanted, found := c.settings.Number("nodes"), 0
 	for i := range settings.MaxDevNodes {
-		_, ok, err := formation.Inspect(c.nodeDir(i))
+		_, ok, err := clusterconfig.Inspect(c.nodeDir(i))
 		if err != nil {
 			return 0, err
 		}
@@ -252,7 +252,7 @@ func (c *cluster) create(ctx context.Context, sku string, units int64) error {
 
 // banner prints the addresses and commands to paste.
 func (c *cluster) banner(w io.Writer, version, advice string) error {
-	found, _, err := formation.Inspect(c.nodeDir(0))
+	found, _, err := clusterconfig.Inspect(c.nodeDir(0))
 	if err != nil {
 		return err
 	}

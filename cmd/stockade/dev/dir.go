@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"stockade/platform"
+	"stockade/internal/platform"
 )
 
 // Without --data-dir, dev works in a temporary directory and removes it when it

@@ -11,7 +11,7 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
-	"stockade/router/findings"
+	"stockade/router/diagnose"
 	"stockade/router/httpapi/problems"
 )
 
@@ -92,7 +92,7 @@ func (x *examination) judge() (all []Finding) {
 		f.Check = "ops-url"
 		all = append(all, f)
 	}
-	told := findings.Of(&x.cluster)
+	told := diagnose.Of(&x.cluster)
 	run := func(checks []check, about string) {
 		for _, c := range checks {
 			found := x.witnessed(told, c.name)
@@ -205,7 +205,7 @@ func (x *examination) missing(id string) (by []string) {
 // checkShards says how many nodes may fail, unless a shard or a node is missing already, and who has more than its part
 // of the work.
 func checkShards(x *examination) []Finding {
-	if findings.Outage(&x.cluster) != nil {
+	if diagnose.Outage(&x.cluster) != nil {
 		return nil
 	}
 	return append(checkLeaders(x),
@@ -240,7 +240,7 @@ func checkReplicas(x *examination) (found []Finding) {
 	for _, s := range x.cluster.Shards {
 		for _, r := range s.Replicas {
 			missing, since := x.notReady(r.Node, s.Shard)
-			if missing == "" || s.Leader == nil || findings.Lag(s.CommitIndex, r.AppliedIndex) > findings.FarBehind {
+			if missing == "" || s.Leader == nil || diagnose.Lag(s.CommitIndex, r.AppliedIndex) > diagnose.FarBehind {
 				continue
 			}
 			f := newFinding(levelWarning, "If this persists, check the node's log, disk and network",
@@ -281,7 +281,7 @@ func checkInvariants(x *examination) (found []Finding) {
 
 // checkClocks names the two nodes whose clocks differ most.
 func checkClocks(x *examination) []Finding {
-	offset := findings.MostOffset.Seconds()
+	offset := diagnose.MostOffset.Seconds()
 	var ahead, behind string
 	for i := range x.nodes {
 		for _, s := range x.nodes[i].metrics["stockade_peer_clock_offset_seconds"].GetMetric() {
@@ -315,13 +315,13 @@ func checkDisks(x *examination) (found []Finding) {
 			all := s.GetHistogram().GetSampleCount()
 			slow := all
 			for _, b := range s.GetHistogram().GetBucket() {
-				if b.GetUpperBound() == findings.SlowWrite {
+				if b.GetUpperBound() == diagnose.SlowWrite {
 					slow -= b.GetCumulativeCount()
 				}
 			}
 			if slow > 10+all/100 { // a few may be slow while a node starts
 				found = append(found, newFinding(levelWarning, "Every sale waits for these writes. Check whether another process is writing to the same disk",
-					"%d of %d write-ahead log writes on node %s took longer than %v s since the node started", slow, all, n.ID, findings.SlowWrite).helped("StockadeSlowSync", "iostat -x 1", n.ID))
+					"%d of %d write-ahead log writes on node %s took longer than %v s since the node started", slow, all, n.ID, diagnose.SlowWrite).helped("StockadeSlowSync", "iostat -x 1", n.ID))
 			}
 		}
 	}
@@ -330,7 +330,7 @@ func checkDisks(x *examination) (found []Finding) {
 
 // checkRoom judges how much of a disk is left.
 func checkRoom(where string, left, size float64, on ...string) []Finding {
-	if left < findings.LeastFree*size {
+	if left < diagnose.LeastFree*size {
 		return []Finding{newFinding(levelWarning, "A node exits when its disk is full. Free up space, but do not delete anything in the data directory",
 			"the disk for %s is almost full: %s of %s free", where, gigabytes(left), gigabytes(size)).helped("StockadeDiskFilling", "df -h", on...)}
 	}
@@ -355,9 +355,9 @@ func checkCertificates(x *examination) (found []Finding) {
 	for i := range x.nodes {
 		n := &x.nodes[i]
 		end := n.metrics.sum("stockade_certificate_end_timestamp_seconds")
-		if at := time.Unix(int64(end), 0); end > 0 && time.Until(at) < findings.CertsLeft {
+		if at := time.Unix(int64(end), 0); end > 0 && time.Until(at) < diagnose.CertsLeft {
 			level := levelWarning
-			if time.Until(at) < findings.CertsNearly {
+			if time.Until(at) < diagnose.CertsNearly {
 				level = LevelProblem
 			}
 			found = append(found, newFinding(level, "Create new certificates on the machine that has the CA key, and copy them to the nodes and routers",
@@ -386,7 +386,7 @@ func checkBackups(x *examination) []Finding {
 	}
 	age := time.Since(time.Unix(int64(last), 0))
 	f := newFinding(levelOK, "", message, age.Round(time.Minute))
-	if age > findings.OldBackup {
+	if age > diagnose.OldBackup {
 		f.Level, f.Action = levelWarning, "If all disks fail, every sale since the last backup is lost. Take a backup now, and add --every to repeat it on a schedule"
 		f = f.helped("StockadeBackupOld", "stockade backup --to /var/backups/stockade.backup")
 	}

@@ -14,10 +14,10 @@ import (
 	"github.com/shirou/gopsutil/v4/mem"
 
 	"stockade/router/api"
-	"stockade/router/findings"
-	"stockade/shard/formation"
-	"stockade/shard/journal"
+	"stockade/router/diagnose"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
+	"stockade/shard/storage/wal"
 )
 
 // machine is what doctor sees of the machine that it runs on. What is 0 is not known.
@@ -37,7 +37,7 @@ func examineMachine(ctx context.Context, dataDir string) machine {
 	if dataDir == "" {
 		return m
 	}
-	m.fault = formation.Fault(dataDir)
+	m.fault = clusterconfig.Fault(dataDir)
 	space, err := disk.UsageWithContext(ctx, dataDir)
 	if err != nil {
 		m.err = err
@@ -77,7 +77,7 @@ func measureSync(dir string) (took time.Duration, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, os.Remove(tmp.Name())) }()
-	var files journal.OS
+	var files wal.OS
 	if err := errors.Join(tmp.Close(), files.Create(tmp.Name(), syncedWrites*syncedBytes)); err != nil {
 		return 0, err
 	}
@@ -138,7 +138,7 @@ func checkMemory(x *examination) []Finding {
 		return nil
 	}
 	f := newFinding(levelOK, "", "this machine has %s of %s available", gigabytes(float64(m.memoryLeft)), gigabytes(float64(m.memory)))
-	if float64(m.memoryLeft) < findings.LeastFree*float64(m.memory) {
+	if float64(m.memoryLeft) < diagnose.LeastFree*float64(m.memory) {
 		f.Level, f.Action = levelWarning, "The kernel kills a process when memory runs out. Stop other processes on this machine, or add memory"
 	}
 	return []Finding{f}

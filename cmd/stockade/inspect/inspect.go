@@ -21,9 +21,9 @@ import (
 	"stockade/allocator/ledger"
 	"stockade/raftfsm"
 	"stockade/router/api"
-	"stockade/shard/formation"
-	"stockade/shard/journal"
-	"stockade/shard/snapshots"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/storage/snapshots"
+	"stockade/shard/storage/wal"
 )
 
 // Contents is what was found at a path. Each kind of path has some of these parts.
@@ -59,13 +59,13 @@ type clusterOnDisk struct {
 
 type Shard struct {
 	Shard int `json:"shard"`
-	journal.Held
+	wal.Held
 }
 
 type Segment struct {
 	Path  string `json:"path"`
 	Spare bool   `json:"spare,omitempty"` // nothing in it counts any more
-	journal.Segment
+	wal.Segment
 }
 
 type Entry struct {
@@ -143,7 +143,7 @@ func (x *Contents) file(path string, skus bool) error {
 
 // damaged notes damage, and gives back other errors.
 func (x *Contents) damaged(err error) error {
-	var damage *journal.DamageError
+	var damage *wal.DamageError
 	if errors.As(err, &damage) {
 		x.Damage = append(x.Damage, damage.Error())
 		return nil
@@ -152,8 +152,8 @@ func (x *Contents) damaged(err error) error {
 }
 
 func (x *Contents) dataDir(dir string) error {
-	found, ok, err := formation.Inspect(dir)
-	removed := errors.Is(err, formation.ErrRemoved)
+	found, ok, err := clusterconfig.Inspect(dir)
+	removed := errors.Is(err, clusterconfig.ErrRemoved)
 	if err != nil && !removed {
 		return err
 	}
@@ -170,16 +170,16 @@ func (x *Contents) dataDir(dir string) error {
 			x.Node.Cluster.Members = append(x.Node.Cluster.Members, p.String())
 		}
 	}
-	if x.Node.Process, err = formation.User(dir); err != nil {
+	if x.Node.Process, err = clusterconfig.User(dir); err != nil {
 		return err
 	}
 	if x.Node.Process == "" {
-		if err := x.journal(filepath.Join(dir, formation.JournalDir), found.Shards); err != nil {
+		if err := x.journal(filepath.Join(dir, clusterconfig.JournalDir), found.Shards); err != nil {
 			return err
 		}
 	}
 	for shard := range found.Shards {
-		if err := x.replica(formation.ReplicaDir(dir, shard), shard); err != nil {
+		if err := x.replica(clusterconfig.ReplicaDir(dir, shard), shard); err != nil {
 			return err
 		}
 	}
@@ -191,12 +191,12 @@ func (x *Contents) journal(dir string, shards int) error {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil // it is made, or made anew, when the node starts
 	}
-	r, err := journal.OpenReader(dir, shards)
+	r, err := wal.OpenReader(dir, shards)
 	if err := x.damaged(err); err != nil {
 		return err
 	}
 	if r == nil {
-		r = new(journal.Reader)
+		r = new(wal.Reader)
 	} else if err := r.Close(); err != nil {
 		return err
 	}
@@ -207,7 +207,7 @@ func (x *Contents) journal(dir string, shards int) error {
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*.log"))
 	for _, path := range files {
-		s, _ := journal.ReadSegment(path, func(int, *raft.Log) {}) // what is damaged of those that count was found above
+		s, _ := wal.ReadSegment(path, func(int, *raft.Log) {}) // what is damaged of those that count was found above
 		x.Segments = append(x.Segments, Segment{path, r.Held != nil && !slices.Contains(r.Segments, path), s})
 	}
 	return err
@@ -245,14 +245,14 @@ func (x *Contents) segment(path string, entries bool) error {
 	if err != nil {
 		return err
 	}
-	process, err := formation.User(filepath.Dir(filepath.Dir(path)))
+	process, err := clusterconfig.User(filepath.Dir(filepath.Dir(path)))
 	if err != nil {
 		return err
 	}
 	if process != "" {
 		return fmt.Errorf("cannot read %s while the node is running: stop the node (process %s) first", path, process)
 	}
-	s, err := journal.ReadSegment(path, func(shard int, l *raft.Log) {
+	s, err := wal.ReadSegment(path, func(shard int, l *raft.Log) {
 		if entries {
 			x.entry(shard, l)
 		}

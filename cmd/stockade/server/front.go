@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"stockade/allocator"
+	"stockade/internal/trace"
 	"stockade/router"
 	"stockade/router/access"
 	"stockade/router/api"
@@ -15,7 +16,6 @@ import (
 	"stockade/router/httpapi"
 	"stockade/shard/levels"
 	"stockade/shard/shardrpc"
-	"stockade/shard/trace"
 )
 
 // backend is what the router of a service works with.

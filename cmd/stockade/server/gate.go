@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"stockade/router/api"
-	"stockade/router/edge"
+	"stockade/router/eventloop"
 	"stockade/router/httpapi"
 	"stockade/router/httpapi/problems"
 )
@@ -22,11 +22,11 @@ type gate struct {
 // open lets requests through to h.
 func (g *gate) open(h http.Handler) { g.behind.Store(&h) }
 
-// ServeAsync implements edge.Handler.
-func (g *gate) ServeAsync(x *edge.Exchange) bool {
+// ServeAsync implements eventloop.Handler.
+func (g *gate) ServeAsync(x *eventloop.Exchange) bool {
 	x.Response.Close = g.leaving.Load() // see part
 	if h := g.behind.Load(); h != nil {
-		if h, ok := (*h).(edge.Handler); ok {
+		if h, ok := (*h).(eventloop.Handler); ok {
 			return h.ServeAsync(x)
 		}
 	}

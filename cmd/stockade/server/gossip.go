@@ -16,22 +16,22 @@ import (
 	"stockade/allocator"
 	"stockade/cmd/stockade/settings"
 	"stockade/shard"
-	"stockade/shard/formation"
-	"stockade/shard/membership"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/cluster/gossip"
 	"stockade/shard/shardrpc"
 )
 
-// gossip is a service's part in the gossip: its settings and, once the cluster is known,
+// gossipService is a service's part in the gossip: its settings and, once the cluster is known,
 // its membership. A nil gossip does nothing. Only the goroutine that starts and stops the
 // service uses it.
-type gossip struct {
+type gossipService struct {
 	settings settings.Values
 	listen   string
-	keys     *membership.Keys // nil: nothing is encrypted
+	keys     *gossip.Keys // nil: nothing is encrypted
 
-	port    *membership.Port       // nil until it is open
-	members *membership.Membership // nil until it is started
-	stop    context.CancelFunc     // ends follow
+	port    *gossip.Port       // nil until it is open
+	members *gossip.Membership // nil until it is started
+	stop    context.CancelFunc // ends follow
 	ctx     context.Context
 	done    sync.WaitGroup
 }
@@ -42,8 +42,8 @@ const GossipKeys = "gossip-keys"
 // gossipOf reads the settings. def is where to listen if no address is set. It returns nil,
 // for no gossip, if then nobody could be found: no members are named, and def can't be
 // reached or known by others.
-func gossipOf(s settings.Values, def string) (*gossip, error) {
-	g := &gossip{settings: s, listen: s.Text("gossip")}
+func gossipOf(s settings.Values, def string) (*gossipService, error) {
+	g := &gossipService{settings: s, listen: s.Text("gossip")}
 	if g.listen == "" {
 		if s.Text("join") == "" && (isLoopback(def) || strings.HasSuffix(def, ":0")) {
 			return nil, nil
@@ -51,7 +51,7 @@ func gossipOf(s settings.Values, def string) (*gossip, error) {
 		g.listen = def
 	}
 	if path := gossipKeyFile(s); path != "" {
-		keys, err := membership.ReadKeys(path)
+		keys, err := gossip.ReadKeys(path)
 		if err != nil {
 			return nil, err
 		}
@@ -86,18 +86,18 @@ func gossipKeyFile(s settings.Values) string {
 func gossipBeside(peer string) (string, error) { return PortAbove(peer, 1) }
 
 // open opens the port. Called long before start, it reports a port in use early.
-func (g *gossip) open(ctx context.Context) (err error) {
+func (g *gossipService) open(ctx context.Context) (err error) {
 	if g == nil {
 		return nil
 	}
-	if g.port, err = membership.Listen(ctx, g.listen); err != nil {
+	if g.port, err = gossip.Listen(ctx, g.listen); err != nil {
 		return cannotListen("gossip", g.listen, err)
 	}
 	return nil
 }
 
-func (g *gossip) start(s *Service, cluster string, facts membership.Facts, nodes func() map[string]string) error {
-	members, err := membership.Start(membership.Config{
+func (g *gossipService) start(s *Service, cluster string, facts gossip.Facts, nodes func() map[string]string) error {
+	members, err := gossip.Start(gossip.Config{
 		Facts: facts, Cluster: cluster, Nodes: nodes, Port: g.port, Advertise: g.settings.Text("gossip-advertise"), Join: g.settings.List("join"),
 		Keys: g.keys, Allow: g.settings.Networks("gossip-allow"), Log: s.log, Metrics: s.Metrics,
 	})
@@ -113,10 +113,10 @@ func (g *gossip) start(s *Service, cluster string, facts membership.Facts, nodes
 			if !changed {
 				return nil, err
 			}
-			return []any{"keys", len(g.keys.All()), "sends_with", membership.KeyName(g.keys.All()[0])}, err
+			return []any{"keys", len(g.keys.All()), "sends_with", gossip.KeyName(g.keys.All()[0])}, err
 		})
 	}
-	return members.Update(func(f *membership.Facts) { f.Peer = withHost(f.Peer, members.Addr()) })
+	return members.Update(func(f *gossip.Facts) { f.Peer = withHost(f.Peer, members.Addr()) })
 }
 
 // withHost replaces an unspecified host such as 0.0.0.0 by the host of another address at
@@ -136,7 +136,7 @@ func withHost(addr, other string) string {
 
 // withNode starts gossip for a node: it announces which shards the node leads, and tells
 // the node where the others are.
-func (g *gossip) withNode(s *Service, node *shard.Node) error {
+func (g *gossipService) withNode(s *Service, node *shard.Node) error {
 	if g == nil {
 		return nil
 	}
@@ -149,7 +149,7 @@ func (g *gossip) withNode(s *Service, node *shard.Node) error {
 		return nodes
 	}
 	id := string(node.ID())
-	facts := membership.Facts{ID: id, Role: membership.Node, Incarnation: nodes()[id], Fingerprint: cluster.Settings(), Peer: s.Addresses.Peer}
+	facts := gossip.Facts{ID: id, Role: gossip.Node, Incarnation: nodes()[id], Fingerprint: cluster.Settings(), Peer: s.Addresses.Peer}
 	if err := g.start(s, cluster.ID, facts, nodes); err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (g *gossip) withNode(s *Service, node *shard.Node) error {
 		}
 	}
 	node.OnLead(func(shard allocator.ShardID, term uint64) {
-		g.members.Lead(membership.Claim{Shard: uint16(shard), Term: term})
+		g.members.Lead(gossip.Claim{Shard: uint16(shard), Term: term})
 	})
 	g.follow(node.Dispatcher().Directory(), node.Relocate)
 	return nil
@@ -168,7 +168,7 @@ func (g *gossip) withNode(s *Service, node *shard.Node) error {
 
 // find starts gossip for a router: it asks the named members which cluster this is, and
 // waits until it has found a node.
-func (g *gossip) find(ctx context.Context, s *Service) error {
+func (g *gossipService) find(ctx context.Context, s *Service) error {
 	if g == nil {
 		return nil
 	}
@@ -177,14 +177,14 @@ func (g *gossip) find(ctx context.Context, s *Service) error {
 	}
 	var cluster string
 	err := retry(ctx, lookUpPause, func() (err error) {
-		cluster, err = membership.Discover(ctx, g.settings.List("join"))
+		cluster, err = gossip.Discover(ctx, g.settings.List("join"))
 		return err
 	}, func(err error) { s.log.Warn("cluster not found yet", "error", err) })
 	if err != nil {
 		return err
 	}
 	id := cmp.Or(g.settings.Text("id"), routerID())
-	if err := g.start(s, cluster, membership.Facts{ID: id, Role: membership.Router}, nil); err != nil {
+	if err := g.start(s, cluster, gossip.Facts{ID: id, Role: gossip.Router}, nil); err != nil {
 		return err
 	}
 	s.log.Info("discovering cluster nodes", "cluster", cluster, "router", id)
@@ -199,11 +199,11 @@ func (g *gossip) find(ctx context.Context, s *Service) error {
 }
 
 // findNodes asks the members that were named where nodes are.
-func (g *gossip) findNodes(ctx context.Context) ([]formation.Peer, error) {
-	found, err := membership.FindNodes(ctx, g.settings.List("join"))
-	var nodes []formation.Peer
+func (g *gossipService) findNodes(ctx context.Context) ([]clusterconfig.Peer, error) {
+	found, err := gossip.FindNodes(ctx, g.settings.List("join"))
+	var nodes []clusterconfig.Peer
 	for _, f := range found {
-		nodes = append(nodes, formation.Peer{ID: shardrpc.NodeID(f.ID), Addr: f.Peer})
+		nodes = append(nodes, clusterconfig.Peer{ID: shardrpc.NodeID(f.ID), Addr: f.Peer})
 	}
 	return nodes, err
 }
@@ -224,28 +224,28 @@ func routerID() string {
 }
 
 // nodes lists the nodes that are alive.
-func (g *gossip) nodes() (known []formation.Peer) {
+func (g *gossipService) nodes() (known []clusterconfig.Peer) {
 	if g == nil || g.members == nil {
 		return nil
 	}
-	for _, m := range g.members.View().Alive(membership.Node) {
-		known = append(known, formation.Peer{ID: shardrpc.NodeID(m.ID), Addr: m.Peer})
+	for _, m := range g.members.View().Alive(gossip.Node) {
+		known = append(known, clusterconfig.Peer{ID: shardrpc.NodeID(m.ID), Addr: m.Peer})
 	}
 	return known
 }
 
 // follow keeps the directory up to date with who leads, and calls moved with the nodes'
 // addresses, until the service stops.
-func (g *gossip) follow(directory *shardrpc.Directory, moved func(id shardrpc.NodeID, addr string)) {
+func (g *gossipService) follow(directory *shardrpc.Directory, moved func(id shardrpc.NodeID, addr string)) {
 	if g == nil {
 		return
 	}
 	g.done.Go(func() {
-		told := make(map[uint16]membership.Claim)
+		told := make(map[uint16]gossip.Claim)
 		for {
 			changed := g.members.Changed()
 			view := g.members.View()
-			for _, m := range view.Alive(membership.Node) {
+			for _, m := range view.Alive(gossip.Node) {
 				moved(shardrpc.NodeID(m.ID), m.Peer)
 			}
 			for _, c := range view.Leaders {
@@ -271,7 +271,7 @@ func (s *Service) Meet(addr string) {
 }
 
 // close leaves the gossip.
-func (g *gossip) close() error {
+func (g *gossipService) close() error {
 	switch {
 	case g == nil || g.port == nil:
 		return nil

@@ -9,7 +9,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/router/api"
-	"stockade/router/findings"
+	"stockade/router/diagnose"
 	"stockade/shard/shardrpc"
 )
 
@@ -188,12 +188,12 @@ func behind(own *shardrpc.ShardStatus) string {
 	if own == nil {
 		return ""
 	}
-	switch lag := findings.Lag(own.CommitIndex, own.AppliedIndex); {
+	switch lag := diagnose.Lag(own.CommitIndex, own.AppliedIndex); {
 	case own.Rebuilding:
 		return "the local replica is being rebuilt from the other replicas and cannot vote yet"
 	case own.CommitIndex == 0:
 		return "the local replica has not received the commit index from the leader yet"
-	case lag > findings.FarBehind:
+	case lag > diagnose.FarBehind:
 		return fmt.Sprintf("the local replica has not yet applied %d of %d log entries", lag, own.CommitIndex)
 	}
 	return ""

@@ -11,7 +11,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/router/api"
-	"stockade/router/findings"
+	"stockade/router/diagnose"
 	"stockade/router/httpapi/problems"
 	"stockade/shard/shardrpc"
 )
@@ -39,11 +39,11 @@ func TestReady(t *testing.T) {
 	}{
 		{"follows", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 900}, "", 0},
 		{"leads", shardrpc.ShardStatus{Leader: "a", Ready: true, CommitIndex: 1, AppliedIndex: 1}, "", 0},
-		{"a bit behind", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 900 - findings.FarBehind}, "", 0},
+		{"a bit behind", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 900 - diagnose.FarBehind}, "", 0},
 		{"applied more than it knows committed", shardrpc.ShardStatus{Leader: "b", CommitIndex: 3, AppliedIndex: 900}, "", 0},
 		{"no leader", shardrpc.ShardStatus{LeaderSince: since}, "the local replica has no known leader", api.TimeOf(since)},
 		{"new leader", shardrpc.ShardStatus{Leader: "a", LeaderSince: since}, "still applying earlier log entries", api.TimeOf(since)},
-		{"far behind", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 899 - findings.FarBehind}, "not yet applied 513 of 900 log entries", -1},
+		{"far behind", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 899 - diagnose.FarBehind}, "not yet applied 513 of 900 log entries", -1},
 		{"has just heard of its leader", shardrpc.ShardStatus{Leader: "b"}, "not received the commit index", -1},
 		{"being rebuilt", shardrpc.ShardStatus{Leader: "b", Rebuilding: true}, "cannot vote yet", -1},
 	} {

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"stockade/router/edge"
+	"stockade/router/eventloop"
 )
 
 // Limits of both HTTP servers.
@@ -49,7 +49,7 @@ const (
 type httpServer struct {
 	name     string
 	gate     *gate // answers "not ready" until it is opened
-	server   edge.Server
+	server   eventloop.Server
 	listener net.Listener
 	failed   chan error // receives the error if serving ends before stop
 }
@@ -60,7 +60,7 @@ func newDataServer(l net.Listener, by *security) *httpServer {
 	server := limitedServer(g, dataWriteTimeout, by.log)
 	const name = "http"
 	secure := func(l net.Listener) net.Listener { return by.http(name, l) }
-	return &httpServer{name: name, gate: g, server: edge.New(server, maxDataConns, secure), listener: l, failed: make(chan error, 1)}
+	return &httpServer{name: name, gate: g, server: eventloop.New(server, maxDataConns, secure), listener: l, failed: make(chan error, 1)}
 }
 
 func newOpsServer(l net.Listener, by *security) *httpServer {

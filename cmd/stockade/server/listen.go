@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/go-sockaddr"
 
 	"stockade/cmd/stockade/settings"
-	"stockade/platform"
+	"stockade/internal/platform"
 )
 
 // listen opens a TCP listener for a setting; its error says what to do.

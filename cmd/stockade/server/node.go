@@ -7,11 +7,11 @@ import (
 	"io"
 
 	"stockade/cmd/stockade/settings"
-	"stockade/platform"
+	"stockade/internal/platform"
+	"stockade/internal/trace"
 	"stockade/shard"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
-	"stockade/shard/trace"
 )
 
 var errNoDataDir = errors.New("a node requires its own persistent data directory: set --data-dir DIR")
@@ -83,7 +83,7 @@ func (p *Process) OpenNode(ctx context.Context, s settings.Values) (*Service, er
 	return service, nil
 }
 
-func nodeGossip(s settings.Values, cfg shard.Config) (*gossip, error) {
+func nodeGossip(s settings.Values, cfg shard.Config) (*gossipService, error) {
 	def, err := gossipBeside(s.Text("peer"))
 	if err != nil {
 		return nil, err
@@ -112,7 +112,7 @@ func withPeer(s settings.Values, cfg shard.Config) (settings.Values, error) {
 			return s.With("peer", p.Addr), nil
 		}
 	}
-	found, _, err := formation.Inspect(cfg.DataDir)
+	found, _, err := clusterconfig.Inspect(cfg.DataDir)
 	if err != nil || found.Peer == "" {
 		return s, err
 	}
@@ -132,7 +132,7 @@ func shardConfig(s settings.Values) (shard.Config, error) {
 	cfg.NodeID = shardrpc.NodeID(s.Text("id"))
 	cfg.Initial, cfg.Zone = s.Members("initial-cluster"), s.Text("zone")
 	cfg.HTTP, cfg.Ops = s.Text("http-advertise"), s.Text("ops-advertise")
-	found, ok, err := formation.Inspect(cfg.DataDir)
+	found, ok, err := clusterconfig.Inspect(cfg.DataDir)
 	if err != nil || !ok {
 		return cfg, err
 	}

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"stockade/platform"
+	"stockade/internal/platform"
 )
 
 // WithOwner adds to the error about a file that may not be opened whose it is, and what mends that.

@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"time"
 
-	"stockade/platform"
+	"stockade/internal/platform"
 )
 
 const (

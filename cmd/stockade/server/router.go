@@ -11,13 +11,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"stockade/platform"
+	"stockade/internal/platform"
+	"stockade/internal/trace"
 	"stockade/shard"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/levels"
-	"stockade/shard/peerport"
 	"stockade/shard/shardrpc"
-	"stockade/shard/trace"
+	"stockade/shard/transport/peerport"
 )
 
 // lookUpPause is the time between two rounds of asking all known nodes.
@@ -72,7 +72,7 @@ func RunRouter(ctx context.Context, load Loader, version string, log io.Writer) 
 
 // startRouter starts a router behind the HTTP servers: it looks up the cluster, connects to
 // all its nodes, and serves. After an error the caller must still stop the service.
-func (s *Service) startRouter(ctx context.Context, known []formation.Peer, traces *trace.Exporter) error {
+func (s *Service) startRouter(ctx context.Context, known []clusterconfig.Peer, traces *trace.Exporter) error {
 	if err := s.gossip.find(ctx, s); err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (s *Service) startRouter(ctx context.Context, known []formation.Peer, trace
 	dispatcher := shardrpc.NewDispatcher(shardrpc.DispatcherConfig{Directory: directory, Metrics: metrics})
 	table := levels.NewTable(levels.Config{Directory: directory, Metrics: s.Metrics, Log: s.log})
 	network := s.security.peers(nil)
-	members := &clusterMembers{network: network, peers: shard.NewPeers("", directory, func(m formation.Member, addr string) *shardrpc.Client {
+	members := &clusterMembers{network: network, peers: shard.NewPeers("", directory, func(m clusterconfig.Member, addr string) *shardrpc.Client {
 		return shardrpc.NewClient(shardrpc.ClientConfig{
 			Node: m.ID, Cluster: cluster.ID, Address: addr, Dial: network.Dial, Metrics: metrics, Log: s.log,
 		})
@@ -114,16 +114,16 @@ type clusterMembers struct {
 	network   peerport.Network
 	peers     *shard.Peers
 	adopting  sync.Mutex // one cluster at a time
-	now       atomic.Pointer[formation.Cluster]
+	now       atomic.Pointer[clusterconfig.Cluster]
 	following sync.WaitGroup
 }
 
 // Cluster implements router.Members.
-func (m *clusterMembers) Cluster() *formation.Cluster { return m.now.Load() }
+func (m *clusterMembers) Cluster() *clusterconfig.Cluster { return m.now.Load() }
 
 // Change implements router.Members.
-func (m *clusterMembers) Change(ctx context.Context, change formation.Change) (*formation.Cluster, error) {
-	c, err := formation.Ask(ctx, m.network, m.peers.Addresses(), change)
+func (m *clusterMembers) Change(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
+	c, err := clusterconfig.Ask(ctx, m.network, m.peers.Addresses(), change)
 	if err == nil {
 		m.adopt(c, nil)
 	}
@@ -131,7 +131,7 @@ func (m *clusterMembers) Change(ctx context.Context, change formation.Change) (*
 }
 
 // adopt takes over a cluster if it is newer than the one that is known, and reports whether it is.
-func (m *clusterMembers) adopt(c *formation.Cluster, known []formation.Peer) bool {
+func (m *clusterMembers) adopt(c *clusterconfig.Cluster, known []clusterconfig.Peer) bool {
 	m.adopting.Lock()
 	defer m.adopting.Unlock()
 	if now := m.Cluster(); now != nil && (c.ID != now.ID || c.Revision <= now.Revision) {
@@ -151,7 +151,7 @@ func (m *clusterMembers) follow(ctx context.Context, log *slog.Logger) {
 	tick := time.NewTicker(membersEvery)
 	defer tick.Stop()
 	for {
-		c, err := formation.LookUp(ctx, m.network, m.peers.Addresses(), m.Cluster().Revision+1)
+		c, err := clusterconfig.LookUp(ctx, m.network, m.peers.Addresses(), m.Cluster().Revision+1)
 		if err != nil {
 			log.Debug("cannot fetch the node list", "error", err)
 		} else if m.adopt(c, nil) {
@@ -167,10 +167,10 @@ func (m *clusterMembers) follow(ctx context.Context, log *slog.Logger) {
 
 // lookUp asks the known nodes for their cluster until one answers, and returns all its
 // nodes. Addresses in known replace those from when the cluster was formed.
-func (s *Service) lookUp(ctx context.Context, known []formation.Peer) (cluster *formation.Cluster, nodes []formation.Peer, err error) {
+func (s *Service) lookUp(ctx context.Context, known []clusterconfig.Peer) (cluster *clusterconfig.Cluster, nodes []clusterconfig.Peer, err error) {
 	err = retry(ctx, lookUpPause, func() (err error) {
 		all := append(s.gossip.nodes(), known...)
-		if cluster, err = formation.LookUp(ctx, s.security.peers(nil), all, 0); err == nil {
+		if cluster, err = clusterconfig.LookUp(ctx, s.security.peers(nil), all, 0); err == nil {
 			nodes = cluster.Peers(all)
 		}
 		return err

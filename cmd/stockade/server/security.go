@@ -8,9 +8,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/cmd/stockade/settings"
-	"stockade/shard/certs"
-	"stockade/shard/peerport"
-	"stockade/shard/strangers"
+	"stockade/internal/certs"
+	"stockade/internal/rejectlog"
+	"stockade/shard/transport/peerport"
 )
 
 var (
@@ -36,7 +36,7 @@ func openCerts(s settings.Values) (*certs.Certs, error) {
 type security struct {
 	certs   *certs.Certs // nil: by nothing
 	log     *slog.Logger
-	told    *strangers.Log
+	told    *rejectlog.Log
 	refused *prometheus.CounterVec
 }
 
@@ -48,7 +48,7 @@ const (
 )
 
 func newSecurity(c *certs.Certs, r prometheus.Registerer, log *slog.Logger) *security {
-	s := &security{certs: c, log: log, told: strangers.NewLog(log), refused: prometheus.NewCounterVec(prometheus.CounterOpts{
+	s := &security{certs: c, log: log, told: rejectlog.NewLog(log), refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "stockade_tls_refused_total",
 		Help: "Connections rejected during the TLS handshake. Values of `why`: `silent` (the client sent nothing), `handshake` (no TLS or no valid certificate) and `busy` (too many pending handshakes).",
 	}, []string{"port", "why"})}

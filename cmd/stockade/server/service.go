@@ -14,11 +14,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"stockade/internal/certs"
 	"stockade/router/console"
 	"stockade/router/history"
 	"stockade/shard"
-	"stockade/shard/certs"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // Service is one node with its HTTP servers, or a router without a node. Its process opens it; then
@@ -41,7 +41,7 @@ type Service struct {
 	recorder console.Recorder
 	history  *history.Recorder             // set when it serves
 	store    atomic.Pointer[history.Store] // of a node
-	gossip   *gossip                       // nil when gossip is off
+	gossip   *gossipService                // nil when gossip is off
 	// closeParts stops what is behind the HTTP servers: it completes requests in flight,
 	// transfers leadership, and closes. ctx bounds the first two.
 	closeParts func(ctx context.Context) error
@@ -125,7 +125,7 @@ func (s *Service) closeListeners() {
 //  4. The HTTP handlers, last.
 //
 // After an error the caller must still stop the service.
-func (s *Service) StartNode(ctx context.Context, initial ...formation.Peer) error {
+func (s *Service) StartNode(ctx context.Context, initial ...clusterconfig.Peer) error {
 	cfg := s.config
 	if len(initial) > 0 {
 		cfg.Initial = initial

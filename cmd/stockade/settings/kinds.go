@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -264,17 +264,17 @@ func checkReceiver(text string) error {
 }
 
 // parseMembers reads ID=ADDR,...; an empty text is an empty list.
-func parseMembers(text string) ([]formation.Peer, error) {
-	var members []formation.Peer
+func parseMembers(text string) ([]clusterconfig.Peer, error) {
+	var members []clusterconfig.Peer
 	for _, item := range splitList(text) {
 		id, addr, ok := strings.Cut(item, "=")
 		if !ok || !ValidID(id) || addr == "" || checkAddress(addr) != nil {
 			return nil, errMembers
 		}
-		if slices.ContainsFunc(members, func(p formation.Peer) bool { return string(p.ID) == id || p.Addr == addr }) {
+		if slices.ContainsFunc(members, func(p clusterconfig.Peer) bool { return string(p.ID) == id || p.Addr == addr }) {
 			return nil, errMembers
 		}
-		members = append(members, formation.Peer{ID: shardrpc.NodeID(id), Addr: addr})
+		members = append(members, clusterconfig.Peer{ID: shardrpc.NodeID(id), Addr: addr})
 	}
 	return members, nil
 }

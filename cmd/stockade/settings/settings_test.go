@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"stockade/bench/fuzzing"
+	"stockade/internal/testutil/fuzzing"
 )
 
 func TestNearest(t *testing.T) {

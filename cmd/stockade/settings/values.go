@@ -13,8 +13,8 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
-	"stockade/shard/certs"
-	"stockade/shard/formation"
+	"stockade/internal/certs"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // Value is a setting's text and where it came from.
@@ -41,12 +41,12 @@ func (s Values) Text(name string) string {
 
 func (s Values) Yes(name string) bool { return s.Text(name) == "true" }
 
-func (s Values) Number(name string) int               { return parsed(s, name, strconv.Atoi) }
-func (s Values) Span(name string) time.Duration       { return parsed(s, name, parseSpan) }
-func (s Values) List(name string) []string            { return splitList(s.Text(name)) }
-func (s Values) Networks(name string) []netip.Prefix  { return parsed(s, name, parseNetworks) }
-func (s Values) Members(name string) []formation.Peer { return parsed(s, name, parseMembers) }
-func (s Values) Seeds(name string) []Seed             { return parsed(s, name, parseSeeds) }
+func (s Values) Number(name string) int                   { return parsed(s, name, strconv.Atoi) }
+func (s Values) Span(name string) time.Duration           { return parsed(s, name, parseSpan) }
+func (s Values) List(name string) []string                { return splitList(s.Text(name)) }
+func (s Values) Networks(name string) []netip.Prefix      { return parsed(s, name, parseNetworks) }
+func (s Values) Members(name string) []clusterconfig.Peer { return parsed(s, name, parseMembers) }
+func (s Values) Seeds(name string) []Seed                 { return parsed(s, name, parseSeeds) }
 
 func parsed[T any](s Values, name string, parse func(string) (T, error)) T {
 	v, err := parse(s.Text(name))

@@ -13,9 +13,9 @@ import (
 	"sync"
 	"testing"
 
-	"stockade/bench/fuzzing"
+	"stockade/internal/testutil/fuzzing"
+	"stockade/internal/testutil/openapitest"
 	"stockade/router/api"
-	"stockade/router/httpapi/openapitest"
 )
 
 // loadDoc parses the OpenAPI document once.

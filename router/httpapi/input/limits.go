@@ -13,7 +13,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/stockfile"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -113,7 +113,7 @@ var limits = map[string]limit{
 	"require_token":             {},
 	"reservations":              {min: 1, max: MaxItems, batch: true},
 	"revision":                  {min: 1, max: 1<<53 - 1},
-	"role":                      oneOf(formation.RoleRead, formation.RoleSell, formation.RoleStock, formation.RoleAdmin),
+	"role":                      oneOf(clusterconfig.RoleRead, clusterconfig.RoleSell, clusterconfig.RoleStock, clusterconfig.RoleAdmin),
 	"rows":                      oneOf("add", "first"),
 	"rules":                     {max: allocator.MaxMetadataLen},
 	"safety_stock":              {min: 0, max: maxQuantity},

@@ -13,7 +13,7 @@ import (
 	"stockade/raftfsm/events"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/shard/formation"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -71,7 +71,7 @@ func describeOther(err error, o Origin) *api.Problem {
 		gone   *router.Unavailable
 		open   *router.UnknownOutcome
 		id     router.UnknownID
-		change *formation.RefusedError
+		change *clusterconfig.RefusedError
 		sold   router.ShippingUnknown
 		part   *router.ComponentOf
 		file   *Unread

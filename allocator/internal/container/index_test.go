@@ -1,0 +1,109 @@
+package container
+
+import (
+	"math/rand/v2"
+	"testing"
+)
+
+// indexModel is an index and a map with the same entries.
+type indexModel struct {
+	x    Index
+	hash map[uint32]uint64
+}
+
+func newIndexModel() *indexModel { return &indexModel{NewIndex(), map[uint32]uint64{}} }
+
+func (m *indexModel) insert(hash uint64, number uint32) {
+	m.x.Insert(hash, number)
+	m.hash[number] = hash
+}
+
+func (m *indexModel) remove(t *testing.T, number uint32) {
+	t.Helper()
+	if !m.x.Remove(m.hash[number], number) {
+		t.Fatalf("%d was not there to be removed", number)
+	}
+	delete(m.hash, number)
+}
+
+func (x *Index) contains(hash uint64, number uint32) bool {
+	p := x.Probe(hash)
+	for got, ok := p.Next(); ok; got, ok = p.Next() {
+		if got == number {
+			return true
+		}
+	}
+	return false
+}
+
+// check finds every entry, and checks that the used slots of a line come first.
+func (m *indexModel) check(t *testing.T) {
+	t.Helper()
+	for number, hash := range m.hash {
+		if !m.x.contains(hash, number) {
+			t.Fatalf("%d with hash %x is lost among %d", number, hash, len(m.hash))
+		}
+	}
+	total := 0
+	for i := range m.x.segments {
+		s := &m.x.segments[i]
+		total += int(s.count)
+		for at := 0; at < len(s.slots); at++ {
+			if at%lineSlots != 0 && s.slots[at] != 0 && s.slots[at-1] == 0 {
+				t.Fatalf("segment %d: slot %d is full behind an empty one", i, at)
+			}
+		}
+	}
+	if m.x.count != len(m.hash) || total != len(m.hash) {
+		t.Fatalf("count %d, in segments %d, want %d", m.x.count, total, len(m.hash))
+	}
+}
+
+func TestIndexAgainstMap(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(1, 2))
+	m := newIndexModel()
+	next := uint32(0)
+	for round := range 40 {
+		for range rnd.IntN(2000) {
+			m.insert(rnd.Uint64(), next)
+			next++
+		}
+		for number := range m.hash {
+			if rnd.IntN(3) == 0 {
+				m.remove(t, number)
+			}
+		}
+		if m.check(t); round%10 == 0 && m.x.contains(rnd.Uint64(), next) {
+			t.Fatal("found what was never there")
+		}
+	}
+	if m.x.depth < 3 {
+		t.Errorf("depth %d: nothing was split", m.x.depth)
+	}
+}
+
+// TestIndexCrowded uses entries with the same home, the same directory entry, or
+// the same hash.
+func TestIndexCrowded(t *testing.T) {
+	for name, hash := range map[string]func(i uint64) uint64{
+		"one home":      func(i uint64) uint64 { return i << 50 },
+		"one directory": func(i uint64) uint64 { return 0xabc<<52 | i<<32 },
+		"one hash":      func(uint64) uint64 { return 12345 << 32 },
+		"zero tags":     func(i uint64) uint64 { return i },
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newIndexModel()
+			for i := range uint32(1000) {
+				m.insert(hash(uint64(i)), i)
+			}
+			m.check(t)
+			for i := uint32(0); i < 1000; i += 3 {
+				m.remove(t, i)
+			}
+			m.check(t)
+			if m.x.Remove(hash(0), 0) {
+				t.Error("removed twice")
+			}
+		})
+	}
+}

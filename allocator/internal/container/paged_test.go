@@ -1,0 +1,30 @@
+package container
+
+import "testing"
+
+func TestPagedFreeze(t *testing.T) {
+	var p Paged[int]
+	epoch := uint64(1)
+	for i := range 200 {
+		*p.Edit(p.Grow(epoch), epoch) = i
+	}
+	frozen := p.Freeze()
+	epoch++
+	for i := range uint32(200) {
+		*p.Edit(i, epoch) += 1000
+	}
+	for i := 200; i < 300; i++ {
+		*p.Edit(p.Grow(epoch), epoch) = i + 1000
+	}
+	for i := range uint32(300) {
+		if *p.At(i) != int(i)+1000 {
+			t.Fatalf("item %d is %d", i, *p.At(i))
+		}
+		if i < 200 && *frozen.At(i) != int(i) {
+			t.Fatalf("frozen item %d is %d", i, *frozen.At(i))
+		}
+	}
+	if frozen.n != 200 {
+		t.Errorf("the frozen array has %d items", frozen.n)
+	}
+}

@@ -1,0 +1,120 @@
+package sink
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"stockade/internal/platform"
+	"stockade/router/api"
+)
+
+// File appends events to a file, a JSON document a line. The cursor of the last line is how far it is,
+// so that each event is in it once.
+type File struct {
+	Path string
+	file *os.File
+}
+
+// Open implements Sink. A line that was not finished is removed.
+func (f *File) Open(context.Context) (after string, err error) {
+	if f.file == nil {
+		f.file, err = os.OpenFile(f.Path, os.O_RDWR|os.O_CREATE, 0o600)
+	}
+	if err != nil {
+		return "", err
+	}
+	if err := lock(f.file); err != nil {
+		return "", err
+	}
+	last, end, err := lastLine(f.file)
+	if err != nil {
+		return "", err
+	}
+	var e api.Event
+	if end > 0 && (json.Unmarshal(last, &e) != nil || e.Cursor == "") || end == 0 && !f.mayBegin() {
+		return "", fmt.Errorf("%s contains data other than Stockade events: use a different file", f.Path)
+	}
+	if err := f.file.Truncate(end); err != nil {
+		return "", err
+	}
+	_, err = f.file.Seek(end, io.SeekStart)
+	return e.Cursor, err
+}
+
+// mayBegin reports whether a file without a whole line is empty, or has the beginning of an event.
+func (f *File) mayBegin() bool {
+	const begins = `{"cursor":"`
+	head := make([]byte, len(begins))
+	n, err := f.file.ReadAt(head, 0)
+	return (err == nil || errors.Is(err, io.EOF)) && strings.HasPrefix(begins, string(head[:n]))
+}
+
+// Write implements Sink.
+func (f *File) Write(_ context.Context, events []api.Event, _ string) (Result, error) {
+	if len(events) == 0 {
+		return Result{}, nil
+	}
+	var lines bytes.Buffer
+	encode := json.NewEncoder(&lines)
+	for i := range events {
+		if err := encode.Encode(&events[i]); err != nil {
+			return Result{}, err
+		}
+	}
+	if _, err := f.file.Write(lines.Bytes()); err != nil {
+		return Result{}, err
+	}
+	return Result{Taken: len(events)}, f.file.Sync()
+}
+
+// Close implements Sink.
+func (f *File) Close() error {
+	if f.file == nil {
+		return nil
+	}
+	err := f.file.Close()
+	f.file = nil
+	return err
+}
+
+// lastLine reads the last whole line of a file, and where it ends.
+func lastLine(f *os.File) (line []byte, end int64, err error) {
+	end, err = f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return nil, 0, err
+	}
+	var tail []byte
+	for start := end; start > 0; {
+		n := min(start, 64<<10)
+		start -= n
+		part := make([]byte, n, int(n)+len(tail))
+		if _, err := f.ReadAt(part, start); err != nil {
+			return nil, 0, err
+		}
+		tail = append(part, tail...)
+		stop := bytes.LastIndexByte(tail, '\n')
+		if stop < 0 {
+			continue
+		}
+		if begin := bytes.LastIndexByte(tail[:stop], '\n'); begin >= 0 || start == 0 {
+			return tail[begin+1 : stop], start + int64(stop) + 1, nil
+		}
+	}
+	return nil, 0, nil
+}
+
+// lock locks a file until it is closed; the system does that when the process ends. It fails with errTaken
+// if another process has locked it.
+func lock(f *os.File) error {
+	free, err := platform.TryLock(f)
+	if err == nil && !free {
+		return errTaken
+	}
+	return err
+}

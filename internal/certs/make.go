@@ -1,0 +1,228 @@
+package certs
+
+import (
+	"bytes"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"time"
+
+	"stockade/internal/atomicfile"
+)
+
+const (
+	// authorityKeyFile has the key of the newest authority, and its certificate.
+	authorityKeyFile = "ca.key"
+	authorityLife    = 10 * 365 * 24 * time.Hour
+	// early is how long before it is made a certificate is valid, for clocks that are behind.
+	early = time.Hour
+)
+
+// AnyNode is the name of a certificate for all nodes, for where all have the same files.
+const (
+	AnyNode     = "*"
+	anyNodeName = "nodes" // of its directory
+)
+
+// Member is a node or a router that a certificate is for.
+type Member struct {
+	Name      string
+	Router    bool
+	Addresses []string // host names and IP addresses by which clients know it
+}
+
+// Authority is a directory with a cluster's authority, and a directory for each member, as Open takes it.
+type Authority struct {
+	dir  string
+	cert tls.Certificate
+	all  []byte // authorityFile
+}
+
+// OpenAuthority opens a directory, and makes an authority if there is none.
+func OpenAuthority(dir string) (*Authority, error) {
+	a := &Authority{dir: filepath.Clean(dir)}
+	files, err := readFiles(a.dir, authorityKeyFile, authorityFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Stat(filepath.Join(a.dir, authorityFile)); err == nil {
+			return nil, fmt.Errorf("%s contains a CA certificate but not its key: put %s back in that directory", a.dir, authorityKeyFile)
+		}
+		return a, a.Renew()
+	}
+	if err != nil {
+		return nil, err
+	}
+	a.all = files[1]
+	if a.cert, err = tls.X509KeyPair(files[0], files[0]); err != nil {
+		return nil, fmt.Errorf("%s must contain a key and its certificate: %w", filepath.Join(a.dir, authorityKeyFile), err)
+	}
+	if own := encode("CERTIFICATE", a.cert.Leaf.Raw); !bytes.Contains(a.all, own) { // Renew was interrupted
+		return a, a.trust(append(own, a.all...))
+	}
+	return a, nil
+}
+
+// Renew makes another authority, which makes certificates from now on. The old one is still trusted, by
+// the members too, until Forget.
+func (a *Authority) Renew() error {
+	now := time.Now()
+	cert, key, err := issue(&x509.Certificate{
+		Subject:   pkix.Name{CommonName: "Stockade cluster authority of " + now.UTC().Format(time.DateTime)},
+		NotBefore: now.Add(-early), NotAfter: now.Add(authorityLife),
+		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
+	}, nil)
+	if err == nil {
+		err = atomicfile.MakeDir(a.dir)
+	}
+	if err == nil {
+		err = atomicfile.WriteFile(filepath.Join(a.dir, authorityKeyFile), append(key, cert...))
+	}
+	if err != nil {
+		return err
+	}
+	if a.cert, err = tls.X509KeyPair(cert, key); err != nil {
+		return err
+	}
+	return a.trust(append(cert, a.all...))
+}
+
+// Forget stops trusting all authorities but the newest. It refuses while a member has a certificate of
+// another one.
+func (a *Authority) Forget() error {
+	members, err := a.Members()
+	if err != nil {
+		return err
+	}
+	for _, dir := range members {
+		own, err := tls.LoadX509KeyPair(filepath.Join(dir, certFile), filepath.Join(dir, keyFile))
+		if err == nil {
+			err = own.Leaf.CheckSignatureFrom(a.cert.Leaf)
+		}
+		if err != nil {
+			return fmt.Errorf("the certificate in %s was not issued by the newest CA; reissue and deploy it first: %w", dir, err)
+		}
+	}
+	return a.trust(encode("CERTIFICATE", a.cert.Leaf.Raw))
+}
+
+// trust writes the authorities that are trusted, here and for the members.
+func (a *Authority) trust(all []byte) error {
+	members, err := a.Members()
+	if err != nil {
+		return err
+	}
+	a.all = all
+	for _, dir := range append(members, a.dir) {
+		if err := atomicfile.WriteFile(filepath.Join(dir, authorityFile), all); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Members are the directories of the members that have certificates.
+func (a *Authority) Members() ([]string, error) {
+	found, err := filepath.Glob(filepath.Join(a.dir, "*", certFile))
+	for i := range found {
+		found[i] = filepath.Dir(found[i])
+	}
+	return found, err
+}
+
+// Make makes the certificate of a member, or replaces it, and returns its directory.
+func (a *Authority) Make(m Member, life time.Duration) (dir string, err error) {
+	suffix := nodeSuffix
+	if m.Router {
+		suffix = routerSuffix
+	}
+	cert := &x509.Certificate{
+		Subject:     pkix.Name{CommonName: m.Name},
+		DNSNames:    []string{m.Name + suffix, "localhost"},
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
+	}
+	for _, addr := range m.Addresses {
+		if ip := net.ParseIP(addr); ip != nil {
+			cert.IPAddresses = append(cert.IPAddresses, ip)
+		} else {
+			cert.DNSNames = append(cert.DNSNames, addr)
+		}
+	}
+	dir = a.Dir(m)
+	return dir, a.write(dir, cert, life)
+}
+
+// Dir is the directory of a member.
+func (a *Authority) Dir(m Member) string {
+	if m.Name == AnyNode {
+		return filepath.Join(a.dir, anyNodeName)
+	}
+	return filepath.Join(a.dir, m.Name)
+}
+
+// MakeAgain replaces the certificate in a member's directory by a new one for the same names.
+func (a *Authority) MakeAgain(dir string, life time.Duration) error {
+	text, err := os.ReadFile(filepath.Join(dir, certFile))
+	if err != nil {
+		return err
+	}
+	old, err := parseAll(text)
+	if err != nil {
+		return fmt.Errorf("%s in %s: %w", certFile, dir, err)
+	}
+	return a.write(dir, &x509.Certificate{Subject: old[0].Subject, DNSNames: old[0].DNSNames, IPAddresses: old[0].IPAddresses}, life)
+}
+
+// write signs a certificate for a member and writes the files of its directory.
+func (a *Authority) write(dir string, cert *x509.Certificate, life time.Duration) error {
+	now := time.Now()
+	cert.NotBefore, cert.NotAfter = now.Add(-early), now.Add(life)
+	cert.KeyUsage = x509.KeyUsageDigitalSignature
+	cert.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+	if end := a.cert.Leaf.NotAfter; cert.NotAfter.After(end) {
+		return fmt.Errorf("the CA expires on %s, before the new certificate would: renew the CA first", end.Format(time.DateOnly))
+	}
+	text, key, err := issue(cert, &a.cert)
+	if err != nil {
+		return err
+	}
+	if err := atomicfile.MakeDir(dir); err != nil {
+		return err
+	}
+	for name, content := range map[string][]byte{authorityFile: a.all, keyFile: key, certFile: text} {
+		if err := atomicfile.WriteFile(filepath.Join(dir, name), content); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// issue makes a key and a certificate for it, signed by an authority, or by itself if that is nil.
+func issue(cert *x509.Certificate, by *tls.Certificate) (certPEM, keyPEM []byte, err error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, nil, err
+	}
+	parent, signer := cert, any(key)
+	if by != nil {
+		parent, signer = by.Leaf, by.PrivateKey
+	}
+	der, err := x509.CreateCertificate(rand.Reader, cert, parent, key.Public(), signer)
+	if err != nil {
+		return nil, nil, err
+	}
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	return encode("CERTIFICATE", der), encode("PRIVATE KEY", private), err
+}
+
+func encode(kind string, der []byte) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
+}

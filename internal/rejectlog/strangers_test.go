@@ -1,0 +1,42 @@
+package rejectlog
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"net"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/simtime"
+)
+
+// TestOneLineForEachSource: who comes again is logged again only after an hour, and there is a limit for all.
+func TestOneLineForEachSource(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		var text bytes.Buffer
+		log := NewLog(slog.New(slog.NewTextHandler(&text, nil)))
+		lines := func(want int) {
+			t.Helper()
+			if n := bytes.Count(text.Bytes(), []byte("\n")); n != want {
+				t.Errorf("%d lines, want %d", n, want)
+			}
+			text.Reset()
+		}
+		from := func(host, port int) net.Addr {
+			return &net.TCPAddr{IP: net.IPv4(10, 0, byte(host>>8), byte(host)), Port: port}
+		}
+		why := errors.New("it speaks no TLS")
+		for port := range 100 {
+			log.Refused("peer", from(1, port), why)
+		}
+		lines(1)
+		for host := range 2 * maxSources {
+			log.Refused("peer", from(host, 1), why)
+		}
+		lines(maxSources - 1)
+		time.Sleep(forgetAfter + 1)
+		log.Refused("peer", from(1, 1), why)
+		lines(1)
+	})
+}

@@ -1,0 +1,127 @@
+package diagnose
+
+import (
+	"encoding/json"
+	"os"
+	"strings"
+	"testing"
+
+	"stockade/router/api"
+)
+
+// wellCluster is what GET /v1/cluster tells of three nodes that are well.
+const wellCluster = `{"cluster_id": "c", "failure_tolerance": 1, "format": 4, "nodes": [
+	{"id": "a", "alive": true, "version": "1.0", "format": 4}, {"id": "b", "alive": true, "version": "1.0", "format": 4}, {"id": "c", "alive": true, "version": "1.0", "format": 4}],
+	"shards": [
+	{"shard": 0, "leader": "a", "voters": ["a", "b", "c"], "commit_index": 9000, "replicas": [
+		{"node": "a", "applied_index": 9000, "applied": 8000, "hash": "01"}, {"node": "b", "applied_index": 9000, "applied": 8000, "hash": "01"},
+		{"node": "c", "applied_index": 8999, "applied": 7999, "hash": "02"}]},
+	{"shard": 1, "leader": "b", "voters": ["a", "b", "c"], "commit_index": 7, "replicas": [{"node": "a"}, {"node": "b"}, {"node": "c"}]}]}`
+
+// TestOf changes one thing after the other of a cluster that is well.
+func TestOf(t *testing.T) {
+	down := func(v *api.Cluster, ids string) {
+		for i := range v.Nodes {
+			if strings.Contains(ids, v.Nodes[i].ID) {
+				v.Nodes[i].Alive, v.FailureTolerance = false, 0
+				v.Nodes[i].Seen = api.Time(100 - i)
+			}
+		}
+	}
+	leaderless := func(v *api.Cluster, shards ...int) {
+		for _, i := range shards {
+			v.Shards[i].Leader = nil
+		}
+	}
+	for name, c := range map[string]struct {
+		change func(*api.Cluster)
+		want   []string // how bad, check, and the sentence, of each finding
+	}{
+		"nothing":                        {func(*api.Cluster) {}, nil},
+		"one node, as it was asked for":  {func(v *api.Cluster) { v.Nodes, v.Shards, v.FailureTolerance = v.Nodes[:1], nil, 0 }, nil},
+		"a node is down":                 {func(v *api.Cluster) { down(v, "b") }, []string{"warning nodes Sales continue, but node b is down."}},
+		"an election":                    {func(v *api.Cluster) { leaderless(v, 0) }, []string{"severe shards Sales are unavailable on 1 of 2 active shards: shard 0 has no leader."}},
+		"a node is down and led a shard": {func(v *api.Cluster) { down(v, "b"); leaderless(v, 1) }, []string{"severe nodes Sales are unavailable on 1 of 2 active shards: node b is down, and shard 1 has no leader."}},
+		"majority lost":                  {func(v *api.Cluster) { down(v, "bc"); leaderless(v, 0, 1) }, []string{"severe nodes All sales are unavailable: nodes b and c are down."}},
+		"idle shard without a leader": {func(v *api.Cluster) { v.Shards[1].Idle = true; leaderless(v, 1) },
+			[]string{"warning shards Sales continue, but backups are unavailable: shard 1 has no leader."}},
+		"a replica is filled": {func(v *api.Cluster) { v.FailureTolerance = 0 }, []string{"warning shards Sales continue, but any node failure would interrupt them"}},
+		"a replica lags": {func(v *api.Cluster) { v.Shards[0].Replicas[1].AppliedIndex = 9000 - FarBehind - 1 },
+			[]string{"warning replicas Sales continue, but node b is too far behind to take over from another node: it has 513 unapplied log entries in shard 0."}},
+		"a replica lags a little": {func(v *api.Cluster) { v.Shards[0].Replicas[1].AppliedIndex = 9000 - FarBehind }, nil},
+		"replicas differ": {func(v *api.Cluster) { v.Shards[0].Replicas[0].Hash = "03" },
+			[]string{"severe invariants Responses may be incorrect: the replicas of shard 0 on a and b have different states"}},
+		"a node ended itself": {func(v *api.Cluster) { v.Nodes[1].Fault = &api.Fault{Reason: "shard 3: it is damaged"} },
+			[]string{"severe invariants Node b exited to avoid returning incorrect results: shard 3: it is damaged."}},
+		"a disk is damaged": {func(v *api.Cluster) { down(v, "b"); v.Nodes[1].Fault = &api.Fault{Reason: "it is damaged", Data: true} },
+			[]string{"severe nodes Node b exited to avoid returning incorrect results: it is damaged.", "warning nodes Sales continue, but node b is down."}},
+		"memory fills":      {func(v *api.Cluster) { v.Nodes[0].MemoryUsed = 0.8 }, []string{"warning memory Sales continue, but node a is using 80% of the memory that is available for its data."}},
+		"memory is full":    {func(v *api.Cluster) { v.Nodes[0].MemoryUsed = 1 }, []string{"severe memory New reservations are rejected: node a has reached its memory limit."}},
+		"a node is drained": {func(v *api.Cluster) { v.Nodes[2].State = "drained" }, []string{"warning nodes Sales continue, but node c is drained"}},
+		"an upgrade": {func(v *api.Cluster) { v.Nodes[2].Version, v.Nodes[2].Format = "1.1", 5 },
+			[]string{"warning versions Sales continue during an upgrade: 1.0 runs on a, b; 1.1 runs on c; the cluster stays on format 4 until all nodes support format 5 (waiting for a; b)."}},
+		"an upgrade that can be finished": {func(v *api.Cluster) { v.Format, v.Nodes[0].MemoryUsed = 3, 0.8 },
+			[]string{"warning memory", "note versions Sales continue, and the upgrade is ready to finalize"}},
+		"a node is down meanwhile": {func(v *api.Cluster) { v.Format = 3; down(v, "b") },
+			[]string{"warning nodes", "warning versions Sales continue during an upgrade: the cluster stays on format 3 until all nodes support format 4 (waiting for b, which is unreachable)."}},
+		"two replicas in a zone": {func(v *api.Cluster) { v.Nodes[0].Zone, v.Nodes[1].Zone, v.Nodes[2].Zone = "x", "y", "y" },
+			[]string{"warning zones Sales continue, but a failure of zone y would interrupt them: shards 0-1 would lose quorum."}},
+		"no zone": {func(v *api.Cluster) { v.Nodes[1].Zone = "x" }, []string{"warning zones Sales continue, but a zone failure could interrupt them. Some nodes have a zone, but these do not: a, c."}},
+		"the worst first": {func(v *api.Cluster) { v.Nodes[0].MemoryUsed, v.Nodes[1].MemoryUsed = 0.9, 1 },
+			[]string{"severe memory New reservations are rejected", "warning memory"}},
+	} {
+		var v api.Cluster
+		if err := json.Unmarshal([]byte(wellCluster), &v); err != nil {
+			t.Fatal(err)
+		}
+		c.change(&v)
+		found := Of(&v)
+		if len(found) != len(c.want) {
+			t.Errorf("%s: %+v", name, found)
+			continue
+		}
+		for i, f := range found {
+			level := "warning"
+			switch {
+			case f.Severe:
+				level = "severe"
+			case f.Note:
+				level = "note"
+			}
+			if got := level + " " + f.Check + " " + f.What; !strings.HasPrefix(got, c.want[i]) || f.Do == "" || f.Command == "" {
+				t.Errorf("%s: %q with %q and %q, want %q", name, got, f.Do, f.Command, c.want[i])
+			}
+			if _, err := os.Stat("../../docs/runbooks/" + f.Runbook + ".md"); f.Runbook != "" && err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	}
+}
+
+// TestSince: buyers wait since there is no leader, and not since the first node went down.
+func TestSince(t *testing.T) {
+	leader := "a"
+	v := api.Cluster{Nodes: []api.Node{{ID: "a", Alive: true}, {ID: "b", Seen: 10}, {ID: "c", Seen: 50}}, Shards: []api.Shard{{Voters: []string{"a", "b", "c"}, LeaderSince: 51}}}
+	if got := Outage(&v).Since; got != 51 {
+		t.Errorf("nobody can buy since %d", got)
+	}
+	v.Shards[0].Leader = &leader
+	if got := Outage(&v).Since; got != 10 {
+		t.Errorf("a node is down since %d", got)
+	}
+}
+
+// TestAllJournalsMovedAway: no election helps then.
+func TestAllJournalsMovedAway(t *testing.T) {
+	v := api.Cluster{Shards: []api.Shard{{Replicas: []api.Replica{{Node: "a"}, {Node: "b", Rebuilding: true}, {Node: "c", Rebuilding: true}}}}}
+	if out := Outage(&v); !strings.Contains(out.Do, "put back") || len(out.Nodes) != 2 {
+		t.Errorf("%+v", out)
+	}
+}
+
+// TestWhoIsDownMayBeCutOff: the others can't tell, and to start it does not help then.
+func TestWhoIsDownMayBeCutOff(t *testing.T) {
+	if out := Outage(&api.Cluster{Nodes: []api.Node{{ID: "a", Alive: true}, {ID: "b"}}}); !strings.Contains(out.Do, "check its network") {
+		t.Errorf("%+v", out)
+	}
+}

@@ -1,0 +1,52 @@
+package diagnose
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"stockade/router/api"
+)
+
+// ofZones looks for zones that can't fail without stopping a shard. Who names only one has asked for no more.
+func ofZones(v *api.Cluster) []api.Trouble {
+	of := make(map[string]string) // by node
+	unnamed := make([]string, 0, len(v.Nodes))
+	for i := range v.Nodes {
+		n := &v.Nodes[i]
+		if of[n.ID] = n.Zone; n.Zone == "" {
+			unnamed = append(unnamed, n.ID)
+		}
+	}
+	if len(slices.Compact(slices.Sorted(maps.Values(of)))) < 2 {
+		return nil
+	}
+	if len(unnamed) > 0 {
+		return []api.Trouble{{
+			Check: zones, Nodes: unnamed, Command: `echo "zone: NAME" >> /etc/stockade/node.yaml`,
+			What: "Sales continue, but a zone failure could interrupt them. Some nodes have a zone, but these do not: " + strings.Join(unnamed, ", ") + ".",
+			Do:   "Set a zone on each of these nodes, and restart them one at a time.",
+		}}
+	}
+	needs := make(map[string][]int) // shards, by the zone that has a majority of their voters
+	for _, s := range v.Shards {
+		voters := make(map[string]int)
+		for _, node := range s.Voters {
+			if zone := of[node]; zone != "" {
+				if voters[zone]++; voters[zone] == (len(s.Voters)+1)/2 {
+					needs[zone] = append(needs[zone], s.Shard)
+				}
+			}
+		}
+	}
+	var found []api.Trouble
+	for _, zone := range slices.Sorted(maps.Keys(needs)) {
+		found = append(found, api.Trouble{
+			Check: zones, Command: "stockade cluster status",
+			What: fmt.Sprintf("Sales continue, but a failure of zone %s would interrupt them: %s would lose quorum.", zone, api.ShardList(needs[zone])),
+			Do:   "Replicas are redistributed automatically when the cluster has nodes in three zones. If it has fewer zones, add a node in another zone.",
+		})
+	}
+	return found
+}

@@ -1,0 +1,50 @@
+//go:build !nethttp
+
+package eventloop
+
+import (
+	"crypto/tls"
+	"net"
+	"net/http"
+)
+
+// http2Server serves the connections that have negotiated HTTP/2. They never reach a loop. It is separate from the
+// server for lent connections, which must keep accepting connections during a shutdown.
+type http2Server struct {
+	*http.Server
+	queue *connQueue
+}
+
+// newHTTP2Server returns a server with the handler and the limits of another one.
+func newHTTP2Server(like *http.Server, maxConns int) http2Server {
+	return http2Server{
+		Server: &http.Server{
+			Handler:           like.Handler,
+			ReadTimeout:       like.ReadTimeout,
+			ReadHeaderTimeout: like.ReadHeaderTimeout,
+			WriteTimeout:      like.WriteTimeout,
+			IdleTimeout:       like.IdleTimeout,
+			MaxHeaderBytes:    like.MaxHeaderBytes,
+			ErrorLog:          like.ErrorLog,
+		},
+		queue: newConnQueue(maxConns),
+	}
+}
+
+// run serves until Shutdown or Close is called. No connection may be queued after that call.
+func (s http2Server) run() {
+	_ = s.Serve(s.queue) // It returns only ErrServerClosed.
+	for len(s.queue.conns) > 0 {
+		_ = (<-s.queue.conns).Close()
+	}
+}
+
+// tlsStateOf returns the state of a connection whose handshake is complete. It returns nil if the connection does not
+// use TLS.
+func tlsStateOf(c net.Conn) *tls.ConnectionState {
+	secure, ok := c.(*tls.Conn)
+	if !ok {
+		return nil
+	}
+	return new(secure.ConnectionState())
+}

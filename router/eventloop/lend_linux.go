@@ -1,0 +1,188 @@
+//go:build !nethttp
+
+package eventloop
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// lend lets net/http serve the request at the start of data. net/http gets the connection for this request only; then
+// the loop continues.
+func (c *conn) lend(data []byte, head head) {
+	l := c.loop
+	delete(l.conns, int32(c.socket.fd))
+	_ = unix.EpollCtl(l.poll.fd, unix.EPOLL_CTL_DEL, c.socket.fd, nil) // it was registered
+	lent := &lentConn{
+		file: c.socket.startBlocking(), conn: c, early: bytes.Clone(data),
+		left: int64(head.length) + max(head.contentLength, 0), chunked: head.contentLength < 0,
+	}
+	c.state, c.in, c.bodyLate = lending, nil, false
+	l.lent++
+	if c.tlsState != nil {
+		l.server.lent.conns <- lentTLSConn{lent} // buffered for all connections
+	} else {
+		l.server.lent.conns <- lent
+	}
+}
+
+// returned takes a connection back from net/http, with the input received for the next request.
+func (c *conn) returned(in []byte) {
+	c.loop.lent--
+	c.served, c.in = true, nil
+	if err := c.socket.stopBlocking(); err != nil { // probably too many open files
+		_ = c.socket.Close() // A TLS alert could block the loop now.
+		c.ended()
+		return
+	}
+	c.attach(c.loop.server.http.IdleTimeout)
+	switch {
+	case c.loop.stopping, len(in) == 0 && c.loop.server.draining.Load():
+		c.close()
+	case len(in) > 0 && c.state == reading:
+		c.take(in)
+	}
+}
+
+// closedWhileLent ends a connection that net/http has closed.
+func (c *conn) closedWhileLent() {
+	c.loop.lent--
+	c.ended()
+}
+
+// lentConn is a connection while net/http serves one of its requests. Reads
+// behind the end of the request block until the client leaves. When net/http
+// tries to read the next request it gets EOF, and closes the connection, which
+// returns it to the loop.
+type lentConn struct {
+	file    *os.File // of the socket
+	conn    *conn
+	early   []byte // input received before, or behind the request's end
+	left    int64  // remaining bytes of the head and a body of known length
+	chunked bool
+	chunks  chunks
+
+	idle   atomic.Bool // the request was answered, and the connection can be reused
+	intact atomic.Bool // net/http has got EOF instead of another request
+	once   sync.Once
+}
+
+// lentTLSConn is a lentConn that uses TLS.
+type lentTLSConn struct{ *lentConn }
+
+// ConnectionState is how net/http fills in Request.TLS for a connection that is not a *tls.Conn.
+func (c lentTLSConn) ConnectionState() tls.ConnectionState { return *c.conn.tlsState }
+
+// markIdle records that net/http has answered the request.
+func (c *lentConn) markIdle() { c.idle.Store(true) }
+
+// LocalAddr implements net.Conn.
+func (c *lentConn) LocalAddr() net.Addr { return c.conn.socket.local }
+
+// RemoteAddr implements net.Conn.
+func (c *lentConn) RemoteAddr() net.Addr { return c.conn.socket.remote }
+
+// SetDeadline implements net.Conn.
+func (c *lentConn) SetDeadline(at time.Time) error { return c.file.SetDeadline(at) }
+
+// SetReadDeadline implements net.Conn.
+func (c *lentConn) SetReadDeadline(at time.Time) error { return c.file.SetReadDeadline(at) }
+
+// SetWriteDeadline implements net.Conn.
+func (c *lentConn) SetWriteDeadline(at time.Time) error { return c.file.SetWriteDeadline(at) }
+
+// Write implements net.Conn.
+func (c *lentConn) Write(p []byte) (int, error) { return c.conn.stream.Write(p) }
+
+// Read implements net.Conn.
+func (c *lentConn) Read(p []byte) (int, error) {
+	switch {
+	case c.idle.Load():
+		c.intact.Store(c.over())
+		return 0, io.EOF
+	case c.over():
+		return 0, c.waitForEnd()
+	case len(c.early) > 0:
+		n, err := c.own(p[:copy(p, c.early)])
+		c.early = c.early[n:]
+		return n, err
+	}
+	got, err := c.conn.stream.Read(p)
+	if got == 0 { // Otherwise, the next read reports any error again.
+		return 0, err
+	}
+	n, err := c.own(p[:got])
+	c.early = bytes.Clone(p[n:got])
+	return n, err
+}
+
+// over reports whether the whole request was read.
+func (c *lentConn) over() bool { return c.left == 0 && (!c.chunked || c.chunks.part == chunksEnd) }
+
+// own returns how many of the bytes read belong to the request.
+func (c *lentConn) own(b []byte) (int, error) {
+	n := int(min(int64(len(b)), c.left))
+	c.left -= int64(n)
+	if !c.chunked {
+		return n, nil
+	}
+	more, err := c.chunks.take(b[n:])
+	return n + more, err
+}
+
+// waitForEnd blocks until the client leaves, or until the read deadline.
+func (c *lentConn) waitForEnd() error {
+	raw, err := c.file.SyscallConn()
+	if err != nil {
+		return err
+	}
+	err = raw.Read(func(fd uintptr) bool {
+		// Unread input must not hide the end. A TLS client sends an alert before it closes the connection.
+		ended := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
+		n, err := unix.Poll(ended, 0)
+		for errors.Is(err, unix.EINTR) {
+			n, err = unix.Poll(ended, 0)
+		}
+		return n > 0 || err != nil
+	})
+	if err != nil {
+		return err
+	}
+	return io.EOF
+}
+
+// CloseWrite lets net/http close the connection in two steps.
+func (c *lentConn) CloseWrite() error {
+	if err := closeTLSWrite(c.conn.stream); err != nil {
+		return err
+	}
+	raw, err := c.file.SyscallConn()
+	if err != nil {
+		return err
+	}
+	return errors.Join(raw.Control(func(fd uintptr) { err = unix.Shutdown(int(fd), unix.SHUT_WR) }), err)
+}
+
+// Close implements net.Conn. It returns the connection to the loop if net/http has finished the request cleanly.
+func (c *lentConn) Close() error {
+	err := net.ErrClosed
+	c.once.Do(func() {
+		if c.intact.Load() {
+			err = nil
+			c.conn.loop.post(task{do: func() { c.conn.returned(c.early) }})
+			return
+		}
+		err = c.conn.stream.Close()
+		c.conn.loop.post(task{do: c.conn.closedWhileLent})
+	})
+	return err
+}

@@ -1,0 +1,186 @@
+//go:build !nethttp
+
+package eventloop
+
+import (
+	"errors"
+	"net/http"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// sweepEvery is how late a timeout may be noticed.
+const sweepEvery = 500 * time.Millisecond
+
+// inputBatch is the size of a loop's input buffer. It has room for about maxEvents requests of the usual size.
+const inputBatch = 5 * maxInput
+
+// loop serves connections on one goroutine, which alone uses them and the loop's fields, except
+// those of the tasks.
+type loop struct {
+	server *loops
+	poll   *poller
+
+	conns    map[int32]*conn // by descriptor
+	lent     int             // connections lent to net/http
+	now      time.Time
+	sweepAt  time.Time
+	stopping bool
+	input    [inputBatch]byte // shared by all connections
+	output   []byte
+	date     []byte
+	dateOf   int64 // the second for which date is valid
+
+	mu    sync.Mutex
+	tasks []task
+}
+
+// task is a function to run on the loop. With a connection it writes the answer to its request.
+type task struct {
+	conn *conn
+	do   func()
+}
+
+func newLoop(s *loops) (*loop, error) {
+	p, err := newPoller()
+	return &loop{server: s, poll: p, conns: make(map[int32]*conn)}, err
+}
+
+// post runs a task on the loop. It does not block.
+func (l *loop) post(t task) {
+	l.mu.Lock()
+	l.tasks = append(l.tasks, t)
+	l.mu.Unlock()
+	l.poll.wake()
+}
+
+// run serves until stop was called and all connections are closed.
+func (l *loop) run() {
+	defer l.poll.close()
+	var tasks []task
+	for !l.stopping || len(l.conns)+l.lent > 0 {
+		events := l.poll.wait(l.nextSweep(), l.hasTasks)
+		l.now = time.Now()
+		l.handleEvents(events)
+		l.mu.Lock()
+		tasks, l.tasks = l.tasks, tasks[:0]
+		l.mu.Unlock()
+		l.perform(tasks)
+		clear(tasks)
+		if !l.now.Before(l.sweepAt) {
+			l.sweep()
+		}
+	}
+}
+
+// handleEvents reads from all connections that are ready, and only then serves their requests. Alternating between
+// system calls and handlers is slower, because each evicts the other from the CPU's caches.
+func (l *loop) handleEvents(events []unix.EpollEvent) {
+	free := l.input[maxInput:] // The start is for conn.read.
+	for _, e := range events {
+		if c := l.conns[e.Fd]; c != nil {
+			c.event(e.Events)
+			free = c.readAhead(free)
+		}
+	}
+	for _, e := range events {
+		if c := l.conns[e.Fd]; c != nil {
+			c.advance()
+		}
+	}
+}
+
+func (l *loop) hasTasks() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.tasks) > 0
+}
+
+// nextSweep is when a timeout may have to be noticed; zero: there is none.
+func (l *loop) nextSweep() time.Time {
+	if len(l.conns) == 0 {
+		return time.Time{}
+	}
+	return l.sweepAt
+}
+
+// perform runs tasks. It builds all responses before it writes any, for the same reason as handleEvents. A panic of a
+// handler closes its connection, as in net/http.
+func (l *loop) perform(tasks []task) {
+	for _, t := range tasks {
+		if t.conn != nil && !l.guarded(t.do) {
+			t.conn.close()
+		}
+	}
+	for _, t := range tasks {
+		if t.conn != nil {
+			t.conn.answered()
+		} else {
+			t.do()
+		}
+	}
+}
+
+// guarded calls a handler's function; false if it panicked.
+func (l *loop) guarded(do func()) (ok bool) {
+	defer func() { l.rescue(recover()) }()
+	do()
+	return true
+}
+
+// rescue logs a handler's panic, unless it is http.ErrAbortHandler.
+func (l *loop) rescue(fault any) {
+	if err, ok := fault.(error); fault == nil || ok && errors.Is(err, http.ErrAbortHandler) {
+		return
+	}
+	if log := l.server.http.ErrorLog; log != nil {
+		log.Printf("http: panic in event loop: %v\n%s", fault, debug.Stack())
+	}
+}
+
+// sweep ends states that have timed out.
+func (l *loop) sweep() {
+	l.sweepAt = l.now.Add(sweepEvery)
+	for _, c := range l.conns {
+		if !c.until.IsZero() && l.now.After(c.until) {
+			c.late()
+		}
+	}
+}
+
+// drain closes idle connections. A new connection stays open, because its first request may be on its way.
+func (l *loop) drain() {
+	for _, c := range l.conns {
+		if c.state == reading && c.served && len(c.in) == 0 {
+			c.close()
+		}
+	}
+}
+
+// stop closes all connections. It cancels the requests being handled and waits for them.
+func (l *loop) stop() {
+	l.stopping = true
+	for _, c := range l.conns {
+		c.hangUp()
+	}
+}
+
+// after returns when a timeout ends; zero for no timeout.
+func (l *loop) after(timeout time.Duration) time.Time {
+	if timeout == 0 {
+		return time.Time{}
+	}
+	return l.now.Add(timeout)
+}
+
+// httpDate returns the value of the Date header.
+func (l *loop) httpDate() []byte {
+	if second := l.now.Unix(); second != l.dateOf {
+		l.dateOf = second
+		l.date = l.now.UTC().AppendFormat(l.date[:0], http.TimeFormat)
+	}
+	return l.date
+}

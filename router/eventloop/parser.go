@@ -1,0 +1,223 @@
+package eventloop
+
+import (
+	"bytes"
+	"errors"
+	"net/http"
+	"net/textproto"
+	"net/url"
+	"strings"
+)
+
+// Errors of parseHead. Each ends the connection, because the start of the next request is
+// unknown.
+var (
+	errLine      = errors.New("malformed line ending: lines must end with CRLF and contain no other CR or LF")
+	errStart     = errors.New("malformed request line: expected a method, a path or URL, and HTTP/1.1 or HTTP/1.0")
+	errField     = errors.New("malformed header: expected a name, a colon, and a value")
+	errHost      = errors.New("exactly one valid Host header is required")
+	errLength    = errors.New("invalid or conflicting Content-Length and Transfer-Encoding headers")
+	errLargeHead = errors.New("request headers exceed the size limit")
+)
+
+// head describes the head of a request: where it ends, and how the body and the connection are framed.
+type head struct {
+	length        int   // It is 0 if the head is incomplete.
+	contentLength int64 // It is -1 for a chunked body.
+	http10        bool
+}
+
+// parseHead reads the head at the start of b into r. It sets the method, the path, the query, the host and the header,
+// whose memory it reuses.
+//
+// It rejects everything that other servers or proxies might interpret differently, even if net/http accepts it: lines
+// that don't end with CR LF, folded headers, space before a colon, several lengths or hosts, a length together with
+// chunks, encodings other than chunked, targets other than a path or an HTTP URL, and characters that are invalid in
+// URIs. net/http must interpret whatever it accepts in the same way; FuzzParse compares them.
+func parseHead(b []byte, r *Request, limit int) (head, error) {
+	n, err := headLength(b)
+	switch {
+	case err != nil:
+		return head{}, err
+	case n > limit || n == 0 && len(b) > limit:
+		return head{}, errLargeHead
+	case n == 0:
+		return head{}, nil
+	}
+	h := head{length: n}
+	line, fields := cutLine(string(b[:n-2])) // without the empty line
+	if err := h.parseLine(line, r); err != nil {
+		return head{}, err
+	}
+	if err := parseFields(fields, r); err != nil {
+		return head{}, err
+	}
+	if err := h.findHost(r); err != nil {
+		return head{}, err
+	}
+	if err := h.frameBody(r.Header); err != nil {
+		return head{}, err
+	}
+	return h, nil
+}
+
+// cutLine splits off the first line of a text whose line endings headLength has checked.
+func cutLine(text string) (line, rest string) {
+	end := strings.IndexByte(text, '\r')
+	if end < 0 {
+		return text, ""
+	}
+	return text[:end], text[end+len("\r\n"):]
+}
+
+// headLength finds the empty line that ends a head; 0 if it is missing.
+func headLength(b []byte) (int, error) {
+	for at := 0; ; {
+		end := bytes.IndexByte(b[at:], '\n')
+		line := b[at:]
+		if end >= 0 {
+			line = line[:end]
+		}
+		cr := bytes.IndexByte(line, '\r')
+		if cr >= 0 && cr != len(line)-1 || cr < 0 && end >= 0 {
+			return 0, errLine
+		}
+		if end < 0 {
+			return 0, nil
+		}
+		at += end + 1
+		if end == 1 {
+			return at, nil
+		}
+	}
+}
+
+// parseLine reads the request line. It sets the host only if the target is a URL.
+func (h *head) parseLine(line string, r *Request) error {
+	method, rest, _ := strings.Cut(line, " ")
+	target, proto, _ := strings.Cut(rest, " ")
+	h.http10 = proto == "HTTP/1.0"
+	if !all(method, isToken) || !h.http10 && proto != "HTTP/1.1" {
+		return errStart
+	}
+	r.Method = method
+	if all(target, isPlain) && target[0] == '/' {
+		r.Path, r.RawQuery, r.Host = target, "", ""
+		return nil
+	}
+	if !all(target, isTarget) {
+		return errStart
+	}
+	u, err := url.ParseRequestURI(target)
+	if err != nil || target[0] != '/' && !isWhole(u) && (target != "*" || method != http.MethodOptions) {
+		return errStart
+	}
+	r.Path, r.RawQuery, r.Host = u.EscapedPath(), u.RawQuery, u.Host
+	return nil
+}
+
+// isWhole reports whether a target is a URL with a host, as clients send it to proxies.
+func isWhole(u *url.URL) bool {
+	return (u.Scheme == "http" || u.Scheme == "https") && u.User == nil && all(u.Host, isHost)
+}
+
+// parseFields reads the header lines.
+func parseFields(fields string, r *Request) error {
+	clear(r.Header) // Otherwise, each unused element could keep the head of another earlier request alive.
+	r.Header = r.Header[:0]
+	for fields != "" {
+		var line string
+		line, fields = cutLine(fields)
+		colon := strings.IndexByte(line, ':')
+		if colon < 0 {
+			return errField
+		}
+		name, value := line[:colon], textproto.TrimString(line[colon+1:])
+		if !all(name, isToken) || value != "" && !all(value, isText) {
+			return errField
+		}
+		r.Header = append(r.Header, Field{Name: name, Value: value})
+	}
+	return nil
+}
+
+// findHost checks the Host header, and uses it unless the target has a host (RFC 9112, section 3.2.2).
+func (h *head) findHost(r *Request) error {
+	host, count := r.Header.Lookup("Host")
+	if count > 1 || count == 0 && !h.http10 || host != "" && !all(host, isHost) {
+		return errHost
+	}
+	if r.Host == "" {
+		r.Host = host
+	}
+	return nil
+}
+
+// frameBody determines the length of the body.
+func (h *head) frameBody(header Header) error {
+	length, lengths := header.Lookup("Content-Length")
+	coding, codings := header.Lookup("Transfer-Encoding")
+	switch {
+	case lengths+codings == 0:
+		return nil
+	case lengths+codings > 1:
+		return errLength
+	case codings == 1:
+		if !sameName(coding, "chunked") || h.http10 {
+			return errLength
+		}
+		h.contentLength = -1
+		return nil
+	}
+	const maxDigits = 18 // fits in 63 bits
+	if len(length) > maxDigits || !all(length, isDigit) {
+		return errLength
+	}
+	for _, digit := range []byte(length) {
+		h.contentLength = 10*h.contentLength + int64(digit-'0')
+	}
+	return nil
+}
+
+// class is a set of character types.
+type class uint8
+
+const (
+	isToken  class = 1 << iota // in methods and header names
+	isTarget                   // in paths with queries (RFC 3986)
+	isPlain                    // in paths without encodings
+	isHost
+	isDigit
+	isText // in header values
+)
+
+// classes has the types of each byte.
+var classes = func() (table [256]class) {
+	add := func(chars string, c class) {
+		for _, char := range []byte(chars) {
+			table[char] |= c
+		}
+	}
+	add("0123456789", isDigit)
+	add("0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-._~", isToken|isTarget|isPlain|isHost)
+	add("!#$%&'*+^`|", isToken)
+	add("/:", isTarget|isPlain)
+	add("?%@!$&'()*+,;=", isTarget)
+	add(":[]%", isHost)
+	for char := range table {
+		if char >= ' ' && char != 0x7f || char == '\t' {
+			table[char] |= isText
+		}
+	}
+	return table
+}()
+
+// all reports whether s is not empty and has only characters of one type.
+func all(s string, c class) bool {
+	for i := range len(s) {
+		if classes[s[i]]&c == 0 {
+			return false
+		}
+	}
+	return s != ""
+}

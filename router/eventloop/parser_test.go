@@ -1,0 +1,261 @@
+package eventloop
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"reflect"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+const testHead = 8 << 10
+
+// parsed reads a head into a new request.
+func parsed(b []byte) (*Request, head, error) {
+	r := new(Request)
+	h, err := parseHead(b, r, testHead)
+	return r, h, err
+}
+
+// headerMap returns a header as net/http passes it to a handler.
+func headerMap(header Header) http.Header {
+	fields := make(http.Header)
+	for _, f := range header {
+		fields.Add(f.Name, f.Value)
+	}
+	fields.Del("Host")
+	fields.Del("Transfer-Encoding")
+	return fields
+}
+
+// TestParseRefuses has requests that others might interpret differently, with the expected
+// error.
+func TestParseRefuses(t *testing.T) {
+	const start, host = "GET / HTTP/1.1\r\n", "Host: a\r\n"
+	for input, want := range map[string]error{
+		"GET / HTTP/1.1\nHost: a\r\n\r\n":                                                 errLine,
+		"GET / HTTP/1.1\r\nHost: a\n\n":                                                   errLine,
+		start + host + "A: b\rC: d\r\n\r\n":                                               errLine,
+		start + host + "A: b\r\r\n\r\n":                                                   errLine,
+		"GET / HTTP/1.1\rH":                                                               errLine,
+		"\r\n" + start + host + "\r\n":                                                    errStart,
+		"GET  / HTTP/1.1\r\n" + host + "\r\n":                                             errStart,
+		"GET / HTTP/1.1 \r\n" + host + "\r\n":                                             errStart,
+		" GET / HTTP/1.1\r\n" + host + "\r\n":                                             errStart,
+		"GET\t/ HTTP/1.1\r\n" + host + "\r\n":                                             errStart,
+		"G(T / HTTP/1.1\r\n" + host + "\r\n":                                              errStart,
+		"GET /\r\n" + host + "\r\n":                                                       errStart,
+		"GET / HTTP/1.2\r\n" + host + "\r\n":                                              errStart,
+		"GET / HTTP/2.0\r\n" + host + "\r\n":                                              errStart,
+		"GET / http/1.1\r\n" + host + "\r\n":                                              errStart,
+		"GET a HTTP/1.1\r\n" + host + "\r\n":                                              errStart,
+		"GET ftp://a/ HTTP/1.1\r\n" + host + "\r\n":                                       errStart,
+		"GET http:/a HTTP/1.1\r\n" + host + "\r\n":                                        errStart,
+		"GET http:a HTTP/1.1\r\n" + host + "\r\n":                                         errStart,
+		"GET http://b@a/ HTTP/1.1\r\n" + host + "\r\n":                                    errStart,
+		"GET http://a/ HTTP/1.1\r\n\r\n":                                                  errHost,
+		"GET * HTTP/1.1\r\n" + host + "\r\n":                                              errStart,
+		"CONNECT a:80 HTTP/1.1\r\n" + host + "\r\n":                                       errStart,
+		"GET /a#b HTTP/1.1\r\n" + host + "\r\n":                                           errStart,
+		"GET /%zz HTTP/1.1\r\n" + host + "\r\n":                                           errStart,
+		"GET /\x80 HTTP/1.1\r\n" + host + "\r\n":                                          errStart,
+		start + host + "A : b\r\n\r\n":                                                    errField,
+		start + host + "A: b\r\n c\r\n\r\n":                                               errField,
+		start + host + "A: b\r\n\tc: d\r\n\r\n":                                           errField,
+		start + host + ": b\r\n\r\n":                                                      errField,
+		start + host + "A\r\n\r\n":                                                        errField,
+		start + host + "A: b\x00\r\n\r\n":                                                 errField,
+		start + host + "A\x0b: b\r\n\r\n":                                                 errField,
+		start + "\r\n":                                                                    errHost,
+		start + host + host + "\r\n":                                                      errHost,
+		start + "Host: a/b\r\n\r\n":                                                       errHost,
+		start + "Host: a, b\r\n\r\n":                                                      errHost,
+		start + host + "Content-Length: 1\r\nContent-Length: 1\r\n\r\n":                   errLength,
+		start + host + "Content-Length: 1, 1\r\n\r\n":                                     errLength,
+		start + host + "Content-Length: +1\r\n\r\n":                                       errLength,
+		start + host + "Content-Length: -1\r\n\r\n":                                       errLength,
+		start + host + "Content-Length: 0x1\r\n\r\n":                                      errLength,
+		start + host + "Content-Length:\r\n\r\n":                                          errLength,
+		start + host + "Content-Length: 9999999999999999999\r\n\r\n":                      errLength,
+		start + host + "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n":          errLength,
+		start + host + "Transfer-Encoding: gzip, chunked\r\n\r\n":                         errLength,
+		start + host + "Transfer-Encoding: identity\r\n\r\n":                              errLength,
+		start + host + "Transfer-Encoding: chunked\r\nTransfer-Encoding: chunked\r\n\r\n": errLength,
+		"GET / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n":                            errLength,
+		start + host + strings.Repeat("A: b\r\n", testHead/6):                             errLargeHead,
+		start + host + "A: " + strings.Repeat("b", testHead) + "\r\n\r\n":                 errLargeHead,
+	} {
+		if _, h, err := parsed([]byte(input)); h.length != 0 || !errors.Is(err, want) {
+			t.Errorf("%.80q: %+v, %v, want %v", input, h, err, want)
+		}
+	}
+}
+
+// TestParseWaits: no prefix of a valid request is refused.
+func TestParseWaits(t *testing.T) {
+	whole := []byte("POST /a/b?c=%20d HTTP/1.1\r\nHost: a:80\r\ncontent-length: 3\r\nA: \t b \r\nA: c\r\nEmpty:\r\n\r\nabc")
+	for i := range len(whole) - 3 {
+		if _, h, err := parsed(whole[:i]); h.length != 0 || err != nil {
+			t.Fatalf("%q: %+v, %v", whole[:i], h, err)
+		}
+	}
+	r, h, err := parsed(whole)
+	if err != nil || h != (head{length: len(whole) - 3, contentLength: 3}) || r.Host != "a:80" || r.RawQuery != "c=%20d" {
+		t.Errorf("%+v, %+v, %v", r, h, err)
+	}
+	want := Header{{"Host", "a:80"}, {"content-length", "3"}, {"A", "b"}, {"A", "c"}, {"Empty", ""}}
+	if !reflect.DeepEqual(r.Header, want) {
+		t.Errorf("got the header %v, want %v", r.Header, want)
+	}
+}
+
+// TestParseDropsEarlierHeads checks that a reused header has no references to an earlier, longer request.
+func TestParseDropsEarlierHeads(t *testing.T) {
+	r, _, _ := parsed([]byte("GET / HTTP/1.1\r\nHost: a\r\nA: b\r\n\r\n"))
+	if _, err := parseHead([]byte("GET / HTTP/1.1\r\nHost: a\r\n\r\n"), r, testHead); err != nil {
+		t.Fatal(err)
+	}
+	if left := r.Header[:2][1]; left != (Field{}) {
+		t.Errorf("the header still refers to %v, want nothing of the earlier request", left)
+	}
+}
+
+// FuzzParse compares the parser with net/http: for accepted input both must read the same
+// request, and find the next one at the same byte.
+func FuzzParse(f *testing.F) {
+	for _, seed := range []string{
+		"GET / HTTP/1.1\r\nHost: a\r\n\r\n",
+		"POST /v1/reservations HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\nContent-Type: application/json\r\n\r\n{}",
+		"POST /a%2Fb;c?d=e HTTP/1.1\r\nHost: [::1]:80\r\nTransfer-Encoding: Chunked\r\n\r\n1;a=b\r\nx\r\n0a\r\n0123456789\r\n0\r\n\r\n",
+		"POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\nTrailer: B\r\n\r\n0\r\nB: c\r\n\r\n",
+		"POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n0\r\n\r\n", // a trailer without a colon
+		"GET http://b:80/a%2Fb?c=d HTTP/1.1\r\nHost: a\r\n\r\n",
+		"OPTIONS HTTPS://[::1] HTTP/1.0\r\n\r\n",
+		"OPTIONS * HTTP/1.0\r\nConnection: keep-alive\r\n\r\n",
+		"GET /(a)!//b:c/./../*'? HTTP/1.1\r\nhost: a\r\nCookie: a; b\r\nX_y: \xff\r\nPragma: no-cache\r\n\r\n",
+		"PUT / HTTP/1.1\r\nHost:\r\nExpect: 100-continue\r\nContent-Length: 0\r\nConnection: close\r\n\r\n",
+	} {
+		f.Add([]byte(seed))
+	}
+	server := newReference()
+	f.Fuzz(func(t *testing.T, input []byte) {
+		r, head, err := parsed(input)
+		if err != nil || head.length == 0 {
+			return
+		}
+		end, whole := bodyEnd(input, head)
+		if !whole {
+			return
+		}
+		const next = "GET /next HTTP/1.1\r\nHost: next\r\n\r\n"
+		seen := server.read(append(bytes.Clone(input[:end]), next...))
+		if r.Header.Has("Expect") || r.Header.Has("Trailer") {
+			return // loops never serve such requests, and net/http has more rules for them
+		}
+		if len(seen) == 0 {
+			t.Fatalf("net/http refuses %q", input[:end])
+		}
+		compare(t, r, head, seen[0])
+		if !seen[0].Close && (len(seen) != 2 || seen[1].RequestURI != "/next" || seen[1].Host != "next") {
+			t.Errorf("behind %q net/http reads %+v", input[:end], seen[1:])
+		}
+	})
+}
+
+// bodyEnd finds the end of a request; whole is false if it is incomplete.
+func bodyEnd(input []byte, h head) (end int, whole bool) {
+	if h.contentLength >= 0 {
+		return h.length + int(h.contentLength), int64(len(input)-h.length) >= h.contentLength
+	}
+	var c chunks
+	n, err := c.take(input[h.length:])
+	return h.length + n, err == nil && c.part == chunksEnd
+}
+
+// compare compares a request with net/http's.
+func compare(t *testing.T, got *Request, h head, want *seenRequest) {
+	t.Helper()
+	if got.Method != want.Method || h.http10 != (want.Proto == "HTTP/1.0") || got.Host != want.Host ||
+		h.contentLength != want.ContentLength {
+		t.Errorf("got %+v, %+v\nwant %+v", got, h, want.Request)
+	}
+	if got.Path != want.URL.EscapedPath() || got.RawQuery != want.URL.RawQuery {
+		t.Errorf("got the path %q and the query %q, want %#v", got.Path, got.RawQuery, want.URL)
+	}
+	if got.Header.Has("Pragma") && !got.Header.Has("Cache-Control") {
+		delete(want.Header, "Cache-Control") // added by net/http
+	}
+	if !reflect.DeepEqual(headerMap(got.Header), want.Header) {
+		t.Errorf("got %v\nwant %v", got.Header, want.Header)
+	}
+	for name, values := range want.Header {
+		first, count := got.Header.Lookup(name)
+		if first != values[0] || count != len(values) || !reflect.DeepEqual(got.Header.Values(name), values) {
+			t.Errorf("looking up %s in %v: want %q", name, got.Header, values)
+		}
+	}
+	if want.err != nil || want.ContentLength >= 0 && int64(want.read) != want.ContentLength {
+		t.Errorf("net/http read %d bytes of the body: %v", want.read, want.err)
+	}
+}
+
+// reference is a net/http server with connections in memory.
+type reference struct{ conns chan net.Conn }
+
+// seenRequest is a request as net/http passed it to its handler.
+type seenRequest struct {
+	*http.Request
+	read int
+	err  error
+}
+
+func newReference() *reference {
+	r := &reference{conns: make(chan net.Conn)}
+	type key struct{}
+	server := &http.Server{
+		MaxHeaderBytes: testHead, DisableGeneralOptionsHandler: true,
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, key{}, c) },
+		Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			body, err := io.ReadAll(r.Body)
+			c, _ := r.Context().Value(key{}).(*scripted)
+			c.seen = append(c.seen, &seenRequest{r, len(body), err})
+		}),
+	}
+	go server.Serve(r) //nolint:errcheck // serves until the process ends
+	return r
+}
+
+// read returns the requests that net/http reads from this input.
+func (r *reference) read(input []byte) []*seenRequest {
+	c := &scripted{input: bytes.NewReader(input), closed: make(chan struct{})}
+	r.conns <- c
+	<-c.closed
+	return c.seen
+}
+
+func (r *reference) Accept() (net.Conn, error) { return <-r.conns, nil }
+func (r *reference) Close() error              { return nil }
+func (r *reference) Addr() net.Addr            { return new(net.TCPAddr) }
+
+// scripted is a connection with fixed input that discards output.
+type scripted struct {
+	input  *bytes.Reader
+	seen   []*seenRequest
+	once   sync.Once
+	closed chan struct{}
+}
+
+func (c *scripted) Read(p []byte) (int, error)       { return c.input.Read(p) }
+func (c *scripted) Write(p []byte) (int, error)      { return len(p), nil }
+func (c *scripted) Close() error                     { c.once.Do(func() { close(c.closed) }); return nil }
+func (c *scripted) LocalAddr() net.Addr              { return new(net.TCPAddr) }
+func (c *scripted) RemoteAddr() net.Addr             { return new(net.TCPAddr) }
+func (c *scripted) SetDeadline(time.Time) error      { return nil }
+func (c *scripted) SetReadDeadline(time.Time) error  { return nil }
+func (c *scripted) SetWriteDeadline(time.Time) error { return nil }

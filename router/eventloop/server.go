@@ -1,0 +1,36 @@
+package eventloop
+
+import (
+	"context"
+	"net"
+	"net/http"
+)
+
+// Handler is an http.Handler that can serve some requests without blocking.
+type Handler interface {
+	http.Handler
+	// ServeAsync starts to serve a request, or returns false to leave it to ServeHTTP. It must not block. If it returns
+	// true, the handler must call x.Finish once the response is decided. If the client leaves, which Request.Context
+	// and x.Pending report, the handler must call it at once.
+	ServeAsync(x *Exchange) bool
+}
+
+// Server has the methods of *http.Server that a program needs, with the same meaning.
+type Server interface {
+	Serve(l net.Listener) error
+	Shutdown(ctx context.Context) error
+	Close() error
+}
+
+// Secure adds TLS to a listener. The returned listener accepts a *tls.Conn whose handshake is complete, or a connection
+// without TLS. Each layer that it adds to a connection must expose the one below with a NetConn method, as tls.Conn
+// does. A nil Secure means that the server does not use TLS.
+type Secure func(net.Listener) net.Listener
+
+// apply returns the listener from which the server accepts its connections.
+func (secure Secure) apply(l net.Listener) net.Listener {
+	if secure == nil {
+		return l
+	}
+	return secure(l)
+}

@@ -1,0 +1,111 @@
+package clusterconfig
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"stockade/raftfsm/format"
+	"stockade/shard/shardrpc"
+)
+
+func newMember(name string) Member {
+	return Member{ID: shardrpc.NodeID(name), Incarnation: newIncarnation(), Address: name}
+}
+
+// A cluster lives through changes of all kinds. Each one gives a cluster that can be read again and whose
+// shards never have fewer replicas than before, or is refused with a reason and changes nothing.
+func TestChangesOfACluster(t *testing.T) {
+	ops := []Op{Join, Join, Drain, Undrain, Remove, Replace, Handoff, forget}
+	rapid.Check(t, func(t *rapid.T) {
+		cfg := twoNodes()
+		cfg.Shards = rapid.IntRange(1, 8).Draw(t, "shards")
+		now := newCluster(cfg, []Member{newMember("n0")})
+		for range rapid.IntRange(1, 20).Draw(t, "changes") {
+			node := fmt.Sprint("n", rapid.IntRange(0, 6).Draw(t, "node"))
+			change := Change{Op: rapid.SampledFrom(ops).Draw(t, "op"), Node: shardrpc.NodeID(node), Member: newMember(node)}
+			if known, ok := now.Member(change.Node); ok && change.Op == Join && rapid.Bool().Draw(t, "it moves") {
+				change.Member = known
+				change.Member.Zone = rapid.SampledFrom([]string{"", "x", "y"}).Draw(t, "zone")
+			}
+			next, err := now.Changed(change)
+			if err != nil {
+				if refused, ok := errors.AsType[*RefusedError](err); !ok || refused.Reason == "" {
+					t.Fatalf("%s: %v", change.Op, err)
+				}
+				continue
+			}
+			if next == now {
+				continue
+			}
+			read, err := Parse(next.Record(), "it")
+			if err != nil || read.Revision != now.Revision+1 {
+				t.Fatalf("%s: revision %d after %d, %v", change.Op, read.Revision, now.Revision, err)
+			}
+			if replicas := len(next.Hosts[0]); replicas < len(now.Hosts[0]) || len(placementNodes(next.Members)) >= next.Replicas && replicas < next.Replicas && change.Op == Join {
+				t.Fatalf("%s: %v became %v", change.Op, now.Hosts, next.Hosts)
+			}
+			if again, err := next.Changed(change); again != next && change.Op != forget && change.Op != Handoff {
+				t.Fatalf("%s repeated is another change: %v", change.Op, err)
+			}
+			now = next
+		}
+	})
+}
+
+// Hazard: Raft's AddVoter gives a vote to whoever has the id. A directory that was lost
+// is another incarnation, and its replicas are other servers, on every
+// node that computes the first configuration.
+func TestServersNameTheIncarnation(t *testing.T) {
+	before := Member{ID: "n1", Incarnation: "0123456789"}
+	after := Member{ID: "n1", Incarnation: "1123456789"}
+	if before.Server() == after.Server() || NodeOf(before.Server()) != "n1" || NodeOf(after.Server()) != "n1" {
+		t.Errorf("they are %s and %s", before.Server(), after.Server())
+	}
+	for _, m := range []Member{before, after} {
+		cluster := &Cluster{Members: []Member{m}, Hosts: [][]string{{"n1"}}}
+		if first := cluster.Servers(0); !slices.Equal(first, []string{m.Server()}) {
+			t.Errorf("the first servers are %v, for incarnation %s", first, m.Incarnation)
+		}
+	}
+}
+
+func TestRefusedChanges(t *testing.T) {
+	now := newCluster(Config{Shards: 2, Newest: format.Newest}, []Member{newMember("a"), newMember("b"), newMember("c")})
+	must := func(change Change) {
+		next, err := now.Changed(change)
+		check(t, err)
+		now = next
+	}
+	refused := func(change Change, unknown bool, want string) {
+		t.Helper()
+		_, err := now.Changed(change)
+		if r, ok := errors.AsType[*RefusedError](err); !ok || r.Unknown != unknown || !strings.Contains(r.Reason, want) {
+			t.Errorf("%+v: %v", change, err)
+		}
+	}
+	refused(Change{Op: Remove, Node: "b"}, false, "3 replicas, but only 2 nodes would remain: add a node first")
+	refused(Change{Op: Remove, Node: "x"}, true, `node "x" is not in the cluster`)
+	refused(Change{Op: Handoff, Shard: 2}, true, "shard 2 does not exist")
+	refused(Change{Op: Join, Member: newMember("b")}, false, "stockade cluster replace b")
+	refused(Change{Op: Join, Member: Member{ID: "d"}}, false, "a valid identity and address")
+	refused(Change{Op: "paint", Node: "a"}, false, "does not support the cluster change")
+	must(Change{Op: Drain, Node: "a"})
+	must(Change{Op: Drain, Node: "b"})
+	refused(Change{Op: Drain, Node: "c"}, false, "all others are drained")
+	refused(Change{Op: Handoff, Shard: 1, Node: "a"}, false, "is not drained")
+	must(Change{Op: Handoff, Shard: 1, Node: "c"})
+	if now.Hosts[1][0] != "c" {
+		t.Errorf("shard 1 is on %v", now.Hosts[1])
+	}
+	must(Change{Op: Join, Member: newMember("d")})
+	must(Change{Op: Remove, Node: "a"})
+	refused(Change{Op: Undrain, Node: "a"}, false, "is being removed")
+	if slices.Contains(now.Hosts[0], "a") {
+		t.Errorf("a still hosts %v", now.Hosts)
+	}
+}

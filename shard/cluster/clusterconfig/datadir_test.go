@@ -1,0 +1,204 @@
+package clusterconfig
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"stockade/internal/atomicfile"
+)
+
+func wantIdentity() identity {
+	return identity{NodeID: "n1", Shards: 4}
+}
+
+// refuses opens a data directory and expects an error that says all of want. The
+// directory must not change by that, but for the lock.
+func refuses(t *testing.T, dir string, id identity, want ...string) {
+	t.Helper()
+	before := listing(t, dir)
+	d, err := openDataDir(dir, id)
+	if err == nil {
+		t.Fatal("the directory was opened", d.close())
+	}
+	for _, w := range want {
+		if !strings.Contains(err.Error(), w) {
+			t.Errorf("%q does not say %q", err, w)
+		}
+	}
+	if after := listing(t, dir); after != before {
+		t.Errorf("the directory changed from %q to %q", before, after)
+	}
+}
+
+// listing is the content of a directory as one string, without the lock.
+func listing(t *testing.T, dir string) string {
+	t.Helper()
+	var b strings.Builder
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		if e.Name() == lockFile {
+			continue
+		}
+		b.WriteString(e.Name() + "\n")
+		if !e.IsDir() {
+			b.Write(readFile(t, filepath.Join(dir, e.Name())))
+		}
+	}
+	return b.String()
+}
+
+func mustOpenDir(t *testing.T, dir string, id identity) *dataDir {
+	t.Helper()
+	d, err := openDataDir(dir, id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+func TestDataDirKeepsItsIdentity(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "new", "data")
+	d := mustOpenDir(t, dir, wantIdentity())
+	if !validIncarnation(d.id.Incarnation) {
+		t.Fatalf("a new directory has identity %+v", d.id)
+	}
+	if err := d.close(); err != nil {
+		t.Fatal(err)
+	}
+	again := mustOpenDir(t, dir, wantIdentity())
+	defer func() { check(t, again.close()) }()
+	if again.id.Incarnation != d.id.Incarnation {
+		t.Fatalf("identity %+v became %+v", d.id, again.id)
+	}
+	other := mustOpenDir(t, t.TempDir(), wantIdentity())
+	defer func() { check(t, other.close()) }()
+	if other.id.Incarnation == d.id.Incarnation {
+		t.Fatal("two directories have the same incarnation")
+	}
+}
+
+// A directory that was made for the node beforehand is closed to others.
+func TestDataDirIsPrivate(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.Chmod(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	d := mustOpenDir(t, dir, wantIdentity())
+	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0o700 {
+		t.Errorf("its mode is %v, %v", info.Mode(), err)
+	}
+	if err := d.close(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestDataDirOfSomebodyElse(t *testing.T) {
+	dir := t.TempDir()
+	if err := mustOpenDir(t, dir, wantIdentity()).close(); err != nil {
+		t.Fatal(err)
+	}
+	otherNode, otherShards := wantIdentity(), wantIdentity()
+	otherNode.NodeID, otherShards.Shards = "n2", 8
+	refuses(t, dir, otherNode, dir, `node "n1"`, `not to node "n2"`, "--id n1")
+	refuses(t, dir, otherShards, dir, "4 shards", "configured for 8", "--shards 4")
+}
+
+func TestDataDirInUse(t *testing.T) {
+	dir := t.TempDir()
+	d := mustOpenDir(t, dir, wantIdentity())
+	refuses(t, dir, wantIdentity(), "is in use by process", "--data-dir")
+	if err := d.close(); err != nil {
+		t.Fatal(err)
+	}
+	if err := mustOpenDir(t, dir, wantIdentity()).close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestDataDirIsAFile: a file is left as it is.
+func TestDataDirIsAFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	check(t, os.WriteFile(path, []byte("x"), atomicfile.FileMode))
+	if _, err := openDataDir(path, wantIdentity()); err == nil || !strings.Contains(err.Error(), path+" is not a directory") {
+		t.Error(err)
+	}
+	if got := readFile(t, path); string(got) != "x" {
+		t.Errorf("it is %q now", got)
+	}
+}
+
+// TestLockFileAfterAPowerFailure: nobody syncs a lock file, so that it may have its length
+// and no content.
+func TestLockFileAfterAPowerFailure(t *testing.T) {
+	for _, left := range []string{"", "\x00\x00\x00\x00", "12\x00\x00"} {
+		dir := t.TempDir()
+		check(t, os.WriteFile(filepath.Join(dir, lockFile), []byte(left), atomicfile.FileMode))
+		check(t, mustOpenDir(t, dir, wantIdentity()).close())
+	}
+}
+
+func TestDataDirNotOurs(t *testing.T) {
+	tests := map[string]string{
+		"notes.txt":  "is not empty and is not a Stockade data directory",
+		clusterFile:  "the node's identity is lost",
+		lockFile:     "is not a Stockade lock file", // the content is not a process id
+		"lost+found": "",                            // what a fresh file system has
+	}
+	for name, want := range tests {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("x"), atomicfile.FileMode); err != nil {
+			t.Fatal(err)
+		}
+		if want != "" {
+			refuses(t, dir, wantIdentity(), want, dir, name)
+			if left := readFile(t, filepath.Join(dir, name)); string(left) != "x" { // a lock file that is not ours, too
+				t.Errorf("%s is %q now", name, left)
+			}
+			continue
+		}
+		if err := mustOpenDir(t, dir, wantIdentity()).close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestDamagedIdentity(t *testing.T) {
+	for name, content := range map[string]string{
+		"no JSON":         "{",
+		"no incarnation":  `{"format":2,"node_id":"n1","shards":4,"log_store":"wal","incarnation":"xyz"}`,
+		"empty":           "",
+		"another version": `{"format":7,"node_id":"n1","shards":4,"log_store":"wal"}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			if err := os.WriteFile(filepath.Join(dir, nodeFile), []byte(content), atomicfile.FileMode); err != nil {
+				t.Fatal(err)
+			}
+			refuses(t, dir, wantIdentity(), filepath.Join(dir, nodeFile))
+		})
+	}
+}
+
+// Who has data of a version that this one can't read is told the way to take his stock along.
+func TestDataDirBeforeTheFirstRelease(t *testing.T) {
+	dir := t.TempDir()
+	if err := writeJSON(filepath.Join(dir, nodeFile), identity{Format: 1, NodeID: "n1", Shards: 4, Incarnation: newIncarnation(), LogStore: "wal"}); err != nil {
+		t.Fatal(err)
+	}
+	refuses(t, dir, wantIdentity(), "nothing was changed", "945f4d1")
+}
+
+// A crash while the identity is written leaves a directory that can be used.
+func TestIdentityHalfWritten(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, nodeFile+".tmp"), []byte(`{"form`), atomicfile.FileMode); err != nil {
+		t.Fatal(err)
+	}
+	d := mustOpenDir(t, dir, wantIdentity())
+	check(t, d.close())
+}

@@ -1,0 +1,196 @@
+package gossip
+
+import (
+	"bytes"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/hashicorp/memberlist"
+)
+
+// Keys encrypt and authenticate the gossip with AES-GCM. Messages are encrypted with the
+// first key, and accepted with any. Safe for concurrent use.
+type Keys struct {
+	ring *memberlist.Keyring
+}
+
+const keyForm = "a key is 16, 24 or 32 random bytes in base64; generate one with `head -c 32 /dev/urandom | base64`"
+
+// ReadKeys reads a file with one key per line, the one for encryption first. Empty lines
+// and those that begin with # are ignored. Others must not be able to read the file; its
+// group may, because Kubernetes mounts secrets so.
+func ReadKeys(path string) (*Keys, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, fmt.Errorf("read the gossip keys: %w", err)
+	}
+	if info.Mode().Perm()&0o007 != 0 {
+		return nil, fmt.Errorf("the gossip key file %s is world-readable (mode %v): run chmod 600 %[1]s", path, info.Mode().Perm())
+	}
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("read the gossip keys: %w", err)
+	}
+	keys, err := parseKeys(content)
+	if err != nil {
+		return nil, fmt.Errorf("gossip keys in %s: %w", path, err)
+	}
+	return keys, nil
+}
+
+// Reload replaces the keys by those in a file, one by one, so that no message is rejected
+// meanwhile. If the file is invalid, nothing changes. It reports whether any key
+// has changed.
+func (k *Keys) Reload(path string) (changed bool, err error) {
+	wanted, err := ReadKeys(path)
+	if err != nil {
+		return false, err
+	}
+	for _, key := range wanted.All() {
+		if !k.has(key) {
+			changed = true
+			if err := k.Add(key); err != nil {
+				return true, err
+			}
+		}
+	}
+	if first := wanted.ring.GetPrimaryKey(); !bytes.Equal(first, k.ring.GetPrimaryKey()) {
+		changed = true
+		if err := k.Use(first); err != nil {
+			return true, err
+		}
+	}
+	for _, key := range k.All() {
+		if !wanted.has(key) {
+			changed = true
+			if err := k.Remove(key); err != nil {
+				return true, err
+			}
+		}
+	}
+	return changed, nil
+}
+
+// All returns the keys, the one for encryption first.
+func (k *Keys) All() [][]byte { return k.ring.GetKeys() }
+
+// Write atomically writes a file for ReadKeys that only its owner can read.
+func (k *Keys) Write(path string) (err error) {
+	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
+	if err != nil {
+		return fmt.Errorf("write the gossip keys: %w", err)
+	}
+	defer func() { _ = os.Remove(f.Name()) }() // fails after the rename
+	for _, key := range k.All() {
+		if err == nil {
+			_, err = fmt.Fprintln(f, base64.StdEncoding.EncodeToString(key))
+		}
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	if closeErr := f.Close(); err == nil {
+		err = closeErr
+	}
+	if err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		return fmt.Errorf("write the gossip keys: %w", err)
+	}
+	return nil
+}
+
+// NewKeys returns keys of which the first encrypts.
+func NewKeys(all ...[]byte) (*Keys, error) {
+	if len(all) == 0 {
+		return nil, errors.New("no gossip key provided")
+	}
+	ring, err := memberlist.NewKeyring(all, all[0])
+	if err != nil {
+		return nil, err
+	}
+	return &Keys{ring}, nil
+}
+
+// NewKey returns a random key.
+func NewKey() []byte {
+	key := make([]byte, keyBytes)
+	_, _ = rand.Read(key) // never fails
+	return key
+}
+
+// keyBytes selects AES-256.
+const keyBytes = 32
+
+// KeyName returns a name for a key that does not reveal it.
+func KeyName(key []byte) string {
+	sum := sha256.Sum256(key)
+	return hex.EncodeToString(sum[:nameBytes])
+}
+
+// nameBytes is enough to distinguish a few keys.
+const nameBytes = 4
+
+func parseKeys(content []byte) (*Keys, error) {
+	var all [][]byte
+	for i, line := range strings.Split(string(content), "\n") {
+		line = strings.TrimSpace(line)
+		if line == "" || strings.HasPrefix(line, "#") {
+			continue
+		}
+		key, err := parseKey(line)
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %w", i+1, err)
+		}
+		all = append(all, key)
+	}
+	if len(all) == 0 {
+		return nil, errors.New("no key found: " + keyForm)
+	}
+	return NewKeys(all...)
+}
+
+// parseKey decodes a key.
+func parseKey(text string) ([]byte, error) {
+	key, err := base64.StdEncoding.DecodeString(text)
+	if err != nil || memberlist.ValidateKey(key) != nil {
+		return nil, errors.New("invalid key: " + keyForm)
+	}
+	return key, nil
+}
+
+// Add accepts another key.
+func (k *Keys) Add(key []byte) error { return k.ring.AddKey(key) }
+
+// Use encrypts with a key that was added before. All members must have it.
+func (k *Keys) Use(key []byte) error {
+	if !k.has(key) {
+		return errors.New("the key is not installed: add it on all members first")
+	}
+	return k.ring.UseKey(key)
+}
+
+// Remove stops accepting a key. The one for encryption can't be removed.
+func (k *Keys) Remove(key []byte) error {
+	if bytes.Equal(key, k.ring.GetPrimaryKey()) {
+		return errors.New("the key is in use for encryption: switch to another key first")
+	}
+	return k.ring.RemoveKey(key)
+}
+
+func (k *Keys) has(key []byte) bool {
+	for _, have := range k.ring.GetKeys() {
+		if bytes.Equal(have, key) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,216 @@
+package gossip
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"stockade/internal/sleep"
+)
+
+const (
+	// joinTimeout limits one attempt to join a member.
+	joinTimeout = 3 * time.Second
+	// eagerRejoin is the interval until the first member was found.
+	eagerRejoin = time.Second
+	// forgetRouters is how long a router that is gone is remembered; a node is while it belongs to the cluster.
+	forgetRouters = 10 * time.Minute
+)
+
+// lookForOthers keeps trying missing members until ctx ends. memberlist itself forgets a member
+// half a minute after it seems dead, so that members would stay apart after a long partition.
+func (m *Membership) lookForOthers(ctx context.Context) {
+	trouble := make(map[string]string) // last logged error by address; "": it has failed once
+	for {
+		m.forget(time.Now().Add(-forgetRouters))
+		m.recall()
+		for _, target := range m.missing() {
+			m.try(ctx, target, trouble)
+		}
+		pause := m.cfg.Timing.Rejoin
+		if m.living() <= 1 && len(m.seeds()) > 0 {
+			pause = min(pause, eagerRejoin)
+		}
+		if !sleep.For(ctx, pause/2+rand.N(pause)) {
+			return
+		}
+	}
+}
+
+// recall finds members that were hidden by a later process with their id, such as one from a copy of a node's disk.
+// When that has ended, they have no news of their own to tell.
+func (m *Membership) recall() {
+	v := m.View()
+	for _, n := range m.list.Members() {
+		if !slices.ContainsFunc(v.Members, func(known Member) bool { return known.name == n.Name }) {
+			(*delegate)(m).hear(n, Alive)
+		}
+	}
+}
+
+// missing returns the addresses at which missing members may be.
+func (m *Membership) missing() []string {
+	v := m.View()
+	var targets []string
+	for i := range v.Members {
+		if v.Members[i].State == Dead {
+			targets = append(targets, v.Members[i].Gossip)
+		}
+	}
+	if len(targets) > 0 || m.living() <= 1 || len(v.Alive(Node)) < len(m.cfg.nodes()) {
+		targets = append(targets, m.seeds()...)
+	}
+	return targets
+}
+
+// try joins the members at an address. A name may resolve to several addresses, which may
+// change.
+func (m *Membership) try(ctx context.Context, target string, trouble map[string]string) {
+	err := m.join(ctx, target)
+	if ctx.Err() != nil {
+		return
+	}
+	m.metrics.joins.WithLabelValues(joinResult(err)).Inc()
+	if err == nil {
+		delete(trouble, target)
+		return
+	}
+	if logged, again := trouble[target]; !again {
+		trouble[target] = "" // it may be starting, or not have heard yet that this member joins the cluster
+	} else if logged != err.Error() {
+		trouble[target] = err.Error()
+		m.cfg.Log.Warn("cannot join cluster member", "address", target, "error", err)
+	}
+}
+
+func (m *Membership) join(ctx context.Context, target string) error {
+	addrs, err := resolve(ctx, target)
+	if err != nil {
+		return err
+	}
+	facts := m.facts()
+	var errs []error
+	for _, addr := range addrs {
+		answer, err := greet(ctx, addr, hello{Cluster: m.cfg.Cluster, Name: m.name, Facts: &facts})
+		switch {
+		case err != nil:
+		case answer.Name == m.name:
+			return nil // this member itself
+		case answer.Refused != "":
+			err = fmt.Errorf("the member at %s rejected this process: %s", addr, answer.Refused)
+		default:
+			if _, err = m.list.Join([]string{addr}); err == nil {
+				return nil
+			}
+			err = fmt.Errorf("%s belongs to this cluster but cannot decrypt this member's messages: use the same --gossip-key-file on all members (%w)", addr, err)
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+func (m *Membership) facts() Facts {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.now
+}
+
+// forget drops routers that are gone since before a moment, and nodes that are no members of the cluster
+// any more.
+func (m *Membership) forget(before time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	v := m.View()
+	next, nodes := &View{Leaders: v.Leaders}, m.cfg.nodes()
+	for i := range v.Members {
+		old := &v.Members[i]
+		keep := old.State == Alive || old.Since.After(before)
+		if _, member := nodes[old.ID]; old.Role == Node {
+			keep = member || m.cfg.Nodes == nil
+		}
+		if keep {
+			next.Members = append(next.Members, *old)
+		}
+	}
+	if len(next.Members) < len(v.Members) {
+		m.publish(next)
+	}
+}
+
+// resolve returns the addresses for HOST:PORT.
+func resolve(ctx context.Context, target string) ([]string, error) {
+	host, port, err := net.SplitHostPort(target)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
+	defer cancel()
+	ips, err := net.DefaultResolver.LookupHost(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	addrs := make([]string, len(ips))
+	for i, ip := range ips {
+		addrs[i] = net.JoinHostPort(ip, port)
+	}
+	return addrs, nil
+}
+
+// Discover asks the members at some addresses for the ID of their cluster. It fails if none
+// answers, or if they belong to different clusters.
+func Discover(ctx context.Context, join []string) (cluster string, err error) {
+	var where []string
+	err = greetAll(ctx, join, func(addr string, answer hello) error {
+		if cluster != "" && answer.Cluster != cluster {
+			return fmt.Errorf("the addresses belong to different clusters: %s in cluster %s, %s in cluster %s", strings.Join(where, " and "), cluster, addr, answer.Cluster)
+		}
+		cluster = answer.Cluster
+		where = append(where, addr)
+		return nil
+	})
+	return cluster, err
+}
+
+// FindNodes asks at addresses of members for the nodes among them.
+func FindNodes(ctx context.Context, join []string) (nodes []Facts, err error) {
+	err = greetAll(ctx, join, func(_ string, answer hello) error {
+		if answer.Facts != nil && answer.Facts.Role == Node {
+			nodes = append(nodes, *answer.Facts)
+		}
+		return nil
+	})
+	return nodes, err
+}
+
+// greetAll asks at addresses of members who is there. It fails when nobody answers.
+func greetAll(ctx context.Context, join []string, take func(addr string, answer hello) error) error {
+	var errs []string
+	answered := false
+	for _, target := range join {
+		addrs, err := resolve(ctx, target)
+		if err != nil {
+			errs = append(errs, target+": "+err.Error())
+			continue
+		}
+		for _, addr := range addrs {
+			answer, err := greet(ctx, addr, hello{})
+			if err != nil {
+				errs = append(errs, addr+": "+err.Error())
+				continue
+			}
+			answered = true
+			if err := take(addr, answer); err != nil {
+				return err
+			}
+		}
+	}
+	if !answered {
+		return fmt.Errorf("no cluster member responded: %s", strings.Join(errs, "; "))
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+package leader
+
+import (
+	"context"
+	"time"
+
+	"stockade/allocator"
+	"stockade/allocator/ledger"
+	"stockade/raftfsm"
+)
+
+const (
+	// returnScanInterval is the time between two scans of returnScanBuckets buckets. A million take two minutes.
+	returnScanInterval = 100 * time.Millisecond
+	returnScanBuckets  = 1024
+	// returnTimeout limits a transfer to the anchor. A later scan finds the units that were not sent.
+	returnTimeout = time.Second
+)
+
+// anchorReturner sends units back to the anchor if their SKU keeps its stock there. The state machine returns most
+// such units by itself, but not those that this shard pulled for a request that was then rejected.
+type anchorReturner struct {
+	*Stock
+	lines *lines
+	next  int // the bucket at which the next scan starts
+}
+
+// run scans the buckets until ctx ends.
+func (r *anchorReturner) run(ctx context.Context) {
+	tick := time.NewTicker(returnScanInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			r.scan()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// scan returns the unclaimed units that it finds in the next buckets.
+func (r *anchorReturner) scan() {
+	if r.Selling() == 1 {
+		return
+	}
+	var found []allocator.Line
+	r.Replica.Read(func(s *ledger.State) { found, r.next = s.UnitsToReturn(r.next, returnScanBuckets) })
+	deadline := time.Now().Add(returnTimeout)
+	for _, units := range found {
+		if r.lines.claimed(units.SKU) {
+			continue
+		}
+		out := allocator.TransferOut{
+			SKU:      units.SKU,
+			To:       allocator.Anchor(units.SKU, r.Anchors()),
+			Quantity: min(units.Quantity, allocator.MaxQuantity),
+		}
+		r.Metrics.returnedToAnchor.Inc()
+		r.commit(nil, out.AppendTo(nil), deadline, func(raftfsm.Completion) {})
+	}
+}

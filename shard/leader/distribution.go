@@ -1,0 +1,169 @@
+package leader
+
+import (
+	"context"
+	"time"
+
+	"stockade/allocator"
+	"stockade/allocator/ledger"
+	"stockade/internal/sleep"
+	"stockade/raftfsm"
+	"stockade/shard/leader/waitqueue"
+	"stockade/shard/shardrpc"
+)
+
+const (
+	// remoteBucketBudget is the number of buckets outside their anchor shards, in the whole cluster, up to which
+	// distribution opens new ones. They take about 170 MB. Each anchor shard has an equal part of the budget.
+	remoteBucketBudget = 1 << 18
+
+	// maxBatchTransfers limits the transfers of one batch to a quarter of a log entry. Transfers have priority over
+	// reservations, so only one batch is in progress at a time, and batchPause follows it.
+	maxBatchTransfers = 1024
+	batchPause        = 25 * time.Millisecond
+	// maxDeliveryBacklog is the number of unacknowledged messages to a responsive shard at which distribution waits.
+	// The transfers for waiting requests queue behind those messages.
+	maxDeliveryBacklog = 4 * allocator.MaxMessages
+	// distributionTimeout limits the read of a batch, and then its transfers. A shard that gets nothing pulls instead.
+	distributionTimeout = 2 * time.Second
+	// A batch is read up to levelReadAttempts times, levelReadPause apart, until all shards respond.
+	levelReadAttempts = 3
+	levelReadPause    = 100 * time.Millisecond
+)
+
+// distributor sends the stock of SKUs that are likely to sell from their anchor to the other active shards. The
+// transfers of a batch share log entries and messages, so they cost far less than the pulls that they replace.
+//
+// The note methods are safe for concurrent use and do not block.
+type distributor struct {
+	*Stock
+	lines *lines
+	queue *distributionQueue
+}
+
+func newDistributor(s *Stock, lines *lines) *distributor {
+	return &distributor{Stock: s, lines: lines, queue: newDistributionQueue(s.Metrics.pendingDistribution)}
+}
+
+// noteCommand queues the SKU of a successful command that makes sales likely.
+func (d *distributor) noteCommand(command []byte, response shardrpc.Response) {
+	if response.Outcome != shardrpc.Applied || allocator.ResultCode(response.Result) != allocator.CodeOK {
+		return
+	}
+	if sku, ok := waitqueue.LikelyToSell(command); ok && d.Selling() > 1 {
+		d.queue.add(sku)
+	}
+}
+
+// noteGrant queues a SKU when another shard pulls its first units from the anchor. The transfer must not have been
+// proposed yet.
+func (d *distributor) noteGrant(grant *allocator.TransferOut) {
+	if grant.Quantity == 0 || allocator.Anchor(grant.SKU, d.Anchors()) != d.Shard {
+		return
+	}
+	exchanged := false
+	d.Replica.Read(func(s *ledger.State) { exchanged = s.HasExchanged(grant.SKU, grant.To) })
+	if !exchanged {
+		d.queue.add(grant.SKU)
+	}
+}
+
+// run distributes the queued SKUs until ctx ends.
+func (d *distributor) run(ctx context.Context) {
+	defer d.queue.close()
+	for {
+		var nextBatch <-chan time.Time
+		if due, ok := d.queue.nextDue(); ok {
+			nextBatch = time.After(max(time.Until(due), batchPause))
+		}
+		select {
+		case <-nextBatch:
+			d.distributeBatch(ctx)
+		case <-d.queue.added:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// distributeBatch distributes the SKUs that are due, and waits until their transfers have been applied.
+func (d *distributor) distributeBatch(ctx context.Context) {
+	if d.Replica.NoRoom() != shardrpc.ReasonNone {
+		return
+	}
+	limit := min(maxBatchTransfers/max(1, d.Selling()-1), shardrpc.MaxLook)
+	skus := d.queue.takeDue(limit)
+	if len(skus) == 0 {
+		return
+	}
+	defer d.Metrics.pendingDistribution.Sub(float64(len(skus)))
+
+	levels := d.readLevels(ctx, skus)
+	if d.deliveryIsBehind(levels[0].Cut) {
+		for _, sku := range skus {
+			d.queue.add(sku)
+		}
+		return
+	}
+	d.transfer(ctx, d.plan(skus, levels))
+}
+
+// readLevels reads SKUs from all shards. It repeats an incomplete read, because this node may first have to discover
+// the leaders of shards that it has not contacted recently.
+func (d *distributor) readLevels(ctx context.Context, skus []allocator.SKU) []shardrpc.Gathered {
+	ctx, cancel := context.WithTimeout(ctx, distributionTimeout)
+	defer cancel()
+	for attempt := 1; ; attempt++ {
+		levels := d.Cluster.ReadStock(ctx, shardrpc.StockQuery{SKUs: skus})
+		if len(levels[0].Missing) == 0 || attempt == levelReadAttempts || !sleep.For(ctx, levelReadPause) {
+			return levels
+		}
+	}
+}
+
+// deliveryIsBehind reports whether a shard that responded to a read has too many undelivered messages. The other
+// shards do not count: they get no units, and their outage must not stop distribution.
+func (d *distributor) deliveryIsBehind(responded allocator.Cut) (behind bool) {
+	d.Replica.Read(func(s *ledger.State) {
+		for i := range responded {
+			behind = behind || s.Unacknowledged(responded[i].Shard) >= maxDeliveryBacklog
+		}
+	})
+	return behind
+}
+
+// plan returns the transfers for a batch of SKUs, within this anchor's part of the bucket budget.
+func (d *distributor) plan(skus []allocator.SKU, levels []shardrpc.Gathered) []allocator.TransferOut {
+	budget := remoteBucketBudget / d.Anchors()
+	d.Replica.Read(func(s *ledger.State) { budget -= s.RemoteBuckets() })
+	now := d.Replica.Now()
+	var transfers []allocator.TransferOut
+	for i, sku := range skus {
+		plan := d.lines.distribute(sku, levels[i].Cut, now, budget)
+		budget -= plan.NewBuckets
+		transfers = append(transfers, plan.Transfers...)
+	}
+	return transfers
+}
+
+// transfer proposes transfers and waits for their outcomes, so that the next plan includes them. It does not retry.
+func (d *distributor) transfer(ctx context.Context, transfers []allocator.TransferOut) {
+	if ctx.Err() != nil {
+		return
+	}
+	deadline := time.Now().Add(distributionTimeout)
+	sent := make(chan allocator.Quantity, len(transfers))
+	for i := range transfers {
+		d.commit(nil, transfers[i].AppendTo(nil), deadline, func(c raftfsm.Completion) {
+			sent <- granted(d.Replica.Response(c))
+		})
+	}
+	for range transfers {
+		select {
+		case units := <-sent:
+			d.Metrics.distributedUnits.Add(float64(units))
+		case <-ctx.Done():
+			return
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Metrics count what it takes to make buckets behave as one stock, for all shards that a node leads.
+type Metrics struct {
+	parked        prometheus.Gauge
+	waited        prometheus.Histogram
+	pulls         prometheus.Histogram
+	refused       prometheus.Counter
+	falseRefusals prometheus.Counter
+
+	returnedToAnchor    prometheus.Counter
+	distributedUnits    prometheus.Counter
+	pendingDistribution prometheus.Gauge
+}
+
+// NewMetrics makes the metrics and registers them with reg, which may be nil.
+func NewMetrics(reg prometheus.Registerer) *Metrics {
+	// From one commit round to a pull's deadline, and to more than the longest wait in line.
+	pulled := prometheus.ExponentialBuckets(0.001, 2, 10)
+	parked := prometheus.ExponentialBuckets(0.001, 2, 16)
+	m := &Metrics{
+		parked: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "stockade_shard_parked_requests",
+			Help: "Requests currently waiting for stock in the shards that this node leads.",
+		}),
+		waited: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name: "stockade_shard_parked_duration_seconds", Buckets: parked,
+			Help:                        "Time that requests spent waiting for stock, regardless of outcome.",
+			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
+		}),
+		pulls: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name: "stockade_shard_pull_duration_seconds", Buckets: pulled,
+			Help:                        "Time that another shard took to respond to a request for units of a SKU.",
+			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
+		}),
+		refused: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "stockade_shard_refusals_total",
+			Help: "Requests that a leader rejected as out of stock without writing a log entry. The shards' combined stock was too low for these requests.",
+		}),
+		falseRefusals: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "stockade_shard_false_refusals_total",
+			Help: "Reads of a SKU's stock across all shards that missed some units. Stockade discards such a read, so that it cannot cause a false out-of-stock rejection. Any value above 0 indicates a bug.",
+		}),
+		returnedToAnchor: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "stockade_shard_home_moves_total",
+			Help: "Transfers in which a shard returned unused units of a SKU with backorders, a shortfall or a waitlist to the anchor shard.",
+		}),
+		distributedUnits: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "stockade_shard_distributed_units_total",
+			Help: "Units that anchor shards sent to other shards before those shards requested them.",
+		}),
+		pendingDistribution: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "stockade_shard_distribution_pending_skus",
+			Help: "SKUs whose stock is waiting to be distributed by the anchor shards that this node leads.",
+		}),
+	}
+	if reg != nil {
+		reg.MustRegister(m.parked, m.waited, m.pulls, m.refused, m.falseRefusals)
+		reg.MustRegister(m.returnedToAnchor, m.distributedUnits, m.pendingDistribution)
+		reg.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{ // released: dashboards may name it
+			Name: "stockade_shard_level_moves_total",
+			Help: "No longer used. Always 0.",
+		}))
+	}
+	return m
+}
+
+// left counts a request that waits in line no longer.
+func (m *Metrics) left(since time.Time) {
+	m.parked.Dec()
+	m.waited.Observe(time.Since(since).Seconds())
+}

@@ -1,0 +1,86 @@
+package leader
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"stockade/allocator"
+	"stockade/shard/shardrpc"
+)
+
+// throttledCluster handles one pull after another, and ends a pull at its deadline as the dispatcher does.
+type throttledCluster struct {
+	Cluster
+	serviceTime time.Duration
+
+	mu        sync.Mutex
+	busyUntil time.Time
+}
+
+func (c *throttledCluster) Propose(p *shardrpc.Proposal) {
+	if len(p.Claims) == 0 {
+		c.Cluster.Propose(p)
+		return
+	}
+	c.mu.Lock()
+	wait := max(time.Until(c.busyUntil), 0) + c.serviceTime
+	c.busyUntil = time.Now().Add(wait)
+	c.mu.Unlock()
+	if remaining := time.Until(p.Deadline); wait > remaining {
+		timeout := shardrpc.Response{Outcome: shardrpc.Unknown, Reason: shardrpc.ReasonDeadline, Shard: p.Shard}
+		time.AfterFunc(remaining, func() { p.Done(timeout) })
+		return
+	}
+	time.AfterFunc(wait, func() { c.Cluster.Propose(p) })
+}
+
+// TestLargeCartsBeyondTheTransferCapacity offers far more carts than the transfers can supply.
+func TestLargeCartsBeyondTheTransferCapacity(t *testing.T) {
+	const skus, lines, connections = 4000, 20, 200
+	const serviceTime, duration = 2 * time.Millisecond, 3 * time.Second
+	throttle := func(_ *simShard, cfg *Config) {
+		cfg.Cluster = &throttledCluster{Cluster: cfg.Cluster, serviceTime: serviceTime}
+	}
+	inBubble(t, 2, 1, func(t *testing.T, c *simCluster) {
+		var catalogue []allocator.Line
+		for i := range skus {
+			sku := skuOn(1, 2, fmt.Sprintf("s%04d", i))
+			create := &allocator.PutSKU{Key: allocator.Key{2, byte(i), byte(i >> 8)}, SKU: sku, HasOnHand: true, OnHand: 1}
+			c.shards[1].apply(create.AppendTo(nil))
+			catalogue = append(catalogue, allocator.Line{SKU: sku, Quantity: 1})
+		}
+		var mu sync.Mutex
+		outcomes := make(map[string]int)
+		var clients sync.WaitGroup
+		end := time.Now().Add(duration)
+		for client, cartLines := range slices.Collect(slices.Chunk(catalogue, lines))[:connections] {
+			clients.Go(func() {
+				cart := reserve(client, "", 0)
+				cart.Lines = cartLines
+				for time.Now().Before(end) {
+					result, response := c.shards[0].do(t, cart, shardrpc.DefaultTimeout)
+					outcome := response.Reason.String()
+					if response.Outcome == shardrpc.Applied {
+						outcome = result.Code.String()
+					}
+					mu.Lock()
+					outcomes[outcome]++
+					mu.Unlock()
+					if response.Outcome == shardrpc.Applied {
+						return
+					}
+					<-time.After(100 * time.Millisecond)
+				}
+			})
+		}
+		clients.Wait()
+		best := int(duration / (lines * serviceTime))
+		served := outcomes[allocator.CodeOK.String()]
+		if served < best*8/10 || outcomes[shardrpc.ReasonOverloaded.String()] == 0 || len(outcomes) != 2 {
+			t.Errorf("expected at least 80%% of %d carts to be served and the rest to be overloaded, got %v", best, outcomes)
+		}
+	}, throttle)
+}

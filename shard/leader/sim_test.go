@@ -1,0 +1,364 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"stockade/allocator"
+	"stockade/allocator/ledger"
+	"stockade/internal/testutil/simtime"
+	"stockade/raftfsm"
+	"stockade/shard/levels"
+	"stockade/shard/shardrpc"
+)
+
+// simCluster is a cluster of real state machines and their leaders' stocks, without Raft and without a
+// network, for use in virtual time. Commands are applied after random delays; calls between shards are
+// lost before or after they were applied with probability loss.
+type simCluster struct {
+	shards []*simShard
+	jitter time.Duration // how far apart delays are
+
+	mu   sync.Mutex // guards what follows
+	loss float64
+	rand *rand.Rand
+
+	barriers int // what strong looks cost
+}
+
+// simShard is one shard: the Replica of its Stock.
+type simShard struct {
+	cluster *simCluster
+	shard   allocator.ShardID
+	stock   *Stock
+	hold    func(*raftfsm.Item) bool // takes commands out of the log; nil: none
+	full    atomic.Bool              // there is no room for more reservations
+
+	mu    sync.Mutex
+	state *ledger.State
+	next  chan struct{} // closed when the next command has been applied
+	down  bool          // not reachable from other shards
+}
+
+// option changes how the stock of a shard is made.
+type option func(s *simShard, cfg *Config)
+
+func newSimCluster(t *testing.T, ctx context.Context, shards int, seed uint64, options ...option) *simCluster {
+	t.Helper()
+	c := &simCluster{jitter: 4 * time.Millisecond, rand: rand.New(rand.NewPCG(seed, 0))}
+	metrics := NewMetrics(prometheus.NewRegistry())
+	for i := range allocator.ShardID(shards) {
+		st, err := ledger.New(ledger.Config{
+			Shard: i, Shards: shards, Retention: allocator.DefaultRetention, ExpiryPerStamp: 4096,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.shards = append(c.shards, &simShard{cluster: c, shard: i, state: st, next: make(chan struct{})})
+	}
+	for _, s := range c.shards {
+		cfg := Config{
+			Shard: s.shard, Selling: func() int { return shards }, Anchors: func() int { return shards }, Replica: s, Cluster: c, Levels: (*levels.Table)(nil),
+			Metrics: metrics, Log: slog.New(slog.DiscardHandler),
+		}
+		for _, o := range options {
+			o(s, &cfg)
+		}
+		cfg.Reader = NewReader(ctx, cfg.Cluster, cfg.Selling)
+		s.stock = New(cfg)
+	}
+	for _, s := range c.shards {
+		go s.stock.Run(ctx)
+	}
+	synctest.Wait() // they lead
+	return c
+}
+
+// inBubble runs f with a cluster in virtual time.
+func inBubble(t *testing.T, shards int, seed uint64, f func(t *testing.T, c *simCluster), options ...option) {
+	t.Helper()
+	simtime.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		f(t, newSimCluster(t, ctx, shards, seed, options...))
+	})
+}
+
+// lost draws whether something gets lost.
+func (c *simCluster) lost() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.rand.Float64() < c.loss
+}
+
+// setLoss changes the probability that something gets lost.
+func (c *simCluster) setLoss(loss float64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.loss = loss
+}
+
+// delay draws how long a commit or a hop takes.
+func (c *simCluster) delay() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Millisecond + time.Duration(c.rand.Float64()*float64(c.jitter))
+}
+
+// NoRoom implements Replica.
+func (s *simShard) NoRoom() shardrpc.Reason {
+	if s.full.Load() {
+		return shardrpc.ReasonMemoryFull
+	}
+	return shardrpc.ReasonNone
+}
+
+// Submit implements Replica.
+func (s *simShard) Submit(it *raftfsm.Item) {
+	if s.hold != nil && s.hold(it) {
+		return
+	}
+	time.AfterFunc(s.cluster.delay(), func() {
+		if !time.Now().Before(it.Deadline) {
+			it.Done(raftfsm.Completion{Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonDeadline})
+			return
+		}
+		it.Done(s.apply(it.Command))
+		for _, with := range it.With {
+			if s.hold == nil || !s.hold(with) {
+				with.Done(s.apply(with.Command))
+			}
+		}
+	})
+}
+
+// apply applies a command now.
+func (s *simShard) apply(command []byte) raftfsm.Completion {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.state.Begin(s.Now()); err != nil {
+		panic(err)
+	}
+	result, err := s.state.Apply(command, nil)
+	if err != nil {
+		panic(err)
+	}
+	close(s.next)
+	s.next = make(chan struct{})
+	return raftfsm.Completion{Outcome: shardrpc.Applied, Result: result}
+}
+
+// logBehind is how far log time is behind the clock of the machine: who takes the one for the other does everything early.
+const logBehind = 2 * time.Hour
+
+// Now implements Replica.
+func (s *simShard) Now() allocator.Millis {
+	return allocator.Millis(time.Now().Add(-logBehind).UnixMilli())
+}
+
+// Response implements Replica.
+func (s *simShard) Response(c raftfsm.Completion) shardrpc.Response {
+	return shardrpc.Response{Outcome: c.Outcome, Reason: c.Reason, Shard: s.shard, Result: c.Result}
+}
+
+// ServingTerm implements Replica.
+func (s *simShard) ServingTerm() (uint64, bool) { return 1, true }
+
+// Read implements Replica.
+func (s *simShard) Read(look func(*ledger.State)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	look(s.state)
+}
+
+// Applied implements Replica.
+func (s *simShard) Applied() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.next
+}
+
+func (s *simShard) report(sku allocator.SKU) (r allocator.BucketReport) {
+	s.Read(func(st *ledger.State) { r = st.Bucket(sku) })
+	return r
+}
+
+func (s *simShard) reachable() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.down
+}
+
+func (s *simShard) setDown(down bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.down = down
+}
+
+// Propose implements Cluster: it takes a hop there and a hop back.
+func (c *simCluster) Propose(p *shardrpc.Proposal) {
+	to := c.shards[p.Shard]
+	time.AfterFunc(c.delay(), func() {
+		if !to.reachable() || c.lost() {
+			p.Done(shardrpc.Response{Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonUnreachable, Shard: p.Shard})
+			return
+		}
+		there := *p
+		there.Done = func(r shardrpc.Response) {
+			if c.lost() {
+				r = shardrpc.Response{Outcome: shardrpc.Unknown, Reason: shardrpc.ReasonUnreachable, Shard: p.Shard}
+			}
+			time.AfterFunc(c.delay(), func() { p.Done(r) })
+		}
+		to.stock.Propose(&there)
+	})
+}
+
+// ReadStock implements Cluster.
+func (c *simCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.Gathered {
+	results := make([]shardrpc.Gathered, len(query.SKUs))
+	var reads sync.WaitGroup
+	for i, sku := range query.SKUs {
+		reads.Go(func() { results[i] = c.Buckets(ctx, sku, query.Strong) })
+	}
+	reads.Wait()
+	return results
+}
+
+// Buckets implements Cluster: each shard is read at another moment.
+func (c *simCluster) Buckets(ctx context.Context, sku allocator.SKU, strong bool) (all shardrpc.Gathered) {
+	if strong {
+		c.mu.Lock()
+		c.barriers += len(c.shards)
+		c.mu.Unlock()
+	}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, s := range c.shards {
+		wg.Go(func() {
+			hop := time.NewTimer(c.delay())
+			defer hop.Stop()
+			select {
+			case <-hop.C:
+			case <-ctx.Done():
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if !s.reachable() || ctx.Err() != nil {
+				all.Missing = append(all.Missing, s.shard)
+				return
+			}
+			all.Cut = append(all.Cut, s.report(sku))
+		})
+	}
+	wg.Wait()
+	slices.SortFunc(all.Cut, func(a, b allocator.BucketReport) int { return cmp.Compare(a.Shard, b.Shard) })
+	return all
+}
+
+// Exist implements Cluster: it takes a hop there and back.
+func (c *simCluster) Exist(ctx context.Context, r shardrpc.ExistRequest) ([]bool, error) {
+	hop := time.NewTimer(2 * c.delay())
+	defer hop.Stop()
+	select {
+	case <-hop.C:
+	case <-ctx.Done():
+	}
+	s := c.shards[r.Shard]
+	if !s.reachable() || ctx.Err() != nil {
+		return nil, &shardrpc.UnavailableError{Shard: r.Shard}
+	}
+	exist := make([]bool, len(r.SKUs))
+	s.Read(func(st *ledger.State) {
+		for i, sku := range r.SKUs {
+			exist[i] = st.Knows(sku)
+		}
+	})
+	return exist, nil
+}
+
+// propose proposes a command as a client would.
+func (s *simShard) propose(cmd allocator.Command, timeout, patience time.Duration) <-chan shardrpc.Response {
+	answer := make(chan shardrpc.Response, 2)
+	p := &shardrpc.Proposal{
+		Shard: s.shard, Command: cmd.AppendTo(nil), Deadline: time.Now().Add(timeout),
+		Done: func(r shardrpc.Response) { answer <- r },
+	}
+	if patience > 0 {
+		p.WaitUntil = time.Now().Add(patience)
+	}
+	s.stock.Propose(p)
+	return answer
+}
+
+// do does so and waits for the answer.
+func (s *simShard) do(t *testing.T, cmd allocator.Command, timeout time.Duration) (allocator.Result, shardrpc.Response) {
+	t.Helper()
+	r := <-s.propose(cmd, timeout, 0)
+	var res allocator.Result
+	if r.Outcome == shardrpc.Applied {
+		if err := allocator.DecodeResult(r.Result, &res); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return res, r
+}
+
+// create makes a SKU on its anchor.
+func (c *simCluster) create(t *testing.T, sku allocator.SKU, units allocator.Quantity) {
+	t.Helper()
+	anchor := c.shards[allocator.Anchor(sku, len(c.shards))]
+	key := allocator.Key{2}
+	copy(key[1:], sku)
+	put := &allocator.PutSKU{Key: key, SKU: sku, HasOnHand: true, OnHand: units}
+	if res, _ := anchor.do(t, put, time.Minute); res.Code != allocator.CodeOK {
+		t.Fatalf("create %s: %v", sku, res.Code)
+	}
+}
+
+// sum adds up a SKU over all shards.
+func (c *simCluster) sum(sku allocator.SKU) (available, reserved, moving allocator.Quantity) {
+	for _, s := range c.shards {
+		r := s.report(sku)
+		available += r.Available
+		reserved += r.Reserved
+		for _, m := range r.Outbox {
+			moving += m.Quantity
+		}
+	}
+	return available, reserved, moving
+}
+
+// balance audits a SKU.
+func (c *simCluster) balance(t *testing.T, sku allocator.SKU) allocator.Balance {
+	t.Helper()
+	return c.Buckets(t.Context(), sku, false).Cut.Balance()
+}
+
+// applied adds up the commands of all shards.
+func (c *simCluster) applied() (sum uint64) {
+	for _, s := range c.shards {
+		s.Read(func(st *ledger.State) { sum += st.Applied() })
+	}
+	return sum
+}
+
+// skuOn is a name for a SKU whose anchor is the shard.
+func skuOn(shard allocator.ShardID, shards int, name string) allocator.SKU {
+	for i := 0; ; i++ {
+		if sku := allocator.SKU(fmt.Sprintf("%s-%d", name, i)); allocator.Anchor(sku, shards) == shard {
+			return sku
+		}
+	}
+}

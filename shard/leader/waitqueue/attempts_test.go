@@ -1,0 +1,38 @@
+package waitqueue
+
+import (
+	"slices"
+	"testing"
+
+	"stockade/allocator"
+)
+
+// TestAttempts goes through what may become of the attempts of a key.
+func TestAttempts(t *testing.T) {
+	key, other := allocator.Key{1}, allocator.Key{2}
+	var all Attempts[string]
+	enter := func(key allocator.Key, p string, first bool) {
+		t.Helper()
+		if got := all.Enter(key, p); got != first {
+			t.Errorf("%s is the first: %v, want %v", p, got, first)
+		}
+	}
+	answered := func(key allocator.Key, want ...string) {
+		t.Helper()
+		if got := all.Answered(key); !slices.Equal(got, want) {
+			t.Errorf("answered with %v, want %v", got, want)
+		}
+	}
+	enter(key, "a1", true)
+	enter(key, "a2", false)
+	enter(key, "a3", false)
+	enter(other, "c", true)
+	answered(key, "a2", "a3")
+	answered(other)
+	answered(key)
+	enter(key, "a1", true)
+	answered(key)
+	if len(all.under) != 0 {
+		t.Errorf("nothing is under way, and %d are kept", len(all.under))
+	}
+}

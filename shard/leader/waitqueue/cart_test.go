@@ -1,0 +1,57 @@
+package waitqueue
+
+import (
+	"fmt"
+	"testing"
+
+	"stockade/allocator"
+)
+
+// countingState counts how often the desk reads the shard's state. The desk does so whenever it serves a queue.
+type countingState struct {
+	Local
+	reads int
+}
+
+func (s *countingState) Level(sku allocator.SKU) allocator.BucketReport {
+	s.reads++
+	return s.Local.Level(sku)
+}
+
+func TestWorkIsLinearInTheLinesOfACart(t *testing.T) {
+	const lines = 2000
+	c := newCounter(t)
+	state := &countingState{Local: c}
+	c.desk = NewDesk(0, 3, state)
+	needs := make([]Need, lines)
+	for i := range needs {
+		needs[i] = Need{SKU: allocator.SKU(fmt.Sprint("sku-", i)), Quantity: 1}
+	}
+	id := c.arrive(Arrival{Needs: needs, Blind: true, WaitUntil: c.now.Add(MaxPictureAge)})
+	c.desk.Step(c.now)
+
+	eachLine := func(phase string, event func(allocator.SKU)) (proposals int) {
+		state.reads = 0
+		for _, need := range needs {
+			event(need.SKU)
+			actions, _ := c.desk.Step(c.now)
+			for _, action := range actions {
+				if action.Kind == Propose {
+					proposals++
+				}
+			}
+		}
+		if state.reads > 5*lines {
+			t.Fatalf("%s: expected at most %d reads of the state, got %d", phase, 5*lines, state.reads)
+		}
+		return proposals
+	}
+	if got := eachLine("buckets open", func(sku allocator.SKU) { c.have(sku, 0) }); got != 1 {
+		t.Fatalf("expected one proposal when all buckets are open, got %d", got)
+	}
+	c.desk.Short(id, nil, false)
+	eachLine("lines sell out", func(sku allocator.SKU) { c.picture(sku, 0, 0, 0) })
+	if got := eachLine("stock returns", func(sku allocator.SKU) { c.have(sku, 1) }); got != 1 {
+		t.Errorf("expected one proposal when all stock has returned, got %d", got)
+	}
+}

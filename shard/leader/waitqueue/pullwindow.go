@@ -1,0 +1,241 @@
+package waitqueue
+
+import (
+	"slices"
+	"time"
+
+	"stockade/allocator"
+)
+
+const (
+	// The number of pulls that may be in flight to one shard starts at minPullWindow and adapts between these bounds.
+	// Further pulls wait in this shard, where they cannot time out.
+	minPullWindow = 64
+	maxPullWindow = 4096
+
+	// targetPullDelay is how much slower than the fastest pull the others may be. The window shrinks above this
+	// delay and grows below half of it.
+	targetPullDelay = 150 * time.Millisecond
+	// maxBaseLatency limits the latency that counts as that of the fastest pull. Together with targetPullDelay, it
+	// stays below the timeout of a pull.
+	maxBaseLatency = 150 * time.Millisecond
+	// latencySmoothing is roughly the number of responses over which the latency is averaged.
+	latencySmoothing = 16
+
+	// responsiveFor is how long after its last response a shard counts as slow rather than down if a pull fails.
+	responsiveFor = 500 * time.Millisecond
+
+	// maxPullWait is the longest expected wait for a place in a window with which a request is admitted.
+	maxPullWait = 200 * time.Millisecond
+	// shedPullWait is the expected wait beyond which admitted requests are rejected after all. That happens to a burst
+	// that arrives before the throughput is known, or when the throughput drops.
+	shedPullWait = 2 * maxPullWait
+)
+
+// pullWindow limits the pulls in flight to one other shard, and estimates how long a further pull would wait.
+// It starts from scratch whenever it has been idle.
+type pullWindow struct {
+	inFlight map[allocator.SKU]time.Time // when each pull was sent
+	backlog  []queuedPull                // oldest first
+	sent     []sentPull                  // oldest first; includes finished pulls, except at the front
+	upcoming int                         // new queues for SKUs of this anchor that have not been served yet
+
+	size         float64       // the limit of inFlight
+	fastest      time.Duration // the lowest latency of a pull that granted units
+	latency      time.Duration // a moving average; zero before the first response
+	lastResponse time.Time
+	failed       bool // The pull that finishes next got no response.
+	saturated    bool // A larger window would only add delay, so size/latency is the highest throughput.
+}
+
+// queuedPull is a pull that waits for a place in its window.
+type queuedPull struct {
+	queue  *queue
+	action Action
+}
+
+// sentPull identifies one pull in flight.
+type sentPull struct {
+	sku allocator.SKU
+	at  time.Time
+}
+
+func (w *pullWindow) start(sku allocator.SKU, now time.Time) {
+	w.inFlight[sku] = now
+	w.sent = append(w.sent, sentPull{sku: sku, at: now})
+}
+
+func (w *pullWindow) hasRoom() bool { return len(w.inFlight) < int(w.size) }
+
+func (w *pullWindow) responsive(now time.Time) bool { return now.Sub(w.lastResponse) < responsiveFor }
+
+// capacity returns how many queued pulls can be sent within a time if the window keeps its size. The age of the oldest
+// pull in flight reveals a burst before the average latency does.
+func (w *pullWindow) capacity(within time.Duration, now time.Time) int {
+	latency := max(w.latency, time.Millisecond)
+	if len(w.sent) > 0 {
+		latency = max(latency, now.Sub(w.sent[0].at))
+	}
+	return int(w.size * float64(max(within, 0)) / float64(latency))
+}
+
+// finish removes a pull from the window, and adapts the window to the pull's latency.
+func (w *pullWindow) finish(now time.Time, sku allocator.SKU, granted allocator.Quantity) {
+	sent, ok := w.inFlight[sku]
+	if !ok {
+		return
+	}
+	delete(w.inFlight, sku)
+	for len(w.sent) > 0 && !w.inFlight[w.sent[0].sku].Equal(w.sent[0].at) {
+		w.sent = w.sent[1:]
+	}
+	latency := now.Sub(sent)
+	if w.latency == 0 {
+		w.latency = latency
+	}
+	w.latency += (latency - w.latency) / latencySmoothing
+	if !w.failed {
+		w.lastResponse = now
+	}
+	if granted > 0 { // An empty grant needs no commit, so it is faster than any real pull.
+		w.fastest = min(w.fastest, latency)
+	}
+	w.failed = false
+	switch delay := latency - w.fastest; {
+	case delay > targetPullDelay:
+		w.size = max(w.size-0.5, minPullWindow) // halves the window in one round trip
+		w.saturated = w.responsive(now)
+	case delay > targetPullDelay/2 || w.size >= maxPullWindow:
+		w.saturated = w.responsive(now)
+	case len(w.backlog) > 0:
+		w.size++ // doubles the window in one round trip
+	default:
+		w.saturated = false
+	}
+}
+
+// window returns the window of pulls to a shard.
+func (d *Desk) window(giver allocator.ShardID) *pullWindow {
+	for len(d.windows) <= int(giver) {
+		d.windows = append(d.windows, &pullWindow{inFlight: make(map[allocator.SKU]time.Time), size: d.initialWindow})
+	}
+	return d.windows[giver]
+}
+
+// sendPull emits a Pull action, or queues the pull if its window is full.
+func (d *Desk) sendPull(q *queue, pull Action, now time.Time) {
+	w := d.window(pull.Giver)
+	if len(w.inFlight) == 0 && len(w.backlog) == 0 {
+		*w = pullWindow{inFlight: w.inFlight, size: d.initialWindow, fastest: maxBaseLatency}
+	}
+	if len(w.backlog) > 0 || !w.hasRoom() {
+		w.backlog = append(w.backlog, queuedPull{queue: q, action: pull})
+		return
+	}
+	w.start(pull.SKU, now)
+	d.act(pull)
+}
+
+// advanceBacklogs sends the queued pulls for which there is room, and sheds those that would wait too long.
+func (d *Desk) advanceBacklogs(now time.Time) {
+	for _, w := range d.windows {
+		w.upcoming = 0
+		for len(w.backlog) > 0 && w.hasRoom() {
+			pull := w.backlog[0]
+			w.backlog[0] = queuedPull{}
+			w.backlog = w.backlog[1:]
+			if !d.cancelIfUnneeded(pull) {
+				w.start(pull.action.SKU, now)
+				d.act(pull.action)
+			}
+		}
+		if w.saturated {
+			d.shedExcess(w, now)
+		}
+	}
+}
+
+// shedExcess rejects the requests whose pulls would wait longer than shedPullWait. It spares essential requests and
+// requests that wait for stock to return. It also spares requests whose turn has come, so that a cart of any size can
+// be served.
+func (d *Desk) shedExcess(w *pullWindow, now time.Time) {
+	keep := max(w.capacity(shedPullWait, now), 1)
+	if len(w.backlog) <= keep {
+		return
+	}
+	var newestSpared ID
+	for _, pull := range w.backlog[:keep] {
+		if e := pull.queue.firstWaiting(); e != nil {
+			newestSpared = max(newestSpared, e.id)
+		}
+	}
+	if newestSpared == 0 { // The front of the backlog is about to be canceled.
+		return
+	}
+	for _, pull := range w.backlog[keep:] {
+		for _, e := range pull.queue.entries {
+			if e.id > newestSpared && e.waiting() && !e.Essential && !e.patient(now) && !e.place(pull.queue).here {
+				d.act(Action{Kind: Shed, ID: e.id, Request: e.Request})
+				d.drop(e)
+			}
+		}
+	}
+	w.backlog = slices.DeleteFunc(w.backlog, d.cancelIfUnneeded)
+}
+
+// cancelIfUnneeded cancels a queued pull if no request waits for it any longer, and reports whether it did.
+func (d *Desk) cancelIfUnneeded(pull queuedPull) bool {
+	if pull.queue.firstWaiting() != nil {
+		return false
+	}
+	d.cancel(pull)
+	return true
+}
+
+// cancelBacklog cancels the queued pulls to a shard that does not respond, so that their queues try other shards.
+func (d *Desk) cancelBacklog(giver allocator.ShardID) {
+	w := d.window(giver)
+	for _, pull := range w.backlog {
+		d.cancel(pull)
+	}
+	w.backlog = nil
+	w.saturated = false
+}
+
+func (d *Desk) cancel(pull queuedPull) {
+	delete(pull.queue.pulls.asked, pull.action.Giver)
+	d.touch(pull.queue)
+}
+
+// congested reports whether a request needs a new pull that is expected to wait longer than maxPullWait, or longer
+// than half of the time until the request's deadline. Only the pulls of earlier requests count.
+func (d *Desk) congested(a *Arrival) bool {
+	limit := min(maxPullWait, a.Deadline.Sub(a.At)/2)
+	for _, need := range a.Needs {
+		anchor := allocator.Anchor(need.SKU, d.shards)
+		if d.unresponsive(anchor, a.At) { // Other shards may have the units. Stranded limits these requests.
+			continue
+		}
+		w := d.window(anchor)
+		queued := len(w.inFlight) + len(w.backlog) + w.upcoming - int(w.size)
+		if len(w.inFlight) == 0 || queued <= w.capacity(limit, a.At) || d.Lined(need.SKU) {
+			continue
+		}
+		if d.local.Level(need.SKU).Available < need.Quantity {
+			return true
+		}
+	}
+	return false
+}
+
+// firstWaiting returns the oldest entry that still waits for stock, or nil if there is none.
+func (q *queue) firstWaiting() *entry {
+	for _, e := range q.entries {
+		if e.waiting() {
+			return e
+		}
+	}
+	return nil
+}
+
+func (e *entry) waiting() bool { return !e.gone && !e.proposed }

@@ -1,0 +1,178 @@
+package raftgroup
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"stockade/allocator"
+	"stockade/allocator/ledger"
+	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
+	"stockade/raftfsm"
+	"stockade/raftfsm/format"
+	"stockade/shard/shardrpc"
+	"stockade/shard/storage/simdisk"
+	"stockade/shard/storage/wal"
+	"stockade/shard/transport/peernet"
+	"stockade/shard/transport/raftnet"
+)
+
+var testCluster = strings.Repeat("a1", 16)
+
+// testLogger writes to the test's log, if the test is verbose.
+func testLogger() *slog.Logger {
+	if !testing.Verbose() {
+		return slog.New(slog.DiscardHandler)
+	}
+	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
+}
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// eventually polls until f is true. In virtual time the pauses cost nothing.
+func eventually(t testing.TB, what string, f func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(30 * time.Second); !f(); <-time.After(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("not within 30 s: %s", what)
+		}
+	}
+}
+
+// openNet connects a node that has nothing but Raft's messages. Its server's name is its address.
+func openNet(t *testing.T, n *memnet.Network, name string) *raftnet.Net {
+	t.Helper()
+	l, err := n.Host(name).Listen(name)
+	check(t, err)
+	e := peernet.New(peernet.Config{
+		Cluster: testCluster, Self: name, Format: newest, Newest: format.Newest, Log: testLogger(),
+		Dial: func(ctx context.Context, to string) (net.Conn, error) { return n.Host(name).Dial(ctx, to, to) },
+	})
+	var done sync.WaitGroup
+	done.Go(func() {
+		for {
+			c, err := l.Accept()
+			if err != nil {
+				return
+			}
+			done.Go(func() {
+				var magic [len(peernet.Magic)]byte
+				if _, err := io.ReadFull(c, magic[:]); err == nil {
+					_ = e.Accept(c)
+				}
+			})
+		}
+	})
+	t.Cleanup(func() {
+		_ = l.Close()
+		e.Close()
+		done.Wait()
+	})
+	return raftnet.New(e, raftnet.Config{Self: raft.ServerID(name), Shards: 1, Timeout: 10 * time.Second, HeartbeatDelay: 50 * time.Millisecond, Log: testLogger()})
+}
+
+func newest() format.Version { return format.Newest }
+
+// server is a replica on a node that has no other. It keeps a record and no stock.
+type server struct {
+	*Group
+	fsm   *raftfsm.FSM
+	disk  *simdisk.Disk
+	fatal chan error
+}
+
+// openServers starts the replicas of a new group, until the test ends.
+func openServers(t *testing.T, names ...string) (all []*server) {
+	t.Helper()
+	n := memnet.New()
+	for _, name := range names {
+		s := &server{disk: simdisk.New(1, func() time.Duration { return 0 }), fatal: make(chan error, 1)}
+		fail := func(err error) {
+			select {
+			case s.fatal <- err:
+			default:
+			}
+		}
+		dir := t.TempDir()
+		log, err := wal.Open(wal.Config{Dir: filepath.Join(dir, "journal"), Shards: 1, SegmentSize: 1 << 20, Recent: 64, Deadline: time.Hour, Files: s.disk, Fatal: fail})
+		check(t, err)
+		t.Cleanup(func() { _ = log.Close() })
+		s.fsm, err = raftfsm.NewFSM(raftfsm.FSMConfig{
+			ClusterID: testCluster, Allocator: ledger.Config{Shards: 1, Retention: allocator.DefaultRetention, ExpiryPerStamp: 1024},
+			Format: newest, Newest: format.Newest, Clock: raftfsm.NewLogClock(simtime.Clock{}), Metrics: raftfsm.NewMetrics(nil, 0), Fatal: fail,
+		})
+		check(t, err)
+		s.Group, err = Open(Config{
+			Self: raft.ServerID(name), Dir: filepath.Join(dir, "replica"), Journal: log, Net: openNet(t, n, name), Raft: testConfig(),
+			Before: func(context.Context) []shardrpc.Status { return nil }, Wall: time.Now, Metrics: NewMetrics(nil), Fatal: fail, Log: testLogger(),
+		})
+		check(t, err)
+		check(t, s.Bootstrap(names))
+		all = append(all, s)
+	}
+	for _, s := range all {
+		check(t, s.Start(s.fsm, nil))
+		ctx, cancel := context.WithCancel(context.Background())
+		var running sync.WaitGroup
+		running.Go(func() { s.Run(ctx) })
+		t.Cleanup(func() {
+			cancel()
+			s.Stop(context.Background()) // a barrier that is left behind never ends
+			s.Shutdown()
+			running.Wait()
+		})
+	}
+	return all
+}
+
+func testConfig() raft.Config {
+	conf := raft.DefaultConfig()
+	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = 500*time.Millisecond, 500*time.Millisecond, 500*time.Millisecond
+	conf.NoLegacyTelemetry = true
+	return *conf
+}
+
+// leaderOf waits until a server leads and has applied what was before, and gives another one too.
+func leaderOf(t *testing.T, all []*server) (leader, other *server) {
+	t.Helper()
+	eventually(t, "there is a leader", func() bool {
+		for _, s := range all {
+			if s.Leading() && s.Barrier(context.Background()) == nil {
+				leader = s
+			} else {
+				other = s
+			}
+		}
+		return leader != nil
+	})
+	return leader, other
+}
+
+// put has the group agree on the next record.
+func put(t *testing.T, leader *server) (revision uint64) {
+	t.Helper()
+	revision = leader.fsm.Record().Revision + 1
+	check(t, raftfsm.SetRecord(leader.Raft, format.Newest, raftfsm.Record{Revision: revision}))
+	return revision
+}
+
+// hang has a server's disk not answer until the returned function is called.
+func hang(s *server) (release func()) {
+	s.disk.Stall(true)
+	return sync.OnceFunc(func() { s.disk.Stall(false) })
+}

@@ -1,0 +1,146 @@
+package snapshots
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"stockade/internal/atomicfile"
+)
+
+// verify examines what is on disk: the metadata of all snapshots and the whole of the newest,
+// whose last entry it gives. left are the paths of what crashes left of others.
+func (s *Store) verify() (last Last, left []string, err error) {
+	entries, err := os.ReadDir(s.path())
+	if err != nil {
+		return last, nil, fmt.Errorf("read snapshots: %w", err)
+	}
+	all, err := s.List() // the newest first, without those whose metadata can't be read
+	if err != nil {
+		return last, nil, err
+	}
+	for _, e := range entries {
+		snapshot := s.path(e.Name())
+		switch {
+		case !e.IsDir():
+		case strings.HasSuffix(e.Name(), unfinished), wasRemoved(snapshot, all):
+			left = append(left, snapshot)
+		default:
+			if err := checkMeta(snapshot); err != nil {
+				return last, nil, s.damaged(filepath.Join(snapshot, metaFile), err)
+			}
+		}
+	}
+	if len(all) == 0 {
+		return last, left, nil
+	}
+	meta, content, err := s.Open(all[0].ID) // compares the checksum
+	if err != nil {
+		return last, nil, s.damaged(s.path(all[0].ID), err)
+	}
+	return Last{meta.Index, meta.Term}, left, content.Close()
+}
+
+// wasRemoved reports whether a crash interrupted the removal of a snapshot: its
+// metadata are gone, and there are enough newer ones. They are compared as Raft does it, because several can have
+// the same last entry: a leader may have to send one again.
+func wasRemoved(snapshot string, all []*raft.SnapshotMeta) bool {
+	if _, err := os.Stat(filepath.Join(snapshot, metaFile)); !errors.Is(err, fs.ErrNotExist) || len(all) < retain {
+		return false
+	}
+	var last Last
+	name, kept := filepath.Base(snapshot), all[retain-1]
+	if _, err := fmt.Sscanf(name, "%d-%d-", &last.Term, &last.Index); err != nil {
+		return false
+	}
+	return cmp.Or(cmp.Compare(last.Term, kept.Term), cmp.Compare(last.Index, kept.Index), cmp.Compare(name, kept.ID)) < 0
+}
+
+// Found is a snapshot in the directory of a replica.
+type Found struct {
+	Last
+	State string // path of the file with the state, which was not read
+	Err   error  // what is damaged of the rest
+}
+
+// Find lists the snapshots of a replica, the newest first, without what crashes left of others.
+// It changes nothing.
+func Find(replica string) (all []Found, err error) {
+	entries, err := os.ReadDir(filepath.Join(replica, directory))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		f := Found{State: filepath.Join(replica, directory, e.Name(), StateFile)}
+		if _, err := fmt.Sscanf(e.Name(), "%d-%d-", &f.Term, &f.Index); err == nil && !strings.HasSuffix(e.Name(), unfinished) {
+			all = append(all, f)
+		}
+	}
+	slices.SortFunc(all, func(a, b Found) int { return cmp.Compare(b.Index, a.Index) })
+	for i := range all {
+		snapshot := filepath.Dir(all[i].State)
+		err := checkMeta(snapshot)
+		if errors.Is(err, fs.ErrNotExist) && i >= retain {
+			return all[:i], nil // its removal was interrupted
+		}
+		if err != nil {
+			all[i].Err = Damage(replica, filepath.Join(snapshot, metaFile), err)
+		}
+	}
+	return all, err
+}
+
+// metaSumFile has the checksum of a snapshot's metadata, in hexadecimal digits. Raft writes
+// none, and the metadata say who votes: a replica that is wrong about that may count a
+// majority that is none.
+const metaSumFile = "meta.crc32c"
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func metaSum(meta []byte) []byte { return fmt.Appendf(nil, "%08x\n", crc32.Checksum(meta, castagnoli)) }
+
+func writeMetaSum(snapshot string) error {
+	meta, err := atomicfile.ReadFile(filepath.Join(snapshot, metaFile))
+	if err != nil {
+		return err
+	}
+	return atomicfile.WriteFile(filepath.Join(snapshot, metaSumFile), metaSum(meta))
+}
+
+// checkMeta returns an error if a snapshot's metadata are damaged. The checksum may be missing: earlier
+// versions wrote none, and a crash may have come before it.
+func checkMeta(snapshot string) error {
+	data, err := atomicfile.ReadFile(filepath.Join(snapshot, metaFile))
+	if err != nil {
+		return err
+	}
+	sum, err := atomicfile.ReadFile(filepath.Join(snapshot, metaSumFile))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return err
+	case !bytes.Equal(sum, metaSum(data)):
+		return errors.New("metadata checksum mismatch")
+	}
+	var meta raft.SnapshotMeta
+	if err := json.Unmarshal(data, &meta); err != nil {
+		return err
+	}
+	if meta.Version != raft.SnapshotVersionMax { // Raft would pass it over, and take an older one
+		return fmt.Errorf("unsupported metadata version %d", meta.Version)
+	}
+	if name := filepath.Base(snapshot); meta.ID != name || !strings.HasPrefix(name, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) {
+		return fmt.Errorf("unexpected metadata: snapshot %q, term %d, index %d", meta.ID, meta.Term, meta.Index)
+	}
+	return nil
+}

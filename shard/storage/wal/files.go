@@ -1,0 +1,92 @@
+package wal
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+
+	"stockade/internal/platform"
+)
+
+// Files accesses the segment files. Tests use disks that lose unsynced data. Implementations are
+// safe for concurrent use.
+type Files interface {
+	// List returns the names of the files in a directory.
+	List(dir string) ([]string, error)
+	// Create makes a file of zeros, and syncs it and its directory, so that later writes change
+	// only its content.
+	Create(path string, size int64) error
+	// Open opens a file to read and write.
+	Open(path string) (File, error)
+	// Remove removes a file.
+	Remove(path string) error
+}
+
+// File is an open segment.
+type File interface {
+	io.ReaderAt
+	io.WriterAt
+	io.Closer
+	// Sync returns when all writes are on disk.
+	Sync() error
+	Size() (int64, error)
+}
+
+// OS is the machine's file system.
+type OS struct{}
+
+// List implements Files.
+func (OS) List(dir string) (names []string, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		names = append(names, e.Name())
+	}
+	return names, err
+}
+
+var zeros = make([]byte, 1<<20)
+
+// Create implements Files.
+func (OS) Create(path string, size int64) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	for ; size > 0 && err == nil; size -= int64(len(zeros)) {
+		_, err = f.Write(zeros[:min(size, int64(len(zeros)))])
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	return platform.SyncDir(filepath.Dir(path))
+}
+
+// Open implements Files.
+func (OS) Open(path string) (File, error) {
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return nil, err
+	}
+	return osFile{f}, nil
+}
+
+// Remove implements Files.
+func (OS) Remove(path string) error { return os.Remove(path) }
+
+type osFile struct{ *os.File }
+
+// Sync implements File. The file size never changes, so only data must be synced.
+func (f osFile) Sync() error { return syncData(f.File) }
+
+// Size implements File.
+func (f osFile) Size() (int64, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
+}

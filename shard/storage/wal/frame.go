@@ -1,0 +1,211 @@
+package wal
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"github.com/hashicorp/raft"
+)
+
+const (
+	frameHeader = 16
+	frameAlign  = 8
+
+	// maxFrame bounds a frame: everything that 16 replicas can append at once is far below it.
+	maxFrame = 1 << 30
+
+	recordEntry    = 1
+	recordBounds   = 2
+	recordSegments = 3
+
+	// entryHeader is the fixed part of an entry record after entryPrefix; see the package comment.
+	entryHeader  = 25
+	entryPrefix  = 3 // kind and shard
+	boundsLen    = 19
+	checksumLen  = 4
+	segmentEntry = 20
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// bounds are the first and the last index of a log; both 0 if it is empty.
+type bounds struct{ first, last uint64 }
+
+func (b bounds) len() uint64 {
+	if b.first == 0 {
+		return 0
+	}
+	return b.last - b.first + 1
+}
+
+func (b bounds) has(index uint64) bool { return b.first <= index && index <= b.last && index > 0 }
+
+// span is a segment in the list of live segments. end is 0 for the newest.
+type span struct {
+	file       uint32
+	begin, end uint64
+}
+
+// newFrame returns a buffer with room for a frame's header.
+func newFrame(b []byte) []byte { return append(b[:0], make([]byte, frameHeader)...) }
+
+// sealFrame pads a frame and fills in its header.
+func sealFrame(b []byte, id []byte, position uint64) []byte {
+	length := len(b) - frameHeader
+	for len(b)%frameAlign != 0 {
+		b = append(b, 0)
+	}
+	binary.LittleEndian.PutUint32(b[4:], uint32(length))
+	binary.LittleEndian.PutUint64(b[8:], position)
+	binary.LittleEndian.PutUint32(b, frameChecksum(id, b))
+	return b
+}
+
+func frameChecksum(id, frame []byte) uint32 {
+	return crc32.Update(crc32.Checksum(id, castagnoli), castagnoli, frame[checksumLen:])
+}
+
+// openFrame returns the frame at the start of b; ok is false if there is none.
+func openFrame(b, id []byte) (frame []byte, position uint64, ok bool) {
+	if len(b) < frameHeader {
+		return nil, 0, false
+	}
+	length := int64(binary.LittleEndian.Uint32(b[4:]))
+	size := (frameHeader + length + frameAlign - 1) / frameAlign * frameAlign
+	if length > maxFrame || size > int64(len(b)) {
+		return nil, 0, false
+	}
+	frame = b[:size]
+	if binary.LittleEndian.Uint32(frame) != frameChecksum(id, frame) {
+		return nil, 0, false
+	}
+	return frame, binary.LittleEndian.Uint64(frame[8:]), true
+}
+
+func records(frame []byte) []byte {
+	return frame[frameHeader : frameHeader+binary.LittleEndian.Uint32(frame[4:])]
+}
+
+// appendEntry appends an entry. Its checksum is in its Extensions.
+func appendEntry(b []byte, shard uint16, l *raft.Log) []byte {
+	b = append(b, recordEntry)
+	b = binary.LittleEndian.AppendUint16(b, shard)
+	b = binary.LittleEndian.AppendUint32(b, uint32(len(l.Data)))
+	b = append(b, l.Extensions...)
+	b = binary.LittleEndian.AppendUint64(b, l.Index)
+	b = binary.LittleEndian.AppendUint64(b, l.Term)
+	b = append(b, byte(l.Type))
+	return append(b, l.Data...)
+}
+
+// openEntry decodes and verifies an entry without its kind and shard. The entry points into b.
+func openEntry(b []byte, l *raft.Log) error {
+	if len(b) < entryHeader || int(binary.LittleEndian.Uint32(b)) != len(b)-entryHeader {
+		return errors.New("invalid entry length")
+	}
+	*l = raft.Log{
+		Extensions: b[4:8:8], Index: binary.LittleEndian.Uint64(b[8:]), Term: binary.LittleEndian.Uint64(b[16:]),
+		Type: raft.LogType(b[24]),
+	}
+	if len(b) > entryHeader {
+		l.Data = b[entryHeader:]
+	}
+	return verifyEntry(l)
+}
+
+// verifyEntry checks an entry against its leader's checksum.
+func verifyEntry(l *raft.Log) error {
+	switch {
+	case len(l.Extensions) != checksumLen:
+		return fmt.Errorf("entry %d has no checksum", l.Index)
+	case binary.LittleEndian.Uint32(l.Extensions) != entryChecksum(l):
+		return fmt.Errorf("checksum mismatch in entry %d", l.Index)
+	}
+	return nil
+}
+
+// entryChecksum covers everything that must be equal on all replicas. The leader computes it, and
+// it stays with the entry on every disk.
+func entryChecksum(l *raft.Log) uint32 {
+	var head [17]byte
+	binary.LittleEndian.PutUint64(head[0:], l.Index)
+	binary.LittleEndian.PutUint64(head[8:], l.Term)
+	head[16] = byte(l.Type)
+	return crc32.Update(crc32.Checksum(head[:], castagnoli), castagnoli, l.Data)
+}
+
+func appendBounds(b []byte, shard uint16, x bounds) []byte {
+	b = append(b, recordBounds)
+	b = binary.LittleEndian.AppendUint16(b, shard)
+	b = binary.LittleEndian.AppendUint64(b, x.first)
+	return binary.LittleEndian.AppendUint64(b, x.last)
+}
+
+func appendSegments(b []byte, all []span) []byte {
+	b = append(b, recordSegments)
+	b = binary.LittleEndian.AppendUint16(b, uint16(len(all)))
+	for _, s := range all {
+		b = binary.LittleEndian.AppendUint32(b, s.file)
+		b = binary.LittleEndian.AppendUint64(b, s.begin)
+		b = binary.LittleEndian.AppendUint64(b, s.end)
+	}
+	return b
+}
+
+// reader receives the records of a frame.
+type reader interface {
+	entry(shard uint16, index uint64, offset, size uint32) // offset: in the records, after the shard
+	bounds(shard uint16, b bounds)
+	segments(all []span)
+}
+
+var errRecord = errors.New("malformed record")
+
+// readRecords decodes the records of a frame whose checksum is valid, so an invalid record was
+// written that way.
+func readRecords(b []byte, to reader) error {
+	for at := 0; at < len(b); {
+		rest := b[at:]
+		size := recordLen(rest)
+		if size == 0 || size > len(rest) {
+			return errRecord
+		}
+		switch rest[0] {
+		case recordEntry:
+			to.entry(binary.LittleEndian.Uint16(rest[1:]), binary.LittleEndian.Uint64(rest[entryPrefix+8:]), uint32(at+entryPrefix), uint32(size-entryPrefix))
+		case recordBounds:
+			x := bounds{binary.LittleEndian.Uint64(rest[3:]), binary.LittleEndian.Uint64(rest[11:])}
+			if x.first > x.last || x.first == 0 && x.last > 0 {
+				return errRecord
+			}
+			to.bounds(binary.LittleEndian.Uint16(rest[1:]), x)
+		case recordSegments:
+			to.segments(readSegments(rest[3:size]))
+		}
+		at += size
+	}
+	return nil
+}
+
+// recordLen is the length of the record at the start of b; 0 if it is invalid.
+func recordLen(b []byte) int {
+	switch {
+	case b[0] == recordEntry && len(b) >= entryPrefix+entryHeader:
+		return entryPrefix + entryHeader + int(binary.LittleEndian.Uint32(b[entryPrefix:]))
+	case b[0] == recordBounds:
+		return boundsLen
+	case b[0] == recordSegments && len(b) >= 3:
+		return 3 + segmentEntry*int(binary.LittleEndian.Uint16(b[1:]))
+	}
+	return 0
+}
+
+func readSegments(b []byte) []span {
+	all := make([]span, 0, len(b)/segmentEntry)
+	for ; len(b) >= segmentEntry; b = b[segmentEntry:] {
+		all = append(all, span{binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint64(b[4:]), binary.LittleEndian.Uint64(b[12:])})
+	}
+	return all
+}

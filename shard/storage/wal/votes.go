@@ -1,0 +1,286 @@
+package wal
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"go.etcd.io/bbolt"
+
+	"stockade/internal/platform"
+)
+
+const (
+	votesFile = "votes.db"
+	idLen     = 16
+
+	// boltLockTimeout limits the wait for bolt's file lock. It is always free, because the data
+	// directory is locked.
+	boltLockTimeout = time.Second
+
+	// voteHeader: checksum 4, current term 8, term of the last vote 8, withheld 1; then the
+	// candidate.
+	voteHeader = 21
+)
+
+// idKey has the journal's id, which connects segments and votes.
+const idKey = "journal"
+
+// errNotFound is returned for a missing value. Raft compares its text.
+var errNotFound = errors.New("not found")
+
+// Raft's keys.
+const (
+	currentTerm = "CurrentTerm"
+	votedTerm   = "LastVoteTerm"
+	votedFor    = "LastVoteCand"
+)
+
+// voteStore is the file with the votes of all replicas. It is replaced at the first vote after a
+// start, because opening an existing bolt file for writing reads all its pages, and ends the
+// process if any is damaged. Before that nothing is written: a node that refuses to start must not
+// change files.
+type voteStore struct {
+	dir   string
+	id    []byte            // of the journal
+	found map[string][]byte // values by key at the start
+	mu    sync.Mutex        // one write at a time, so that the deadline covers only the disk
+	db    *raftboltdb.BoltStore
+}
+
+func (s *voteStore) set(key, value []byte) (err error) {
+	if s.db == nil {
+		if err := writeVotes(s.dir, s.found); err != nil {
+			return err
+		}
+		if s.db, err = openBolt(s.dir, votesFile, bbolt.Options{}); err != nil {
+			return err
+		}
+	}
+	return s.db.Set(key, value)
+}
+
+// writeVotes creates or replaces the file.
+func writeVotes(dir string, values map[string][]byte) error {
+	const tmp = votesFile + ".tmp"
+	if err := os.RemoveAll(filepath.Join(dir, tmp)); err != nil {
+		return err
+	}
+	db, err := openBolt(dir, tmp, bbolt.Options{NoSync: true})
+	if err != nil {
+		return err
+	}
+	for key, value := range values {
+		err = errors.Join(err, db.Set([]byte(key), value))
+	}
+	if err := errors.Join(err, db.Sync(), db.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(filepath.Join(dir, tmp), filepath.Join(dir, votesFile)); err != nil {
+		return err
+	}
+	return platform.SyncDir(dir)
+}
+
+func (s *voteStore) close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.db == nil {
+		return nil
+	}
+	return guardPanic(s.db.Close)
+}
+
+// Votes is a replica's raft.StableStore: its term and its vote. The vote is one value on disk,
+// although Raft sets it in two steps: after a crash between two writes a replica could vote twice
+// in a term (hashicorp/raft issue 661). Failures end the node, as with a Log.
+type Votes struct {
+	journal *Journal
+	key     string
+
+	mu   sync.Mutex
+	vote vote
+	next uint64 // term of the next vote
+}
+
+type vote struct {
+	term, votedTerm uint64
+	votedFor        []byte
+	withheld        bool
+}
+
+func (v vote) encode() []byte {
+	b := make([]byte, checksumLen, voteHeader+len(v.votedFor))
+	b = binary.LittleEndian.AppendUint64(b, v.term)
+	b = binary.LittleEndian.AppendUint64(b, v.votedTerm)
+	withheld := byte(0)
+	if v.withheld {
+		withheld = 1
+	}
+	b = append(append(b, withheld), v.votedFor...)
+	binary.LittleEndian.PutUint32(b, crc32.Checksum(b[checksumLen:], castagnoli))
+	return b
+}
+
+func decodeVote(b []byte) (v vote, err error) {
+	if len(b) < voteHeader || binary.LittleEndian.Uint32(b) != crc32.Checksum(b[checksumLen:], castagnoli) {
+		return v, errors.New("checksum mismatch")
+	}
+	return vote{
+		term: binary.LittleEndian.Uint64(b[4:]), votedTerm: binary.LittleEndian.Uint64(b[12:]),
+		withheld: b[20] == 1, votedFor: bytes.Clone(b[voteHeader:]),
+	}, nil
+}
+
+func voteKey(shard int) string { return fmt.Sprintf("vote-%04d", shard) }
+
+func openBolt(dir, name string, how bbolt.Options) (*raftboltdb.BoltStore, error) {
+	how.Timeout, how.NoFreelistSync, how.FreelistType = boltLockTimeout, true, bbolt.FreelistMapType
+	return raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, name), NoSync: how.NoSync, BoltOptions: &how})
+}
+
+// createVotes creates the file and the journal's id. Every replica gets a value, so that a missing
+// one is damage.
+func createVotes(cfg Config) (id []byte, err error) {
+	id = make([]byte, idLen)
+	rand.Read(id) // never fails
+	values := map[string][]byte{idKey: id}
+	for shard := range cfg.Shards {
+		values[voteKey(shard)] = vote{withheld: cfg.Rebuild}.encode()
+	}
+	return id, writeVotes(cfg.Dir, values)
+}
+
+// loadVotes reads the id and the votes.
+func (j *Journal) loadVotes() error {
+	path := filepath.Join(j.cfg.Dir, votesFile)
+	err := guardPanic(func() error {
+		db, err := openBolt(j.cfg.Dir, votesFile, bbolt.Options{ReadOnly: true})
+		if err != nil {
+			return err
+		}
+		defer func() { _ = db.Close() }() // opened for reading
+		if j.votes.id, err = db.Get([]byte(idKey)); err != nil {
+			return fmt.Errorf("write-ahead log ID: %w", err)
+		}
+		j.votes.found = map[string][]byte{idKey: j.votes.id}
+		for shard, l := range j.logs {
+			l.votes = &Votes{journal: j, key: voteKey(shard)}
+			value, err := db.Get([]byte(l.votes.key))
+			if err == nil {
+				l.votes.vote, err = decodeVote(value)
+				j.votes.found[l.votes.key] = value
+			}
+			if err != nil {
+				return fmt.Errorf("vote for shard %d: %w", shard, err)
+			}
+		}
+		return nil
+	})
+	if err != nil && !Unread(err) {
+		return j.damage(path, -1, "%v", err)
+	}
+	return err
+}
+
+// Votes are the term and vote of the log's replica.
+func (l *Log) Votes() *Votes { return l.votes }
+
+// change writes a vote and returns when it is on disk.
+func (v *Votes) change(to vote) {
+	err := func() error {
+		s := &v.journal.votes
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		defer v.journal.begin(&v.journal.voting)()
+		return guardPanic(func() error { return s.set([]byte(v.key), to.encode()) })
+	}()
+	if err != nil {
+		v.journal.Fail(fmt.Errorf("cannot write a Raft vote to %s: %w. %s", v.journal.cfg.Dir, err, neverAgain))
+	}
+	if first := v.journal.Failure(); first != nil {
+		v.journal.Fail(first)
+	}
+	v.vote = to
+}
+
+// Set implements raft.StableStore.
+func (v *Votes) Set(key, value []byte) error {
+	if string(key) != votedFor {
+		return fmt.Errorf("unknown key %q", key)
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	to := v.vote
+	to.votedTerm, to.votedFor = v.next, bytes.Clone(value)
+	v.change(to)
+	return nil
+}
+
+// SetUint64 implements raft.StableStore.
+func (v *Votes) SetUint64(key []byte, value uint64) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	switch string(key) {
+	case votedTerm:
+		v.next = value // Raft sets the candidate next
+	case currentTerm:
+		to := v.vote
+		to.term = value
+		v.change(to)
+	default:
+		return fmt.Errorf("unknown key %q", key)
+	}
+	return nil
+}
+
+// Get implements raft.StableStore.
+func (v *Votes) Get(key []byte) ([]byte, error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if string(key) != votedFor || len(v.vote.votedFor) == 0 {
+		return nil, errNotFound
+	}
+	return bytes.Clone(v.vote.votedFor), nil
+}
+
+// GetUint64 implements raft.StableStore.
+func (v *Votes) GetUint64(key []byte) (value uint64, err error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	switch string(key) {
+	case votedTerm:
+		value = v.vote.votedTerm
+	case currentTerm:
+		value = v.vote.term
+	}
+	if value == 0 {
+		return 0, errNotFound
+	}
+	return value, nil
+}
+
+// Withheld reports whether the replica must not vote. It has lost its votes, and is being rebuilt
+// from the others.
+func (v *Votes) Withheld() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.vote.withheld
+}
+
+// Withhold durably sets whether the replica must not vote.
+func (v *Votes) Withhold(withheld bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	to := v.vote
+	to.withheld = withheld
+	v.change(to)
+}

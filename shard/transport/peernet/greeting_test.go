@@ -1,0 +1,105 @@
+package peernet
+
+import (
+	"bytes"
+	"context"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/fuzzing"
+	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
+	"stockade/raftfsm/format"
+	"stockade/raftfsm/format/formattest"
+)
+
+func TestGreetingIsJudged(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		n := memnet.New()
+		b := open(t, n, "b")
+		defer b.shut()
+		tests := []struct {
+			g    greeting
+			want string
+		}{
+			{greeting{cluster: testCluster, target: "b"}, ""},
+			{greeting{format: format.First, cluster: testCluster, target: "b"}, ""},
+			{greeting{format: format.Newest + 1, cluster: testCluster, target: "b"}, "older version"},
+			{greeting{cluster: testCluster, target: "b", self: "a.1"}, ""},
+			{greeting{cluster: strings.Repeat("b2", clusterLen), target: "b"}, "another cluster"},
+			{greeting{cluster: testCluster, target: "c"}, "a different node responds"},
+			{greeting{cluster: testCluster, target: "b.2"}, "a different node responds"},
+		}
+		for _, tt := range tests {
+			if tt.g.format == 0 {
+				tt.g.format = format.Newest
+			}
+			c := dialTo(t, n, "b")
+			_, err := greet(c, tt.g, time.Now().Add(time.Second))
+			if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
+				t.Errorf("%+v: %v, want %q", tt.g, err, tt.want)
+			}
+			check(t, c.Close())
+		}
+	})
+}
+
+func TestGreetingFixtures(t *testing.T) {
+	want := greeting{format: format.Newest, purpose: Snapshots, shard: 3, cluster: testCluster, target: "n1.12345678", self: "n2"}
+	write := func() []byte {
+		b, err := want.encode()
+		check(t, err)
+		return b
+	}
+	formattest.Fixtures(t, "greeting", write, func(t *testing.T, written format.Version, b []byte) {
+		want.format = written
+		if got, err := readGreeting(bytes.NewReader(b[len(Magic):])); err != nil || got != want {
+			t.Errorf("%+v, %v", got, err)
+		}
+	})
+}
+
+// dialTo connects without a node's name.
+func dialTo(t *testing.T, n *memnet.Network, addr string) net.Conn {
+	t.Helper()
+	c, err := n.Host("stranger").Dial(context.Background(), "", addr)
+	check(t, err)
+	return c
+}
+
+func FuzzGreeting(f *testing.F) {
+	good, _ := greeting{shard: 3, cluster: testCluster, target: "n1.12345678", self: "n2"}.encode()
+	f.Add(good)
+	f.Add(good[:20])
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if !bytes.HasPrefix(b, []byte(Magic)) {
+			return
+		}
+		var g greeting
+		var err error
+		// A greeting has two names of at most 255 bytes.
+		fuzzing.InProportion(t, b, 0, 32<<10, func() { g, err = readGreeting(bytes.NewReader(b[len(Magic):])) })
+		if err != nil {
+			return
+		}
+		again, err := g.encode()
+		check(t, err)
+		if back, err := readGreeting(bytes.NewReader(again[len(Magic):])); err != nil || back != g {
+			t.Fatalf("%+v became %+v: %v", g, back, err)
+		}
+	})
+}
+
+// The part of a node's name after the dot identifies one run of the node. A
+// caller may leave it out, but a wrong one must be refused.
+func TestLivesOfANode(t *testing.T) {
+	e := New(Config{Cluster: testCluster, Self: "b.2", Newest: format.Newest})
+	defer e.Close()
+	for target, want := range map[string]verdict{"b": welcome, "b.2": welcome, "b.1": otherNode, "": otherNode} {
+		if got := e.judge(nil, greeting{format: format.First, cluster: testCluster, target: target}); got != want {
+			t.Errorf("%q: %d, want %d", target, got, want)
+		}
+	}
+}

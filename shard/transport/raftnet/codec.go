@@ -1,0 +1,221 @@
+package raftnet
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+
+	"github.com/hashicorp/raft"
+
+	"stockade/shard/transport/peernet"
+)
+
+var (
+	errShort = fmt.Errorf("%w: truncated", peernet.ErrFrame)
+	errRest  = fmt.Errorf("%w: trailing data", peernet.ErrFrame)
+)
+
+// The bodies of Raft's messages. A request has no raft.RPCHeader, since the receiver knows
+// the sender from the greeting. Unused and deprecated fields are not sent (such as
+// raft.Log.AppendedAt).
+//
+//	append   term, previous entry, its term, commit index: 8 bytes each; then each entry:
+//	  entry  index, term: 8 bytes each; type 1; length of data 4, of extensions 4; both
+//	vote     term, last entry, its term: 8 bytes each; flags 1
+//	answer   term, last entry: 8 bytes each; flags 1
+
+const (
+	appendHeaderLen = 32
+	entryHeaderLen  = 25
+	voteLen         = 25
+	answerLen       = 17
+)
+
+// Flags of votes and answers.
+const (
+	flagYes       = 1 << iota // success or granted; in a request: caused by a leadership transfer
+	flagNoBackoff             // raft.AppendEntriesResponse.NoRetryBackoff
+)
+
+// appendRequest is a raft.AppendEntriesRequest as a message.
+type appendRequest raft.AppendEntriesRequest
+
+func (r *appendRequest) Size() int {
+	n := appendHeaderLen
+	for _, l := range r.Entries {
+		n += entryHeaderLen + len(l.Data) + len(l.Extensions)
+	}
+	return n
+}
+
+func (r *appendRequest) AppendTo(b []byte) []byte {
+	b = appendNumbers(b, r.Term, r.PrevLogEntry, r.PrevLogTerm, r.LeaderCommitIndex)
+	for _, l := range r.Entries {
+		b = appendNumbers(b, l.Index, l.Term)
+		b = append(b, byte(l.Type))
+		b = binary.LittleEndian.AppendUint32(b, uint32(len(l.Data)))
+		b = binary.LittleEndian.AppendUint32(b, uint32(len(l.Extensions)))
+		b = append(append(b, l.Data...), l.Extensions...)
+	}
+	return b
+}
+
+// isHeartbeat reports whether a request has no other purpose than to show that the leader is
+// alive.
+func (r *appendRequest) isHeartbeat() bool { return r.PrevLogEntry == 0 && len(r.Entries) == 0 }
+
+func appendNumbers(b []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		b = binary.LittleEndian.AppendUint64(b, n)
+	}
+	return b
+}
+
+// vote is a request for a vote or a pre-vote.
+type vote struct {
+	term, lastIndex, lastTerm uint64
+	flags                     byte
+}
+
+func (v vote) Size() int { return voteLen }
+func (v vote) AppendTo(b []byte) []byte {
+	return append(appendNumbers(b, v.term, v.lastIndex, v.lastTerm), v.flags)
+}
+
+type answer struct {
+	term, lastIndex uint64
+	flags           byte
+}
+
+func (a answer) Size() int { return answerLen }
+func (a answer) AppendTo(b []byte) []byte {
+	return append(appendNumbers(b, a.term, a.lastIndex), a.flags)
+}
+
+// flag returns f if set is true, else 0.
+func flag(set bool, f byte) byte {
+	if set {
+		return f
+	}
+	return 0
+}
+
+// toAnswer converts Raft's response.
+func toAnswer(response any) answer {
+	switch r := response.(type) {
+	case *raft.AppendEntriesResponse:
+		return answer{r.Term, r.LastLog, flag(r.Success, flagYes) | flag(r.NoRetryBackoff, flagNoBackoff)}
+	case *raft.RequestVoteResponse:
+		return answer{r.Term, 0, flag(r.Granted, flagYes)}
+	case *raft.RequestPreVoteResponse:
+		return answer{r.Term, 0, flag(r.Granted, flagYes)}
+	case *raft.InstallSnapshotResponse:
+		return answer{r.Term, 0, flag(r.Success, flagYes)}
+	}
+	return answer{} // a leadership transfer has an empty answer
+}
+
+// decoder decodes a message. After an error it returns zeros.
+type decoder struct {
+	b   []byte
+	err error
+}
+
+func (d *decoder) bytes(n int) []byte {
+	if n > len(d.b) {
+		d.b, d.err = nil, errShort
+		return nil
+	}
+	v := d.b[:n:n]
+	d.b = d.b[n:]
+	return v
+}
+
+func (d *decoder) u64() uint64 {
+	if v := d.bytes(8); v != nil {
+		return binary.LittleEndian.Uint64(v)
+	}
+	return 0
+}
+
+func (d *decoder) u32() int {
+	if v := d.bytes(4); v != nil {
+		return int(min(binary.LittleEndian.Uint32(v), math.MaxInt32))
+	}
+	return 0
+}
+
+func (d *decoder) u8() byte {
+	if v := d.bytes(1); v != nil {
+		return v[0]
+	}
+	return 0
+}
+
+// end returns the first error, also if bytes are left over.
+func (d *decoder) end() error {
+	if d.err == nil && len(d.b) > 0 {
+		return errRest
+	}
+	return d.err
+}
+
+func decodeAnswer(b []byte) (answer, error) {
+	d := decoder{b: b}
+	a := answer{term: d.u64(), lastIndex: d.u64(), flags: d.u8()}
+	return a, d.end()
+}
+
+// decodeRequest decodes a request from a node, except for snapshots. The result points into
+// body.
+func decodeRequest(k peernet.Kind, body []byte, from raft.RPCHeader) (any, error) {
+	d := decoder{b: body}
+	switch k {
+	case peernet.KindAppend:
+		r := &raft.AppendEntriesRequest{
+			RPCHeader: from,
+			Term:      d.u64(), PrevLogEntry: d.u64(), PrevLogTerm: d.u64(), LeaderCommitIndex: d.u64(),
+		}
+		r.Entries = d.entries()
+		return r, d.end()
+	case peernet.KindVote:
+		r := &raft.RequestVoteRequest{
+			RPCHeader: from, Term: d.u64(), LastLogIndex: d.u64(), LastLogTerm: d.u64(),
+		}
+		r.LeadershipTransfer = d.u8()&flagYes != 0
+		return r, d.end()
+	case peernet.KindPreVote:
+		r := &raft.RequestPreVoteRequest{RPCHeader: from, Term: d.u64(), LastLogIndex: d.u64(), LastLogTerm: d.u64()}
+		d.u8()
+		return r, d.end()
+	case peernet.KindTakeOver:
+		return &raft.TimeoutNowRequest{RPCHeader: from}, d.end()
+	}
+	return nil, errRest
+}
+
+// entries decodes the remaining entries. It counts them first, to allocate them together.
+func (d *decoder) entries() []*raft.Log {
+	count := 0
+	for c := *d; len(c.b) > 0; count++ {
+		c.entry(new(raft.Log))
+	}
+	if count == 0 {
+		return nil
+	}
+	logs, entries := make([]raft.Log, count), make([]*raft.Log, count)
+	for i := range logs {
+		d.entry(&logs[i])
+		entries[i] = &logs[i]
+	}
+	return entries
+}
+
+func (d *decoder) entry(l *raft.Log) {
+	l.Index, l.Term, l.Type = d.u64(), d.u64(), raft.LogType(d.u8())
+	data, extensions := d.u32(), d.u32()
+	l.Data = d.bytes(data)
+	if extensions > 0 {
+		l.Extensions = d.bytes(extensions)
+	}
+}
