@@ -22,6 +22,9 @@ import (
 	"stockade/router/client"
 )
 
+// clientsDir is the directory of the client libraries.
+const clientsDir = "../../router/client"
+
 // clientRuns make calls with the clients: with packages that are installed in an empty folder, but for Go.
 var clientRuns = map[string]func(*testing.T, []conformanceCall) []outcome{
 	"go":         runGo,

@@ -57,3 +57,5 @@
 // for retries, or if the other nodes fail (see [api.NodeAddress.Fallback]). Set [Config.FixedNodes] to disable
 // discovery.
 package client
+
+//go:generate go run ./internal/generate ../httpapi/openapi.json .

@@ -1,4 +1,4 @@
-// Generated from openapi.json. Do not edit. To update, run: go test ./cmd/stockade -run TestOpenAPIClients -update
+// Generated from openapi.json. Do not edit. To update, run: go generate ./router/client
 // This file is CommonJS so that both import and require can load it. The types and documentation are in stockade.d.cts.
 /** @import * as api from './stockade.cjs' */
 

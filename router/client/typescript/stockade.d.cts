@@ -1,4 +1,4 @@
-// Generated from openapi.json. Do not edit. To update, run: go test ./cmd/stockade -run TestOpenAPIClients -update
+// Generated from openapi.json. Do not edit. To update, run: go generate ./router/client
 
 /** How many visitors a waiting room can admit for a SKU. */
 export interface Admission {

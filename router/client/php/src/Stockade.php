@@ -1,6 +1,6 @@
 <?php
 
-// Generated from openapi.json. Do not edit. To update, run: go test ./cmd/stockade -run TestOpenAPIClients -update
+// Generated from openapi.json. Do not edit. To update, run: go generate ./router/client
 
 declare(strict_types=1);
 

@@ -1,4 +1,4 @@
-"""Generated from openapi.json. Do not edit. To update, run: go test ./cmd/stockade -run TestOpenAPIClients -update"""
+"""Generated from openapi.json. Do not edit. To update, run: go generate ./router/client"""
 
 from __future__ import annotations
 
