@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -14,15 +16,15 @@ import (
 func agree(t *testing.T, nodes []*process) {
 	t.Helper()
 	var view api.Cluster
-	deadline := time.Now().Add(startTimeout)
+	deadline := time.Now().Add(clitest.Timeout)
 	for {
-		must(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/cluster", "", nil).into(t, &view)
+		apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/cluster", "", nil).Decode(t, &view)
 		err := sameCount(&view, len(nodes))
 		if err == nil {
 			break
 		}
 		if time.Now().After(deadline) {
-			t.Errorf("replicas after %v without a command: %v", startTimeout, err)
+			t.Errorf("replicas after %v without a command: %v", clitest.Timeout, err)
 			return
 		}
 		<-time.After(50 * time.Millisecond)

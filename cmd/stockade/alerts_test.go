@@ -3,32 +3,16 @@ package main
 import (
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v3"
-
 	"stockade/cmd/stockade/server"
+	"stockade/internal/testutil/alertrules"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 )
-
-// rule is an alert or a recorded series of deploy/prometheus.
-type rule struct{ Alert, Record, Expr string }
-
-func deployedRules(t *testing.T) (all []rule) {
-	t.Helper()
-	for _, name := range []string{"rules.yml", "alerts.yml"} {
-		var file struct{ Groups []struct{ Rules []rule } }
-		if err := yaml.Unmarshal([]byte(readText(t, filepath.Join(deployedPrometheus, name))), &file); err != nil {
-			t.Fatal(err)
-		}
-		for _, g := range file.Groups {
-			all = append(all, g.Rules...)
-		}
-	}
-	return all
-}
 
 var (
 	selector = regexp.MustCompile(`\b(stockade_\w+)(?:\{([^}]*)\})?`)
@@ -40,15 +24,15 @@ var (
 // begins to exist with it.
 func checkAlerts(t *testing.T, nodes []*server.Service) {
 	t.Helper()
-	for _, r := range deployedRules(t) {
+	for _, r := range alertrules.Load(t) {
 		for _, s := range selector.FindAllStringSubmatch(r.Expr, -1) {
 			if strings.HasPrefix(s[1], "stockade_sink_") {
 				continue // of stockade events: the table of metrics has it
 			}
-			eventually(t, r.Alert+r.Record+" finds "+s[0], startTimeout, func() error {
+			await.Eventually(t, r.Alert+r.Record+" finds "+s[0], clitest.Timeout, func() error {
 				for _, p := range nodes {
-					page := must(t, http.StatusOK, http.MethodGet, p.Addresses.Ops, "/metrics", "", nil)
-					for line := range strings.Lines(string(page.body)) {
+					page := apitest.MustCall(t, http.StatusOK, http.MethodGet, p.Addresses.Ops, "/metrics", "", nil)
+					for line := range strings.Lines(string(page.Body)) {
 						if selects(s[1], s[2], line) {
 							return nil
 						}

@@ -16,6 +16,9 @@ import (
 
 	"stockade/allocator"
 	"stockade/cmd/stockade/inspect"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
 )
@@ -73,10 +76,10 @@ func TestBackupKeepsWhatOthersSaved(t *testing.T) {
 		}
 	}
 	r := runArgs(t, "backup", "--to", dir, "--keep", "2", "--ops-url", servingBackup(t, backupBytes(t, mine), false))
-	r.want(t, exitOK)
-	name := regexp.MustCompile(`/(stockade-\d{8}T\d{6}Z-01234567\.backup)\n$`).FindStringSubmatch(r.stdout)
+	r.Expect(t, exitOK)
+	name := regexp.MustCompile(`/(stockade-\d{8}T\d{6}Z-01234567\.backup)\n$`).FindStringSubmatch(r.Stdout)
 	if name == nil {
-		t.Fatalf("it says %q", r.stdout)
+		t.Fatalf("it says %q", r.Stdout)
 	}
 	want := []string{
 		"stockade-20200101T000000Z.backup", "stockade-20200102T000000Z.backup", "stockade-20200103T000000Z-fedcba98.backup",
@@ -89,7 +92,7 @@ func TestBackupKeepsWhatOthersSaved(t *testing.T) {
 
 // A schedule runs for longer than a token or a certificate is valid: their files are read each time.
 func TestBackupsWithANewToken(t *testing.T) {
-	token := writeFile(t, "token", "first")
+	token := testfile.Write(t, "token", "first")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var sent []string
@@ -112,7 +115,7 @@ func TestBackupsWithANewToken(t *testing.T) {
 
 // TestSavedFileTakesNoOtherPlace: who saves to /dev/stdout must not have a file there afterwards. A link stays one.
 func TestSavedFileTakesNoOtherPlace(t *testing.T) {
-	dir, file := t.TempDir(), writeFile(t, "file", "old")
+	dir, file := t.TempDir(), testfile.Write(t, "file", "old")
 	for name, to := range map[string]string{"device": os.DevNull, "link": file} {
 		link := filepath.Join(dir, name)
 		if err := os.Symlink(to, link); err != nil {
@@ -125,23 +128,23 @@ func TestSavedFileTakesNoOtherPlace(t *testing.T) {
 			t.Errorf("%s was replaced (%v)", name, err)
 		}
 	}
-	if got := readText(t, file); got != "new" {
+	if got := testfile.Read(t, file); got != "new" {
 		t.Errorf("the file has %q", got)
 	}
 }
 
 // TestSavedFileIsCheckedFirst: what does not pass takes no other file's place, and leaves nothing.
 func TestSavedFileIsCheckedFirst(t *testing.T) {
-	file := writeFile(t, "file", "old")
+	file := testfile.Write(t, "file", "old")
 	wrong := errors.New("wrong")
 	err := saveFile(file, strings.NewReader("new"), func(saved string) error {
-		if got := readText(t, saved); got != "new" {
+		if got := testfile.Read(t, saved); got != "new" {
 			t.Errorf("%q is checked", got)
 		}
 		return wrong
 	})
-	if left, _ := os.ReadDir(filepath.Dir(file)); !errors.Is(err, wrong) || readText(t, file) != "old" || len(left) != 1 {
-		t.Errorf("%v; the file has %q, beside %v", err, readText(t, file), left)
+	if left, _ := os.ReadDir(filepath.Dir(file)); !errors.Is(err, wrong) || testfile.Read(t, file) != "old" || len(left) != 1 {
+		t.Errorf("%v; the file has %q, beside %v", err, testfile.Read(t, file), left)
 	}
 }
 
@@ -164,30 +167,30 @@ func TestBackupFromAnyNode(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a.backup")
 	bad := strings.Join([]string{down, half, page}, ",")
 	r := runArgs(t, "backup", "--to", file, "--ops-url", bad)
-	r.want(t, exitError, "cannot reach the admin API at "+down, half+" sent an incomplete backup", page+" did not respond with a backup")
+	r.Expect(t, exitError, "cannot reach the admin API at "+down, half+" sent an incomplete backup", page+" did not respond with a backup")
 	if left := filesIn(t, filepath.Dir(file)); len(left) > 0 {
 		t.Errorf("there are %q", left)
 	}
 	r = runArgs(t, "backup", "--to", file, "--json", "--ops-url", bad+","+servingBackup(t, whole, false))
-	r.want(t, exitOK)
-	if !strings.Contains(r.stdout, `"cluster_id":"0123456789abcdef"`) || readText(t, file) != string(whole) {
-		t.Errorf("it says %s", r.stdout)
+	r.Expect(t, exitOK)
+	if !strings.Contains(r.Stdout, `"cluster_id":"0123456789abcdef"`) || testfile.Read(t, file) != string(whole) {
+		t.Errorf("it says %s", r.Stdout)
 	}
-	runArgs(t, "backup", "--to", "-", "--ops-url", half+","+servingBackup(t, whole, false)).want(t, exitError, "incomplete and cannot be restored")
+	runArgs(t, "backup", "--to", "-", "--ops-url", half+","+servingBackup(t, whole, false)).Expect(t, exitError, "incomplete and cannot be restored")
 }
 
 // A backup is taken on the command line, checked, and restored into a new cluster of another size.
 // There a request that was done before it was taken is answered as it was.
 func TestBackupOnTheCommandLine(t *testing.T) {
 	dev := func(more ...string) addresses {
-		return startArgs(t, onFreePorts(append([]string{"dev", "--seed", "none"}, more...)...)...).addrs
+		return startArgs(t, clitest.OnFreePorts(append([]string{"dev", "--seed", "none"}, more...)...)...).addrs
 	}
 	says := func(want string, args ...string) {
 		t.Helper()
 		r := runArgs(t, args...)
-		r.want(t, exitOK)
-		if !strings.Contains(r.stdout, want) {
-			t.Errorf("%v prints no %q: %s", args, want, r.stdout)
+		r.Expect(t, exitOK)
+		if !strings.Contains(r.Stdout, want) {
+			t.Errorf("%v prints no %q: %s", args, want, r.Stdout)
 		}
 	}
 	dir := t.TempDir()
@@ -198,7 +201,7 @@ func TestBackupOnTheCommandLine(t *testing.T) {
 	old := dev("--nodes", "1", "--in-use", "2")
 	t.Setenv("STOCKADE_OPS_URL", "http://"+old.Ops)
 	says("available          10\n", "sku", "put", "shirt", "--on-hand", "10")
-	held := hold(t, old, "shirt", "order-1")
+	held := apitest.ReserveOne(t, old.HTTP, "shirt", "order-1")
 	says("to "+file+"\n", "backup", file)
 	says("open reservations  1\n", "backup", "verify", file)
 	contents := inspected(t, exitOK, file, "--skus")
@@ -216,12 +219,12 @@ func TestBackupOnTheCommandLine(t *testing.T) {
 		t.Errorf("kept %v: %v", kept, err)
 	}
 	says("open reservations  1\n", "backup", "verify", many)
-	runArgs(t, "backup", "verify", t.TempDir()).want(t, exitError, "no backup found in ")
-	runArgs(t, "backup", "--to", file, "--keep", "1").want(t, exitUsage, "an existing directory")
-	runArgs(t, "restore", file).want(t, exitError, "into a new, empty cluster. (stockade explain cluster-in-use")
+	runArgs(t, "backup", "verify", t.TempDir()).Expect(t, exitError, "no backup found in ")
+	runArgs(t, "backup", "--to", file, "--keep", "1").Expect(t, exitUsage, "an existing directory")
+	runArgs(t, "restore", file).Expect(t, exitError, "into a new, empty cluster. (stockade explain cluster-in-use")
 
 	t.Setenv("STOCKADE_OPS_URL", "http://"+dev("--nodes", "1", "--shards", "1").Ops)
-	runArgs(t, "restore", file).want(t, exitError, "--shards 2 --retention 15m0s")
+	runArgs(t, "restore", file).Expect(t, exitError, "--shards 2 --retention 15m0s")
 	whole, err := os.ReadFile(file)
 	if err == nil {
 		err = os.WriteFile(file+".cut", whole[:len(whole)-1], 0o600)
@@ -229,8 +232,8 @@ func TestBackupOnTheCommandLine(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runArgs(t, "restore", file+".cut").want(t, exitError, "corrupt")
-	runArgs(t, "backup", "verify", file+".cut").want(t, exitError, "corrupt")
+	runArgs(t, "restore", file+".cut").Expect(t, exitError, "corrupt")
+	runArgs(t, "backup", "verify", file+".cut").Expect(t, exitError, "corrupt")
 	if x := inspected(t, exitError, file+".cut"); len(x.Damage) != 1 || !strings.Contains(x.Damage[0], "Use another copy") {
 		t.Errorf("of a damaged backup: %+v", x)
 	}
@@ -243,33 +246,33 @@ func TestBackupOnTheCommandLine(t *testing.T) {
 	restored := dev("--nodes", "3")
 	t.Setenv("STOCKADE_OPS_URL", "http://"+restored.Ops)
 	says("Restored 1 SKU with 10 units and 1 open reservation.\nMISSING: all changes since 20", "restore", file)
-	if again := hold(t, restored, "shirt", "order-1"); again.ID != held.ID {
+	if again := apitest.ReserveOne(t, restored.HTTP, "shirt", "order-1"); again.ID != held.ID {
 		t.Errorf("%s was held, and once more %s", held.ID, again.ID)
 	}
 	says("balanced: 10 on hand = 9 available + 1 reserved", "sku", "audit", "shirt")
-	if r := runArgs(t, "cluster", "status"); r.code != exitOK || strings.Contains(r.stdout, "(inactive)") {
-		t.Errorf("it does not sell from both shards, as the old one: %s", r.stdout)
+	if r := runArgs(t, "cluster", "status"); r.Code != exitOK || strings.Contains(r.Stdout, "(inactive)") {
+		t.Errorf("it does not sell from both shards, as the old one: %s", r.Stdout)
 	}
 }
 
 // What one of three nodes has is saved when it is said that the rest is given up, and not before.
 func TestRecoverOnTheCommandLine(t *testing.T) {
 	dir := t.TempDir()
-	r := startArgs(t, onFreePorts("dev", "--data-dir", dir)...)
-	hold(t, r.addrs, "demo", "order-1")
+	r := startArgs(t, clitest.OnFreePorts("dev", "--data-dir", dir)...)
+	apitest.ReserveOne(t, r.addrs.HTTP, "demo", "order-1")
 	left, file := filepath.Join(dir, "n2"), filepath.Join(dir, "a.backup")
-	runArgs(t, "cluster", "recover", left, "--to", file).want(t, exitError, "n2 is still running")
+	runArgs(t, "cluster", "recover", left, "--to", file).Expect(t, exitError, "n2 is still running")
 	r.stop(t, exitOK)
-	runArgs(t, "cluster", "recover", left, "--to", file).want(t, exitError, "no backup was written")
-	runArgs(t, "cluster", "recover", left, left, "--to", file).want(t, exitError, "both belong to node n2")
-	if out := runArgs(t, "cluster", "recover", left, filepath.Join(dir, "n3"), "--to", file); !strings.Contains(out.stdout, "NOT NEEDED") {
-		t.Errorf("two of three nodes could go on, and it does not say so: %s", out.stdout)
+	runArgs(t, "cluster", "recover", left, "--to", file).Expect(t, exitError, "no backup was written")
+	runArgs(t, "cluster", "recover", left, left, "--to", file).Expect(t, exitError, "both belong to node n2")
+	if out := runArgs(t, "cluster", "recover", left, filepath.Join(dir, "n3"), "--to", file); !strings.Contains(out.Stdout, "NOT NEEDED") {
+		t.Errorf("two of three nodes could go on, and it does not say so: %s", out.Stdout)
 	}
 	out := runArgs(t, "cluster", "recover", left, "--to", file, "--give-up")
-	out.want(t, exitOK)
+	out.Expect(t, exitOK)
 	for _, want := range []string{"\n0      1 of 3    n2 ", "DATA LOSS", "open reservations  1\n"} {
-		if !strings.Contains(out.stdout, want) {
-			t.Errorf("there is no %q: %s", want, out.stdout)
+		if !strings.Contains(out.Stdout, want) {
+			t.Errorf("there is no %q: %s", want, out.Stdout)
 		}
 	}
 }
@@ -280,11 +283,11 @@ func TestRestoreReportsSales(t *testing.T) {
 	run := func(args ...string) string {
 		t.Helper()
 		r := runArgs(t, args...)
-		r.want(t, exitOK)
-		return r.stdout
+		r.Expect(t, exitOK)
+		return r.Stdout
 	}
 	useNewCluster := func() {
-		t.Setenv("STOCKADE_OPS_URL", "http://"+startArgs(t, onFreePorts("dev", "--seed", "none", "--nodes", "1")...).addrs.Ops)
+		t.Setenv("STOCKADE_OPS_URL", "http://"+startArgs(t, clitest.OnFreePorts("dev", "--seed", "none", "--nodes", "1")...).addrs.Ops)
 	}
 	file := filepath.Join(t.TempDir(), "a.backup")
 	useNewCluster()

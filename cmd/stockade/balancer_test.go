@@ -11,6 +11,10 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 )
 
 // backWithin is how soon after a trouble everybody must be served again.
@@ -53,7 +57,7 @@ func testBurstAtSlowRouters(t *testing.T) {
 		case <-r.Context().Done():
 		}
 	})
-	front := startHAProxy(t, loopback()+"1", authority, routers)
+	front := startHAProxy(t, clitest.LoopbackPrefix()+"1", authority, routers)
 	occupySlots(t, front, routerSlots-freeSlots, &blocked)
 	s := newQueue(t, front, "burst", libraryTimeout)
 	s.arrive(4)
@@ -65,7 +69,7 @@ func testBurstAtSlowRouters(t *testing.T) {
 		<-pace
 		s.running.Go(func() { s.buy(fmt.Sprint("burst-", n)) })
 	}
-	eventually(t, "the buyers are served", limit, func() error {
+	await.Eventually(t, "the buyers are served", limit, func() error {
 		if bought, waiting := s.bought.Load(), s.waiting.Load(); bought < int64(burst) || waiting > 0 {
 			return fmt.Errorf("%d buyers were served, and %d are still waiting", bought, waiting)
 		}
@@ -82,9 +86,9 @@ func testAllNodesDown(t *testing.T) {
 		p.startFor(t)
 	}
 	startAll(t, nodes)
-	must(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/outage", "", map[string]any{"on_hand": 1_000_000})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/outage", "", map[string]any{"on_hand": 1_000_000})
 	routers, authority := startTLSRouters(t, nodes[0])
-	s := startQueue(t, loopback()+"1", authority, routers, "outage", 100)
+	s := startQueue(t, clitest.LoopbackPrefix()+"1", authority, routers, "outage", 100)
 	for _, p := range routers {
 		s.running.Go(func() { throttle(s.ctx, p) })
 	}

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"stockade/bench"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
 
@@ -30,7 +32,7 @@ func TestBench(t *testing.T) {
 	}
 	others := len(runs)
 	for _, page := range []string{"README.md", "docs/benchmark.md"} {
-		for _, m := range documentedBench.FindAllStringSubmatch(readText(t, "../../"+page), -1) {
+		for _, m := range documentedBench.FindAllStringSubmatch(testfile.Read(t, "../../"+page), -1) {
 			if !strings.HasPrefix(m[1], "bench check") { // TestBenchReports has that
 				runs = append(runs, m[1])
 			}
@@ -43,16 +45,16 @@ func TestBench(t *testing.T) {
 	for _, line := range runs {
 		r := runArgs(t, append(strings.Fields(line), "--warmup", "100ms", "--duration", "500ms", "--json")...)
 		var result bench.Result
-		if err := json.Unmarshal([]byte(r.stdout), &result); err != nil || r.code != exitOK {
-			t.Errorf("%s: exit code %d, %v: %s%s", line, r.code, err, r.stderr, r.stdout)
+		if err := json.Unmarshal([]byte(r.Stdout), &result); err != nil || r.Code != exitOK {
+			t.Errorf("%s: exit code %d, %v: %s%s", line, r.Code, err, r.Stderr, r.Stdout)
 			continue
 		}
 		if result.Proof.Sold == 0 || !result.Proof.Holds() || result.Cluster.Nodes != 3 {
-			t.Errorf("%s: %s", line, r.stdout)
+			t.Errorf("%s: %s", line, r.Stdout)
 		}
 	}
 	var left api.AvailabilityPage
-	must(t, http.StatusOK, http.MethodGet, shared.nodes[0].HTTP, "/v1/availability?prefix=bench-&limit=1000", "", nil).into(t, &left)
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, shared.nodes[0].HTTP, "/v1/availability?prefix=bench-&limit=1000", "", nil).Decode(t, &left)
 	for _, a := range left.Data {
 		if a.Available > 10_000_000 {
 			t.Errorf("%d units of %s are left", a.Available, a.SKU)
@@ -67,22 +69,22 @@ func TestBenchReports(t *testing.T) {
 	at := []string{"bench", "--ops-url", "http://" + node.Ops, "--warmup", "0s"}
 	html := filepath.Join(t.TempDir(), "r.html")
 	r := runArgs(t, append(at, "--duration", "300ms", "--html", html, "--json")...)
-	if r.code != exitOK {
-		t.Errorf("exit code %d: %s%s", r.code, r.stdout, r.stderr)
+	if r.Code != exitOK {
+		t.Errorf("exit code %d: %s%s", r.Code, r.Stdout, r.Stderr)
 	}
-	if text := readText(t, html); !strings.Contains(text, "</html>") {
+	if text := testfile.Read(t, html); !strings.Contains(text, "</html>") {
 		t.Errorf("the report is %.200s", text)
 	}
-	result := writeFile(t, "r.json", r.stdout)
-	pass := writeFile(t, "pass.yaml", "objectives: [{measure: proof.holds, at_least: 1}]")
-	fail := writeFile(t, "fail.yaml", "objectives: [{measure: proof.holds, at_least: 1}, {measure: proof.sold, at_most: 0}]")
-	if r := runArgs(t, "bench", "check", "--slo", pass, result); r.code != exitOK || r.stdout != "PASS  proof.holds: 1 (at least 1)\n" {
+	result := testfile.Write(t, "r.json", r.Stdout)
+	pass := testfile.Write(t, "pass.yaml", "objectives: [{measure: proof.holds, at_least: 1}]")
+	fail := testfile.Write(t, "fail.yaml", "objectives: [{measure: proof.holds, at_least: 1}, {measure: proof.sold, at_most: 0}]")
+	if r := runArgs(t, "bench", "check", "--slo", pass, result); r.Code != exitOK || r.Stdout != "PASS  proof.holds: 1 (at least 1)\n" {
 		t.Errorf("%+v", r)
 	}
 	r = runArgs(t, "bench", "check", "--slo", fail, result, "--json")
-	r.want(t, exitError, "one or more objectives were not met")
-	if strings.Count(r.stdout, `"pass":true`) != 1 || strings.Count(r.stdout, `"pass":false`) != 1 {
-		t.Errorf("%s", r.stdout)
+	r.Expect(t, exitError, "one or more objectives were not met")
+	if strings.Count(r.Stdout, `"pass":true`) != 1 || strings.Count(r.Stdout, `"pass":false`) != 1 {
+		t.Errorf("%s", r.Stdout)
 	}
 
 	ctx, interrupt := context.WithCancel(t.Context())
@@ -103,29 +105,29 @@ func TestBenchReports(t *testing.T) {
 func TestBenchMistakes(t *testing.T) {
 	dir := t.TempDir()
 	left := filepath.Join(dir, "r.html")
-	runArgs(t, "bench", "--ops-url", "http://127.0.0.1:1", "--html", left).want(t, exitError, "http://127.0.0.1:1", "--ops-url", "connection refused")
+	runArgs(t, "bench", "--ops-url", "http://127.0.0.1:1", "--html", left).Expect(t, exitError, "http://127.0.0.1:1", "--ops-url", "connection refused")
 	if _, err := os.Stat(left); !os.IsNotExist(err) {
 		t.Errorf("the report of no run: %v", err)
 	}
-	runArgs(t, "bench", "--html", filepath.Join(dir, "no", "r.html")).want(t, exitError, "--html", "no such file")
-	runArgs(t, "bench", "nothing").want(t, exitUsage, `unknown workload "nothing"`, "sellout")
-	runArgs(t, "bench", "--connections", "0").want(t, exitUsage, "connections")
-	runArgs(t, "bench", "check").want(t, exitUsage, "--slo is required")
-	runArgs(t, "bench", "check", "--slo", filepath.Join(dir, "none")).want(t, exitUsage, "--slo", "no such file")
-	runArgs(t, "bench", "check", "--slo", writeFile(t, "a.yaml", "objectives: [{measure: x, at_most: 1}]")).want(t, exitUsage, `unknown measure "x"`)
-	good := writeFile(t, "b.yaml", "objectives: [{measure: proof.over, at_most: 0}]")
-	runArgs(t, "bench", "check", "--slo", good, good).want(t, exitError, "not a result")
-	runArgs(t, "bench", "check", "--slo", good, writeFile(t, "c.json", `{"format":99}`)).want(t, exitError, "format 99")
+	runArgs(t, "bench", "--html", filepath.Join(dir, "no", "r.html")).Expect(t, exitError, "--html", "no such file")
+	runArgs(t, "bench", "nothing").Expect(t, exitUsage, `unknown workload "nothing"`, "sellout")
+	runArgs(t, "bench", "--connections", "0").Expect(t, exitUsage, "connections")
+	runArgs(t, "bench", "check").Expect(t, exitUsage, "--slo is required")
+	runArgs(t, "bench", "check", "--slo", filepath.Join(dir, "none")).Expect(t, exitUsage, "--slo", "no such file")
+	runArgs(t, "bench", "check", "--slo", testfile.Write(t, "a.yaml", "objectives: [{measure: x, at_most: 1}]")).Expect(t, exitUsage, `unknown measure "x"`)
+	good := testfile.Write(t, "b.yaml", "objectives: [{measure: proof.over, at_most: 0}]")
+	runArgs(t, "bench", "check", "--slo", good, good).Expect(t, exitError, "not a result")
+	runArgs(t, "bench", "check", "--slo", good, testfile.Write(t, "c.json", `{"format":99}`)).Expect(t, exitError, "format 99")
 }
 
 // TestBenchThatFails leaves the files that were there: the report of an earlier run, and /dev/stdout.
 func TestBenchThatFails(t *testing.T) {
-	earlier, device := writeFile(t, "r.html", "earlier"), filepath.Join(t.TempDir(), "stdout")
+	earlier, device := testfile.Write(t, "r.html", "earlier"), filepath.Join(t.TempDir(), "stdout")
 	if err := os.Symlink(os.DevNull, device); err != nil {
 		t.Fatal(err)
 	}
-	runArgs(t, "bench", "--ops-url", "http://127.0.0.1:1", "--html", earlier, "--csv", device).want(t, exitError, "connection refused")
-	if text := readText(t, earlier); text != "earlier" {
+	runArgs(t, "bench", "--ops-url", "http://127.0.0.1:1", "--html", earlier, "--csv", device).Expect(t, exitError, "connection refused")
+	if text := testfile.Read(t, earlier); text != "earlier" {
 		t.Errorf("the earlier report is %q", text)
 	}
 	if _, err := os.Lstat(device); err != nil {

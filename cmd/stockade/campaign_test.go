@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/clitest"
 	"stockade/tests/checker"
 )
 
@@ -92,7 +94,7 @@ func newCampaign(t *testing.T, seed uint64, nodes []*process, ships bool) *campa
 	t.Helper()
 	c := &campaign{t: t, seed: seed, buyers: campaignClients, nodes: nodes, doors: nodes, recorder: checker.NewRecorder(), recent: map[string]time.Time{}, ended: make(chan struct{}), ships: ships}
 	t.Cleanup(c.stop)
-	must(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+plenty, "", map[string]any{"on_hand": plentyStock, "default_ttl_seconds": 86_400})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+plenty, "", map[string]any{"on_hand": plentyStock, "default_ttl_seconds": 86_400})
 	c.open(0)
 	return c
 }
@@ -107,22 +109,22 @@ func (c *campaign) open(sale int64) {
 	long, brief := skusOf(sale)
 	for sku, hold := range map[string]int{long: 86_400, brief: int(briefHold.Seconds())} {
 		body := map[string]any{"on_hand": saleStock, "default_ttl_seconds": hold, "max_ttl_seconds": 86_400}
-		a, err := insist(c.nodes, int(sale), 2*startTimeout, func(p *process) (answer, error) {
-			return call(http.MethodPut, p.Ops, "/v1/skus/"+sku, "", body)
+		a, err := insist(c.nodes, int(sale), 2*clitest.Timeout, func(p *process) (apitest.Response, error) {
+			return apitest.Call(http.MethodPut, p.Ops, "/v1/skus/"+sku, "", body)
 		})
 		// It exists if an earlier attempt with unknown outcome was applied.
-		if err != nil || a.status >= http.StatusBadRequest && !strings.Contains(string(a.body), "sku-exists") {
-			c.t.Errorf("make %s: %d %s %v", sku, a.status, a.body, err)
+		if err != nil || a.Status >= http.StatusBadRequest && !strings.Contains(string(a.Body), "sku-exists") {
+			c.t.Errorf("make %s: %d %s %v", sku, a.Status, a.Body, err)
 		}
 		if !c.ships {
 			continue
 		}
 		// Without this the SKU can't be counted.
-		a, err = insist(c.nodes, int(sale), 2*startTimeout, func(p *process) (answer, error) {
-			return call(http.MethodPost, p.Ops, "/v1/skus/"+sku+"/ship", "", map[string]any{"sold_before": "1999-12-31T00:00:00Z"})
+		a, err = insist(c.nodes, int(sale), 2*clitest.Timeout, func(p *process) (apitest.Response, error) {
+			return apitest.Call(http.MethodPost, p.Ops, "/v1/skus/"+sku+"/ship", "", map[string]any{"sold_before": "1999-12-31T00:00:00Z"})
 		})
-		if err != nil || a.status != http.StatusOK {
-			c.t.Errorf("ship %s: %d %s %v", sku, a.status, a.body, err)
+		if err != nil || a.Status != http.StatusOK {
+			c.t.Errorf("ship %s: %d %s %v", sku, a.Status, a.Body, err)
 		}
 	}
 	c.sale.Store(sale)
@@ -228,7 +230,7 @@ func (b *buyer) reserve(call checker.Call, body any) checker.Answer {
 func (c *campaign) insist(first int, call checker.Call, path string, body any) (got checker.Answer) {
 	c.selling.RLock()
 	defer c.selling.RUnlock()
-	_, err := insist(c.doors, first, 2*startTimeout, func(p *process) (answer, error) {
+	_, err := insist(c.doors, first, 2*clitest.Timeout, func(p *process) (apitest.Response, error) {
 		call.Server = p.id
 		attempt := c.recorder.Begin(call)
 		addr, key := p.HTTP, call.Op
@@ -239,10 +241,10 @@ func (c *campaign) insist(first int, call checker.Call, path string, body any) (
 			addr, key = p.Ops, call.Key
 		}
 		a, err := c.send(addr, path, key, body)
-		got = checker.ParseAnswer(call.Kind, a.status, a.body)
+		got = checker.ParseAnswer(call.Kind, a.Status, a.Body)
 		attempt.End(got)
 		if c.heard != nil && err == nil {
-			c.heard(a.status)
+			c.heard(a.Status)
 		}
 		return a, err
 	})
@@ -261,16 +263,16 @@ func (c *campaign) insist(first int, call checker.Call, path string, body any) (
 
 // send sends one request. Without an answer the status is 0, or 503 if no connection was
 // made and so nothing was sent.
-func (c *campaign) send(addr, path, key string, body any) (answer, error) {
-	a, err := call(http.MethodPost, addr, path, key, body)
+func (c *campaign) send(addr, path, key string, body any) (apitest.Response, error) {
+	a, err := apitest.Call(http.MethodPost, addr, path, key, body)
 	if err == nil {
 		return a, nil
 	}
 	<-time.After(campaignPace / 4)
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		return answer{status: http.StatusServiceUnavailable}, err
+		return apitest.Response{Status: http.StatusServiceUnavailable}, err
 	}
-	return answer{}, err
+	return apitest.Response{}, err
 }
 
 // campaignRules are the limits that a history is checked with.
@@ -345,13 +347,13 @@ func (c *campaign) look() checker.Final {
 		if time.Since(at) > campaignRecent {
 			continue
 		}
-		a, err := insist(c.nodes, 0, startTimeout, func(p *process) (answer, error) {
-			return call(http.MethodGet, p.HTTP, "/v1/reservations/"+id, "", nil)
+		a, err := insist(c.nodes, 0, clitest.Timeout, func(p *process) (apitest.Response, error) {
+			return apitest.Call(http.MethodGet, p.HTTP, "/v1/reservations/"+id, "", nil)
 		})
 		if err != nil {
 			c.t.Errorf("read %s: %v", id, err)
 		}
-		got := checker.ParseAnswer(checker.Read, a.status, a.body)
+		got := checker.ParseAnswer(checker.Read, a.Status, a.Body)
 		final.Status[id], final.Has[id] = got.Outcome, got.Has
 	}
 	agree(c.t, c.nodes)

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -18,20 +21,20 @@ import (
 // put creates a SKU.
 func put(t *testing.T, at *process, sku string, policy map[string]any) {
 	t.Helper()
-	must(t, http.StatusCreated, http.MethodPut, at.Ops, "/v1/skus/"+sku, "", policy)
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, at.Ops, "/v1/skus/"+sku, "", policy)
 }
 
 // askAny has some node answer a request, also while another one is dead.
-func askAny(t *testing.T, nodes []*process, want int, method, path, key string, body any) answer {
+func askAny(t *testing.T, nodes []*process, want int, method, path, key string, body any) apitest.Response {
 	t.Helper()
-	a, err := insist(nodes, 0, startTimeout, func(n *process) (answer, error) {
+	a, err := insist(nodes, 0, clitest.Timeout, func(n *process) (apitest.Response, error) {
 		if strings.HasPrefix(path, "/v1/skus/") {
-			return call(method, n.Ops, path, key, body)
+			return apitest.Call(method, n.Ops, path, key, body)
 		}
-		return call(method, n.HTTP, path, key, body)
+		return apitest.Call(method, n.HTTP, path, key, body)
 	})
-	if err != nil || a.status != want {
-		t.Fatalf("%s %s: %v, %d, not %d: %s", method, path, err, a.status, want, a.body)
+	if err != nil || a.Status != want {
+		t.Fatalf("%s %s: %v, %d, not %d: %s", method, path, err, a.Status, want, a.Body)
 	}
 	return a
 }
@@ -39,14 +42,14 @@ func askAny(t *testing.T, nodes []*process, want int, method, path, key string, 
 // reserveLines reserves a cart, and gives the answer as a reservation or as a problem.
 func reserveLines(t *testing.T, at *process, key, buyer string, lines ...api.Line) (r api.Reservation, p api.Problem) {
 	t.Helper()
-	a, err := call(http.MethodPost, at.HTTP, "/v1/reservations", key, api.ReserveRequest{Lines: lines, BuyerID: buyer})
+	a, err := apitest.Call(http.MethodPost, at.HTTP, "/v1/reservations", key, api.ReserveRequest{Lines: lines, BuyerID: buyer})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if a.status == http.StatusCreated {
-		a.into(t, &r)
+	if a.Status == http.StatusCreated {
+		a.Decode(t, &r)
 	} else {
-		a.into(t, &p)
+		a.Decode(t, &p)
 	}
 	return r, p
 }
@@ -56,11 +59,11 @@ func reserveLines(t *testing.T, at *process, key, buyer string, lines ...api.Lin
 func TestAfterTheEndOfASale(t *testing.T) {
 	nodes := sharedNodes(t)
 	put(t, nodes[0], "ending", map[string]any{"on_hand": 1})
-	held := hold(t, nodes[0].addresses, "ending", "ending")
-	must(t, http.StatusOK, http.MethodPatch, nodes[0].Ops, "/v1/skus/ending", "", map[string]any{"sale_ends_at": time.Now().Add(500 * time.Millisecond)})
-	eventually(t, "the sale ends", startTimeout, func() error {
+	held := apitest.ReserveOne(t, nodes[0].HTTP, "ending", "ending")
+	apitest.MustCall(t, http.StatusOK, http.MethodPatch, nodes[0].Ops, "/v1/skus/ending", "", map[string]any{"sale_ends_at": time.Now().Add(500 * time.Millisecond)})
+	await.Eventually(t, "the sale ends", clitest.Timeout, func() error {
 		var a api.Availability
-		must(t, http.StatusOK, http.MethodGet, nodes[0].HTTP, "/v1/skus/ending/availability", "", nil).into(t, &a)
+		apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].HTTP, "/v1/skus/ending/availability", "", nil).Decode(t, &a)
 		if a.Status != api.SaleEnded {
 			return errors.New(string(a.Status))
 		}
@@ -70,7 +73,7 @@ func TestAfterTheEndOfASale(t *testing.T) {
 	for i := range 24 { // on all shards
 		var p api.Problem
 		body := map[string]any{"sku": "ending", "quantity": 1, "wait_ms": i % 2 * 3000}
-		askAny(t, nodes, http.StatusConflict, http.MethodPost, "/v1/reservations", fmt.Sprintf("ending-%d", i), body).into(t, &p)
+		askAny(t, nodes, http.StatusConflict, http.MethodPost, "/v1/reservations", fmt.Sprintf("ending-%d", i), body).Decode(t, &p)
 		if p.Code != "sale-not-open" {
 			t.Errorf("request %d: %+v", i, p)
 		}
@@ -111,16 +114,16 @@ func TestCartChanges(t *testing.T) {
 	}
 	change := func(first int, id, key string, body any) (r api.Reservation, p api.Problem) {
 		t.Helper()
-		a, err := insist(nodes, first, startTimeout, func(n *process) (answer, error) {
-			return call(http.MethodPost, n.HTTP, "/v1/reservations/"+id+"/change", key, body)
+		a, err := insist(nodes, first, clitest.Timeout, func(n *process) (apitest.Response, error) {
+			return apitest.Call(http.MethodPost, n.HTTP, "/v1/reservations/"+id+"/change", key, body)
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if a.status == http.StatusOK {
-			a.into(t, &r)
+		if a.Status == http.StatusOK {
+			a.Decode(t, &r)
 		} else {
-			a.into(t, &p)
+			a.Decode(t, &p)
 		}
 		return r, p
 	}
@@ -147,7 +150,7 @@ func TestCartChanges(t *testing.T) {
 		t.Errorf("a guest logs in: %+v, %+v", r, p)
 	}
 	var now api.Reservation
-	must(t, http.StatusCreated, http.MethodPost, nodes[1].HTTP, "/v1/reservations", "order-2", api.ReserveRequest{Lines: []api.Line{{SKU: "cap", Quantity: 1}}}).into(t, &now)
+	apitest.MustCall(t, http.StatusCreated, http.MethodPost, nodes[1].HTTP, "/v1/reservations", "order-2", api.ReserveRequest{Lines: []api.Line{{SKU: "cap", Quantity: 1}}}).Decode(t, &now)
 	if now.ID != other.ID || now.BuyerID != "bob" || now.StatusNow != "reserved" {
 		t.Errorf("the first request again: %+v", now)
 	}
@@ -168,18 +171,18 @@ func TestBundles(t *testing.T) {
 	put(t, nodes[0], "bundle", map[string]any{"components": []api.Component{{SKU: "bundle-lamp", Quantity: 1}, {SKU: "bundle-bulb", Quantity: 3}}})
 	reserve := func(first, i int) (r api.Reservation, code string) {
 		t.Helper()
-		a, err := insist(nodes, first, startTimeout, func(n *process) (answer, error) {
-			return call(http.MethodPost, n.HTTP, "/v1/reservations", fmt.Sprintf("bundle-%d", i), api.ReserveRequest{SKU: "bundle", Quantity: 1})
+		a, err := insist(nodes, first, clitest.Timeout, func(n *process) (apitest.Response, error) {
+			return apitest.Call(http.MethodPost, n.HTTP, "/v1/reservations", fmt.Sprintf("bundle-%d", i), api.ReserveRequest{SKU: "bundle", Quantity: 1})
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if a.status != http.StatusCreated {
+		if a.Status != http.StatusCreated {
 			var p api.Problem
-			a.into(t, &p)
+			a.Decode(t, &p)
 			return r, p.Code
 		}
-		a.into(t, &r)
+		a.Decode(t, &r)
 		return r, ""
 	}
 	parts := []api.Line{{SKU: "bundle-bulb", Quantity: 3}, {SKU: "bundle-lamp", Quantity: 1}}
@@ -202,9 +205,9 @@ func TestBundles(t *testing.T) {
 			t.Errorf("bundle %d again: %+v, %s", i, again, code)
 		}
 	}
-	must(t, http.StatusOK, http.MethodPost, nodes[1].HTTP, "/v1/reservations/"+sold[0]+"/cancel", "", nil)
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[1].HTTP, "/v1/reservations/"+sold[0]+"/cancel", "", nil)
 	var a api.Availability
-	must(t, http.StatusOK, http.MethodGet, nodes[2].HTTP, "/v1/skus/bundle/availability?consistency=strong", "", nil).into(t, &a)
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[2].HTTP, "/v1/skus/bundle/availability?consistency=strong", "", nil).Decode(t, &a)
 	if a.Available != 1 {
 		t.Errorf("after a cancellation: %+v", a)
 	}
@@ -221,11 +224,11 @@ func TestLimitLater(t *testing.T) {
 	put(t, nodes[0], "drop", map[string]any{"on_hand": 200})
 	held, _ := reserveLines(t, nodes[0], "drop-1", "reseller", api.Line{SKU: "drop", Quantity: 50})
 	sold, _ := reserveLines(t, nodes[1], "drop-2", "regular", api.Line{SKU: "drop", Quantity: 1})
-	must(t, http.StatusOK, http.MethodPost, nodes[1].HTTP, "/v1/reservations/"+sold.ID+"/confirm", "", nil)
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[1].HTTP, "/v1/reservations/"+sold.ID+"/confirm", "", nil)
 	nodes[leaderOf(t, nodes, shardOfID(held.ID))].kill(t)
-	eventually(t, "the limit is in effect", startTimeout, func() error {
+	await.Eventually(t, "the limit is in effect", clitest.Timeout, func() error {
 		var sku api.SKU
-		askAny(t, nodes, http.StatusOK, http.MethodPatch, "/v1/skus/drop", "", map[string]any{"max_per_buyer": 2}).into(t, &sku)
+		askAny(t, nodes, http.StatusOK, http.MethodPatch, "/v1/skus/drop", "", map[string]any{"max_per_buyer": 2}).Decode(t, &sku)
 		if sku.EffectiveAt == 0 {
 			return fmt.Errorf("%+v", sku.Effect)
 		}
@@ -241,11 +244,11 @@ func TestLimitLater(t *testing.T) {
 		{"new", 0, http.StatusCreated, "reserved"},
 	} {
 		var b api.Buyer
-		askAny(t, nodes, http.StatusOK, http.MethodGet, "/v1/skus/drop/buyers/"+row.buyer, "", nil).into(t, &b)
+		askAny(t, nodes, http.StatusOK, http.MethodGet, "/v1/skus/drop/buyers/"+row.buyer, "", nil).Decode(t, &b)
 		more := api.ReserveRequest{SKU: "drop", Quantity: 2, BuyerID: row.buyer}
 		a := askAny(t, nodes, row.status, http.MethodPost, "/v1/reservations", "drop-more-"+row.buyer, &more)
-		if b.Counted != row.counted || !strings.Contains(string(a.body), row.says) {
-			t.Errorf("%s has %d: %s", row.buyer, b.Counted, a.body)
+		if b.Counted != row.counted || !strings.Contains(string(a.Body), row.says) {
+			t.Errorf("%s has %d: %s", row.buyer, b.Counted, a.Body)
 		}
 	}
 }
@@ -261,15 +264,15 @@ func TestWarehouse(t *testing.T) {
 	var sold []string
 	for i := range 12 { // at all shards
 		r, _ := reserveLines(t, nodes[i%3], fmt.Sprintf("crate-%d", i), fmt.Sprintf("buyer-%d", i), api.Line{SKU: "crate", Quantity: 2})
-		must(t, http.StatusOK, http.MethodPost, nodes[i%3].HTTP, "/v1/reservations/"+r.ID+"/confirm", "", nil)
+		apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[i%3].HTTP, "/v1/reservations/"+r.ID+"/confirm", "", nil)
 		sold = append(sold, r.ID)
 	}
 	parcel := map[string]any{"lines": []api.Line{{SKU: "crate", Quantity: 1}}}
 	has := func(onHand, available int64) {
 		t.Helper()
-		eventually(t, "the books are right", startTimeout, func() error {
+		await.Eventually(t, "the books are right", clitest.Timeout, func() error {
 			var s api.SKU
-			askAny(t, nodes, http.StatusOK, http.MethodGet, "/v1/skus/crate?consistency=strong", "", nil).into(t, &s)
+			askAny(t, nodes, http.StatusOK, http.MethodGet, "/v1/skus/crate?consistency=strong", "", nil).Decode(t, &s)
 			if s.OnHand != onHand || s.Available != available || s.Committed != onHand-available {
 				return fmt.Errorf("%+v", s)
 			}
@@ -305,7 +308,7 @@ func TestBuyersWait(t *testing.T) {
 	join := func(i int) (r api.Reservation) {
 		t.Helper()
 		body := api.WaitlistRequest{SKU: "vinyl", Quantity: 1, BuyerID: fmt.Sprintf("fan-%d", i)}
-		askAny(t, nodes, http.StatusCreated, http.MethodPost, "/v1/waitlist", fmt.Sprintf("vinyl-%d", i), &body).into(t, &r)
+		askAny(t, nodes, http.StatusCreated, http.MethodPost, "/v1/waitlist", fmt.Sprintf("vinyl-%d", i), &body).Decode(t, &r)
 		return r
 	}
 	for i := range 10 {
@@ -317,10 +320,10 @@ func TestBuyersWait(t *testing.T) {
 	}
 	held := func(first int) {
 		t.Helper()
-		eventually(t, fmt.Sprint(first, " have got one"), startTimeout, func() error {
+		await.Eventually(t, fmt.Sprint(first, " have got one"), clitest.Timeout, func() error {
 			for i, id := range waiting {
 				var r api.Reservation
-				askAny(t, nodes, http.StatusOK, http.MethodGet, "/v1/reservations/"+id, "", nil).into(t, &r)
+				askAny(t, nodes, http.StatusOK, http.MethodGet, "/v1/reservations/"+id, "", nil).Decode(t, &r)
 				if (r.Status == api.StatusReserved) != (i < first) {
 					return fmt.Errorf("place %d: %+v", i+1, r)
 				}
@@ -341,6 +344,6 @@ func TestBuyersWait(t *testing.T) {
 func leaderOf(t *testing.T, nodes []*process, shard int) int {
 	t.Helper()
 	var view api.Cluster
-	must(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/cluster", "", nil).into(t, &view)
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/cluster", "", nil).Decode(t, &view)
 	return slices.IndexFunc(nodes, func(n *process) bool { return view.Shards[shard].Leader != nil && *view.Shards[shard].Leader == n.id })
 }

@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"stockade/internal/testutil/await"
 )
 
 const (
@@ -120,7 +122,7 @@ func (c *chaos) progress(limit time.Duration) time.Duration {
 	c.healed = append(c.healed, began)
 	before := c.campaign.done.Load()
 	c.shards.begin()
-	eventually(c.t, "operations succeed in every shard", limit, func() error {
+	await.Eventually(c.t, "operations succeed in every shard", limit, func() error {
 		for _, p := range c.nodes {
 			if !p.running() {
 				c.t.Fatalf("%s ended itself:\n%s", p.id, p.logTail())

@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -92,9 +94,9 @@ func (f *folder) samples(of string) {
 		return
 	}
 	node, sku, order := shared.nodes[0], "demo-"+of, "order-of-"+of
-	must(f.t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": 10})
+	apitest.MustCall(f.t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": 10})
 	said := ""
-	for i, text := range strings.Split(readText(f.t, filepath.Join(clientsDir, of, "README.md")), "```"+s.word+"\n") {
+	for i, text := range strings.Split(testfile.Read(f.t, filepath.Join(clientsDir, of, "README.md")), "```"+s.word+"\n") {
 		if i == 0 {
 			continue
 		}

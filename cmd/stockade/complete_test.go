@@ -12,9 +12,9 @@ import (
 func completions(t *testing.T, args ...string) (offered []string, directive string) {
 	t.Helper()
 	r := runArgs(t, append([]string{cobra.ShellCompNoDescRequestCmd}, args...)...)
-	lines := strings.Split(strings.TrimSpace(r.stdout), "\n")
-	if r.code != exitOK || len(lines) == 0 {
-		t.Fatalf("%v: exit code %d, %q, %s", args, r.code, r.stdout, r.stderr)
+	lines := strings.Split(strings.TrimSpace(r.Stdout), "\n")
+	if r.Code != exitOK || len(lines) == 0 {
+		t.Fatalf("%v: exit code %d, %q, %s", args, r.Code, r.Stdout, r.Stderr)
 	}
 	return lines[:len(lines)-1], strings.TrimPrefix(lines[len(lines)-1], ":")
 }

@@ -3,62 +3,19 @@ package main
 import (
 	"bytes"
 	"encoding/json"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
+
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
 )
 
-// result is what a run of the program left behind.
-type result struct {
-	code   int
-	stdout string
-	stderr string
-}
-
 // runArgs runs the program as main does, with args as they would be typed.
-func runArgs(t *testing.T, args ...string) result {
+func runArgs(t *testing.T, args ...string) clitest.Result {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	code := run(t.Context(), args, &stdout, &stderr)
-	return result{code, stdout.String(), stderr.String()}
-}
-
-// want checks the exit code, and that standard error is one line (two for
-// usage errors) that holds all of parts; with no parts, that it is empty.
-func (r result) want(t *testing.T, code int, parts ...string) {
-	t.Helper()
-	if r.code != code {
-		t.Errorf("exit code %d, want %d; standard error: %s", r.code, code, r.stderr)
-	}
-	lines := strings.Count(r.stderr, "\n")
-	if expected := map[int]int{exitOK: 0, exitError: 1, exitUsage: 2}[code]; lines != expected {
-		t.Errorf("%d lines on standard error, want %d: %s", lines, expected, r.stderr)
-	}
-	for _, part := range parts {
-		if !strings.Contains(r.stderr, part) {
-			t.Errorf("standard error %q does not say %q", r.stderr, part)
-		}
-	}
-}
-
-func writeFile(t *testing.T, name, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
-// readText is the content of a file.
-func readText(t *testing.T, path string) string {
-	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+	return clitest.Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
 }
 
 // printed is what `config print --origins` shows of one setting: value and origin.
@@ -76,11 +33,11 @@ func printed(t *testing.T, output, name string) (text, origin string) {
 
 // TestOrigins gives settings in all four ways and looks which one wins.
 func TestOrigins(t *testing.T) {
-	path := writeFile(t, "stockade.yaml", "shards: 5\nlog-level: warn\nhttp: 127.0.0.1:9400\nseed: [a=1, b=2]\ninsecure: true\n")
+	path := testfile.Write(t, "stockade.yaml", "shards: 5\nlog-level: warn\nhttp: 127.0.0.1:9400\nseed: [a=1, b=2]\ninsecure: true\n")
 	t.Setenv("STOCKADE_LOG_LEVEL", "error")
 	t.Setenv("STOCKADE_HTTP", "127.0.0.1:9401")
 	r := runArgs(t, "config", "print", "--origins", "--config", path, "--http", "127.0.0.1:9402")
-	r.want(t, exitOK)
+	r.Expect(t, exitOK)
 	for _, tc := range []struct{ name, text, origin string }{
 		{"http", `"127.0.0.1:9402"`, "flag --http"},
 		{"log-level", `"error"`, "environment STOCKADE_LOG_LEVEL"},
@@ -89,7 +46,7 @@ func TestOrigins(t *testing.T) {
 		{"insecure", `true`, "file " + path},
 		{"gossip", `""`, "default: node: peer port + 1; router: a random port"},
 	} {
-		if text, origin := printed(t, r.stdout, tc.name); text != tc.text || origin != tc.origin {
+		if text, origin := printed(t, r.Stdout, tc.name); text != tc.text || origin != tc.origin {
 			t.Errorf("%s: %s from %q, want %s from %q", tc.name, text, origin, tc.text, tc.origin)
 		}
 	}
@@ -98,52 +55,52 @@ func TestOrigins(t *testing.T) {
 // TestConfigPrintIsAFile loads the output of config print as a file.
 func TestConfigPrintIsAFile(t *testing.T) {
 	first := runArgs(t, "config", "print", "--shards", "7", "--seed", "a=1", "--seed", "b=2", "--insecure")
-	first.want(t, exitOK)
-	path := writeFile(t, "printed.yaml", first.stdout)
+	first.Expect(t, exitOK)
+	path := testfile.Write(t, "printed.yaml", first.Stdout)
 	second := runArgs(t, "config", "print", "--config", path)
-	second.want(t, exitOK)
-	if first.stdout != second.stdout {
-		t.Errorf("read back:\n%s\nwritten:\n%s", second.stdout, first.stdout)
+	second.Expect(t, exitOK)
+	if first.Stdout != second.Stdout {
+		t.Errorf("read back:\n%s\nwritten:\n%s", second.Stdout, first.Stdout)
 	}
-	if !strings.Contains(first.stdout, `seed: "a=1,b=2"`) {
-		t.Errorf("a repeated flag adds up: %s", first.stdout)
+	if !strings.Contains(first.Stdout, `seed: "a=1,b=2"`) {
+		t.Errorf("a repeated flag adds up: %s", first.Stdout)
 	}
 }
 
 func TestConfigFileByEnvironment(t *testing.T) {
-	t.Setenv("STOCKADE_CONFIG", writeFile(t, "stockade.yaml", "shards: 6\n"))
+	t.Setenv("STOCKADE_CONFIG", testfile.Write(t, "stockade.yaml", "shards: 6\n"))
 	r := runArgs(t, "config", "print")
-	r.want(t, exitOK)
-	if text, _ := printed(t, r.stdout, "shards"); text != "6" {
+	r.Expect(t, exitOK)
+	if text, _ := printed(t, r.Stdout, "shards"); text != "6" {
 		t.Errorf("shards %s, want 6", text)
 	}
 }
 
 func TestUnknownSettings(t *testing.T) {
 	t.Run("file", func(t *testing.T) {
-		path := writeFile(t, "stockade.yaml", "shrads: 5\n")
-		runArgs(t, "config", "print", "--config", path).want(t, exitError, `"shrads"`, path, `did you mean "shards"?`)
+		path := testfile.Write(t, "stockade.yaml", "shrads: 5\n")
+		runArgs(t, "config", "print", "--config", path).Expect(t, exitError, `"shrads"`, path, `did you mean "shards"?`)
 	})
 	t.Run("nested in the file", func(t *testing.T) {
-		path := writeFile(t, "stockade.yaml", "log:\n  format: json\n")
-		runArgs(t, "config", "print", "--config", path).want(t, exitError, `"log.format"`, `did you mean "log-format"?`)
+		path := testfile.Write(t, "stockade.yaml", "log:\n  format: json\n")
+		runArgs(t, "config", "print", "--config", path).Expect(t, exitError, `"log.format"`, `did you mean "log-format"?`)
 	})
 	t.Run("the file names a file", func(t *testing.T) {
-		path := writeFile(t, "stockade.yaml", "config: other.yaml\n")
-		runArgs(t, "config", "print", "--config", path).want(t, exitError, `unknown setting "config"`)
+		path := testfile.Write(t, "stockade.yaml", "config: other.yaml\n")
+		runArgs(t, "config", "print", "--config", path).Expect(t, exitError, `unknown setting "config"`)
 	})
 	t.Run("environment", func(t *testing.T) {
 		t.Setenv("STOCKADE_DATADIR", "/tmp")
-		runArgs(t, "config", "print").want(t, exitError, "STOCKADE_DATADIR", "did you mean STOCKADE_DATA_DIR?")
+		runArgs(t, "config", "print").Expect(t, exitError, "STOCKADE_DATADIR", "did you mean STOCKADE_DATA_DIR?")
 	})
 	t.Run("flag", func(t *testing.T) {
-		runArgs(t, "dev", "--shard", "2").want(t, exitUsage, "--shard", "did you mean --shards?", "Try: stockade dev --help")
+		runArgs(t, "dev", "--shard", "2").Expect(t, exitUsage, "--shard", "did you mean --shards?", "Try: stockade dev --help")
 	})
 	t.Run("command", func(t *testing.T) {
-		runArgs(t, "nod").want(t, exitUsage, `unknown command "nod"`, `did you mean "node"?`)
-		runArgs(t, "sku", "gett", "demo").want(t, exitUsage, `unknown command "gett" for "stockade sku"`)
-		runArgs(t, "sku", "create", "mug", "--on-hand", "5").want(t, exitUsage, `unknown command "create"`, `did you mean "put"?`)
-		runArgs(t, "sku", "shwo", "mug").want(t, exitUsage, `did you mean "get"?`)
+		runArgs(t, "nod").Expect(t, exitUsage, `unknown command "nod"`, `did you mean "node"?`)
+		runArgs(t, "sku", "gett", "demo").Expect(t, exitUsage, `unknown command "gett" for "stockade sku"`)
+		runArgs(t, "sku", "create", "mug", "--on-hand", "5").Expect(t, exitUsage, `unknown command "create"`, `did you mean "put"?`)
+		runArgs(t, "sku", "shwo", "mug").Expect(t, exitUsage, `did you mean "get"?`)
 	})
 }
 
@@ -177,7 +134,7 @@ func TestBadValues(t *testing.T) {
 	} {
 		t.Run(tc.flag+"="+tc.text, func(t *testing.T) {
 			r := runArgs(t, "config", "print", "--"+tc.flag+"="+tc.text)
-			r.want(t, exitError, "setting "+tc.flag, tc.text, "(flag --"+tc.flag+")", tc.says)
+			r.Expect(t, exitError, "setting "+tc.flag, tc.text, "(flag --"+tc.flag+")", tc.says)
 		})
 	}
 }
@@ -193,11 +150,11 @@ func TestBadValuesInFiles(t *testing.T) {
 		{"no YAML", "shards: [\n", ") as YAML"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			path := writeFile(t, "stockade.yaml", tc.text)
-			runArgs(t, "config", "print", "--log-level", "info", "--config", path).want(t, exitError, tc.says, path)
+			path := testfile.Write(t, "stockade.yaml", tc.text)
+			runArgs(t, "config", "print", "--log-level", "info", "--config", path).Expect(t, exitError, tc.says, path)
 		})
 	}
-	runArgs(t, "config", "print", "--config", "no-such.yaml").want(t, exitError, "no-such.yaml", "--config", "does not exist")
+	runArgs(t, "config", "print", "--config", "no-such.yaml").Expect(t, exitError, "no-such.yaml", "--config", "does not exist")
 }
 
 func TestUsageErrors(t *testing.T) {
@@ -206,19 +163,19 @@ func TestUsageErrors(t *testing.T) {
 		{"sku", "adjust", "demo"}, {"sku", "move", "demo", "5"}, {"sku", "put", "demo", "--sale-starts-at", "soon"}, {"sku", "set", "demo"},
 		{"sku", "put", "demo", "--if-match", "1"}, {"node", "--shards"},
 	} {
-		runArgs(t, args...).want(t, exitUsage, "Try: stockade "+args[0])
+		runArgs(t, args...).Expect(t, exitUsage, "Try: stockade "+args[0])
 	}
 }
 
 func TestReachIsRefused(t *testing.T) {
 	for _, addr := range []string{"0.0.0.0:0", ":0", "[::]:0", "192.0.2.7:0", "example.com:0"} {
-		runArgs(t, "dev", "--http", addr).want(t, exitError, "--http "+addr, "--insecure", "127.0.0.1")
+		runArgs(t, "dev", "--http", addr).Expect(t, exitError, "--http "+addr, "--insecure", "127.0.0.1")
 	}
 }
 
 // TestStartFailsInJSON: a log that is JSON has the reason why a process did not start, wherever it was said that it is.
 func TestStartFailsInJSON(t *testing.T) {
-	bad := writeFile(t, "node.yaml", "log-format: json\nshards: many\n")
+	bad := testfile.Write(t, "node.yaml", "log-format: json\nshards: many\n")
 	for want, args := range map[string][]string{
 		"requires its own persistent data directory": {"node", "--log-format", "json"},
 		"shards":         {"node", "--config", bad},
@@ -227,8 +184,8 @@ func TestStartFailsInJSON(t *testing.T) {
 	} {
 		var line struct{ Level, Msg string }
 		r := runArgs(t, args...)
-		if err := json.Unmarshal([]byte(r.stderr), &line); err != nil || r.code == exitOK || line.Level != "ERROR" || !strings.Contains(line.Msg, want) {
-			t.Errorf("%v: exit code %d, %s", args, r.code, r.stderr)
+		if err := json.Unmarshal([]byte(r.Stderr), &line); err != nil || r.Code == exitOK || line.Level != "ERROR" || !strings.Contains(line.Msg, want) {
+			t.Errorf("%v: exit code %d, %s", args, r.Code, r.Stderr)
 		}
 	}
 }

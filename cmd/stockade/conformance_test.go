@@ -15,6 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
 
@@ -83,7 +86,7 @@ type conformance struct {
 
 // prepare makes the SKUs of the cases, and the proxies of their calls.
 func (c *conformance) prepare(client string) {
-	if err := json.Unmarshal([]byte(readText(c.t, filepath.Join(clientsDir, "conformance/cases.json"))), &c.cases); err != nil {
+	if err := json.Unmarshal([]byte(testfile.Read(c.t, filepath.Join(clientsDir, "conformance/cases.json"))), &c.cases); err != nil {
 		c.t.Fatal(err)
 	}
 	gone := goneNode(c.t)
@@ -91,7 +94,7 @@ func (c *conformance) prepare(client string) {
 	for i := range c.cases {
 		one := &c.cases[i]
 		one.sku = fmt.Sprintf("%s-%d", client, i)
-		must(c.t, http.StatusCreated, http.MethodPut, c.nodes[0].Ops, "/v1/skus/"+one.sku, "", map[string]any{"on_hand": 100})
+		apitest.MustCall(c.t, http.StatusCreated, http.MethodPut, c.nodes[0].Ops, "/v1/skus/"+one.sku, "", map[string]any{"on_hand": 100})
 		var calls []conformanceCall
 		for _, call := range one.Calls {
 			for range max(1, call.Times) {
@@ -204,9 +207,9 @@ func (c *conformance) compare(outcomes []outcome) {
 				c.t.Errorf("%s: %s %v took %d requests, want %d", one.Case, call.Call, call.With, sent, call.Requests)
 			}
 		}
-		err := soon(leftTimeout, func() error {
+		err := await.Poll(leftTimeout, func() error {
 			var left api.Availability
-			must(c.t, http.StatusOK, http.MethodGet, c.nodes[0].HTTP, "/v1/skus/"+one.sku+"/availability?consistency=strong", "", nil).into(c.t, &left)
+			apitest.MustCall(c.t, http.StatusOK, http.MethodGet, c.nodes[0].HTTP, "/v1/skus/"+one.sku+"/availability?consistency=strong", "", nil).Decode(c.t, &left)
 			if !missing && left.Available != one.Left {
 				return fmt.Errorf("%d units are left, want %d", left.Available, one.Left)
 			}

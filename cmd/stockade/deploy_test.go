@@ -19,6 +19,10 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -42,7 +46,7 @@ var (
 func TestDeployedSettingsExist(t *testing.T) {
 	help := ""
 	for _, command := range []string{"node", "router", "health", "certs create", "sku put", "token create", "backup"} {
-		help += runArgs(t, append(strings.Fields(command), "--help")...).stdout
+		help += runArgs(t, append(strings.Fields(command), "--help")...).Stdout
 	}
 	known := func(flag string) bool {
 		return strings.Contains(help, " "+flag+" ") || strings.Contains(help, " "+flag+"\n")
@@ -52,7 +56,7 @@ func TestDeployedSettingsExist(t *testing.T) {
 	}
 	seen := 0
 	for _, name := range append(deployed, "haproxy/haproxy.cfg") {
-		text := readText(t, filepath.Join(deployDir, name))
+		text := testfile.Read(t, filepath.Join(deployDir, name))
 		for _, m := range flagUsed.FindAllStringSubmatch(text, -1) {
 			seen++
 			if !known(m[1]) && !others[m[1]] && !strings.HasPrefix(m[1], "--config") {
@@ -90,13 +94,13 @@ var graces = regexp.MustCompile(`(?:TimeoutStopSec=|stop_grace_period: |terminat
 // that load balancers get.
 func TestStopsHaveTime(t *testing.T) {
 	for file, want := range map[string]int{"systemd/stockade@.service": 1, "container/compose.yml": 1, "kubernetes/stockade.yaml": 2} {
-		found := graces.FindAllStringSubmatch(readText(t, filepath.Join(deployDir, file)), -1)
+		found := graces.FindAllStringSubmatch(testfile.Read(t, filepath.Join(deployDir, file)), -1)
 		if len(found) != want {
 			t.Errorf("%s: %q", file, found)
 		}
 		for _, grace := range found {
 			seconds, _ := strconv.Atoi(grace[1])
-			runArgs(t, "config", "print", "--stop-timeout", fmt.Sprintf("%ds", seconds-5)).want(t, exitError, "--stop-timeout")
+			runArgs(t, "config", "print", "--stop-timeout", fmt.Sprintf("%ds", seconds-5)).Expect(t, exitError, "--stop-timeout")
 		}
 	}
 }
@@ -104,10 +108,10 @@ func TestStopsHaveTime(t *testing.T) {
 // TestKubernetesNames makes the certificates as the manifest says, and wants them to be valid for all names that it
 // has. OpenSSL and Node.js take a star only before two more labels.
 func TestKubernetesNames(t *testing.T) {
-	manifest, dir := readText(t, filepath.Join(deployDir, "kubernetes/stockade.yaml")), filepath.Join(t.TempDir(), "certs")
+	manifest, dir := testfile.Read(t, filepath.Join(deployDir, "kubernetes/stockade.yaml")), filepath.Join(t.TempDir(), "certs")
 	_, command, _ := strings.Cut(manifest, "stockade certs create certs ")
 	command, _, _ = strings.Cut(command, "\n")
-	runArgs(t, append([]string{"certs", "create", dir}, strings.Fields(strings.ReplaceAll(command, "'", ""))...)...).want(t, exitOK)
+	runArgs(t, append([]string{"certs", "create", dir}, strings.Fields(strings.ReplaceAll(command, "'", ""))...)...).Expect(t, exitOK)
 	var all []*x509.Certificate
 	for _, of := range []string{"nodes", "router"} {
 		pair, err := tls.LoadX509KeyPair(filepath.Join(dir, of, "tls.crt"), filepath.Join(dir, of, "tls.key"))
@@ -141,7 +145,7 @@ func TestSystemdUnits(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"stockade@.service", "stockade-backup.service", "stockade-backup.timer"} {
 		// systemd also checks that the program and the manual pages exist.
-		text := strings.Replace(readText(t, filepath.Join(deployDir, "systemd", name)), "/usr/local/bin/stockade", program, 1)
+		text := strings.Replace(testfile.Read(t, filepath.Join(deployDir, "systemd", name)), "/usr/local/bin/stockade", program, 1)
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -161,24 +165,24 @@ func TestHAProxy(t *testing.T) {
 	if _, err := exec.LookPath("haproxy"); err != nil {
 		t.Skip("haproxy is not installed: make deps installs it")
 	}
-	nodes, at, dir := sharedNodes(t), loopback(), filepath.Join(t.TempDir(), "certs")
+	nodes, at, dir := sharedNodes(t), clitest.LoopbackPrefix(), filepath.Join(t.TempDir(), "certs")
 	var routers []*process
 	for _, n := range []string{"1", "2"} {
-		runArgs(t, "certs", "make", dir, "--router", "r"+n+"="+at+n).want(t, exitOK)
+		runArgs(t, "certs", "make", dir, "--router", "r"+n+"="+at+n).Expect(t, exitOK)
 		routers = append(routers, startRouter(t, "r"+n, "--join", nodes[0].Gossip, "--http", at+n+":8400", "--ops", at+n+":8401",
 			"--certs", filepath.Join(dir, "r"+n), "--accept-plain", "--gossip-key-file", "")) // the nodes have no certificates
 	}
 	front := startHAProxy(t, at+"3", filepath.Join(dir, "ca.crt"), routers)
 	for sku, units := range map[string]int{"haproxy": 1_000_000, "haproxy-none": 0} {
-		must(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": units})
+		apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": units})
 	}
 	sold := sellOnce(t, front, "haproxy", func() {
 		var waiting sync.WaitGroup
 		for range 4 { // some of them at the router that stops
 			waiting.Go(func() {
-				a, err := call(http.MethodPost, front, "/v1/reservations", "", map[string]any{"sku": "haproxy-none", "quantity": 1, "wait_ms": 7000})
-				if err != nil || !bytes.Contains(a.body, []byte(`"code":`)) { // HAProxy's own answers have none
-					t.Errorf("a request that waits for units: %d %s, %v", a.status, a.body, err)
+				a, err := apitest.Call(http.MethodPost, front, "/v1/reservations", "", map[string]any{"sku": "haproxy-none", "quantity": 1, "wait_ms": 7000})
+				if err != nil || !bytes.Contains(a.Body, []byte(`"code":`)) { // HAProxy's own answers have none
+					t.Errorf("a request that waits for units: %d %s, %v", a.Status, a.Body, err)
 				}
 			})
 		}
@@ -213,9 +217,9 @@ func sellOnce(t *testing.T, addr, sku string, meanwhile func()) int64 {
 					return
 				case <-time.After(callerPause):
 				}
-				a, err := call(http.MethodPost, addr, "/v1/reservations", "", map[string]any{"sku": sku, "quantity": 1, "ttl_seconds": 3600, "wait_ms": 20_000}) // for a busy machine
-				if err != nil || a.status != http.StatusCreated {
-					t.Errorf("a reservation: %d %s, %v", a.status, a.body, err)
+				a, err := apitest.Call(http.MethodPost, addr, "/v1/reservations", "", map[string]any{"sku": sku, "quantity": 1, "ttl_seconds": 3600, "wait_ms": 20_000}) // for a busy machine
+				if err != nil || a.Status != http.StatusCreated {
+					t.Errorf("a reservation: %d %s, %v", a.Status, a.Body, err)
 					return
 				}
 				sold.Add(1)
@@ -237,7 +241,7 @@ const callerPause = 10 * time.Millisecond
 // many it got. No call may fail, but for lack of stock.
 func sellWhile(t *testing.T, cfg client.Config, sku string, meanwhile func(sold *atomic.Int64)) int64 {
 	t.Helper()
-	cfg.Timeout = startTimeout
+	cfg.Timeout = clitest.Timeout
 	c, err := client.New(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -273,7 +277,7 @@ func sellWhile(t *testing.T, cfg client.Config, sku string, meanwhile func(sold 
 // atLeast waits until so many were sold.
 func atLeast(t *testing.T, sold *atomic.Int64, want int64) {
 	t.Helper()
-	eventually(t, "sales go on", startTimeout, func() error {
+	await.Eventually(t, "sales go on", clitest.Timeout, func() error {
 		if n := sold.Load(); n < want {
 			return fmt.Errorf("%d of %d are sold", n, want)
 		}
@@ -288,8 +292,8 @@ func startHAProxy(t *testing.T, host, authority string, routers []*process, edit
 	front = host + ":8480"
 	addresses := strings.NewReplacer("127.0.0.1:8480", front, "127.0.0.1:8405", host+":8405", "/etc/haproxy/ca.crt", authority, "log /dev/log", "log stderr",
 		"127.0.0.1:8500", routers[0].HTTP, "127.0.0.1:8600", routers[1].HTTP, "port 8501", "port 8401", "port 8601", "port 8401")
-	config := addresses.Replace(readText(t, filepath.Join(deployDir, "haproxy/haproxy.cfg")))
-	path := writeFile(t, "haproxy.cfg", strings.NewReplacer(edits...).Replace(config))
+	config := addresses.Replace(testfile.Read(t, filepath.Join(deployDir, "haproxy/haproxy.cfg")))
+	path := testfile.Write(t, "haproxy.cfg", strings.NewReplacer(edits...).Replace(config))
 	if out, err := exec.Command("haproxy", "-c", "-q", "-f", path).CombinedOutput(); err != nil {
 		t.Fatalf("haproxy -c: %v\n%s", err, out)
 	}
@@ -313,10 +317,10 @@ func startOther(t *testing.T, cmd *exec.Cmd, addr, path string) {
 			t.Logf("%s says:\n%s", cmd.Path, said)
 		}
 	})
-	eventually(t, cmd.Path+" answers", startTimeout, func() error {
-		a, err := call(http.MethodGet, addr, path, "", nil)
-		if err == nil && a.status != http.StatusOK {
-			err = fmt.Errorf("%d %s", a.status, a.body)
+	await.Eventually(t, cmd.Path+" answers", clitest.Timeout, func() error {
+		a, err := apitest.Call(http.MethodGet, addr, path, "", nil)
+		if err == nil && a.Status != http.StatusOK {
+			err = fmt.Errorf("%d %s", a.Status, a.Body)
 		}
 		return err
 	})

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,40 +13,25 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"stockade/cmd/stockade/doctor"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
 
 // running is a run of the program that lasts.
 type running struct {
 	addrs  addresses
-	stdout *safeBuffer
-	stderr *safeBuffer
+	stdout *clitest.SyncBuffer
+	stderr *clitest.SyncBuffer
 	cancel context.CancelFunc
 	code   chan int
-}
-
-// safeBuffer is a buffer that is written and read from several goroutines.
-type safeBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (b *safeBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.Write(p)
-}
-
-func (b *safeBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.String()
 }
 
 // startArgs runs the program in this process and waits until its address file is
@@ -56,10 +40,10 @@ func startArgs(t *testing.T, args ...string) *running {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "addrs.json")
 	ctx, cancel := context.WithCancel(t.Context())
-	r := &running{stdout: new(safeBuffer), stderr: new(safeBuffer), cancel: cancel, code: make(chan int, 1)}
+	r := &running{stdout: new(clitest.SyncBuffer), stderr: new(clitest.SyncBuffer), cancel: cancel, code: make(chan int, 1)}
 	go func() { r.code <- run(ctx, append(args, "--addr-file", file), r.stdout, r.stderr) }()
 	t.Cleanup(func() { r.stop(t, exitOK) })
-	eventually(t, strings.Join(args, " ")+" is ready", startTimeout, func() error {
+	await.Eventually(t, strings.Join(args, " ")+" is ready", clitest.Timeout, func() error {
 		select {
 		case code := <-r.code:
 			r.code <- code
@@ -85,14 +69,9 @@ func (r *running) stop(t *testing.T, want int) {
 			t.Errorf("exit code %d, want %d: %s", code, want, r.stderr)
 		}
 		r.code <- want
-	case <-time.After(startTimeout):
+	case <-time.After(clitest.Timeout):
 		t.Fatalf("it does not stop: %s", r.stderr)
 	}
-}
-
-// onFreePorts lets dev and node choose free ports.
-func onFreePorts(args ...string) []string {
-	return append(args, "--http", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--peer", "127.0.0.1:0")
 }
 
 // shell runs lines as a user would paste them.
@@ -111,7 +90,7 @@ func shell(t *testing.T, lines []string) string {
 // pasted is the commands of a page, or of a section of it, with a cluster's addresses.
 func pasted(t *testing.T, page, section string, addrs addresses) []string {
 	t.Helper()
-	_, part, _ := strings.Cut(readText(t, "../../"+page), section)
+	_, part, _ := strings.Cut(testfile.Read(t, "../../"+page), section)
 	if section != "" {
 		part, _, _ = strings.Cut(part, "\n## ")
 	}
@@ -131,14 +110,14 @@ func TestFreshClone(t *testing.T) {
 	if testing.Short() {
 		t.Skip("compiles the program")
 	}
-	commands := regexp.MustCompile("(?m)^(go run .*?dev.*?|make test) +#").FindAllStringSubmatch(readText(t, "../../README.md"), -1)
+	commands := regexp.MustCompile("(?m)^(go run .*?dev.*?|make test) +#").FindAllStringSubmatch(testfile.Read(t, "../../README.md"), -1)
 	if len(commands) != 2 {
 		t.Fatalf("the README begins with %q", commands)
 	}
 	dir := t.TempDir()
 	script := fmt.Sprintf("git clone -q ../.. %[1]s/clone && cd %[1]s/clone && %[2]s -n && exec %[3]s", dir, commands[1][1], commands[0][1])
-	cmd := exec.Command("sh", "-c", strings.Join(onFreePorts(script, "--addr-file", dir+"/addrs.json"), " "))
-	out := new(safeBuffer)
+	cmd := exec.Command("sh", "-c", strings.Join(clitest.OnFreePorts(script, "--addr-file", dir+"/addrs.json"), " "))
+	out := new(clitest.SyncBuffer)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = out, out, &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -150,16 +129,16 @@ func TestFreshClone(t *testing.T) {
 		}
 	})
 	var addrs addresses
-	eventually(t, "it is compiled and runs", 5*time.Minute, func() error {
+	await.Eventually(t, "it is compiled and runs", 5*time.Minute, func() error {
 		text, err := os.ReadFile(dir + "/addrs.json")
 		return errors.Join(err, json.Unmarshal(text, &addrs))
 	})
 	if page := shell(t, []string{"curl -s -H Accept:text/html http://" + addrs.Ops}); !strings.Contains(page, "<title>Stockade</title>") {
 		t.Errorf("the console is %s", page)
 	}
-	eventually(t, "a sale", startTimeout, func() error {
-		if r := runArgs(t, "top", "--ops-url", "http://"+addrs.Ops); !strings.Contains(r.stdout, " available of 24,000 ") {
-			return errors.New(r.stdout + r.stderr)
+	await.Eventually(t, "a sale", clitest.Timeout, func() error {
+		if r := runArgs(t, "top", "--ops-url", "http://"+addrs.Ops); !strings.Contains(r.Stdout, " available of 24,000 ") {
+			return errors.New(r.Stdout + r.Stderr)
 		}
 		return nil
 	})
@@ -168,7 +147,7 @@ func TestFreshClone(t *testing.T) {
 export GOMODCACHE=$(go env GOMODCACHE) GOPATH=%[1]s/go GOBIN= STOCKADE_OPS_URL=http://%[2]s`, dir, addrs.Ops)
 	tour := shell(t, append([]string{setup}, pasted(t, "README.md", "## Quick tour", addrs)...))
 	checkDocumentedResponses(t, "../README.md", tour)
-	_, reconciliation, _ := strings.Cut(readText(t, "../../README.md"), "```text\n")
+	_, reconciliation, _ := strings.Cut(testfile.Read(t, "../../README.md"), "```text\n")
 	reconciliation, _, _ = strings.Cut(reconciliation, "\n")
 	if !strings.Contains(tour, reconciliation+"\n") {
 		t.Errorf("the README's tour does not print %q: %s", reconciliation, tour)
@@ -194,7 +173,7 @@ func TestDev(t *testing.T) {
 		t.Skip("doctor wants answers in time, by the real clock: make check")
 	}
 	t.Setenv("TMPDIR", t.TempDir()) // without directories of other runs
-	r := startArgs(t, onFreePorts("dev")...)
+	r := startArgs(t, clitest.OnFreePorts("dev")...)
 	banner := regexp.MustCompile(`(?m)^  (?:id=|curl ).*$`).FindAllString(r.stdout.String(), -1)
 	if len(banner) != 3 {
 		t.Fatalf("the banner has %d commands to paste, want 3: %s", len(banner), r.stdout)
@@ -218,7 +197,7 @@ func checkCommandLine(t *testing.T, ops string) {
 	t.Helper()
 	t.Setenv("STOCKADE_OPS_URL", "http://"+ops)
 	for args, want := range map[string]string{"health": "ready\n", "health --live": "live\n", "health --json": `"ready":true`} {
-		if r := runArgs(t, strings.Fields(args)...); r.code != exitOK || !strings.Contains(r.stdout, want) {
+		if r := runArgs(t, strings.Fields(args)...); r.Code != exitOK || !strings.Contains(r.Stdout, want) {
 			t.Errorf("%s: %+v", args, r)
 		}
 	}
@@ -254,9 +233,9 @@ func checkCommandLine(t *testing.T, ops string) {
 		{"audit demo --json", `"balanced":true`},
 	} {
 		r := runArgs(t, append([]string{"sku"}, strings.Fields(tc.args)...)...)
-		r.want(t, exitOK)
-		if !strings.Contains(r.stdout, tc.want) {
-			t.Errorf("sku %s prints no %q: %s", tc.args, tc.want, r.stdout)
+		r.Expect(t, exitOK)
+		if !strings.Contains(r.Stdout, tc.want) {
+			t.Errorf("sku %s prints no %q: %s", tc.args, tc.want, r.Stdout)
 		}
 	}
 	checkErrors(t)
@@ -271,7 +250,7 @@ var apisWords = regexp.MustCompile(`Idempotency-Key|If-(None-)?Match|ETag|parame
 // the names of flags and arguments, or as the problem document with --json.
 func checkErrors(t *testing.T) {
 	t.Helper()
-	runArgs(t, "sku", "set", "shoes", "--max-per-buyer", "4", "--sale-ends-at", "2040-01-01T00:00:00Z").want(t, exitOK)
+	runArgs(t, "sku", "set", "shoes", "--max-per-buyer", "4", "--sale-ends-at", "2040-01-01T00:00:00Z").Expect(t, exitOK)
 	for _, tc := range []struct {
 		args []string
 		code string
@@ -308,34 +287,34 @@ func checkErrors(t *testing.T) {
 		if tc.code != "invalid-request" { // the fields say it all
 			tc.says = append(tc.says, "(stockade explain "+tc.code+")")
 		}
-		r.want(t, exitError, tc.says...)
-		if word := apisWords.FindString(r.stderr); word != "" || strings.Contains(r.stderr, "Invalid request") {
-			t.Errorf("%v speaks the API's language (%q): %s", tc.args, word, r.stderr)
+		r.Expect(t, exitError, tc.says...)
+		if word := apisWords.FindString(r.Stderr); word != "" || strings.Contains(r.Stderr, "Invalid request") {
+			t.Errorf("%v speaks the API's language (%q): %s", tc.args, word, r.Stderr)
 		}
 		r = runArgs(t, append(args, "--json")...)
-		r.want(t, exitError)
+		r.Expect(t, exitError)
 		var p api.Problem
-		if err := json.Unmarshal([]byte(r.stderr), &p); err != nil || p.Code != tc.code || p.Status == 0 || r.stdout != "" {
-			t.Errorf("%v --json prints %q and the problem %s: %v", tc.args, r.stdout, r.stderr, err)
+		if err := json.Unmarshal([]byte(r.Stderr), &p); err != nil || p.Code != tc.code || p.Status == 0 || r.Stdout != "" {
+			t.Errorf("%v --json prints %q and the problem %s: %v", tc.args, r.Stdout, r.Stderr, err)
 		}
 	}
 	nowhere := []string{"sku", "get", "demo", "--ops-url", "http://127.0.0.1:1"}
-	runArgs(t, nowhere...).want(t, exitError, "http://127.0.0.1:1", "--ops-url")
+	runArgs(t, nowhere...).Expect(t, exitError, "http://127.0.0.1:1", "--ops-url")
 	r := runArgs(t, append(nowhere, "--json")...)
-	r.want(t, exitError, `{"type":"about:blank","title":"The command failed","detail":"cannot reach`, "http://127.0.0.1:1")
-	runArgs(t, "sku", "get", "--json").want(t, exitUsage, "Try: stockade sku get --help")
-	runArgs(t, "sku", "set", "shoes", "--if-match", "0").want(t, exitUsage, "--if-match")
+	r.Expect(t, exitError, `{"type":"about:blank","title":"The command failed","detail":"cannot reach`, "http://127.0.0.1:1")
+	runArgs(t, "sku", "get", "--json").Expect(t, exitUsage, "Try: stockade sku get --help")
+	runArgs(t, "sku", "set", "shoes", "--if-match", "0").Expect(t, exitUsage, "--if-match")
 }
 
 // TestDataDirectoryRemembers starts dev on the data of another size.
 func TestDataDirectoryRemembers(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	r := startArgs(t, onFreePorts("dev", "--data-dir", dir, "--nodes", "1", "--shards", "3", "--retention", "5m")...)
+	r := startArgs(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--nodes", "1", "--shards", "3", "--retention", "5m")...)
 	r.stop(t, exitOK)
 	// Settings that are not given keep their values.
-	r = startArgs(t, onFreePorts("dev", "--data-dir", dir)...)
+	r = startArgs(t, clitest.OnFreePorts("dev", "--data-dir", dir)...)
 	var cluster api.Cluster
-	must(t, http.StatusOK, http.MethodGet, r.addrs.Ops, "/v1/cluster", "", nil).into(t, &cluster)
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, r.addrs.Ops, "/v1/cluster", "", nil).Decode(t, &cluster)
 	r.stop(t, exitOK)
 	if len(cluster.Nodes) != 1 || len(cluster.Shards) != 3 {
 		t.Errorf("%d nodes and %d shards, want 1 and 3", len(cluster.Nodes), len(cluster.Shards))
@@ -344,9 +323,9 @@ func TestDataDirectoryRemembers(t *testing.T) {
 		t.Errorf("a retention of %v s, want 300", cluster.RetentionSeconds)
 	}
 	// Settings that are given must match.
-	runArgs(t, onFreePorts("dev", "--data-dir", dir, "--nodes", "3")...).want(t, exitError, dir, "--nodes 1")
-	runArgs(t, onFreePorts("dev", "--data-dir", dir, "--shards", "4")...).want(t, exitError, dir, "--shards 3")
-	runArgs(t, onFreePorts("dev", "--data-dir", dir, "--retention", "15m")...).want(t, exitError, "--retention 5m0s")
+	runArgs(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--nodes", "3")...).Expect(t, exitError, dir, "--nodes 1")
+	runArgs(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--shards", "4")...).Expect(t, exitError, dir, "--shards 3")
+	runArgs(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--retention", "15m")...).Expect(t, exitError, "--retention 5m0s")
 }
 
 func TestPortInUse(t *testing.T) {
@@ -357,30 +336,30 @@ func TestPortInUse(t *testing.T) {
 	defer func() { _ = l.Close() }()
 	addr := l.Addr().String()
 	for _, name := range []string{"http", "ops", "peer", "gossip"} {
-		args := append(onFreePorts("dev"), "--"+name, addr)
-		runArgs(t, args...).want(t, exitError, addr, "--"+name, "the port is in use")
+		args := append(clitest.OnFreePorts("dev"), "--"+name, addr)
+		runArgs(t, args...).Expect(t, exitError, addr, "--"+name, "the port is in use")
 	}
 	// The ports that are not given follow from those that are.
-	host := loopback() + "1"
+	host := clitest.LoopbackPrefix() + "1"
 	second, err := net.Listen("tcp", host+":8412")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = second.Close() }()
-	runArgs(t, "dev", "--http", host+":8410", "--ops", host+":0").want(t, exitError, host+":8412", "--peer")
-	runArgs(t, "dev", "--http", host+":8400", "--ops", host+":0").want(t, exitError, host+":8412", "--peer", "10 ports higher")
+	runArgs(t, "dev", "--http", host+":8410", "--ops", host+":0").Expect(t, exitError, host+":8412", "--peer")
+	runArgs(t, "dev", "--http", host+":8400", "--ops", host+":0").Expect(t, exitError, host+":8412", "--peer", "10 ports higher")
 	// Nodes on one machine that would share a gossip port say so before they form a cluster.
-	runArgs(t, onFreePorts("node", "--id", "a", "--initial-cluster", "a=127.0.0.1:1,b=127.0.0.1:2", "--data-dir", t.TempDir(), "--gossip", addr)...).
-		want(t, exitError, addr, "--gossip", "the port is in use")
+	runArgs(t, clitest.OnFreePorts("node", "--id", "a", "--initial-cluster", "a=127.0.0.1:1,b=127.0.0.1:2", "--data-dir", t.TempDir(), "--gossip", addr)...).
+		Expect(t, exitError, addr, "--gossip", "the port is in use")
 }
 
 // checkDoctor examines a running dev.
 func checkDoctor(t *testing.T) {
 	t.Helper()
 	r := runArgs(t, "doctor", "--json", "--data-dir", t.TempDir())
-	r.want(t, exitOK)
+	r.Expect(t, exitOK)
 	findings := make(map[string]doctor.Finding)
-	for line := range strings.Lines(r.stdout) {
+	for line := range strings.Lines(r.Stdout) {
 		var f doctor.Finding
 		if err := json.Unmarshal([]byte(line), &f); err != nil {
 			t.Fatalf("%s: %v", line, err)
@@ -389,14 +368,14 @@ func checkDoctor(t *testing.T) {
 	}
 	for _, check := range []string{"nodes", "versions", "shards", "replicas", "invariants", "clocks", "disks", "files", "certs", "backups"} {
 		if findings[check].Message == "" {
-			t.Errorf("nothing is said of %s: %s", check, r.stdout)
+			t.Errorf("nothing is said of %s: %s", check, r.Stdout)
 		}
 	}
 	if !strings.Contains(findings["data-dir"].Message, "a write with fsync takes ") {
 		t.Errorf("the disk: %+v", findings["data-dir"])
 	}
 	r = runArgs(t, "doctor", "--ops-url", "http://127.0.0.1:1", "--ops-url", os.Getenv("STOCKADE_OPS_URL"))
-	if r.code != exitError || r.stderr != "" || !strings.Contains(r.stdout, "problem  ops-url     request failed: http://127.0.0.1:1: ") || !strings.Contains(r.stdout, "all nodes are running and can reach each other") {
-		t.Errorf("exit code %d, %s%s", r.code, r.stderr, r.stdout)
+	if r.Code != exitError || r.Stderr != "" || !strings.Contains(r.Stdout, "problem  ops-url     request failed: http://127.0.0.1:1: ") || !strings.Contains(r.Stdout, "all nodes are running and can reach each other") {
+		t.Errorf("exit code %d, %s%s", r.Code, r.Stderr, r.Stdout)
 	}
 }

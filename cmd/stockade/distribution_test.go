@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -26,18 +28,18 @@ func TestDistributionBesideFormat5(t *testing.T) {
 	current := nodes[0]
 	current.stop(t)
 	current.begin(t, "")
-	runArgs(t, "health", "--wait", startTimeout.String(), "--ops-url", "http://"+current.Ops).want(t, exitOK)
+	runArgs(t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+current.Ops).Expect(t, exitOK)
 
 	// Each attempt uses new SKUs, because leadership may still be moving back to the restarted node.
 	var skus []string
 	attempt := 0
-	eventually(t, "an old leader returns its share to a new anchor", startTimeout, func() error {
+	await.Eventually(t, "an old leader returns its share to a new anchor", clitest.Timeout, func() error {
 		attempt++
 		skus = skuPerAnchor(fmt.Sprint("lamp", attempt), shards)
 		for _, sku := range skus {
 			askAny(t, nodes, http.StatusCreated, http.MethodPut, "/v1/skus/"+sku, "", map[string]any{"on_hand": onHand})
 		}
-		return soon(distributionTimeout, func() error {
+		return await.Poll(distributionTimeout, func() error {
 			for _, sku := range skus {
 				if anchorHasReceivedUnits(audit(t, current.addresses, sku)) {
 					return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"stockade/cmd/stockade/settings"
+	"stockade/internal/testutil/testfile"
 )
 
 // update rewrites what is generated instead of comparing, for example
@@ -37,7 +38,7 @@ func TestConfigurationPage(t *testing.T) {
 func checkTable(t *testing.T, name, begin, end, table string) {
 	t.Helper()
 	path := filepath.Join(docsDir, name)
-	page := readText(t, path)
+	page := testfile.Read(t, path)
 	before, rest, found := strings.Cut(page, begin)
 	_, after, foundEnd := strings.Cut(rest, end)
 	if !found || !foundEnd {
@@ -105,7 +106,7 @@ func TestDocumentedFlagsExist(t *testing.T) {
 		c.Flags().VisitAll(func(f *pflag.Flag) { known[f.Name] = true })
 	})
 	for _, path := range documents(t) {
-		for _, line := range invocation.FindAllString(otherPrograms.ReplaceAllString(readText(t, path), ""), -1) {
+		for _, line := range invocation.FindAllString(otherPrograms.ReplaceAllString(testfile.Read(t, path), ""), -1) {
 			for _, name := range flagName.FindAllStringSubmatch(line, -1) {
 				if !known[name[1]] && name[1] != "help" {
 					t.Errorf("%s: %q: there is no flag --%s", path, strings.TrimSpace(line), name[1])
@@ -123,7 +124,7 @@ func TestDocumentedCommandsExist(t *testing.T) {
 	}
 	mention := regexp.MustCompile("(?m)(?:`|^|\"|run \\./cmd/)stockade ([a-z]+)")
 	for _, path := range documents(t) {
-		for _, match := range mention.FindAllStringSubmatch(readText(t, path), -1) {
+		for _, match := range mention.FindAllStringSubmatch(testfile.Read(t, path), -1) {
 			if !known[match[1]] {
 				t.Errorf("%s: there is no command %q", path, match[1])
 			}
@@ -158,12 +159,12 @@ func TestHelp(t *testing.T) {
 			return // cobra's own
 		}
 		r := runArgs(t, append(strings.Fields(c.CommandPath()), "--help")[1:]...)
-		r.want(t, exitOK)
+		r.Expect(t, exitOK)
 		if c.Short == "" || strings.HasSuffix(c.Short, ".") {
 			t.Errorf("%s: the short help is %q", c.CommandPath(), c.Short)
 		}
 		c.Flags().VisitAll(func(f *pflag.Flag) {
-			if !f.Hidden && (f.Usage == "" || !strings.Contains(r.stdout, "--"+f.Name)) {
+			if !f.Hidden && (f.Usage == "" || !strings.Contains(r.Stdout, "--"+f.Name)) {
 				t.Errorf("%s: --%s is not explained", c.CommandPath(), f.Name)
 			}
 		})
@@ -174,50 +175,50 @@ func TestHelp(t *testing.T) {
 func TestHelpOfDev(t *testing.T) {
 	t.Setenv("COLUMNS", "")
 	r := runArgs(t, "dev", "--help")
-	r.want(t, exitOK)
+	r.Expect(t, exitOK)
 	path := filepath.Join("testdata", "dev-help.txt")
 	if *update {
-		if err := os.WriteFile(path, []byte(r.stdout), 0o644); err != nil {
+		if err := os.WriteFile(path, []byte(r.Stdout), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if want := readText(t, path); r.stdout != want {
-		t.Errorf("help of dev:\n%s\nwant (rewrite with -update):\n%s", r.stdout, want)
+	if want := testfile.Read(t, path); r.Stdout != want {
+		t.Errorf("help of dev:\n%s\nwant (rewrite with -update):\n%s", r.Stdout, want)
 	}
 }
 
 func TestVersion(t *testing.T) {
 	r := runArgs(t, "version")
-	r.want(t, exitOK)
-	if !strings.HasPrefix(r.stdout, "stockade ") || strings.Count(r.stdout, "\n") != 1 {
-		t.Errorf("version prints %q", r.stdout)
+	r.Expect(t, exitOK)
+	if !strings.HasPrefix(r.Stdout, "stockade ") || strings.Count(r.Stdout, "\n") != 1 {
+		t.Errorf("version prints %q", r.Stdout)
 	}
 }
 
 func TestExplain(t *testing.T) {
 	for _, code := range problemCodes() {
 		r := runArgs(t, "explain", code)
-		r.want(t, exitOK)
-		if !strings.HasPrefix(r.stdout, code+" ") {
-			t.Errorf("explain %s prints %q", code, r.stdout)
+		r.Expect(t, exitOK)
+		if !strings.HasPrefix(r.Stdout, code+" ") {
+			t.Errorf("explain %s prints %q", code, r.Stdout)
 		}
 	}
 	list := runArgs(t, "explain")
-	list.want(t, exitOK)
-	if got, want := strings.Count(list.stdout, "\n"), len(problemCodes()); got != want {
-		t.Errorf("explain lists %d codes, want %d:\n%s", got, want, list.stdout)
+	list.Expect(t, exitOK)
+	if got, want := strings.Count(list.Stdout, "\n"), len(problemCodes()); got != want {
+		t.Errorf("explain lists %d codes, want %d:\n%s", got, want, list.Stdout)
 	}
-	runArgs(t, "explain", "/problems/not-ready").want(t, exitOK)
+	runArgs(t, "explain", "/problems/not-ready").Expect(t, exitOK)
 	conflicts := runArgs(t, "explain", "409")
-	conflicts.want(t, exitOK)
-	if !strings.Contains(conflicts.stdout, "insufficient-stock ") || strings.Contains(conflicts.stdout, "not-ready ") {
-		t.Errorf("explain 409 prints %s", conflicts.stdout)
+	conflicts.Expect(t, exitOK)
+	if !strings.Contains(conflicts.Stdout, "insufficient-stock ") || strings.Contains(conflicts.Stdout, "not-ready ") {
+		t.Errorf("explain 409 prints %s", conflicts.Stdout)
 	}
-	runArgs(t, "explain", "402").want(t, exitError, "402", "stockade explain")
+	runArgs(t, "explain", "402").Expect(t, exitError, "402", "stockade explain")
 	for _, typed := range []string{"sold-out", "soldout"} {
-		if r := runArgs(t, "explain", typed); !strings.HasPrefix(r.stdout, "insufficient-stock") {
-			t.Errorf("%s is explained by %s", typed, r.stdout)
+		if r := runArgs(t, "explain", typed); !strings.HasPrefix(r.Stdout, "insufficient-stock") {
+			t.Errorf("%s is explained by %s", typed, r.Stdout)
 		}
 	}
-	runArgs(t, "explain", "insufficient-stok").want(t, exitError, `did you mean "insufficient-stock"?`)
+	runArgs(t, "explain", "insufficient-stok").Expect(t, exitError, `did you mean "insufficient-stock"?`)
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"stockade/cmd/stockade/sink"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -68,7 +70,7 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 		t.Skip("starts processes: make check")
 	}
 	db := startPostgres(t)
-	eventually(t, "PostgreSQL answers", startTimeout, func() error {
+	await.Eventually(t, "PostgreSQL answers", clitest.Timeout, func() error {
 		c, err := pgx.Connect(t.Context(), db.url)
 		if err == nil {
 			err = c.Close(t.Context())
@@ -77,7 +79,7 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 	})
 	open := func(t *testing.T, url string) *sink.Postgres {
 		t.Helper()
-		s := &sink.Postgres{URL: url, Timeout: startTimeout, Owns: anyCluster}
+		s := &sink.Postgres{URL: url, Timeout: clitest.Timeout, Owns: anyCluster}
 		t.Cleanup(func() { s.Close() })
 		if _, err := s.Open(t.Context()); err != nil {
 			t.Fatal(err)
@@ -86,7 +88,7 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 	}
 
 	t.Run("who waits keeps no snapshot", func(t *testing.T) {
-		first, second := open(t, db.url), &sink.Postgres{URL: db.url, Timeout: startTimeout, Owns: anyCluster}
+		first, second := open(t, db.url), &sink.Postgres{URL: db.url, Timeout: clitest.Timeout, Owns: anyCluster}
 		defer second.Close()
 		if _, err := second.Open(t.Context()); err == nil {
 			t.Fatal("two processes fill the same tables")
@@ -95,7 +97,7 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 			t.Errorf("%d connections keep a snapshot", n)
 		}
 		first.Close()
-		eventually(t, "the second one follows", startTimeout, func() error {
+		await.Eventually(t, "the second one follows", clitest.Timeout, func() error {
 			_, err := second.Open(t.Context())
 			return err
 		})
@@ -108,7 +110,7 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 			t.Fatal(err)
 		}
 		first.Close()
-		other := sink.Postgres{URL: db.to("postgres", "earlier"), Timeout: startTimeout, Owns: func(_ context.Context, id string) (bool, error) { return id != "r1", nil }}
+		other := sink.Postgres{URL: db.to("postgres", "earlier"), Timeout: clitest.Timeout, Owns: func(_ context.Context, id string) (bool, error) { return id != "r1", nil }}
 		defer other.Close()
 		if _, err := other.Open(t.Context()); err == nil || !strings.Contains(err.Error(), "another cluster") || !strings.Contains(err.Error(), "search_path") {
 			t.Errorf("got %v", err)
@@ -150,8 +152,8 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 		db.do(t, "strict", `CREATE ROLE shop LOGIN;
 			GRANT SELECT, INSERT, UPDATE ON stockade_reservations, stockade_lines, stockade_skus, stockade_position TO shop`)
 		var s *sink.Postgres
-		eventually(t, "the lock is free", startTimeout, func() error {
-			s = &sink.Postgres{URL: db.to("shop", "strict"), Timeout: startTimeout, Owns: anyCluster}
+		await.Eventually(t, "the lock is free", clitest.Timeout, func() error {
+			s = &sink.Postgres{URL: db.to("shop", "strict"), Timeout: clitest.Timeout, Owns: anyCluster}
 			_, err := s.Open(t.Context())
 			return err
 		})
@@ -298,14 +300,14 @@ postgres = host=%[1]s user=postgres pool_mode=session connect_query='SET default
 		through := func(database string) string {
 			return fmt.Sprintf("postgres:///%s?user=postgres&host=%s", database, pooler)
 		}
-		eventually(t, "PgBouncer answers, and the lock is free", startTimeout, func() error {
-			s := &sink.Postgres{URL: through("session"), Timeout: startTimeout, Owns: anyCluster}
+		await.Eventually(t, "PgBouncer answers, and the lock is free", clitest.Timeout, func() error {
+			s := &sink.Postgres{URL: through("session"), Timeout: clitest.Timeout, Owns: anyCluster}
 			defer s.Close()
 			_, err := s.Open(t.Context())
 			return err
 		})
-		eventually(t, "what lends connections is refused", startTimeout, func() error {
-			s := &sink.Postgres{URL: through("lends"), Timeout: startTimeout, Owns: anyCluster}
+		await.Eventually(t, "what lends connections is refused", clitest.Timeout, func() error {
+			s := &sink.Postgres{URL: through("lends"), Timeout: clitest.Timeout, Owns: anyCluster}
 			defer s.Close()
 			if _, err := s.Open(t.Context()); err == nil || err.Error() != "PgBouncer must use pool_mode = session for this database" {
 				return fmt.Errorf("%w", err)

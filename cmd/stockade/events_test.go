@@ -20,6 +20,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -109,8 +112,8 @@ func TestTablesEqualTheCluster(t *testing.T) {
 	defer func() { _, _ = spare.Process.Kill(), spare.Wait() }()
 
 	const sku, units = "events-sale", 3000
-	must(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]int{"on_hand": units})
-	shop, err := client.New(client.Config{Nodes: targets, Timeout: startTimeout})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]int{"on_hand": units})
+	shop, err := client.New(client.Config{Nodes: targets, Timeout: clitest.Timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,16 +143,16 @@ func TestTablesEqualTheCluster(t *testing.T) {
 		}
 	}
 	selling.Wait()
-	must(t, http.StatusOK, http.MethodPost, nodes[0].Ops, "/v1/skus/"+sku+"/restock", "events", map[string]int{"quantity": 7})
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[0].Ops, "/v1/skus/"+sku+"/restock", "events", map[string]int{"quantity": 7})
 
 	want, gone := make(map[string]string), 0
 	for _, id := range ids {
 		var r api.Reservation
-		must(t, http.StatusOK, http.MethodGet, nodes[0].HTTP, "/v1/reservations/"+id, "", nil).into(t, &r)
+		apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].HTTP, "/v1/reservations/"+id, "", nil).Decode(t, &r)
 		want[id] = row(&r)
 		gone += len(r.Shipped)
 	}
-	eventually(t, "the tables equal the cluster", startTimeout, func() error { return db.compare(t.Context(), want, sku, int64(units+7-gone)) })
+	await.Eventually(t, "the tables equal the cluster", clitest.Timeout, func() error { return db.compare(t.Context(), want, sku, int64(units+7-gone)) })
 }
 
 // buy makes a reservation, and ends it in one of several ways.
@@ -255,8 +258,8 @@ func TestEventsAreShown(t *testing.T) {
 	}
 	defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
 	const sku = "events-shown"
-	must(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]int{"on_hand": 1})
-	must(t, http.StatusCreated, http.MethodPost, nodes[0].HTTP, "/v1/reservations", "", map[string]any{"sku": sku, "quantity": 1})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]int{"on_hand": 1})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPost, nodes[0].HTTP, "/v1/reservations", "", map[string]any{"sku": sku, "quantity": 1})
 	var types []api.EventType
 	for lines := json.NewDecoder(out); len(types) < 2; {
 		var e api.Event

@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -32,7 +35,7 @@ const (
 func TestFailover(t *testing.T) {
 	kills := int(askedFor(t, failoverKillsEnv, "failover"))
 	nodes, through := failoverCluster(t)
-	must(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/failover", "", map[string]any{"on_hand": 100_000_000})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/failover", "", map[string]any{"on_hand": 100_000_000})
 	l := newOpenLoop(t, nodes, through)
 	var killed []kill
 	for i := range kills {
@@ -124,19 +127,19 @@ func newOpenLoop(t *testing.T, nodes, through []*process) *openLoop {
 // buy reserves a unit, trying one process after the other.
 func (l *openLoop) buy(n int) {
 	begun := time.Since(l.began)
-	a, err := insist(l.through, n, startTimeout, func(p *process) (answer, error) {
+	a, err := insist(l.through, n, clitest.Timeout, func(p *process) (apitest.Response, error) {
 		body := map[string]any{"sku": "failover", "quantity": 1, "ttl_seconds": 3600}
-		a, err := call(http.MethodPost, p.HTTP, "/v1/reservations", fmt.Sprintf("failover-%d", n), body)
-		if a.status != http.StatusCreated {
+		a, err := apitest.Call(http.MethodPost, p.HTTP, "/v1/reservations", fmt.Sprintf("failover-%d", n), body)
+		if a.Status != http.StatusCreated {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			l.again[a.status]++
+			l.again[a.Status]++
 		}
 		return a, err
 	})
-	match := reservationID.FindSubmatch(a.body)
-	if err != nil || a.status != http.StatusCreated || match == nil {
-		l.t.Errorf("request %d: %v %d %s", n, err, a.status, a.body)
+	match := reservationID.FindSubmatch(a.Body)
+	if err != nil || a.Status != http.StatusCreated || match == nil {
+		l.t.Errorf("request %d: %v %d %s", n, err, a.Status, a.Body)
 		return
 	}
 	l.mu.Lock()
@@ -189,9 +192,9 @@ func (l *openLoop) kill(shard int) kill {
 // leaders are the leaders of all shards, as a node knows them.
 func (l *openLoop) leaders() []string {
 	var leaders []string
-	eventually(l.t, "all shards have leaders", startTimeout, func() error {
+	await.Eventually(l.t, "all shards have leaders", clitest.Timeout, func() error {
 		var view api.Cluster
-		must(l.t, http.StatusOK, http.MethodGet, l.nodes[0].Ops, "/v1/cluster", "", nil).into(l.t, &view)
+		apitest.MustCall(l.t, http.StatusOK, http.MethodGet, l.nodes[0].Ops, "/v1/cluster", "", nil).Decode(l.t, &view)
 		leaders = make([]string, failoverShards)
 		for _, s := range view.Shards {
 			if s.Leader == nil {

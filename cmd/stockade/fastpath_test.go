@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -64,7 +66,7 @@ func TestGoClientTakesFastPath(t *testing.T) {
 		t.Run(fmt.Sprint(offered), func(t *testing.T) {
 			stub := startFastPathStub(t)
 			config := &tls.Config{RootCAs: x509.NewCertPool(), NextProtos: slices.Clone(offered)}
-			config.RootCAs.AppendCertsFromPEM([]byte(readText(t, stub.authority)))
+			config.RootCAs.AppendCertsFromPEM([]byte(testfile.Read(t, stub.authority)))
 			c, err := client.New(client.Config{Nodes: []string{stub.url()}, TLS: config, FixedNodes: true})
 			if err != nil {
 				t.Fatal(err)
@@ -92,7 +94,7 @@ func TestHAProxyTakesFastPath(t *testing.T) {
 	needHAProxy(t)
 	const requests = 10
 	stub := startFastPathStub(t)
-	front := startHAProxy(t, loopback()+"1", stub.authority, stub.routers)
+	front := startHAProxy(t, clitest.LoopbackPrefix()+"1", stub.authority, stub.routers)
 	for range requests {
 		conn := sendReserve(t, front, `{}`)
 		expectStatus(t, conn, http.StatusOK)

@@ -20,6 +20,9 @@ import (
 	"time"
 
 	"stockade/internal/sleep"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
 
@@ -157,13 +160,13 @@ func (p *faultyProxy) killLeader() {
 	if len(nodes) < len(p.nodes) {
 		return
 	}
-	a, err := call(http.MethodGet, nodes[0].Ops, "/v1/cluster", "", nil)
+	a, err := apitest.Call(http.MethodGet, nodes[0].Ops, "/v1/cluster", "", nil)
 	var cluster api.Cluster
 	if err == nil {
-		err = json.Unmarshal(a.body, &cluster)
+		err = json.Unmarshal(a.Body, &cluster)
 	}
 	if err != nil || len(cluster.Shards) == 0 || cluster.Shards[0].Leader == nil {
-		p.t.Errorf("shard 0 has no leader to kill: %v %s", err, a.body)
+		p.t.Errorf("shard 0 has no leader to kill: %v %s", err, a.Body)
 		return
 	}
 	for _, n := range nodes {
@@ -221,7 +224,7 @@ type webhook struct {
 // postedWebhook has the command post an event to this test.
 func postedWebhook(t *testing.T, node *process) *webhook {
 	t.Helper()
-	must(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/hook-"+strings.ToLower(filepath.Base(t.Name())), "", map[string]any{"on_hand": 1})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/hook-"+strings.ToLower(filepath.Base(t.Name())), "", map[string]any{"on_hand": 1})
 	posted, secret := make(chan *webhook, 1), "whsec_"+base64.StdEncoding.EncodeToString(bytes.Repeat([]byte("key"), 8))
 	shop := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -239,7 +242,7 @@ func postedWebhook(t *testing.T, node *process) *webhook {
 	defer stop()
 	ended := make(chan int)
 	go func() {
-		ended <- run(ctx, []string{"events", "--target", node.HTTP, "--to", shop.URL, "--after", "0", "--secrets", writeFile(t, "secrets", secret),
+		ended <- run(ctx, []string{"events", "--target", node.HTTP, "--to", shop.URL, "--after", "0", "--secrets", testfile.Write(t, "secrets", secret),
 			"--state", filepath.Join(t.TempDir(), "state")}, io.Discard, io.Discard)
 	}()
 	select {
@@ -249,7 +252,7 @@ func postedWebhook(t *testing.T, node *process) *webhook {
 		return h
 	case code := <-ended:
 		t.Fatalf("events ended with %d", code)
-	case <-time.After(startTimeout):
+	case <-time.After(clitest.Timeout):
 		t.Fatal("no event was posted")
 	}
 	return nil

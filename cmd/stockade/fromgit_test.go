@@ -10,13 +10,16 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/testfile"
 )
 
 // TestFromGit installs each client from this repository with the commands in its README, and runs the first program
 // of that README twice. It also runs the JavaScript sample of the root README.
 func TestFromGit(t *testing.T) {
 	nodes := sharedNodes(t)
-	must(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/demo-git", "", map[string]any{"on_hand": 100})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/demo-git", "", map[string]any{"on_hand": 100})
 	served := serveRepository(t)
 	for _, c := range []struct{ name, dir, language, setup, file, run string }{
 		{"Go", ".", "go", "go mod init shop", "main.go", "go run ."},
@@ -56,7 +59,7 @@ func TestFromGit(t *testing.T) {
 // firstCodeBlock returns the first code block in the given language from a section of a Markdown file.
 func firstCodeBlock(t *testing.T, path, heading, language string) string {
 	t.Helper()
-	_, section, _ := strings.Cut(readText(t, path), "\n"+heading+"\n")
+	_, section, _ := strings.Cut(testfile.Read(t, path), "\n"+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	_, block, found := strings.Cut(section, "```"+language+"\n")
 	if !found {

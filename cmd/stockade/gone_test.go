@@ -3,13 +3,15 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"stockade/internal/testutil/testfile"
 )
 
 // What earlier versions took is still accepted. Standard error says what became of it, and standard output has
 // nothing of that.
 func TestOldFlags(t *testing.T) {
 	t.Setenv("STOCKADE_LOG_STORE", "wal")
-	file := writeFile(t, "old.yaml", "log-store: bolt\n")
+	file := testfile.Write(t, "old.yaml", "log-store: bolt\n")
 	for _, tc := range []struct {
 		args string
 		code int
@@ -21,12 +23,12 @@ func TestOldFlags(t *testing.T) {
 		{"bench --result " + file + "/none", exitError, []string{"use --json instead", "stockade: --result: open"}},
 	} {
 		r := runArgs(t, strings.Fields(tc.args)...)
-		if r.code != tc.code || strings.Contains(r.stdout, "deprecated") {
-			t.Errorf("%s: exit code %d, %s", tc.args, r.code, r.stdout)
+		if r.Code != tc.code || strings.Contains(r.Stdout, "deprecated") {
+			t.Errorf("%s: exit code %d, %s", tc.args, r.Code, r.Stdout)
 		}
 		for _, text := range tc.says {
-			if !strings.Contains(r.stderr, text) {
-				t.Errorf("%s says no %q: %s", tc.args, text, r.stderr)
+			if !strings.Contains(r.Stderr, text) {
+				t.Errorf("%s says no %q: %s", tc.args, text, r.Stderr)
 			}
 		}
 	}

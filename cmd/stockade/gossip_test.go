@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -22,7 +25,7 @@ func startRouter(t *testing.T, id string, args ...string) *process {
 // newRouter prepares the process of a router.
 func newRouter(t *testing.T, id string, args ...string) *process {
 	t.Helper()
-	host := loopback() + "1"
+	host := clitest.LoopbackPrefix() + "1"
 	return &process{id: id, dir: t.TempDir(), args: append([]string{"router", "--id", id, "--http", host + ":8400", "--ops", host + ":8401"}, args...)}
 }
 
@@ -33,7 +36,7 @@ func TestMovedNodeIsFound(t *testing.T) {
 	router, moved := startRouter(t, "r1", "--join", nodes[0].Gossip), nodes[2]
 	moved.kill(t)
 	old, _, _ := strings.Cut(moved.Peer, ":")
-	host := loopback() + "1"
+	host := clitest.LoopbackPrefix() + "1"
 	for _, p := range nodes { // the others get its new address with their next start
 		for i := range p.args {
 			p.args[i] = strings.ReplaceAll(p.args[i], old+":", host+":")
@@ -43,13 +46,13 @@ func TestMovedNodeIsFound(t *testing.T) {
 	moved.start(t)
 	moved.ready(t)
 	for _, p := range []*process{nodes[0], nodes[1], router} {
-		eventually(t, p.id+" finds the node that moved", startTimeout, func() error {
+		await.Eventually(t, p.id+" finds the node that moved", clitest.Timeout, func() error {
 			var c api.Cluster
-			answer, err := call(http.MethodGet, p.Ops, "/v1/cluster", "", nil)
+			answer, err := apitest.Call(http.MethodGet, p.Ops, "/v1/cluster", "", nil)
 			if err != nil {
 				return err
 			}
-			answer.into(t, &c)
+			answer.Decode(t, &c)
 			for _, n := range c.Nodes {
 				if n.ID == moved.id && n.Alive && n.Peer == moved.Peer && n.HTTP == moved.HTTP {
 					return nil
@@ -59,22 +62,22 @@ func TestMovedNodeIsFound(t *testing.T) {
 		})
 	}
 	agree(t, nodes)
-	must(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/moved", "", map[string]any{"on_hand": 10})
-	hold(t, router.addresses, "moved", "through-a-router")
-	hold(t, moved.addresses, "moved", "through-the-node")
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/moved", "", map[string]any{"on_hand": 10})
+	apitest.ReserveOne(t, router.HTTP, "moved", "through-a-router")
+	apitest.ReserveOne(t, moved.HTTP, "moved", "through-the-node")
 }
 
 // TestKeyMistakes has a clear line for each. TestOperations changes keys as one should.
 func TestKeyMistakes(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "keys")
 	r := runArgs(t, "cluster", "keys", "add", "--gossip-key-file", file)
-	r.want(t, exitOK)
-	name, _, _ := strings.Cut(r.stdout, " ")
+	r.Expect(t, exitOK)
+	name, _, _ := strings.Cut(r.Stdout, " ")
 	for says, args := range map[string]string{
 		"--gossip-key-file is required":    "list",
 		"no key named \"nobody\"":          "use nobody --gossip-key-file " + file,
 		"the key is in use for encryption": "remove " + name + " --gossip-key-file " + file,
 	} {
-		runArgs(t, append([]string{"cluster", "keys"}, strings.Fields(args)...)...).want(t, exitError, says)
+		runArgs(t, append([]string{"cluster", "keys"}, strings.Fields(args)...)...).Expect(t, exitError, says)
 	}
 }

@@ -10,6 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
 
@@ -65,7 +69,7 @@ func TestGuideExamples(t *testing.T) {
 		)},
 	} {
 		t.Run(guide.page, func(t *testing.T) {
-			addrs := startArgs(t, onFreePorts("dev")...).addrs
+			addrs := startArgs(t, clitest.OnFreePorts("dev")...).addrs
 			out := shell(t, pasted(t, "docs/"+guide.page, "", addrs))
 			var codes []string
 			for _, match := range regexp.MustCompile(`/problems/([a-z-]+)`).FindAllStringSubmatch(out, -1) {
@@ -94,7 +98,7 @@ func printsInOrder(patterns ...string) func(*testing.T, addresses, string) {
 func checkDocumentedResponses(t *testing.T, page, out string) {
 	t.Helper()
 	responses := strings.Split(out, "\n")
-	for _, block := range regexp.MustCompile("(?s)```json\n(.*?)```").FindAllStringSubmatch(readText(t, docsDir+"/"+page), -1) {
+	for _, block := range regexp.MustCompile("(?s)```json\n(.*?)```").FindAllStringSubmatch(testfile.Read(t, docsDir+"/"+page), -1) {
 		var documented any
 		if err := json.Unmarshal([]byte(block[1]), &documented); err != nil {
 			t.Fatalf("invalid JSON %s: %v", block[1], err)
@@ -142,7 +146,7 @@ func checkCheckoutGuide(t *testing.T, addrs addresses, _ string) {
 	t.Helper()
 	wantStockLevels(t, addrs, "mug", stockLevels{available: 3, committed: 2})
 	wantStockLevels(t, addrs, "tee-black", stockLevels{available: 40, committed: 10})
-	must(t, http.StatusConflict, http.MethodPost, addrs.HTTP, "/v1/reservations", "too-many", api.ReserveRequest{SKU: "tee-black", Quantity: 41})
+	apitest.MustCall(t, http.StatusConflict, http.MethodPost, addrs.HTTP, "/v1/reservations", "too-many", api.ReserveRequest{SKU: "tee-black", Quantity: 41})
 }
 
 func checkRecipes(t *testing.T, addrs addresses, out string) {
@@ -191,10 +195,10 @@ func checkPreorderRecipe(t *testing.T, addrs addresses, out string) {
 		`"sku":"game"[^}]*"short":0,"on_hand":1,"available":1,"reserved":1,"committed":2,[^}]*"backordered":2`,
 	)
 	t.Setenv("STOCKADE_OPS_URL", "http://"+addrs.Ops)
-	if r := runArgs(t, "sku", "preorders", "game", "--waiting"); !strings.HasSuffix(r.stdout, "2 × game  1 × game\n") {
+	if r := runArgs(t, "sku", "preorders", "game", "--waiting"); !strings.HasSuffix(r.Stdout, "2 × game  1 × game\n") {
 		t.Errorf("the list of waiting pre-orders is wrong: %+v", r)
 	}
-	if r := runArgs(t, "sku", "preorders", "gmae"); r.code == exitOK {
+	if r := runArgs(t, "sku", "preorders", "gmae"); r.Code == exitOK {
 		t.Errorf("listing the pre-orders of an unknown SKU succeeds: %+v", r)
 	}
 }
@@ -202,7 +206,7 @@ func checkPreorderRecipe(t *testing.T, addrs addresses, out string) {
 // checkSKUGuide checks that the last example deleted the SKU.
 func checkSKUGuide(t *testing.T, addrs addresses, _ string) {
 	t.Helper()
-	must(t, http.StatusNotFound, http.MethodGet, addrs.Ops, "/v1/skus/mug", "", nil)
+	apitest.MustCall(t, http.StatusNotFound, http.MethodGet, addrs.Ops, "/v1/skus/mug", "", nil)
 }
 
 // checkBackorderGuide checks that the order is backordered, is listed as ready after the restock, and ships.
@@ -217,9 +221,9 @@ type stockLevels struct{ available, reserved, committed int64 }
 // wantStockLevels waits until a SKU has the given quantities.
 func wantStockLevels(t *testing.T, addrs addresses, sku string, want stockLevels) {
 	t.Helper()
-	eventually(t, "the stock levels of "+sku, startTimeout, func() error {
+	await.Eventually(t, "the stock levels of "+sku, clitest.Timeout, func() error {
 		var s api.SKU
-		must(t, http.StatusOK, http.MethodGet, addrs.Ops, "/v1/skus/"+sku+"?consistency=strong", "", nil).into(t, &s)
+		apitest.MustCall(t, http.StatusOK, http.MethodGet, addrs.Ops, "/v1/skus/"+sku+"?consistency=strong", "", nil).Decode(t, &s)
 		if got := (stockLevels{s.Available, s.Reserved, s.Committed}); got != want {
 			return fmt.Errorf("got %+v, want %+v", got, want)
 		}
@@ -242,11 +246,11 @@ func (o guideOrder) leaveCheckout(t *testing.T, addrs addresses) {
 	t.Helper()
 	for number := o.checkoutNumber; ; number++ {
 		request := api.CancelKeyRequest{IdempotencyKey: o.key(number), BuyerID: o.cart.BuyerID}
-		response, err := call(http.MethodPost, addrs.HTTP, "/v1/reservations/cancel", "", request)
+		response, err := apitest.Call(http.MethodPost, addrs.HTTP, "/v1/reservations/cancel", "", request)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if response.status != http.StatusOK {
+		if response.Status != http.StatusOK {
 			return
 		}
 	}
@@ -257,19 +261,19 @@ func (o guideOrder) withReservation(t *testing.T, addrs addresses) guideOrder {
 	t.Helper()
 	for ; ; o.checkoutNumber++ {
 		key := o.key(o.checkoutNumber)
-		response, err := call(http.MethodPost, addrs.HTTP, "/v1/reservations", key, o.cart)
+		response, err := apitest.Call(http.MethodPost, addrs.HTTP, "/v1/reservations", key, o.cart)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if response.status == http.StatusUnprocessableEntity {
-			must(t, http.StatusOK, http.MethodPost, addrs.HTTP, "/v1/reservations/cancel", "", api.CancelKeyRequest{IdempotencyKey: key, BuyerID: o.cart.BuyerID})
+		if response.Status == http.StatusUnprocessableEntity {
+			apitest.MustCall(t, http.StatusOK, http.MethodPost, addrs.HTTP, "/v1/reservations/cancel", "", api.CancelKeyRequest{IdempotencyKey: key, BuyerID: o.cart.BuyerID})
 			continue
 		}
-		if response.status != http.StatusCreated {
-			t.Fatalf("reserving with key %s returns %d: %s", key, response.status, response.body)
+		if response.Status != http.StatusCreated {
+			t.Fatalf("reserving with key %s returns %d: %s", key, response.Status, response.Body)
 		}
 		var r api.Reservation
-		response.into(t, &r)
+		response.Decode(t, &r)
 		switch r.StatusNow {
 		case "", api.StatusReserved:
 			o.reservationID = r.ID
@@ -284,16 +288,16 @@ func (o guideOrder) withReservation(t *testing.T, addrs addresses) guideOrder {
 // act sends an action without a body, such as "confirm", for the order's reservation, and checks the status.
 func (o guideOrder) act(t *testing.T, addrs addresses, action string, wantStatus int) {
 	t.Helper()
-	must(t, wantStatus, http.MethodPost, addrs.HTTP, "/v1/reservations/"+o.reservationID+"/"+action, "", nil)
+	apitest.MustCall(t, wantStatus, http.MethodPost, addrs.HTTP, "/v1/reservations/"+o.reservationID+"/"+action, "", nil)
 }
 
 // TestGuideCheckout runs the checkout of docs/checkout.md through the failures that the guide says it handles.
 func TestGuideCheckout(t *testing.T) {
-	addrs := startArgs(t, onFreePorts("dev")...).addrs
+	addrs := startArgs(t, clitest.OnFreePorts("dev")...).addrs
 	// Each order takes the last two units of its own SKU, so a leftover reservation would block the next checkout.
 	newOrder := func(t *testing.T, sku string, ttlSeconds int64) guideOrder {
 		t.Helper()
-		must(t, http.StatusCreated, http.MethodPut, addrs.Ops, "/v1/skus/"+sku, "", map[string]int{"on_hand": 2})
+		apitest.MustCall(t, http.StatusCreated, http.MethodPut, addrs.Ops, "/v1/skus/"+sku, "", map[string]int{"on_hand": 2})
 		cart := api.ReserveRequest{SKU: sku, Quantity: 2, BuyerID: "ann", TTLSeconds: ttlSeconds}
 		return guideOrder{id: "order-" + sku, checkoutNumber: 1, cart: cart}
 	}
@@ -347,7 +351,7 @@ func TestGuideCheckout(t *testing.T) {
 	t.Run("a late confirm is rejected if the units are gone", func(t *testing.T) {
 		late := newOrder(t, "late", 1).withReservation(t, addrs)
 		wantStockLevels(t, addrs, "late", stockLevels{available: 2})
-		must(t, http.StatusCreated, http.MethodPost, addrs.HTTP, "/v1/reservations", "other-order", api.ReserveRequest{SKU: "late", Quantity: 2})
+		apitest.MustCall(t, http.StatusCreated, http.MethodPost, addrs.HTTP, "/v1/reservations", "other-order", api.ReserveRequest{SKU: "late", Quantity: 2})
 		late.act(t, addrs, "confirm", http.StatusGone)
 		late.act(t, addrs, "cancel", http.StatusOK)
 		wantStockLevels(t, addrs, "late", stockLevels{reserved: 2})
@@ -357,7 +361,7 @@ func TestGuideCheckout(t *testing.T) {
 // TestGuideSameSecondCount checks the examples in docs/inventory.md: a count does not include a later movement in the
 // same second, unless the time of the count has no fraction.
 func TestGuideSameSecondCount(t *testing.T) {
-	addrs := startArgs(t, onFreePorts("dev")...).addrs
+	addrs := startArgs(t, clitest.OnFreePorts("dev")...).addrs
 	second := time.Now().Add(-time.Minute).Truncate(time.Second)
 	for _, tc := range []struct {
 		sku           string
@@ -369,10 +373,10 @@ func TestGuideSameSecondCount(t *testing.T) {
 		{"by-booked", map[string]any{"counted": 10, "booked": 10}, 110},
 	} {
 		path := "/v1/skus/" + tc.sku
-		must(t, http.StatusCreated, http.MethodPut, addrs.Ops, path, "", map[string]int{"on_hand": 10})
-		must(t, http.StatusOK, http.MethodPost, addrs.Ops, path+"/count", "count", tc.count)
+		apitest.MustCall(t, http.StatusCreated, http.MethodPut, addrs.Ops, path, "", map[string]int{"on_hand": 10})
+		apitest.MustCall(t, http.StatusOK, http.MethodPost, addrs.Ops, path+"/count", "count", tc.count)
 		restock := api.RestockRequest{Quantity: 100, HappenedAt: api.TimeOf(second.Add(400 * time.Millisecond))}
-		must(t, http.StatusOK, http.MethodPost, addrs.Ops, path+"/restock", "receipt", restock)
+		apitest.MustCall(t, http.StatusOK, http.MethodPost, addrs.Ops, path+"/restock", "receipt", restock)
 		wantStockLevels(t, addrs, tc.sku, stockLevels{available: tc.wantAvailable})
 	}
 }

@@ -20,6 +20,9 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -41,7 +44,7 @@ func TestHAProxyDropsAbandonedRequests(t *testing.T) {
 	})
 	release := sync.OnceFunc(func() { close(released) })
 	defer release()
-	host := loopback() + "1"
+	host := clitest.LoopbackPrefix() + "1"
 	front := startHAProxy(t, host, authority, routers)
 	waiting := occupySlots(t, front, routerSlots, &received)
 
@@ -50,9 +53,9 @@ func TestHAProxyDropsAbandonedRequests(t *testing.T) {
 	const queued = `haproxy_backend_current_queue{proxy="routers"}`
 	const dropped = `haproxy_frontend_http_responses_total{proxy="selling",code="other"}`
 	awaitMetric := func(series string, want int64) error {
-		return soon(time.Second, func() error { return expectCount(min(1, metricSum(t, host+":8405", series)), want) })
+		return await.Poll(time.Second, func() error { return expectCount(min(1, metricSum(t, host+":8405", series)), want) })
 	}
-	eventually(t, "HAProxy drops an abandoned request from its queue", startTimeout, func() error {
+	await.Eventually(t, "HAProxy drops an abandoned request from its queue", clitest.Timeout, func() error {
 		conn := sendReserve(t, front, `{}`)
 		wasQueued := awaitMetric(queued, 1)
 		_ = conn.Close()
@@ -79,13 +82,13 @@ func TestHAProxyForwardsDisconnects(t *testing.T) {
 	const body = `{"sku":"` + sku + `","quantity":1,"wait_ms":30000}`
 	node := sharedNodes(t)[0]
 	routers, authority := startTLSRouters(t, node)
-	front := startHAProxy(t, loopback()+"1", authority, routers)
-	must(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": 0})
+	front := startHAProxy(t, clitest.LoopbackPrefix()+"1", authority, routers)
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": 0})
 	stream, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+front+"/v1/events?sku="+sku, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	events, err := (&http.Client{Timeout: startTimeout}).Do(stream)
+	events, err := (&http.Client{Timeout: clitest.Timeout}).Do(stream)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +99,7 @@ func TestHAProxyForwardsDisconnects(t *testing.T) {
 	connected := sendReserve(t, front, body)
 	waitForWaitQueue(t, node, sku, 2)
 	_ = abandoned.Close()
-	eventually(t, "a router notices the disconnect", backWithin, func() error {
+	await.Eventually(t, "a router notices the disconnect", backWithin, func() error {
 		for _, router := range routers {
 			if metricSum(t, router.Ops, `code="client-gone",operation="reserve"`) > 0 {
 				return nil
@@ -105,9 +108,9 @@ func TestHAProxyForwardsDisconnects(t *testing.T) {
 		return errors.New("no router has counted a request as client-gone")
 	})
 
-	must(t, http.StatusOK, http.MethodPost, node.Ops, "/v1/skus/"+sku+"/restock", sku, map[string]any{"quantity": 2})
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, node.Ops, "/v1/skus/"+sku+"/restock", sku, map[string]any{"quantity": 2})
 	expectStatus(t, connected, http.StatusCreated)
-	eventually(t, "only the connected client keeps a unit", startTimeout, func() error {
+	await.Eventually(t, "only the connected client keeps a unit", clitest.Timeout, func() error {
 		return expectCount(audit(t, node.addresses, sku).Reserved, 1)
 	})
 	for lines := bufio.NewScanner(events.Body); !strings.Contains(lines.Text(), string(api.EventReserved)); {
@@ -133,7 +136,7 @@ func TestHAProxySparesFallbackNode(t *testing.T) {
 			_, _ = io.WriteString(w, id)
 		})
 	})
-	front := startHAProxy(t, loopback()+"1", authority, nodes, "inter 3s", "inter 500ms")
+	front := startHAProxy(t, clitest.LoopbackPrefix()+"1", authority, nodes, "inter 3s", "inter 500ms")
 	for _, step := range []state{
 		{want: "r1 r2"}, // Routers and the nodes of older releases never fail the check because of the header.
 		{fallback: "r1", want: "r2"},
@@ -143,7 +146,7 @@ func TestHAProxySparesFallbackNode(t *testing.T) {
 	} {
 		current.Store(&step)
 		for _, path := range []string{"/v1/nodes", "/v1/events"} { // one path for each backend
-			eventually(t, fmt.Sprintf("HAProxy routes %s in the state %+v", path, step), startTimeout, func() error {
+			await.Eventually(t, fmt.Sprintf("HAProxy routes %s in the state %+v", path, step), clitest.Timeout, func() error {
 				return expectResponders(front, path, step.want)
 			})
 		}
@@ -155,11 +158,11 @@ func TestHAProxySparesFallbackNode(t *testing.T) {
 func expectResponders(front, path, want string) error {
 	responders := make(map[string]bool)
 	for range 8 {
-		response, err := call(http.MethodGet, front, path, "", nil)
+		response, err := apitest.Call(http.MethodGet, front, path, "", nil)
 		if err != nil {
 			return err
 		}
-		responders[string(response.body)] = true
+		responders[string(response.Body)] = true
 	}
 	if got := strings.Join(slices.Sorted(maps.Keys(responders)), " "); got != want {
 		return fmt.Errorf("got responses from %q, want %q", got, want)
@@ -183,8 +186,8 @@ func startTLSRouters(t *testing.T, node *process) (routers []*process, authority
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "certs")
 	for _, id := range []string{"r1", "r2"} {
-		host := loopback() + "1"
-		runArgs(t, "certs", "create", dir, "--router", id+"="+host).want(t, exitOK)
+		host := clitest.LoopbackPrefix() + "1"
+		runArgs(t, "certs", "create", dir, "--router", id+"="+host).Expect(t, exitOK)
 		routers = append(routers, startRouter(t, id, "--join", node.Gossip, "--http", host+":8400", "--ops", host+":8401",
 			"--certs", filepath.Join(dir, id), "--accept-plain", "--gossip-key-file", ""))
 	}
@@ -206,8 +209,8 @@ func startStubs(t *testing.T, handlerFor func(id string) http.Handler) (routers 
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "certs")
 	for _, id := range []string{"r1", "r2"} {
-		host := loopback() + "1"
-		runArgs(t, "certs", "create", dir, "--router", id+"="+host).want(t, exitOK)
+		host := clitest.LoopbackPrefix() + "1"
+		runArgs(t, "certs", "create", dir, "--router", id+"="+host).Expect(t, exitOK)
 		certificate, err := tls.LoadX509KeyPair(filepath.Join(dir, id, "tls.crt"), filepath.Join(dir, id, "tls.key"))
 		if err != nil {
 			t.Fatal(err)
@@ -240,7 +243,7 @@ func occupySlots(t *testing.T, front string, slots int64, received *atomic.Int64
 	t.Helper()
 	for i := range slots {
 		conns = append(conns, sendReserve(t, front, blockingBody))
-		eventually(t, "a request reaches a router", startTimeout, func() error { return expectCount(received.Load(), i+1) })
+		await.Eventually(t, "a request reaches a router", clitest.Timeout, func() error { return expectCount(received.Load(), i+1) })
 	}
 	return conns
 }
@@ -277,10 +280,10 @@ func expectStatus(t *testing.T, conn net.Conn, want int) {
 // waitForWaitQueue waits until the given number of requests are waiting for units of a SKU.
 func waitForWaitQueue(t *testing.T, node *process, sku string, want int64) {
 	t.Helper()
-	eventually(t, "requests wait for units", startTimeout, func() error {
+	await.Eventually(t, "requests wait for units", clitest.Timeout, func() error {
 		var availability api.Availability
 		path := "/v1/skus/" + sku + "/availability?consistency=strong"
-		must(t, http.StatusOK, http.MethodGet, node.HTTP, path, "", nil).into(t, &availability)
+		apitest.MustCall(t, http.StatusOK, http.MethodGet, node.HTTP, path, "", nil).Decode(t, &availability)
 		var waiting int64
 		for _, shard := range availability.Shards {
 			waiting += int64(shard.Waiting)
@@ -292,8 +295,8 @@ func waitForWaitQueue(t *testing.T, node *process, sku string, want int64) {
 // metricSum returns the sum of all series at an address whose name and labels contain the given text.
 func metricSum(t *testing.T, address, text string) (sum int64) {
 	t.Helper()
-	page := must(t, http.StatusOK, http.MethodGet, address, "/metrics", "", nil)
-	for line := range strings.Lines(string(page.body)) {
+	page := apitest.MustCall(t, http.StatusOK, http.MethodGet, address, "/metrics", "", nil)
+	for line := range strings.Lines(string(page.Body)) {
 		series, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 		if number, err := strconv.ParseInt(value, 10, 64); err == nil && strings.Contains(series, text) {
 			sum += number

@@ -15,25 +15,28 @@ import (
 	"testing"
 
 	"stockade/cmd/stockade/admin"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
 	"stockade/shard/cluster/clusterconfig"
 )
 
 // TestHarmIsTold: what can't be taken back says what it would hit. The file for support has no secret.
 func TestHarmIsTold(t *testing.T) {
 	dir := t.TempDir()
-	r := startArgs(t, onFreePorts("dev", "--data-dir", dir)...)
+	r := startArgs(t, clitest.OnFreePorts("dev", "--data-dir", dir)...)
 	token := ""
 	does := func(code int, says string, args ...string) string {
 		t.Helper()
 		got := runArgs(t, append(args, "--ops-url", "http://"+r.addrs.Ops, "--token", token)...)
-		if got.code != code || !strings.Contains(got.stdout+got.stderr, says) {
-			t.Errorf("%v ends with %d, and says %s%s", args, got.code, got.stdout, got.stderr)
+		if got.Code != code || !strings.Contains(got.Stdout+got.Stderr, says) {
+			t.Errorf("%v ends with %d, and says %s%s", args, got.Code, got.Stdout, got.Stderr)
 		}
-		return got.stdout
+		return got.Stdout
 	}
 	var held struct{ ID string }
-	must(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "k", map[string]any{"sku": "demo", "quantity": 2, "buyer_id": "b17"}).into(t, &held)
-	must(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+held.ID+"/confirm", "", nil)
+	apitest.MustCall(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "k", map[string]any{"sku": "demo", "quantity": 2, "buyer_id": "b17"}).Decode(t, &held)
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+held.ID+"/confirm", "", nil)
 	does(exitOK, "confirmed: 2 × demo", "buyer", "erase", "b17", "--dry-run")
 	does(exitOK, "appears in 1 record ", "buyer", "erase", "b17", "--dry-run") // it still is
 	does(exitOK, "of which 2 are committed. Its stock and policy will be deleted permanently.\nThe SKU was last requested", "sku", "delete", "demo", "--dry-run")
@@ -52,7 +55,7 @@ func TestHarmIsTold(t *testing.T) {
 	does(exitOK, "ago, from 127.0.0.1", "token", "revoke", "boss", "--dry-run")
 
 	file, data := filepath.Join(t.TempDir(), "support.zip"), filepath.Join(dir, "n1")
-	journalctl := writeFile(t, "journalctl", "#!/bin/sh\necho the log of \"$2\"\n")
+	journalctl := testfile.Write(t, "journalctl", "#!/bin/sh\necho the log of \"$2\"\n")
 	if err := os.Chmod(journalctl, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +65,7 @@ func TestHarmIsTold(t *testing.T) {
 		HashSecret string `json:"hash_secret"`
 		Members    []struct{ Incarnation string }
 	}
-	if err := json.Unmarshal([]byte(readText(t, filepath.Join(data, "cluster.json"))), &secrets); err != nil {
+	if err := json.Unmarshal([]byte(testfile.Read(t, filepath.Join(data, "cluster.json"))), &secrets); err != nil {
 		t.Fatal(err)
 	}
 	all := unzipped(t, file)
@@ -110,7 +113,7 @@ func TestOnceRunAsRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	p, at := &process{id: "a", dir: dir}, loopback()+"1"
+	p, at := &process{id: "a", dir: dir}, clitest.LoopbackPrefix()+"1"
 	p.args = []string{"node", "--id", "a", "--initial-cluster", "a=" + at + ":8402", "--http", at + ":8400", "--ops", at + ":8401", "--data-dir", p.data()}
 	p.startFor(t)
 	p.ready(t)

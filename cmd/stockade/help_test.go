@@ -18,8 +18,8 @@ func outputAt(t *testing.T, width int, args ...string) string {
 	t.Helper()
 	t.Setenv("COLUMNS", strconv.Itoa(width))
 	r := runArgs(t, args...)
-	r.want(t, exitOK)
-	return r.stdout
+	r.Expect(t, exitOK)
+	return r.Stdout
 }
 
 // fixedLines returns the lines of a command's help that must not be wrapped.

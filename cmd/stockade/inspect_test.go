@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"stockade/cmd/stockade/inspect"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/shard"
 	"stockade/shard/storage/snapshots"
 )
@@ -20,16 +23,16 @@ import (
 // in each of its files. Not a byte may change.
 func TestInspect(t *testing.T) {
 	dir := t.TempDir()
-	r := startArgs(t, onFreePorts("dev", "--data-dir", dir, "--nodes", "1", "--shards", "1")...)
+	r := startArgs(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--nodes", "1", "--shards", "1")...)
 	for _, key := range []string{"a", "b", "c"} {
-		hold(t, r.addrs, "demo", key)
+		apitest.ReserveOne(t, r.addrs.HTTP, "demo", key)
 	}
 	data := filepath.Join(dir, "n1")
 	segment := filepath.Join(data, "journal", "000001.log")
-	if out := runArgs(t, "inspect", data); out.code != exitOK || !strings.Contains(out.stdout, "the write-ahead log was not read") {
+	if out := runArgs(t, "inspect", data); out.Code != exitOK || !strings.Contains(out.Stdout, "the write-ahead log was not read") {
 		t.Errorf("of a node that runs: %+v", out)
 	}
-	runArgs(t, "inspect", segment).want(t, exitError, "while the node is running: stop the node")
+	runArgs(t, "inspect", segment).Expect(t, exitError, "while the node is running: stop the node")
 	r.stop(t, exitOK)
 	snapshot := takeSnapshot(t, data, r.addrs.Peer)
 
@@ -50,10 +53,10 @@ func TestInspect(t *testing.T) {
 		t.Errorf("of a snapshot: %+v", x.SKUs)
 	}
 	out := runArgs(t, "inspect", data)
-	out.want(t, exitOK)
+	out.Expect(t, exitOK)
 	for _, want := range []string{"node              n1 (", "\nSHARD  TERM  VOTE ", "\nSHARD  SNAPSHOT UP TO ", "\nSEGMENT "} {
-		if !strings.Contains(out.stdout, want) {
-			t.Errorf("there is no %q: %s", want, out.stdout)
+		if !strings.Contains(out.Stdout, want) {
+			t.Errorf("there is no %q: %s", want, out.Stdout)
 		}
 	}
 	for path, at := range map[string]int{segment: 100, snapshot: 200, filepath.Join(filepath.Dir(snapshot), "meta.json"): 20} {
@@ -74,15 +77,15 @@ func TestInspect(t *testing.T) {
 			t.Errorf("%s has changed", path)
 		}
 	}
-	runArgs(t, "inspect", dir).want(t, exitError, "node.json")
+	runArgs(t, "inspect", dir).Expect(t, exitError, "node.json")
 }
 
 // inspected is what inspect prints as JSON.
 func inspected(t *testing.T, code int, args ...string) (x inspect.Contents) {
 	t.Helper()
 	r := runArgs(t, append([]string{"inspect", "--json"}, args...)...)
-	if err := json.Unmarshal([]byte(r.stdout), &x); err != nil || r.code != code {
-		t.Fatalf("inspect %v: exit code %d, %v, %s", args, r.code, err, r.stderr)
+	if err := json.Unmarshal([]byte(r.Stdout), &x); err != nil || r.Code != code {
+		t.Fatalf("inspect %v: exit code %d, %v, %s", args, r.Code, err, r.Stderr)
 	}
 	return x
 }
@@ -99,7 +102,7 @@ func takeSnapshot(t *testing.T, data, peer string) string {
 		t.Fatal(err)
 	}
 	var found []snapshots.Found
-	eventually(t, "the shard has a snapshot", startTimeout, func() error {
+	await.Eventually(t, "the shard has a snapshot", clitest.Timeout, func() error {
 		found, err = snapshots.Find(filepath.Join(data, "shards", "0000"))
 		if err == nil && len(found) == 0 {
 			err = errors.New("there is none")

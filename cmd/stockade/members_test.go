@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -22,7 +25,7 @@ const membersLiveEnv = "MEMBERS_LIVE"
 // long each change takes and what clients notice; these times mean something on an idle machine only.
 func TestMembersUnderLoad(t *testing.T) {
 	live := int(askedFor(t, membersLiveEnv, "members"))
-	dir, network := t.TempDir(), loopback()
+	dir, network := t.TempDir(), clitest.LoopbackPrefix()
 	var all []*process
 	for _, n := range []string{"1", "2", "3", "4", "5"} {
 		all = append(all, newNode(dir, network, n))
@@ -32,14 +35,14 @@ func TestMembersUnderLoad(t *testing.T) {
 	}
 	startAll(t, all[:3])
 	t.Setenv("STOCKADE_OPS_URL", "http://"+all[0].Ops)
-	must(t, http.StatusCreated, http.MethodPut, all[0].Ops, "/v1/skus/failover", "", map[string]any{"on_hand": 100_000_000})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, all[0].Ops, "/v1/skus/failover", "", map[string]any{"on_hand": 100_000_000})
 	fillUp(t, all[0], api.ReserveRequest{SKU: "failover", Quantity: 1, TTLSeconds: 3600}, live/1000)
 
 	m := &memberLoad{openLoop: newOpenLoop(t, all[:3], all[:3]), t: t}
 	m.phase("nothing changes", func() { <-time.After(failoverWindow) })
 	m.phase("one shard becomes six", func() {
-		if r := runArgs(t, "cluster", "split", "--yes"); r.code != exitOK {
-			t.Fatal(r.stderr)
+		if r := runArgs(t, "cluster", "split", "--yes"); r.Code != exitOK {
+			t.Fatal(r.Stderr)
 		}
 		<-time.After(failoverWindow)
 	})
@@ -61,9 +64,9 @@ func TestMembersUnderLoad(t *testing.T) {
 		if err := os.RemoveAll(lost.data()); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the node is missed", startTimeout, func() error {
-			if r := runArgs(t, "cluster", "replace", lost.id); r.code != exitOK {
-				return fmt.Errorf("%s", r.stderr)
+		await.Eventually(t, "the node is missed", clitest.Timeout, func() error {
+			if r := runArgs(t, "cluster", "replace", lost.id); r.Code != exitOK {
+				return fmt.Errorf("%s", r.Stderr)
 			}
 			return nil
 		})
@@ -91,7 +94,7 @@ func TestMembersUnderLoad(t *testing.T) {
 func fillUp(t *testing.T, at *process, one api.ReserveRequest, thousands int) {
 	t.Helper()
 	for range thousands {
-		must(t, http.StatusOK, http.MethodPost, at.HTTP, "/v1/reservations/batch", "", thousandOf(one))
+		apitest.MustCall(t, http.StatusOK, http.MethodPost, at.HTTP, "/v1/reservations/batch", "", thousandOf(one))
 	}
 }
 
@@ -117,11 +120,11 @@ func (m *memberLoad) phase(name string, change func()) {
 	p := phase{name: name, from: time.Since(m.began), again: make(map[int]int)}
 	before := m.retried()
 	change()
-	eventually(m.t, name+": done", startTimeout, func() error {
+	await.Eventually(m.t, name+": done", clitest.Timeout, func() error {
 		var left api.Operations
-		must(m.t, http.StatusOK, http.MethodGet, m.nodes[0].Ops, "/v1/cluster/operations", "", nil).into(m.t, &left)
+		apitest.MustCall(m.t, http.StatusOK, http.MethodGet, m.nodes[0].Ops, "/v1/cluster/operations", "", nil).Decode(m.t, &left)
 		var now api.Cluster
-		must(m.t, http.StatusOK, http.MethodGet, m.nodes[0].Ops, "/v1/cluster", "", nil).into(m.t, &now)
+		apitest.MustCall(m.t, http.StatusOK, http.MethodGet, m.nodes[0].Ops, "/v1/cluster", "", nil).Decode(m.t, &now)
 		if len(left.Operations) > 0 || now.FailureTolerance < 1 {
 			return fmt.Errorf("%+v; it tolerates %d failures", left.Operations, now.FailureTolerance)
 		}
@@ -145,9 +148,9 @@ func (m *memberLoad) retried() map[int]int {
 
 // cluster runs a command that changes a node, and waits until that is done.
 func (m *memberLoad) cluster(command, node string) {
-	eventually(m.t, command+" "+node, startTimeout, func() error {
-		if r := runArgs(m.t, "cluster", command, node, "--wait", "--ops-url", "http://"+m.other(node).Ops); r.code != exitOK {
-			return fmt.Errorf("%s", r.stderr)
+	await.Eventually(m.t, command+" "+node, clitest.Timeout, func() error {
+		if r := runArgs(m.t, "cluster", command, node, "--wait", "--ops-url", "http://"+m.other(node).Ops); r.Code != exitOK {
+			return fmt.Errorf("%s", r.Stderr)
 		}
 		return nil
 	})

@@ -18,6 +18,7 @@ import (
 	"stockade/cmd/stockade/server"
 	"stockade/cmd/stockade/settings"
 	"stockade/cmd/stockade/sink"
+	"stockade/internal/testutil/clitest"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
@@ -67,7 +68,7 @@ func metricsCluster(t *testing.T, shards int) []*server.Service {
 	start := func(ctx context.Context) error {
 		for i := range nodes {
 			id := string("abc"[i])
-			s := flagsOfNode(t, onFreePorts("--id", id, "--data-dir", t.TempDir(), "--gossip", "127.0.0.1:0", "--shards", strconv.Itoa(shards), "--in-use", strconv.Itoa(shards))...)
+			s := flagsOfNode(t, clitest.OnFreePorts("--id", id, "--data-dir", t.TempDir(), "--gossip", "127.0.0.1:0", "--shards", strconv.Itoa(shards), "--in-use", strconv.Itoa(shards))...)
 			var err error
 			if nodes[i], err = p.OpenNode(ctx, s); err != nil {
 				return err

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -26,17 +29,17 @@ func TestMoveAndBack(t *testing.T) {
 	move := func(first int, key string, req api.MoveRequest) {
 		t.Helper()
 		for range 2 {
-			a, err := insist(nodes, first, startTimeout, func(n *process) (answer, error) {
-				return call(http.MethodPost, n.Ops, "/v1/skus/"+lamp+"/move", key, req)
+			a, err := insist(nodes, first, clitest.Timeout, func(n *process) (apitest.Response, error) {
+				return apitest.Call(http.MethodPost, n.Ops, "/v1/skus/"+lamp+"/move", key, req)
 			})
-			if err != nil || a.status != http.StatusOK {
-				t.Fatalf("%+v: %v, %d %s", req, err, a.status, a.body)
+			if err != nil || a.Status != http.StatusOK {
+				t.Fatalf("%+v: %v, %d %s", req, err, a.Status, a.Body)
 			}
 		}
 	}
 	check := func(when string, lamps, others int64) {
 		t.Helper()
-		eventually(t, when, startTimeout, func() error {
+		await.Eventually(t, when, clitest.Timeout, func() error {
 			sum := int64(0)
 			for i := range partners {
 				sum += audit(t, nodes[0].addresses, fmt.Sprint("aside-", i)).OnHand
@@ -62,7 +65,7 @@ func TestMoveAndBack(t *testing.T) {
 	if p.Code != "" {
 		t.Fatal(errors.New(p.Code))
 	}
-	must(t, http.StatusOK, http.MethodPost, nodes[0].HTTP, "/v1/reservations/"+sold.ID+"/confirm", "", nil)
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[0].HTTP, "/v1/reservations/"+sold.ID+"/confirm", "", nil)
 	nodes[leaderOf(t, nodes, int(allocator.Anchor("aside-0", failoverShards)))].kill(t)
 	startAll(t, nodes)
 	check("what is not sold is back", 18, partners*6+12)

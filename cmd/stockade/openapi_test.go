@@ -16,6 +16,9 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/openapitest"
 	"stockade/router/api"
 	"stockade/shard"
@@ -34,7 +37,7 @@ type live struct {
 // want sends a request and expects a status and the code of a problem ("" for
 // none). path is "METHOD /path/in/{the}/document"; arg replaces the braces.
 // headers ("Name: value") are added; a body is JSON unless they say otherwise.
-func (l *live) want(status int, code, path, arg, body string, headers ...string) answer {
+func (l *live) want(status int, code, path, arg, body string, headers ...string) apitest.Response {
 	l.t.Helper()
 	method, template, _ := strings.Cut(path, " ")
 	target, query, _ := strings.Cut(template, "?")
@@ -47,28 +50,28 @@ func (l *live) want(status int, code, path, arg, body string, headers ...string)
 		target += "?" + query
 	}
 	a := l.send(method, target, body, headers)
-	if a.status != status {
-		l.t.Errorf("%s of %q %s: %d, not %d: %s", path, arg, body, a.status, status, a.body)
+	if a.Status != status {
+		l.t.Errorf("%s of %q %s: %d, not %d: %s", path, arg, body, a.Status, status, a.Body)
 	}
-	if code != "" && a.status == status {
+	if code != "" && a.Status == status {
 		var p api.Problem
-		a.into(l.t, &p)
+		a.Decode(l.t, &p)
 		if p.Code != code {
-			l.t.Errorf("%s of %q %s: the code is %q, not %q: %s", path, arg, body, p.Code, code, a.body)
+			l.t.Errorf("%s of %q %s: the code is %q, not %q: %s", path, arg, body, p.Code, code, a.Body)
 		}
 	}
 	if l.seen[method+" "+template] == nil {
 		l.seen[method+" "+template] = make(map[int]int)
 	}
-	l.seen[method+" "+template][a.status]++
-	if err := l.doc.Check(openapitest.Answer{Method: method, Path: template, Status: a.status, Header: a.header, Body: a.body}); err != nil {
+	l.seen[method+" "+template][a.Status]++
+	if err := l.doc.Check(openapitest.Answer{Method: method, Path: template, Status: a.Status, Header: a.Header, Body: a.Body}); err != nil {
 		l.t.Error(err)
 	}
 	return a
 }
 
 // send sends a request to the port that the document gives its path.
-func (l *live) send(method, target, body string, headers []string) answer {
+func (l *live) send(method, target, body string, headers []string) apitest.Response {
 	l.t.Helper()
 	addr := l.node.Ops
 	if path, _, _ := strings.Cut(target, "?"); path == "/v1/reservations" && method == http.MethodGet {
@@ -87,7 +90,7 @@ func (l *live) send(method, target, body string, headers []string) answer {
 		name, value, _ := strings.Cut(h, ": ")
 		r.Header.Set(name, value)
 	}
-	a, err := send(caller, r)
+	a, err := apitest.Send(apitest.Client, r)
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -97,7 +100,7 @@ func (l *live) send(method, target, body string, headers []string) answer {
 func (l *live) reserve(body string) string {
 	l.t.Helper()
 	var r api.Reservation
-	l.want(201, "", "POST /v1/reservations", "", body).into(l.t, &r)
+	l.want(201, "", "POST /v1/reservations", "", body).Decode(l.t, &r)
 	return r.ID
 }
 
@@ -105,7 +108,7 @@ func (l *live) reserve(body string) string {
 // successes, and the refusals that clients meet.
 func TestLiveAnswersMatchOpenAPI(t *testing.T) {
 	l := &live{t: t, node: sharedNodes(t)[0], seen: make(map[string]map[int]int)}
-	doc, err := openapitest.Parse(must(t, http.StatusOK, http.MethodGet, l.node.Ops, "/openapi.json", "", nil).body)
+	doc, err := openapitest.Parse(apitest.MustCall(t, http.StatusOK, http.MethodGet, l.node.Ops, "/openapi.json", "", nil).Body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,7 +134,7 @@ func TestLiveAnswersMatchOpenAPI(t *testing.T) {
 // many changes many SKUs, takes that back, and stops all sales for a moment.
 func (l *live) many() {
 	var done api.BulkResult
-	l.want(200, "", "POST /v1/bulk", "", `{"prefix":"imported-","rules":{"max_per_buyer":9}}`).into(l.t, &done)
+	l.want(200, "", "POST /v1/bulk", "", `{"prefix":"imported-","rules":{"max_per_buyer":9}}`).Decode(l.t, &done)
 	l.want(422, "idempotency-key-reused", "POST /v1/bulk", "", `{"prefix":"imported-","paused":true}`, "Idempotency-Key: "+done.ID)
 	l.want(412, "precondition-failed", "POST /v1/bulk", "", `{"prefix":"imported-","paused":true,"expect":99}`)
 	l.want(400, "invalid-request", "POST /v1/bulk", "", `{}`)
@@ -189,12 +192,12 @@ func (l *live) complete() {
 // backups brings the cluster into another one.
 func (l *live) backups() {
 	const backup, restore = "GET /v1/cluster/backup", "POST /v1/cluster/restore"
-	whole := string(l.want(200, "", backup, "", "").body)
+	whole := string(l.want(200, "", backup, "", "").Body)
 	l.want(400, "invalid-request", backup, "", "", "X-Timeout-Ms: x")
 	l.want(400, "backup-damaged", restore, "", whole[1:])
 	l.want(409, "cluster-in-use", restore, "", whole)
 	shards := strconv.Itoa(shard.DefaultShards)
-	l.node = &process{addresses: startArgs(l.t, onFreePorts("dev", "--nodes", "1", "--shards", shards, "--seed", "none")...).addrs}
+	l.node = &process{addresses: startArgs(l.t, clitest.OnFreePorts("dev", "--nodes", "1", "--shards", shards, "--seed", "none")...).addrs}
 	l.want(202, "", "POST /v1/cluster/split", "", "")
 	l.want(200, "", restore, "", whole)
 }
@@ -208,7 +211,7 @@ const (
 func (l *live) purchase() {
 	l.want(201, "", putSKU, "token-drop", `{"on_hand":5,"require_token":true}`)
 	var token api.PurchaseToken
-	l.want(201, "", "POST /v1/tokens", "", `{"sku":"token-drop"}`).into(l.t, &token)
+	l.want(201, "", "POST /v1/tokens", "", `{"sku":"token-drop"}`).Decode(l.t, &token)
 	l.want(400, "invalid-request", "POST /v1/tokens", "", `{}`)
 	l.want(404, "sku-not-found", "POST /v1/tokens", "", `{"sku":"none"}`)
 	l.want(201, "", "PUT /v1/skus/{sku}", "no-units", `{"on_hand":0}`)
@@ -228,7 +231,7 @@ func (l *live) adminSKUs() {
 	created := l.want(201, "", putSKU, "a", policy, "If-None-Match: *")
 	l.want(201, "", putSKU, "plain", `{"on_hand":50}`)
 	l.want(200, "", putSKU, "plain", `{"max_per_reservation":40}`)
-	l.want(200, "", putSKU, "a", strings.Replace(policy, `"on_hand":100,`, "", 1), "If-Match: "+created.header.Get("Etag"))
+	l.want(200, "", putSKU, "a", strings.Replace(policy, `"on_hand":100,`, "", 1), "If-Match: "+created.Header.Get("Etag"))
 	l.want(412, "precondition-failed", putSKU, "a", `{}`, `If-Match: "999"`)
 	l.want(412, "", putSKU, "a", policy, "If-None-Match: *")
 	l.want(409, "sku-exists", putSKU, "a", policy)
@@ -257,7 +260,7 @@ func (l *live) patchSKUs() {
 	l.want(201, "", putSKU, "january", `{"on_hand":50,"sale_starts_at":"2999-01-01T00:00:00Z"}`)
 	l.want(200, "", patch, "january", `{"max_per_buyer":2}`, "Content-Type: application/merge-patch+json")
 	l.want(409, "sale-not-open", "POST /v1/reservations", "", `{"sku":"january","quantity":1}`)
-	window := string(l.want(200, "", "GET /v1/skus/{sku}/availability", "january", "").body)
+	window := string(l.want(200, "", "GET /v1/skus/{sku}/availability", "january", "").Body)
 	if !strings.Contains(window, `"status":"not_open","available":0,`) || !strings.Contains(window, `"opens_at":"2999-01-01T00:00:00.000Z"`) {
 		l.t.Errorf("before the sale opens: %s", window)
 	}
@@ -311,7 +314,7 @@ func (l *live) waitlist() {
 	const join, wants = "POST /v1/waitlist", `{"sku":"awaited","quantity":1,"buyer_id":"ann"}`
 	l.want(201, "", putSKU, "awaited", `{"on_hand":0}`)
 	var r api.Reservation
-	l.want(201, "", join, "", wants, "Idempotency-Key: wait").into(l.t, &r)
+	l.want(201, "", join, "", wants, "Idempotency-Key: wait").Decode(l.t, &r)
 	if r.Status != api.StatusWaiting || r.Place != 1 {
 		l.t.Errorf("who waits is %+v", r)
 	}
@@ -321,8 +324,8 @@ func (l *live) waitlist() {
 	l.want(409, "sku-paused", join, "", `{"sku":"halted","quantity":1,"buyer_id":"ann"}`)
 	l.want(409, "reservation-waiting", "POST /v1/reservations/{id}/confirm", r.ID, "")
 	l.want(200, "", "POST /v1/skus/{sku}/restock", "awaited", `{"quantity":1}`, "Idempotency-Key: at-last")
-	eventually(l.t, "the unit is held", startTimeout, func() error {
-		if l.want(200, "", "GET /v1/reservations/{id}", r.ID, "").into(l.t, &r); r.Status != api.StatusReserved {
+	await.Eventually(l.t, "the unit is held", clitest.Timeout, func() error {
+		if l.want(200, "", "GET /v1/reservations/{id}", r.ID, "").Decode(l.t, &r); r.Status != api.StatusReserved {
 			return errors.New(string(r.Status))
 		}
 		return nil
@@ -366,7 +369,7 @@ func (l *live) finish() {
 	l.want(201, "", "POST /v1/reservations", "", `{"sku":"plain","quantity":1,"buyer_id":"ann"}`, "Idempotency-Key: lost")
 	l.want(200, "", cancelKey, "", ofKey)
 	var paid api.Reservation
-	l.want(201, "", "POST /v1/reservations", "", `{"sku":"plain","quantity":1,"buyer_id":"ann"}`, "Idempotency-Key: paid").into(l.t, &paid)
+	l.want(201, "", "POST /v1/reservations", "", `{"sku":"plain","quantity":1,"buyer_id":"ann"}`, "Idempotency-Key: paid").Decode(l.t, &paid)
 	l.want(200, "", confirm, paid.ID, "")
 	l.want(409, "reservation-confirmed", cancelKey, "", strings.Replace(ofKey, "lost", "paid", 1))
 	for path, body := range map[string]string{get: "", confirm: "", cancel: "", extend: ttl, giveBack: ""} {
@@ -443,9 +446,9 @@ func (l *live) change() {
 // expires waits until a reservation has expired.
 func (l *live) expires(id string) {
 	l.t.Helper()
-	eventually(l.t, "the reservation expires", startTimeout, func() error {
+	await.Eventually(l.t, "the reservation expires", clitest.Timeout, func() error {
 		var r api.Reservation
-		l.want(200, "", "GET /v1/reservations/{id}", id, "").into(l.t, &r)
+		l.want(200, "", "GET /v1/reservations/{id}", id, "").Decode(l.t, &r)
 		if r.Status != "expired" {
 			return errors.New(string(r.Status))
 		}
@@ -469,20 +472,20 @@ func (l *live) batches() {
 	l.want(400, "invalid-request", actions, "", `{"actions":{}}`)
 }
 
-func (l *live) statuses(a answer, want ...int) {
+func (l *live) statuses(a apitest.Response, want ...int) {
 	l.t.Helper()
 	var batch struct {
 		Results []struct {
 			Status int `json:"status"`
 		} `json:"results"`
 	}
-	a.into(l.t, &batch)
+	a.Decode(l.t, &batch)
 	var got []int
 	for _, r := range batch.Results {
 		got = append(got, r.Status)
 	}
 	if !slices.Equal(got, want) {
-		l.t.Errorf("statuses %v, want %v: %s", got, want, a.body)
+		l.t.Errorf("statuses %v, want %v: %s", got, want, a.Body)
 	}
 }
 
@@ -545,9 +548,9 @@ func (l *live) fill(sku string) {
 	for range 32 {
 		clients.Go(func() {
 			for i := range work {
-				a, err := call(http.MethodPost, l.node.Ops, "/v1/skus/"+sku+"/restock", fmt.Sprintf("fill-%d", i), map[string]any{"quantity": each})
-				if err != nil || a.status != http.StatusOK {
-					l.t.Errorf("%v %d %s", err, a.status, a.body)
+				a, err := apitest.Call(http.MethodPost, l.node.Ops, "/v1/skus/"+sku+"/restock", fmt.Sprintf("fill-%d", i), map[string]any{"quantity": each})
+				if err != nil || a.Status != http.StatusOK {
+					l.t.Errorf("%v %d %s", err, a.Status, a.Body)
 				}
 			}
 		})
@@ -567,7 +570,7 @@ func (l *live) lists() {
 	}
 	l.want(200, "", list, "", "")
 	l.want(200, "", list+"?prefix=k", "", "")
-	l.want(200, "", list+"?limit=1", "", "").into(l.t, &page)
+	l.want(200, "", list+"?limit=1", "", "").Decode(l.t, &page)
 	if page.Cursor == "" {
 		l.t.Fatal("a page of one has no cursor")
 	}
@@ -629,8 +632,8 @@ func (l *live) pages() {
 	l.stream()
 	l.want(200, "", "GET /debug/pprof/{page}", "goroutine", "")
 	a := l.send(http.MethodGet, "/v2", "", nil)
-	if err := l.doc.Check(openapitest.Answer{Method: http.MethodGet, Status: a.status, Header: a.header, Body: a.body}); err != nil || a.status != http.StatusNotFound {
-		l.t.Errorf("a path that is not there: %d, %v", a.status, err)
+	if err := l.doc.Check(openapitest.Answer{Method: http.MethodGet, Status: a.Status, Header: a.Header, Body: a.Body}); err != nil || a.Status != http.StatusNotFound {
+		l.t.Errorf("a path that is not there: %d, %v", a.Status, err)
 	}
 }
 
@@ -646,7 +649,7 @@ func (l *live) held() {
 	l.want(200, "", "POST /v1/buyers/erase", "", `{"buyer_id":"nobody"}`)
 	id := l.reserve(`{"sku":"plain","quantity":1,"buyer_id":"bob"}`)
 	var page api.ReservationPage
-	l.want(200, "", "GET "+path+"?buyer=bob&limit=5", "plain", "").into(l.t, &page)
+	l.want(200, "", "GET "+path+"?buyer=bob&limit=5", "plain", "").Decode(l.t, &page)
 	if len(page.Data) != 1 || page.Data[0].ID != id {
 		l.t.Errorf("what bob holds: %+v", page)
 	}
@@ -664,7 +667,7 @@ func (l *live) held() {
 	const table = "sku,on_hand,watch,max_per_buyer\nimported-1,7,true,\n,5,,\ncut-short,5\nplain,1,,\n"
 	a := l.want(200, "", "POST /v1/skus/import", "", table, "Content-Type: text/csv")
 	var statuses []int
-	for line := range bytes.Lines(a.body) {
+	for line := range bytes.Lines(a.Body) {
 		var r api.ImportResult
 		if err := json.Unmarshal(line, &r); err != nil {
 			l.t.Error(err)
@@ -672,11 +675,11 @@ func (l *live) held() {
 		statuses = append(statuses, r.Status)
 	}
 	if !slices.Equal(statuses, []int{201, 400, 201, 409}) {
-		l.t.Errorf("an import: %s", a.body)
+		l.t.Errorf("an import: %s", a.Body)
 	}
 	l.want(400, "invalid-request", "POST /v1/skus/import", "", "x", "Content-Type: text/plain")
 	var plan api.ImportSummary
-	l.want(200, "", "POST /v1/skus/import?dry_run=1&existing=policy", "", table, "Accept: application/json").into(l.t, &plan)
+	l.want(200, "", "POST /v1/skus/import?dry_run=1&existing=policy", "", table, "Accept: application/json").Decode(l.t, &plan)
 	l.want(412, "precondition-failed", "POST /v1/skus/import?plan="+plan.Plan, "", table)
 	l.want(200, "", "GET /v1/skus", "", "", "Accept: text/csv")
 	l.want(200, "", "GET /v1/skus?top=rate", "", "")
@@ -692,7 +695,7 @@ func (l *live) stream() {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	a, err := caller.Do(r)
+	a, err := apitest.Client.Do(r)
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -725,8 +728,8 @@ func (l *live) everywhere() {
 			}
 			if responses["405"] != nil { // any other method
 				a := l.send(http.MethodPost, strings.Replace(path, "{page}", "goroutine", 1), "", nil)
-				l.seen[name][a.status]++
-				if err := l.doc.Check(openapitest.Answer{Method: http.MethodGet, Path: path, Status: a.status, Header: a.header, Body: a.body}); err != nil {
+				l.seen[name][a.Status]++
+				if err := l.doc.Check(openapitest.Answer{Method: http.MethodGet, Path: path, Status: a.Status, Header: a.Header, Body: a.Body}); err != nil {
 					l.t.Error(err)
 				}
 			}

@@ -10,6 +10,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
 )
 
 // operationsPages lists the pages under docs/operations that have sh blocks, in the order in
@@ -39,7 +43,7 @@ var (
 func pageCommands(t *testing.T, path string) []string {
 	t.Helper()
 	var lines []string
-	for _, block := range shellBlock.FindAllStringSubmatch(readText(t, path), -1) {
+	for _, block := range shellBlock.FindAllStringSubmatch(testfile.Read(t, path), -1) {
 		text := strings.TrimSpace(lineContinuation.ReplaceAllString(block[1], ""))
 		if !strings.HasPrefix(text, "# on ") {
 			t.Errorf("%s: an sh block must start with \"# on MACHINE\":\n%s", path, text)
@@ -61,7 +65,7 @@ func operationsCommands(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	for _, path := range append(paths, dir+".md") {
-		if shellBlock.MatchString(readText(t, path)) && !slices.Contains(operationsPages, filepath.Base(path)) {
+		if shellBlock.MatchString(testfile.Read(t, path)) && !slices.Contains(operationsPages, filepath.Base(path)) {
 			t.Fatalf("%s has sh blocks that no test runs: add the page to operationsPages", path)
 		}
 	}
@@ -80,7 +84,7 @@ func operationsCommands(t *testing.T) []string {
 // selects the machine for the lines that follow, and each machine is a loopback address. Servers
 // keep running in the background, and the test stands in for systemctl.
 func TestOperations(t *testing.T) {
-	o := &operator{t: t, root: t.TempDir(), network: loopback(), path: filepath.Dir(program) + ":" + os.Getenv("PATH"), services: make(map[string]*process)}
+	o := &operator{t: t, root: t.TempDir(), network: clitest.LoopbackPrefix(), path: filepath.Dir(program) + ":" + os.Getenv("PATH"), services: make(map[string]*process)}
 	for _, line := range operationsCommands(t) {
 		o.do(line)
 	}
@@ -91,7 +95,7 @@ func TestOperations(t *testing.T) {
 		if !p.running() { // it was removed
 			continue
 		}
-		eventually(t, p.id+" takes over that there is one gossip key again", startTimeout, func() error {
+		await.Eventually(t, p.id+" takes over that there is one gossip key again", clitest.Timeout, func() error {
 			if !strings.Contains(p.logTail(), "keys=1 ") {
 				return errors.New(p.logTail())
 			}

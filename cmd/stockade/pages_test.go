@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"stockade/internal/testutil/apitest"
 )
 
 // Kinds of troubles, by what people should be told.
@@ -201,7 +203,7 @@ func (p *pages) firing(from, to time.Time) (map[string]map[string]map[time.Time]
 		"query": {`ALERTS{alertstate="firing"}`}, "step": {fmt.Sprint(pageStep.Seconds())},
 		"start": {fmt.Sprint(from.Unix())}, "end": {fmt.Sprint(to.Unix())},
 	}
-	a, err := call(http.MethodGet, p.addr, "/api/v1/query_range?"+q.Encode(), "", nil)
+	a, err := apitest.Call(http.MethodGet, p.addr, "/api/v1/query_range?"+q.Encode(), "", nil)
 	if err != nil {
 		return nil, err
 	}
@@ -213,8 +215,8 @@ func (p *pages) firing(from, to time.Time) (map[string]map[string]map[time.Time]
 			}
 		}
 	}
-	if err := json.Unmarshal(a.body, &answer); err != nil {
-		return nil, fmt.Errorf("%s: %w", a.body, err)
+	if err := json.Unmarshal(a.Body, &answer); err != nil {
+		return nil, fmt.Errorf("%s: %w", a.Body, err)
 	}
 	all := map[string]map[string]map[time.Time]bool{}
 	for _, s := range answer.Data.Result {

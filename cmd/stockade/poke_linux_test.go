@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"stockade/internal/testutil/testfile"
 )
 
 // Some faults no setting makes: a disk that is slow or hangs, a clock that is wrong in one of several processes on a
@@ -73,7 +75,7 @@ func advanceClock(t *testing.T, p *process, seconds int32) (back func()) {
 func vdso(t *testing.T, p *process, names ...string) (base uint64, at map[string]uint64) {
 	t.Helper()
 	place := func(pid string) (from, to uint64) {
-		for line := range strings.Lines(readText(t, "/proc/"+pid+"/maps")) {
+		for line := range strings.Lines(testfile.Read(t, "/proc/"+pid+"/maps")) {
 			if strings.HasSuffix(line, "[vdso]\n") {
 				if _, err := fmt.Sscanf(line, "%x-%x", &from, &to); err != nil {
 					t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/testfile"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -34,23 +35,23 @@ func TestUnknownOutcomeCanBeRepeated(t *testing.T) {
 	url := answering(t, *problems.Describe(&router.UnknownOutcome{}, problems.Origin{Keyed: true}), &sent)
 	args := []string{"sku", "restock", "demo", "5", "--ops-url", url}
 	r := runArgs(t, args...)
-	r.want(t, exitError, "may be applied twice), until you get a different response.", "(stockade explain outcome-unknown)")
-	told := regexp.MustCompile(`Run the command again with --idempotency-key (\S+) \(`).FindStringSubmatch(r.stderr)
+	r.Expect(t, exitError, "may be applied twice), until you get a different response.", "(stockade explain outcome-unknown)")
+	told := regexp.MustCompile(`Run the command again with --idempotency-key (\S+) \(`).FindStringSubmatch(r.Stderr)
 	if sent == "" || told == nil || told[1] != sent {
-		t.Errorf("the key was %q, and the error says %s", sent, r.stderr)
+		t.Errorf("the key was %q, and the error says %s", sent, r.Stderr)
 	}
 	r = runArgs(t, append(args, "--idempotency-key", "mine")...)
-	r.want(t, exitError)
-	if sent != "mine" || strings.Contains(r.stderr, "--idempotency-key") {
-		t.Errorf("the key was %q, and the error says %s", sent, r.stderr)
+	r.Expect(t, exitError)
+	if sent != "mine" || strings.Contains(r.Stderr, "--idempotency-key") {
+		t.Errorf("the key was %q, and the error says %s", sent, r.Stderr)
 	}
 	r = runArgs(t, append(args, "--json")...)
-	r.want(t, exitError, `"code":"outcome-unknown"`, `"idempotency_key":"`+sent+`"`)
+	r.Expect(t, exitError, `"code":"outcome-unknown"`, `"idempotency_key":"`+sent+`"`)
 	// Without a problem document the outcome is unknown too.
 	broken := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	defer broken.Close()
 	r = runArgs(t, "sku", "restock", "demo", "5", "--ops-url", broken.URL, "--json")
-	r.want(t, exitError, `"type":"about:blank"`, "--idempotency-key ")
+	r.Expect(t, exitError, `"type":"about:blank"`, "--idempotency-key ")
 }
 
 // TestRetryAdviceIsStable protects the text that the CLI and nodes of different releases must agree on.
@@ -64,14 +65,14 @@ func TestRetryAdviceIsStable(t *testing.T) {
 func TestTokenFileMistakes(t *testing.T) {
 	var key string
 	url := answering(t, *problems.New(problems.Unauthorized, "The API token is not valid."), &key)
-	empty, full := writeFile(t, "empty.token", ""), writeFile(t, "ops.token", "stk_ops_x")
+	empty, full := testfile.Write(t, "empty.token", ""), testfile.Write(t, "ops.token", "stk_ops_x")
 	for token, want := range map[string]string{
 		"@" + empty: "the token file " + empty + " is empty",
 		full:        "--token to @" + full,
 		"@" + full:  "The API token is not valid.",
 		"stk_ops_x": "The API token is not valid.",
 	} {
-		runArgs(t, "token", "list", "--ops-url", url, "--token", token).want(t, exitError, want, "(stockade explain unauthorized)")
+		runArgs(t, "token", "list", "--ops-url", url, "--token", token).Expect(t, exitError, want, "(stockade explain unauthorized)")
 	}
 }
 
@@ -100,8 +101,8 @@ func TestRefusalIsSaidOnce(t *testing.T) {
 		Errors: []api.FieldError{{Pointer: &field, Detail: "That is too much."}},
 	}, &key)
 	r := runArgs(t, "sku", "restock", "demo", "5", "--ops-url", url)
-	r.want(t, exitError)
-	if want := "stockade: That is too much. (stockade explain some-code)\n"; r.stderr != want {
-		t.Errorf("it says %q, want %q", r.stderr, want)
+	r.Expect(t, exitError)
+	if want := "stockade: That is too much. (stockade explain some-code)\n"; r.Stderr != want {
+		t.Errorf("it says %q, want %q", r.Stderr, want)
 	}
 }

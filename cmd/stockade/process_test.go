@@ -1,15 +1,10 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -23,12 +18,11 @@ import (
 
 	"stockade/cmd/stockade/server"
 	"stockade/internal/platform"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
-
-// startTimeout bounds every wait for a process. It is never reached when all is well, even on
-// a machine that does much else.
-const startTimeout = 60 * time.Second
 
 // program is the test binary under the name of the program, which it is then. Tests that
 // start it are skipped by `go test -short`, which is what `make test` runs.
@@ -109,7 +103,7 @@ func (c *cluster) end() {
 // newNodes prepares the processes of a cluster of three nodes, each as on a machine of its
 // own.
 func newNodes(dir string, args ...string) []*process {
-	network := loopback()
+	network := clitest.LoopbackPrefix()
 	return []*process{newNode(dir, network, "1", args...), newNode(dir, network, "2", args...), newNode(dir, network, "3", args...)}
 }
 
@@ -122,11 +116,6 @@ func newNode(dir, network, n string, args ...string) *process {
 	}, args...)
 	return p
 }
-
-// loopback is the beginning of addresses of this machine that nobody else uses, so that they
-// can be written into lists before somebody listens there. Two runs of the tests at the same
-// time get the same one in one of 65,000 cases.
-func loopback() string { return fmt.Sprintf("127.%d.%d.", 1+rand.IntN(254), rand.IntN(256)) }
 
 // startAll starts those that don't run, and waits until all are ready.
 func startAll(t *testing.T, all []*process) {
@@ -217,7 +206,7 @@ func (p *process) running() bool {
 // ready waits until the address file is there, which means that /readyz is 200.
 func (p *process) ready(t *testing.T) {
 	t.Helper()
-	eventually(t, p.id+" is ready", startTimeout, func() error {
+	await.Eventually(t, p.id+" is ready", clitest.Timeout, func() error {
 		if !p.running() {
 			t.Fatalf("%s ended while starting:\n%s", p.id, p.logTail())
 		}
@@ -248,7 +237,7 @@ func (p *process) wait(t *testing.T) int {
 	t.Helper()
 	select {
 	case <-p.exited:
-	case <-time.After(startTimeout):
+	case <-time.After(clitest.Timeout):
 		t.Fatalf("%s does not end:\n%s", p.id, p.logTail())
 	}
 	return p.cmd.ProcessState.ExitCode()
@@ -293,126 +282,16 @@ func numberFrom(t *testing.T, env string, usual float64) float64 {
 	return n
 }
 
-// eventually repeats check until it returns nil.
-func eventually(t *testing.T, what string, limit time.Duration, check func() error) {
-	t.Helper()
-	if err := soon(limit, check); err != nil {
-		t.Fatalf("not within %v: %s: %v", limit, what, err)
-	}
-}
-
-// soon repeats check until it returns nil, and gives its last error if that takes too long.
-func soon(limit time.Duration, check func() error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := check()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return err
-		}
-	}
-}
-
-// answer is one HTTP answer, read to its end.
-type answer struct {
-	status int
-	header http.Header
-	body   []byte
-}
-
-// into decodes the body.
-func (a answer) into(t *testing.T, v any) {
-	t.Helper()
-	if err := json.Unmarshal(a.body, v); err != nil {
-		t.Fatalf("%s: %v", a.body, err)
-	}
-}
-
-// caller is an HTTP client with enough idle connections for all its users.
-var caller = &http.Client{
-	Timeout: 10 * time.Second,
-	Transport: &http.Transport{
-		MaxIdleConnsPerHost: 256,
-		DialContext:         (&net.Dialer{Timeout: 2 * time.Second}).DialContext,
-	},
-}
-
-// call sends one request; key may be empty.
-func call(method, addr, path, key string, body any) (answer, error) {
-	return callBy(caller, method, addr, path, key, body)
-}
-
-// callBy sends one request with a client of one's own.
-func callBy(client *http.Client, method, addr, path, key string, body any) (answer, error) {
-	var payload io.Reader
-	if body != nil {
-		b, err := json.Marshal(body)
-		if err != nil {
-			return answer{}, err
-		}
-		payload = bytes.NewReader(b)
-	}
-	req, err := http.NewRequest(method, "http://"+addr+path, payload)
-	if err != nil {
-		return answer{}, err
-	}
-	if body != nil {
-		req.Header.Set("Content-Type", "application/json")
-	}
-	if key != "" {
-		req.Header.Set("Idempotency-Key", key)
-	}
-	return send(client, req)
-}
-
-// send sends a request and reads the answer to its end.
-func send(client *http.Client, r *http.Request) (answer, error) {
-	resp, err := client.Do(r)
-	if err != nil {
-		return answer{}, err
-	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(resp.Body)
-	return answer{status: resp.StatusCode, header: resp.Header, body: b}, err
-}
-
-// must sends one request and expects the status want.
-func must(t *testing.T, want int, method, addr, path, key string, body any) answer {
-	t.Helper()
-	a, err := call(method, addr, path, key, body)
-	if err != nil {
-		t.Fatalf("%s %s: %v", method, path, err)
-	}
-	if a.status != want {
-		t.Fatalf("%s %s: %d, not %d: %s", method, path, a.status, want, a.body)
-	}
-	return a
-}
-
-// hold reserves one unit through a process.
-func hold(t *testing.T, at addresses, sku, key string) (r api.Reservation) {
-	t.Helper()
-	must(t, http.StatusCreated, http.MethodPost, at.HTTP, "/v1/reservations", key, map[string]any{"sku": sku, "quantity": 1}).into(t, &r)
-	return r
-}
-
 // insist sends a request to one node after the other until one gives a final answer.
-func insist(nodes []*process, first int, limit time.Duration, send func(*process) (answer, error)) (answer, error) {
+func insist(nodes []*process, first int, limit time.Duration, send func(*process) (apitest.Response, error)) (apitest.Response, error) {
 	deadline := time.Now().Add(limit)
 	for i := first; ; i++ {
 		a, err := send(nodes[i%len(nodes)])
-		if err == nil && a.status != http.StatusServiceUnavailable && a.status != http.StatusGatewayTimeout && a.status != http.StatusTooManyRequests {
+		if err == nil && a.Status != http.StatusServiceUnavailable && a.Status != http.StatusGatewayTimeout && a.Status != http.StatusTooManyRequests {
 			return a, nil
 		}
 		if time.Now().After(deadline) {
-			return a, errors.Join(fmt.Errorf("no answer within %v; last: %d %s", limit, a.status, a.body), err)
+			return a, errors.Join(fmt.Errorf("no answer within %v; last: %d %s", limit, a.Status, a.Body), err)
 		}
 	}
 }
@@ -420,7 +299,7 @@ func insist(nodes []*process, first int, limit time.Duration, send func(*process
 // audit reads the conservation proof of a SKU.
 func audit(t *testing.T, at addresses, sku string) (a api.Audit) {
 	t.Helper()
-	must(t, http.StatusOK, http.MethodGet, at.Ops, "/v1/skus/"+sku+"/audit", "", nil).into(t, &a)
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, at.Ops, "/v1/skus/"+sku+"/audit", "", nil).Decode(t, &a)
 	if !a.Balanced {
 		t.Errorf("the audit of %s is not balanced: %v", sku, a.Problems)
 	}

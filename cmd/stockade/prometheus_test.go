@@ -20,11 +20,14 @@ import (
 
 	"stockade/deploy/dashboards"
 	"stockade/internal/certs"
+	"stockade/internal/testutil/alertrules"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/client"
 	"stockade/shard/cluster/clusterconfig"
 )
-
-const deployedPrometheus = "../../deploy/prometheus"
 
 // TestPrometheusFiles checks the files that users get, and that each alert fires when it should by made-up series.
 func TestPrometheusFiles(t *testing.T) {
@@ -58,7 +61,7 @@ func TestPrometheus(t *testing.T) {
 // jobOfKubernetes is a file with the job for pods, but for the search for these, which Debian's Prometheus has not.
 func jobOfKubernetes(t *testing.T) string {
 	t.Helper()
-	text := readText(t, "../../deploy/kubernetes/prometheus.yml")
+	text := testfile.Read(t, "../../deploy/kubernetes/prometheus.yml")
 	before, after, found := strings.Cut(text, "    kubernetes_sd_configs:\n      - role: pod\n        namespaces: {names: [stockade]}\n")
 	file := filepath.Join(t.TempDir(), "prometheus.yml")
 	if err := os.WriteFile(file, []byte(before+after), 0o600); err != nil || !found || !strings.Contains(before, "- job_name: stockade\n") {
@@ -90,16 +93,16 @@ func startWatched(t *testing.T, nodes []*process, more string, times ...string) 
 		p.startFor(t)
 	}
 	startAll(t, w.nodes)
-	host := loopback() + "1" // the same after each restart
+	host := clitest.LoopbackPrefix() + "1" // the same after each restart
 	w.router = startRouter(t, "r1", "--http", host+":8400", "--ops", host+":8401",
 		"--initial-cluster", w.nodes[0].args[slices.Index(w.nodes[0].args, "--initial-cluster")+1])
 	tls, err := certs.ForClient(filepath.Join(w.dir, "n1"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.client = &http.Client{Transport: &http.Transport{TLSClientConfig: tls}, Timeout: startTimeout}
+	w.client = &http.Client{Transport: &http.Transport{TLSClientConfig: tls}, Timeout: clitest.Timeout}
 	w.prom = startPrometheus(t, map[string]string{
-		"ca.crt": readText(t, filepath.Join(w.dir, "ca.crt")),
+		"ca.crt": testfile.Read(t, filepath.Join(w.dir, "ca.crt")),
 		"token":  w.command(t, "token", "make", "prometheus", "--role", "read"),
 		"targets/stockade.yml": fmt.Sprintf("- targets: [%q, %q, %q]\n- targets: [%q]\n  labels: {__scheme__: http}\n%s",
 			w.nodes[0].Ops, w.nodes[1].Ops, w.nodes[2].Ops, w.router.Ops, more),
@@ -111,10 +114,10 @@ func startWatched(t *testing.T, nodes []*process, more string, times ...string) 
 func (w *watched) command(t *testing.T, args ...string) string {
 	t.Helper()
 	r := runArgs(t, append(args, "--ops-url", "https://"+w.nodes[0].Ops, "--certs", filepath.Join(w.dir, "n1"))...)
-	if r.code != exitOK {
-		t.Errorf("%v: %s%s", args, r.stdout, r.stderr)
+	if r.Code != exitOK {
+		t.Errorf("%v: %s%s", args, r.Stdout, r.Stderr)
 	}
-	return r.stdout
+	return r.Stdout
 }
 
 // fires waits for an alert with these labels.
@@ -125,8 +128,8 @@ func (w *watched) fires(t *testing.T, alert, labels string) {
 
 func (w *watched) sellsWell(t *testing.T) {
 	const stock = 10_000
-	promtool(t, must(t, http.StatusOK, http.MethodGet, w.router.Ops, "/metrics", "", nil).body, "check", "metrics")
-	must(t, http.StatusCreated, http.MethodPut, w.nodes[0].Ops, "/v1/skus/sale", "", map[string]any{"on_hand": stock, "watch": true})
+	promtool(t, apitest.MustCall(t, http.StatusOK, http.MethodGet, w.router.Ops, "/metrics", "", nil).Body, "check", "metrics")
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, w.nodes[0].Ops, "/v1/skus/sale", "", map[string]any{"on_hand": stock, "watch": true})
 	w.command(t, "backup", "--to", filepath.Join(t.TempDir(), "backup"))
 	var addrs []string
 	for _, p := range append(slices.Clone(w.nodes), w.router) {
@@ -299,7 +302,7 @@ func askAll(t *testing.T, p *prom) {
 			}
 		}
 	}
-	for _, r := range deployedRules(t) {
+	for _, r := range alertrules.Load(t) {
 		asked++
 		if r.Record != "" {
 			p.says(t, r.Expr, "")
@@ -314,7 +317,7 @@ func askAll(t *testing.T, p *prom) {
 func promtool(t *testing.T, reads []byte, args ...string) {
 	t.Helper()
 	cmd := exec.Command("promtool", args...)
-	cmd.Dir, cmd.Stdin = deployedPrometheus, bytes.NewReader(reads)
+	cmd.Dir, cmd.Stdin = alertrules.Dir, bytes.NewReader(reads)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("promtool %v: %v\n%s", args, err, out)
 	}
@@ -339,7 +342,7 @@ func startPrometheus(t *testing.T, files map[string]string, times *strings.Repla
 	t.Helper()
 	dir := t.TempDir()
 	for _, name := range []string{"prometheus.yml", "rules.yml", "alerts.yml"} {
-		files[name] = times.Replace(readText(t, filepath.Join(deployedPrometheus, name)))
+		files[name] = times.Replace(testfile.Read(t, filepath.Join(alertrules.Dir, name)))
 	}
 	err := os.Mkdir(filepath.Join(dir, "targets"), 0o700)
 	for name, text := range files {
@@ -348,7 +351,7 @@ func startPrometheus(t *testing.T, files map[string]string, times *strings.Repla
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &prom{addr: loopback() + "1:8490"}
+	p := &prom{addr: clitest.LoopbackPrefix() + "1:8490"}
 	cmd := exec.Command("prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data", "--web.listen-address="+p.addr, "--log.level=warn")
 	cmd.Dir = dir
 	startOther(t, cmd, p.addr, "/-/ready")
@@ -358,7 +361,7 @@ func startPrometheus(t *testing.T, files map[string]string, times *strings.Repla
 // says waits until a query has this one value, or, for "", any.
 func (p *prom) says(t *testing.T, expr, want string) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%s is %q", expr, want), startTimeout, func() error {
+	await.Eventually(t, fmt.Sprintf("%s is %q", expr, want), clitest.Timeout, func() error {
 		got, err := p.ask(expr)
 		if err == nil && (len(got) == 0 || want != "" && !slices.Equal(got, []string{want})) {
 			err = fmt.Errorf("it is %v", got)
@@ -383,7 +386,7 @@ func (p *prom) ask(expr string) (values []string, err error) {
 }
 
 func (p *prom) query(expr string) ([]sample, error) {
-	a, err := call(http.MethodGet, p.addr, "/api/v1/query?query="+url.QueryEscape(expr), "", nil)
+	a, err := apitest.Call(http.MethodGet, p.addr, "/api/v1/query?query="+url.QueryEscape(expr), "", nil)
 	if err != nil {
 		return nil, err
 	}
@@ -391,7 +394,7 @@ func (p *prom) query(expr string) ([]sample, error) {
 		Status, Error string
 		Data          struct{ Result []sample }
 	}
-	if err := json.Unmarshal(a.body, &answer); err != nil {
+	if err := json.Unmarshal(a.Body, &answer); err != nil {
 		return nil, err
 	}
 	if answer.Status != "success" {

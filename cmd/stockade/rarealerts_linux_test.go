@@ -20,6 +20,9 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 	"stockade/router/client"
 	"stockade/router/diagnose"
@@ -29,14 +32,14 @@ import (
 // TestPrometheus has those that matter most.
 func TestRareAlerts(t *testing.T) {
 	askedFor(t, "ALERTS", "alerts")
-	r := &rareFaults{machines: &machines{t: t, network: loopback()}}
-	dir, sink := t.TempDir(), loopback()+"1:9100"
+	r := &rareFaults{machines: &machines{t: t, network: clitest.LoopbackPrefix()}}
+	dir, sink := t.TempDir(), clitest.LoopbackPrefix()+"1:9100"
 	for _, n := range []string{"1", "2", "3", "4", "5"} {
 		r.all = append(r.all, newNode(dir, r.network, n, slices.Concat(watchedArgs, []string{"--snapshot-entries", "100"})...))
 	}
 	r.watched = startWatched(t, r.all[:3], fmt.Sprintf("- targets: [%q]\n  labels: {__scheme__: http}\n- targets: [%q, %q]\n",
 		sink, r.network+"4:8401", r.network+"5:8401"), "> 3600 and", "> 70 and", "> 100000", "> 100")
-	must(t, http.StatusCreated, http.MethodPut, r.nodes[0].Ops, "/v1/skus/rare", "", map[string]any{"on_hand": 1_000_000_000})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, r.nodes[0].Ops, "/v1/skus/rare", "", map[string]any{"on_hand": 1_000_000_000})
 	steps := []struct {
 		name string
 		do   func(*testing.T)
@@ -74,7 +77,7 @@ func (r *rareFaults) wrongClock(t *testing.T) {
 func (r *rareFaults) panics(t *testing.T) {
 	r.says(t, fmt.Sprintf("stockade_http_panics_total{instance=%q}", r.nodes[0].Ops), "0") // or there is no increase
 	defer redirect(t, r.nodes[0], diagnose.Of, func(*api.Cluster) []api.Trouble { panic("a fault of the program") })()
-	_, _ = call(http.MethodGet, r.nodes[0].Ops, "/console/stream", "", nil)
+	_, _ = apitest.Call(http.MethodGet, r.nodes[0].Ops, "/console/stream", "", nil)
 	r.fires(t, "StockadePanic", fmt.Sprintf("instance=%q", r.nodes[0].Ops))
 }
 
@@ -114,8 +117,8 @@ func (r *rareFaults) lostShard(t *testing.T) {
 		p.startFor(t)
 	}
 	var c api.Cluster
-	eventually(t, "all five nodes have their replicas", 2*startTimeout, func() error {
-		must(t, http.StatusOK, http.MethodGet, r.nodes[0].Ops, "/v1/cluster", "", nil).into(t, &c)
+	await.Eventually(t, "all five nodes have their replicas", 2*clitest.Timeout, func() error {
+		apitest.MustCall(t, http.StatusOK, http.MethodGet, r.nodes[0].Ops, "/v1/cluster", "", nil).Decode(t, &c)
 		if len(c.Nodes) < 5 || len(c.Operations) > 0 {
 			return fmt.Errorf("%d nodes, %+v", len(c.Nodes), c.Operations)
 		}
@@ -131,8 +134,8 @@ func (r *rareFaults) lostShard(t *testing.T) {
 	for i := range 12 { // that one is paused is told to all shards, by the one that has its policy
 		go func() {
 			sku := fmt.Sprint("/v1/skus/new-", i)
-			_, _ = call(http.MethodPut, left.Ops, sku, "", map[string]any{"on_hand": 1})
-			_, _ = call(http.MethodPost, left.Ops, sku+"/pause", "", nil)
+			_, _ = apitest.Call(http.MethodPut, left.Ops, sku, "", map[string]any{"on_hand": 1})
+			_, _ = apitest.Call(http.MethodPost, left.Ops, sku+"/pause", "", nil)
 		}()
 	}
 	r.says(t, `max(min_over_time(stockade_shard_outbox_messages[20s])) > 0`, "")
@@ -149,7 +152,7 @@ func (r *rareFaults) crowd(t *testing.T) (end func()) {
 		all.Go(func() {
 			for !over.Load() {
 				one := api.ReserveRequest{SKU: "rare", Quantity: 1, BuyerID: "crowd", TTLSeconds: 5}
-				_, _ = call(http.MethodPost, r.nodes[0].HTTP, "/v1/reservations/batch", "", thousandOf(one))
+				_, _ = apitest.Call(http.MethodPost, r.nodes[0].HTTP, "/v1/reservations/batch", "", thousandOf(one))
 				<-time.After(100 * time.Millisecond) // a refusal comes at once
 			}
 		})
@@ -168,7 +171,7 @@ func startDeadSink(t *testing.T, w *watched, metrics string) {
 	if err := os.WriteFile(secrets, []byte("whsec_"+strings.Repeat("c2Vj", 10)+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	startOther(t, exec.Command(program, "events", "--to", "http://"+loopback()+"1:1/stock", "--secrets", secrets,
+	startOther(t, exec.Command(program, "events", "--to", "http://"+clitest.LoopbackPrefix()+"1:1/stock", "--secrets", secrets,
 		"--state", filepath.Join(dir, "state"), "--target", w.nodes[0].HTTP, "--metrics", metrics), metrics, "/metrics")
 }
 

@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -23,26 +26,26 @@ func TestDataOfRelease(t *testing.T) {
 	early.stop(t)
 	early.begin(t, "")
 	finishUpgrade(t, early)
-	hold(t, early.addresses, "drop", "next") // receipts begin with the next entry of the shard
+	apitest.ReserveOne(t, early.HTTP, "drop", "next") // receipts begin with the next entry of the shard
 
 	forgets(t, late, beside)
-	held := hold(t, late.addresses, "drop", "held").ID
+	held := apitest.ReserveOne(t, late.HTTP, "drop", "held").ID
 	backup, recovered := filepath.Join(dir, "a.backup"), filepath.Join(dir, "b.backup")
 	if out, err := exec.Command(old, "backup", "--to", backup, "--ops-url", "http://"+late.Ops).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	late.stop(t)
-	runArgs(t, "cluster", "recover", filepath.Join(late.data(), "n1"), "--to", recovered, "--give-up").want(t, exitOK)
+	runArgs(t, "cluster", "recover", filepath.Join(late.data(), "n1"), "--to", recovered, "--give-up").Expect(t, exitOK)
 	late.begin(t, "")
 	finishUpgrade(t, late)
 	all := []*process{late}
 	for _, file := range []string{backup, recovered} {
 		p := startAlone(t, dir, "new "+filepath.Base(file), "")
-		runArgs(t, "restore", file, "--ops-url", "http://"+p.Ops).want(t, exitOK)
+		runArgs(t, "restore", file, "--ops-url", "http://"+p.Ops).Expect(t, exitOK)
 		all = append(all, p)
 	}
 	for _, p := range all {
-		if again := hold(t, p.addresses, "drop", "held").ID; again != held {
+		if again := apitest.ReserveOne(t, p.HTTP, "drop", "held").ID; again != held {
 			t.Errorf("%s: the key had reservation %s, and has %s", p.id, held, again)
 		}
 		returns(t, p, forgotten, "", http.StatusNotFound)
@@ -51,7 +54,7 @@ func TestDataOfRelease(t *testing.T) {
 		returns(t, p, forgotten, "more", http.StatusBadRequest)
 	}
 	forgets(t, early, besideReceipt)
-	if again := hold(t, early.addresses, "drop", "sold").ID; again != receipt {
+	if again := apitest.ReserveOne(t, early.HTTP, "drop", "sold").ID; again != receipt {
 		t.Errorf("the order of reservation %s got another one: %s", receipt, again)
 	}
 	returns(t, early, receipt, "", http.StatusOK)
@@ -66,7 +69,7 @@ func TestDataOfRelease(t *testing.T) {
 // startAlone starts a cluster of one node that forgets as soon as it may.
 func startAlone(t *testing.T, dir, id, program string) *process {
 	t.Helper()
-	host := loopback() + "1"
+	host := clitest.LoopbackPrefix() + "1"
 	p := &process{id: id, dir: filepath.Join(dir, id), program: program}
 	p.args = []string{
 		"dev", "--nodes", "1", "--shards", "1", "--retention", "1m", "--seed", "none", "--data-dir", p.data(),
@@ -81,26 +84,26 @@ func startAlone(t *testing.T, dir, id, program string) *process {
 // others that are made next.
 func sellOne(t *testing.T, p *process) (sold, beside string) {
 	t.Helper()
-	must(t, http.StatusCreated, http.MethodPut, p.Ops, "/v1/skus/drop", "", map[string]any{"on_hand": 10})
-	must(t, http.StatusCreated, http.MethodPut, p.Ops, "/v1/skus/pin", "", map[string]any{"on_hand": 1000})
-	sold = hold(t, p.addresses, "drop", "sold").ID
-	must(t, http.StatusOK, http.MethodPost, p.HTTP, "/v1/reservations/"+sold+"/confirm", "", nil)
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, p.Ops, "/v1/skus/drop", "", map[string]any{"on_hand": 10})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, p.Ops, "/v1/skus/pin", "", map[string]any{"on_hand": 1000})
+	sold = apitest.ReserveOne(t, p.HTTP, "drop", "sold").ID
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, p.HTTP, "/v1/reservations/"+sold+"/confirm", "", nil)
 	var next api.ReserveBatchRequest
 	for range 256 {
 		next.Reservations = append(next.Reservations, api.ReserveBatchItem{ReserveRequest: api.ReserveRequest{SKU: "pin", Quantity: 1, TTLSeconds: 1}})
 	}
 	var made api.BatchAnswer
-	must(t, http.StatusOK, http.MethodPost, p.HTTP, "/v1/reservations/batch", "", next).into(t, &made)
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, p.HTTP, "/v1/reservations/batch", "", next).Decode(t, &made)
 	return sold, made.Results[0].Reservation.ID
 }
 
 // forgets waits until the record of a reservation that was not sold is gone.
 func forgets(t *testing.T, p *process, id string) {
 	t.Helper()
-	eventually(t, "the retention is over", 3*startTimeout, func() error {
-		a, err := call(http.MethodGet, p.HTTP, "/v1/reservations/"+id, "", nil)
-		if err == nil && a.status != http.StatusNotFound {
-			err = fmt.Errorf("%d", a.status)
+	await.Eventually(t, "the retention is over", 3*clitest.Timeout, func() error {
+		a, err := apitest.Call(http.MethodGet, p.HTTP, "/v1/reservations/"+id, "", nil)
+		if err == nil && a.Status != http.StatusNotFound {
+			err = fmt.Errorf("%d", a.Status)
 		}
 		return err
 	})
@@ -110,5 +113,5 @@ func forgets(t *testing.T, p *process, id string) {
 func returns(t *testing.T, p *process, id, key string, want int) {
 	t.Helper()
 	one := api.ReturnRequest{Lines: []api.Line{{SKU: "drop", Quantity: 1}}}
-	must(t, want, http.MethodPost, p.HTTP, "/v1/reservations/"+id+"/return", key, one)
+	apitest.MustCall(t, want, http.MethodPost, p.HTTP, "/v1/reservations/"+id+"/return", key, one)
 }

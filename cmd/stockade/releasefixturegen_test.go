@@ -16,6 +16,9 @@ import (
 	"time"
 
 	"stockade/cmd/stockade/inspect"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
@@ -43,22 +46,22 @@ func TestWriteReleaseFixtures(t *testing.T) {
 }
 
 func writeReleaseFixture(t *testing.T, r *release) {
-	host := loopback() + "1"
+	host := clitest.LoopbackPrefix() + "1"
 	node := &process{id: "n1", dir: t.TempDir(), program: r.program(t)}
 	args := append(r.activeShards(fixtureShards), "--id", node.id, "--initial-cluster", node.id+"="+host+":8402",
 		"--http", host+":8400", "--ops", host+":8401", "--data-dir", node.data(), "--retention", fixtureRetention.String())
 	node.args = slices.Concat([]string{"node", "--snapshot-entries", "100"}, args)
 	node.startFor(t)
 	node.ready(t)
-	driver := &scenarioDriver{t: t, client: caller, servers: []addresses{node.addresses}}
-	must(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+fillerSKU, "", map[string]any{"on_hand": 10_000})
+	driver := &scenarioDriver{t: t, client: apitest.Client, servers: []addresses{node.addresses}}
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+fillerSKU, "", map[string]any{"on_hand": 10_000})
 
 	// The first runs become older than the retention period, so that their records can be purged.
 	driver.advance(r.format)
 	driver.finish()
 	filler := reserveFiller(t, node)
 	<-time.After(fixtureRetention + 5*time.Second) // Polling would fill the log with reads.
-	eventually(t, "a shard purges its oldest records", startTimeout, func() error {
+	await.Eventually(t, "a shard purges its oldest records", clitest.Timeout, func() error {
 		// A long-lived record can keep the oldest block of one shard, so try reservations of both shards.
 		for _, id := range filler[:16] {
 			read := driver.send(recordedCall{Method: http.MethodGet, Path: "/v1/reservations/" + id})
@@ -118,7 +121,7 @@ func reserveFiller(t *testing.T, node *process) (ids []string) {
 	body := map[string]any{"sku": fillerSKU, "quantity": 1, "ttl_seconds": 1, "wait_ms": 5000}
 	for range 320 * fixtureShards {
 		var reservation api.Reservation
-		must(t, http.StatusCreated, http.MethodPost, node.HTTP, "/v1/reservations", "", body).into(t, &reservation)
+		apitest.MustCall(t, http.StatusCreated, http.MethodPost, node.HTTP, "/v1/reservations", "", body).Decode(t, &reservation)
 		ids = append(ids, reservation.ID)
 	}
 	return ids
@@ -133,10 +136,10 @@ func passCheckpoint(t *testing.T, node *process, ids []string) {
 		batch.Actions = append(batch.Actions, api.Action{Op: api.ActionCancel, ID: id})
 	}
 	before := clusterOf(t, node)
-	eventually(t, "each shard passes a checkpoint", startTimeout, func() error {
+	await.Eventually(t, "each shard passes a checkpoint", clitest.Timeout, func() error {
 		passed := clusterOf(t, node)
 		// The leader writes the hash with the first entry after the checkpoint.
-		must(t, http.StatusOK, http.MethodPost, node.HTTP, "/v1/actions/batch", "", batch)
+		apitest.MustCall(t, http.StatusOK, http.MethodPost, node.HTTP, "/v1/actions/batch", "", batch)
 		for i, shard := range passed.Shards {
 			applied := shard.Replicas[0].Applied
 			if applied/checkpointCommands == before.Shards[i].Replicas[0].Applied/checkpointCommands {

@@ -18,8 +18,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/memnet"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/testfile"
 	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/history"
@@ -100,7 +102,7 @@ func withFixture(t *testing.T, r *release, f func(t *testing.T, dir string, mani
 	dir := t.TempDir()
 	noError(t, os.CopyFS(dir, archive))
 	var manifest releaseManifest
-	noError(t, json.Unmarshal([]byte(readText(t, filepath.Join(dir, fixtureManifest))), &manifest))
+	noError(t, json.Unmarshal([]byte(testfile.Read(t, filepath.Join(dir, fixtureManifest))), &manifest))
 
 	// Pooled objects contain channels, which must not cross the boundary of virtual time.
 	emptyPools := func() {
@@ -198,7 +200,7 @@ func expectSameResponses(driver *scenarioDriver, calls []recordedCall, ignored [
 	t := driver.t
 	t.Helper()
 	for _, recorded := range calls {
-		eventually(t, "the response is the recorded one", backWithin, func() error {
+		await.Eventually(t, "the response is the recorded one", backWithin, func() error {
 			now := driver.send(recorded)
 			var want, got any
 			noError(t, json.Unmarshal(recorded.Response, &want))

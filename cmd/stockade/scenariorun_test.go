@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
@@ -116,19 +119,19 @@ func (d *scenarioDriver) send(c recordedCall) recordedCall {
 	if len(c.Body) > 0 {
 		body = c.Body
 	}
-	eventually(d.t, c.Method+" "+c.Path+" has a final response", startTimeout, func() error {
+	await.Eventually(d.t, c.Method+" "+c.Path+" has a final response", clitest.Timeout, func() error {
 		d.sent++
 		server := d.servers[d.sent%len(d.servers)]
 		address := server.HTTP
 		if c.Admin {
 			address = server.Ops
 		}
-		got, err := callBy(d.client, c.Method, address, c.Path, c.Key, body)
-		c.Status = got.status
-		c.Response = got.body
-		switch got.status {
+		got, err := apitest.CallWith(d.client, c.Method, address, c.Path, c.Key, body)
+		c.Status = got.Status
+		c.Response = got.Body
+		switch got.Status {
 		case http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-			return fmt.Errorf("%d %s", got.status, got.body)
+			return fmt.Errorf("%d %s", got.Status, got.Body)
 		}
 		return err
 	})
@@ -213,7 +216,7 @@ func (r *scenarioRun) rejects(body, code string) {
 // await reads a resource until a field satisfies a condition, and returns that field.
 func (r *scenarioRun) await(path, field string, satisfied func(string) bool) (value string) {
 	r.driver.t.Helper()
-	eventually(r.driver.t, fmt.Sprintf("%v: %s has the expected value", r, field), startTimeout, func() error {
+	await.Eventually(r.driver.t, fmt.Sprintf("%v: %s has the expected value", r, field), clitest.Timeout, func() error {
 		c := r.do("GET "+path, "", "")
 		value = c.field(field)
 		if !satisfied(value) {
@@ -258,7 +261,7 @@ func (r *scenarioRun) retry() {
 func (r *scenarioRun) checkStock() {
 	r.driver.t.Helper()
 	for sku, want := range r.Stock {
-		eventually(r.driver.t, fmt.Sprintf("%v: %s has the stock %+v", r, sku, want), startTimeout, func() error {
+		await.Eventually(r.driver.t, fmt.Sprintf("%v: %s has the stock %+v", r, sku, want), clitest.Timeout, func() error {
 			c := r.do("GET /v1/skus/"+sku+"/audit", "", "")
 			var got api.Audit
 			err := json.Unmarshal(c.Response, &got)

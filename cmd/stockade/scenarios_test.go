@@ -1,6 +1,8 @@
 package main
 
-import "stockade/raftfsm/format"
+import (
+	"stockade/raftfsm/format"
+)
 
 // scenario is a short sequence of requests that uses some features, with the stock that is expected after each step.
 // The outcome must be the same in every format since the one that introduced the features.

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -187,7 +189,7 @@ func (s *smallShop) buyAgain() {
 
 // lapse waits until the time of an order is over.
 func (s *smallShop) lapse(o *order) {
-	err := soon(startTimeout, func() error {
+	err := await.Poll(clitest.Timeout, func() error {
 		got := s.insist(message{method: http.MethodGet, path: "/v1/reservations/" + o.id}, 0, false)
 		if got.Status != api.StatusExpired {
 			return fmt.Errorf("%d %s", got.status, got.all)

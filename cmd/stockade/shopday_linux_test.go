@@ -16,6 +16,10 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
 
@@ -89,7 +93,7 @@ func newStreet(t *testing.T, seed uint64, selling int) *street {
 		}
 	})
 	s.start()
-	must(t, http.StatusCreated, http.MethodPut, s.nodes[0].Ops, "/v1/skus/crowd", "", map[string]any{"on_hand": 1_000_000})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, s.nodes[0].Ops, "/v1/skus/crowd", "", map[string]any{"on_hand": 1_000_000})
 	for i := range shopsInStreet {
 		s.shops = append(s.shops, &smallShop{street: s, name: fmt.Sprint("shop", i), rand: rand.New(rand.NewPCG(seed, uint64(i+1))), did: map[string]int{}})
 	}
@@ -104,8 +108,8 @@ func (s *street) start() {
 			continue
 		}
 		p.start(s.t)
-		eventually(s.t, "the program is in memory", startTimeout, func() error {
-			if maps := readText(s.t, fmt.Sprintf("/proc/%d/maps", p.cmd.Process.Pid)); !strings.Contains(maps, "[vdso]") {
+		await.Eventually(s.t, "the program is in memory", clitest.Timeout, func() error {
+			if maps := testfile.Read(s.t, fmt.Sprintf("/proc/%d/maps", p.cmd.Process.Pid)); !strings.Contains(maps, "[vdso]") {
 				return errors.New(maps)
 			}
 			return nil
@@ -133,7 +137,7 @@ func (s *street) work(day int) {
 		}
 		s.start()
 		busy := s.acts.Load() + shopsInStreet*shopActsADay/3
-		eventually(s.t, "the shops go on", 2*startTimeout, func() error {
+		await.Eventually(s.t, "the shops go on", 2*clitest.Timeout, func() error {
 			if left.Load() > 0 && s.acts.Load() < busy {
 				return errors.New("they stand still")
 			}
@@ -156,10 +160,10 @@ func (s *street) sleep() {
 	s.ahead += night
 	s.start()
 	for _, id := range last {
-		eventually(s.t, "the retention is over", startTimeout, func() error {
-			a, err := call(http.MethodGet, s.nodes[0].HTTP, "/v1/reservations/"+id, "", nil)
-			if err == nil && a.status != http.StatusNotFound {
-				err = fmt.Errorf("%d %s", a.status, a.body)
+		await.Eventually(s.t, "the retention is over", clitest.Timeout, func() error {
+			a, err := apitest.Call(http.MethodGet, s.nodes[0].HTTP, "/v1/reservations/"+id, "", nil)
+			if err == nil && a.Status != http.StatusNotFound {
+				err = fmt.Errorf("%d %s", a.Status, a.Body)
 			}
 			return err
 		})
@@ -215,12 +219,12 @@ func (s *street) fillPages() (last map[int]string) {
 func (s *street) batch(path string, body any) []api.BatchResult {
 	s.t.Helper()
 	var got api.BatchAnswer
-	eventually(s.t, path, startTimeout, func() error {
-		a, err := call(http.MethodPost, s.nodes[0].HTTP, path, "", body)
-		if err != nil || a.status != http.StatusOK {
-			return errors.Join(err, fmt.Errorf("%d %s", a.status, a.body))
+	await.Eventually(s.t, path, clitest.Timeout, func() error {
+		a, err := apitest.Call(http.MethodPost, s.nodes[0].HTTP, path, "", body)
+		if err != nil || a.Status != http.StatusOK {
+			return errors.Join(err, fmt.Errorf("%d %s", a.Status, a.Body))
 		}
-		a.into(s.t, &got)
+		a.Decode(s.t, &got)
 		if i := slices.IndexFunc(got.Results, func(r api.BatchResult) bool { return r.Reservation == nil }); i >= 0 {
 			return fmt.Errorf("%+v", got.Results[i].Problem)
 		}

@@ -15,6 +15,9 @@ import (
 	"sync"
 	"time"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -148,7 +151,7 @@ func (s *smallShop) insist(m message, first int, batch bool) (got reply) {
 	if batch = batch && m.batch != ""; batch {
 		m = m.asItem()
 	}
-	err := soon(startTimeout, func() error {
+	err := await.Poll(clitest.Timeout, func() error {
 		first++
 		a, err := m.send(s.nodes[first%len(s.nodes)])
 		if err == nil {
@@ -186,12 +189,12 @@ func (m message) asItem() message {
 }
 
 // send sends a message once.
-func (m message) send(to *process) (answer, error) {
+func (m message) send(to *process) (apitest.Response, error) {
 	var body io.Reader
 	if m.body != nil {
 		text, err := json.Marshal(m.body)
 		if err != nil {
-			return answer{}, err
+			return apitest.Response{}, err
 		}
 		body = bytes.NewReader(text)
 	}
@@ -201,7 +204,7 @@ func (m message) send(to *process) (answer, error) {
 	}
 	r, err := http.NewRequest(cmp.Or(m.method, http.MethodPost), "http://"+at+m.path, body)
 	if err != nil {
-		return answer{}, err
+		return apitest.Response{}, err
 	}
 	r.Header.Set("Content-Type", "application/json")
 	if m.key != "" {
@@ -210,13 +213,13 @@ func (m message) send(to *process) (answer, error) {
 	if m.match != 0 {
 		r.Header.Set("If-Match", fmt.Sprintf(`"%d"`, m.match))
 	}
-	return send(caller, r)
+	return apitest.Send(apitest.Client, r)
 }
 
 // replyOf reads an answer, or that for the only item of a batch. It may be about a reservation.
-func replyOf(a answer, batch, about bool) (got reply, err error) {
-	got = reply{status: a.status, again: a.header.Get("Idempotent-Replayed") == "true", all: a.body}
-	if batch && a.status == http.StatusOK {
+func replyOf(a apitest.Response, batch, about bool) (got reply, err error) {
+	got = reply{status: a.Status, again: a.Header.Get("Idempotent-Replayed") == "true", all: a.Body}
+	if batch && a.Status == http.StatusOK {
 		var items struct {
 			Results []struct {
 				Status               int
@@ -224,8 +227,8 @@ func replyOf(a answer, batch, about bool) (got reply, err error) {
 				Reservation, Problem json.RawMessage
 			}
 		}
-		if err := json.Unmarshal(a.body, &items); err != nil || len(items.Results) != 1 {
-			return got, fmt.Errorf("%w: %s", errors.Join(err, errors.New("not the answer to one item")), a.body)
+		if err := json.Unmarshal(a.Body, &items); err != nil || len(items.Results) != 1 {
+			return got, fmt.Errorf("%w: %s", errors.Join(err, errors.New("not the answer to one item")), a.Body)
 		}
 		r := items.Results[0]
 		got.status, got.again, got.all = r.Status, r.Replayed, slices.Concat(r.Reservation, r.Problem)

@@ -22,6 +22,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -40,16 +43,16 @@ func TestShops(t *testing.T) {
 		"go": goShop + " AT", "typescript": "node typescript/shop/shop.mjs AT", "python": "python3 -B python/shop/shop.py AT", "php": "php -q -S AT -t php/shop",
 	} {
 		t.Run(name, func(t *testing.T) {
-			at, proxy := loopback()+"9:8080", newFaultyProxy(t, nodes, false, nil)
+			at, proxy := clitest.LoopbackPrefix()+"9:8080", newFaultyProxy(t, nodes, false, nil)
 			words := strings.Fields(strings.Replace(command, "AT", at, 1))
 			cmd := exec.Command(words[0], words[1:]...)
 			cmd.Dir, cmd.Env = clientsDir, append(os.Environ(), "STOCKADE_URL="+proxy.URL, "STOCKADE_OPS_URL=http://"+nodes[0].Ops, "PYTHONPATH=python")
 			startOther(t, cmd, at, "/")
 			mugs := func() (s api.SKU) {
-				must(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/skus/mug?consistency=strong", "", nil).into(t, &s)
+				apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/skus/mug?consistency=strong", "", nil).Decode(t, &s)
 				return s
 			}
-			must(t, http.StatusOK, http.MethodPost, nodes[0].Ops, "/v1/skus/mug/restock", "mugs-"+name, api.RestockRequest{Quantity: int64(orders)})
+			apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[0].Ops, "/v1/skus/mug/restock", "mugs-"+name, api.RestockRequest{Quantity: int64(orders)})
 			before := mugs()
 			proxy.oneIn(8, "drop", "lose", "twice", "504", "503 for 60", "late 503", "late 503 for 60", "late 429 for 60", "late 403")
 			s := &shopping{t: t, page: "http://" + at + "/", node: nodes[0].Ops, told: make(map[string]int64)}
@@ -141,16 +144,16 @@ func (s *shopping) ask(browser *http.Client, form url.Values) (string, error) {
 		return "", err
 	}
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	a, err := send(browser, r)
-	return string(a.body), err
+	a, err := apitest.Send(browser, r)
+	return string(a.Body), err
 }
 
 // truth asks the cluster what an order is.
 func (s *shopping) truth(key, cookie string) (string, error) {
 	var found api.ReservationPage
-	a, err := call(http.MethodGet, s.node, fmt.Sprintf("/v1/reservations?key=%s&buyer=%x", key, sha256.Sum256([]byte(cookie))), "", nil)
-	if err = cmp.Or(err, json.Unmarshal(a.body, &found)); err != nil || a.status != http.StatusOK {
-		return string(a.body), err
+	a, err := apitest.Call(http.MethodGet, s.node, fmt.Sprintf("/v1/reservations?key=%s&buyer=%x", key, sha256.Sum256([]byte(cookie))), "", nil)
+	if err = cmp.Or(err, json.Unmarshal(a.Body, &found)); err != nil || a.Status != http.StatusOK {
+		return string(a.Body), err
 	}
 	switch {
 	case len(found.Data) == 0:
@@ -171,7 +174,7 @@ func (s *shopping) note(what string, units int64) {
 func TestCancelledInPython(t *testing.T) {
 	node := sharedNodes(t)[0]
 	needClients(t)
-	must(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/given-up", "", map[string]any{"on_hand": 1})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/given-up", "", map[string]any{"on_hand": 1})
 	(&folder{t: t, dir: filepath.Join(clientsDir, "python")}).run("python3 -B - "+node.HTTP, []byte(`
 import asyncio, sys, stockade
 async def main():
@@ -183,7 +186,7 @@ async def main():
         await client.cancel(first["id"])
 asyncio.run(main())`))
 	var found api.ReservationPage
-	must(t, http.StatusOK, http.MethodGet, node.Ops, "/v1/reservations?buyer=gives-up&ended=1", "", nil).into(t, &found)
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, node.Ops, "/v1/reservations?buyer=gives-up&ended=1", "", nil).Decode(t, &found)
 	if len(found.Data) != 1 || found.Data[0].Status != api.StatusCanceled {
 		t.Errorf("the buyer has %+v", found.Data)
 	}
@@ -195,7 +198,7 @@ func TestPostgresShop(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	at := startArgs(t, onFreePorts("dev", "--nodes", "1")...).addrs
+	at := startArgs(t, clitest.OnFreePorts("dev", "--nodes", "1")...).addrs
 	db := startPostgres(t)
 	needClients(t)
 	f := folder{t: t, dir: t.TempDir()}
@@ -203,7 +206,7 @@ func TestPostgresShop(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.run("cd client/worker && npm install", nil) // downloads, for as long as that takes; so npm start has all
-	eventually(t, "PostgreSQL answers", startTimeout, func() error {
+	await.Eventually(t, "PostgreSQL answers", clitest.Timeout, func() error {
 		c, err := pgx.Connect(t.Context(), db.url)
 		if err == nil {
 			err = c.Close(t.Context())
@@ -211,7 +214,7 @@ func TestPostgresShop(t *testing.T) {
 		return err
 	})
 	worker := exec.Command("npm", "start", "--prefix", f.dir+"/client/worker")
-	worker.Stderr, worker.SysProcAttr = new(safeBuffer), &syscall.SysProcAttr{Setpgid: true}
+	worker.Stderr, worker.SysProcAttr = new(clitest.SyncBuffer), &syscall.SysProcAttr{Setpgid: true}
 	worker.Env = append(os.Environ(), "STOCKADE_URL=http://"+at.HTTP, "STOCKADE_OPS_URL=http://"+at.Ops, "DATABASE_URL="+db.url)
 	if err := worker.Start(); err != nil {
 		t.Fatal(err)
@@ -222,7 +225,7 @@ func TestPostgresShop(t *testing.T) {
 	})
 	in := func(sql, want string) {
 		t.Helper()
-		eventually(t, sql, startTimeout, func() error {
+		await.Eventually(t, sql, clitest.Timeout, func() error {
 			c, err := pgx.Connect(t.Context(), db.url)
 			if err != nil {
 				return err
@@ -238,7 +241,7 @@ func TestPostgresShop(t *testing.T) {
 	in(`INSERT INTO deliveries (sku, quantity) VALUES ('lamp', 7) RETURNING sku`, "lamp")
 	in(`SELECT available::text FROM products WHERE sku = 'lamp'`, "7")
 	r := api.ReserveRequest{SKU: "lamp", Quantity: 2, Reference: "lamps-1"}
-	must(t, http.StatusCreated, http.MethodPost, at.HTTP, "/v1/reservations", "", &r)
+	apitest.MustCall(t, http.StatusCreated, http.MethodPost, at.HTTP, "/v1/reservations", "", &r)
 	in(`SELECT available::text FROM products WHERE sku = 'lamp'`, "5")
 	in(`SELECT status FROM orders WHERE id = 'lamps-1'`, "reserved")
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -201,7 +203,7 @@ func (s *smallShop) setPolicy() {
 		g.safety, g.limit, g.shares = safety, limit, shares
 		return ""
 	}})
-	err := soon(startTimeout, func() error { // until all shards go by it, and buyers are counted
+	err := await.Poll(clitest.Timeout, func() error { // until all shards go by it, and buyers are counted
 		if got := s.insist(m, 0, false); got.code == "" && !strings.Contains(string(got.all), `"effective_at"`) {
 			return fmt.Errorf("%s", got.all)
 		}
@@ -232,7 +234,7 @@ func (s *smallShop) check() {
 		}
 		var got api.Audit
 		want := s.sums(g)
-		err := soon(checkTimeout, func() error {
+		err := await.Poll(checkTimeout, func() error {
 			got = api.Audit{}
 			s.read("/v1/skus/"+g.sku+"/audit", true, &got)
 			got.Backordered = 0
@@ -254,7 +256,7 @@ func (s *smallShop) checkAll() {
 		if o.id == "" || o.status == "" || s.failed {
 			continue
 		}
-		err := soon(checkTimeout, func() error { return s.differs(o) })
+		err := await.Poll(checkTimeout, func() error { return s.differs(o) })
 		if err != nil {
 			s.fail("%v: the API says %v", o, err)
 		}

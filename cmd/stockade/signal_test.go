@@ -9,13 +9,17 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 )
 
 // TestSecondSignal hangs a graceful stop of a dev on a request that never ends, and sends a
 // second signal: the process must be gone at once. Before that the probe must say that it
 // does not want work any more. It leaves its temporary directory, which the next dev removes.
 func TestSecondSignal(t *testing.T) {
-	p := &process{id: "dev", dir: t.TempDir(), args: onFreePorts("dev", "--nodes", "1", "--shards", "1")}
+	p := &process{id: "dev", dir: t.TempDir(), args: clitest.OnFreePorts("dev", "--nodes", "1", "--shards", "1")}
 	p.startFor(t)
 	p.ready(t)
 	c, err := net.Dial("tcp", p.HTTP)
@@ -33,13 +37,13 @@ func TestSecondSignal(t *testing.T) {
 		t.Fatalf("%q, %v", line, err)
 	}
 	p.signal(t, syscall.SIGTERM)
-	eventually(t, "/readyz fails", startTimeout, func() error {
-		a, err := call(http.MethodGet, p.Ops, "/readyz", "", nil)
+	await.Eventually(t, "/readyz fails", clitest.Timeout, func() error {
+		a, err := apitest.Call(http.MethodGet, p.Ops, "/readyz", "", nil)
 		if err != nil {
 			t.Fatalf("the administration port is gone before the stop is over: %v", err)
 		}
-		if a.status != http.StatusServiceUnavailable {
-			return fmt.Errorf("/readyz is %d", a.status)
+		if a.Status != http.StatusServiceUnavailable {
+			return fmt.Errorf("/readyz is %d", a.Status)
 		}
 		return nil
 	})

@@ -55,11 +55,11 @@ func TestImportInParts(t *testing.T) {
 	defer node.Close()
 	r := runArgs(t, "sku", "import", path, "--json", "--ops-url", node.URL)
 	var s api.ImportSummary
-	if err := json.Unmarshal([]byte(r.stdout), &s); err != nil || s.Created != 3 || s.Same != partRows-2 || s.Refused != 2 || len(there) != partRows+2 {
-		t.Errorf("%d created, %d the same, %+v: %v\n%s", s.Created, s.Same, s.Reasons, err, r.stderr)
+	if err := json.Unmarshal([]byte(r.Stdout), &s); err != nil || s.Created != 3 || s.Same != partRows-2 || s.Refused != 2 || len(there) != partRows+2 {
+		t.Errorf("%d created, %d the same, %+v: %v\n%s", s.Created, s.Same, s.Reasons, err, r.Stderr)
 	}
-	if fmt.Sprint(sizes) != "[10000 10000 1 2]" || !strings.Contains(r.stderr, "10000 of 10002 rows") {
-		t.Errorf("parts of %v rows: %s", sizes, r.stderr)
+	if fmt.Sprint(sizes) != "[10000 10000 1 2]" || !strings.Contains(r.Stderr, "10000 of 10002 rows") {
+		t.Errorf("parts of %v rows: %s", sizes, r.Stderr)
 	}
 }
 

@@ -17,6 +17,10 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 )
 
 const (
@@ -99,7 +103,7 @@ func (s *soak) stock() {
 		if i == 0 {
 			units = soakClients
 		}
-		must(s.t, http.StatusCreated, http.MethodPut, s.nodes[0].Ops, "/v1/skus/"+soakSKU(i), "", map[string]any{"on_hand": units})
+		apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.nodes[0].Ops, "/v1/skus/"+soakSKU(i), "", map[string]any{"on_hand": units})
 	}
 }
 
@@ -111,7 +115,7 @@ func (s *soak) start() {
 	for i := range soakClients {
 		s.clients.Go(func() {
 			c := &soakClient{s: s, number: i, rand: rand.New(rand.NewPCG(uint64(i), 1)), http: &http.Client{
-				Timeout: caller.Timeout, Transport: &http.Transport{},
+				Timeout: apitest.Client.Timeout, Transport: &http.Transport{},
 			}}
 			pace := time.NewTicker(soakPace)
 			defer pace.Stop()
@@ -165,20 +169,20 @@ func (c *soakClient) live(n int) error {
 			body = map[string]any{"ttl_seconds": 10}
 		}
 		a, err := c.insist(http.MethodPost, "/v1/reservations/"+id+"/"+step, "", body)
-		if err == nil && a.status == http.StatusGone && expired(a.body) {
+		if err == nil && a.Status == http.StatusGone && expired(a.Body) {
 			c.s.late.Add(1) // the first node was stopped for longer than the hold
 			return nil
 		}
-		if err == nil && a.status != http.StatusOK {
-			err = fmt.Errorf("%d %s", a.status, a.body)
+		if err == nil && a.Status != http.StatusOK {
+			err = fmt.Errorf("%d %s", a.Status, a.Body)
 		}
 		if err != nil {
 			return fmt.Errorf("%s %s: %w", step, id, err)
 		}
 	}
 	a, err := c.insist(http.MethodGet, "/v1/reservations/"+id, "", nil)
-	if err == nil && a.status != http.StatusOK {
-		err = fmt.Errorf("read %s: %d %s", id, a.status, a.body)
+	if err == nil && a.Status != http.StatusOK {
+		err = fmt.Errorf("read %s: %d %s", id, a.Status, a.Body)
 	}
 	return err
 }
@@ -206,24 +210,24 @@ func (c *soakClient) reserve(n int) (string, error) {
 	switch {
 	case err != nil:
 		return "", err
-	case a.status == http.StatusConflict:
+	case a.Status == http.StatusConflict:
 		c.s.refused.Add(1)
 		return "", nil
-	case a.status != http.StatusCreated:
-		return "", fmt.Errorf("reserve %v: %d %s", body, a.status, a.body)
+	case a.Status != http.StatusCreated:
+		return "", fmt.Errorf("reserve %v: %d %s", body, a.Status, a.Body)
 	}
 	c.s.lives.Add(1)
-	match := reservationID.FindSubmatch(a.body)
+	match := reservationID.FindSubmatch(a.Body)
 	if match == nil {
-		return "", fmt.Errorf("no id in %s", a.body)
+		return "", fmt.Errorf("no id in %s", a.Body)
 	}
 	return string(match[1]), nil
 }
 
 // insist sends a request, to any node first, until it has a final answer.
-func (c *soakClient) insist(method, path, key string, body any) (answer, error) {
-	return insist(c.s.nodes, c.rand.IntN(len(c.s.nodes)), startTimeout, func(p *process) (answer, error) {
-		return callBy(c.http, method, p.HTTP, path, key, body)
+func (c *soakClient) insist(method, path, key string, body any) (apitest.Response, error) {
+	return insist(c.s.nodes, c.rand.IntN(len(c.s.nodes)), clitest.Timeout, func(p *process) (apitest.Response, error) {
+		return apitest.CallWith(c.http, method, p.HTTP, path, key, body)
 	})
 }
 
@@ -311,7 +315,7 @@ func (s *soak) verify() {
 		s.t.Errorf("%d reservations and %d refusals", s.lives.Load(), s.refused.Load())
 	}
 	for i := range soakSKUs {
-		eventually(s.t, soakSKU(i)+" has all its units back", startTimeout, func() error {
+		await.Eventually(s.t, soakSKU(i)+" has all its units back", clitest.Timeout, func() error {
 			got := audit(s.t, s.nodes[0].addresses, soakSKU(i))
 			if got.Available != got.OnHand || got.Reserved != 0 || got.Committed != 0 {
 				return fmt.Errorf("%+v", got)
@@ -331,11 +335,11 @@ func residentMemory(p *process) (float64, error) {
 }
 
 func goroutines(p *process) (float64, error) {
-	a, err := call(http.MethodGet, p.Ops, "/metrics", "", nil)
+	a, err := apitest.Call(http.MethodGet, p.Ops, "/metrics", "", nil)
 	if err != nil {
 		return 0, err
 	}
-	return firstNumber(goGoroutines, a.body, 1)
+	return firstNumber(goGoroutines, a.Body, 1)
 }
 
 var (

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -22,12 +24,12 @@ func TestSupplyIsTold(t *testing.T) {
 	nodes := sharedNodes(t)
 	const sku = "supply"
 	put(t, nodes[0], sku, map[string]any{"on_hand": 12, "low_at": 5})
-	shop, err := client.New(client.Config{Nodes: []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}, Timeout: startTimeout})
+	shop, err := client.New(client.Config{Nodes: []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}, Timeout: clitest.Timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer shop.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*startTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*clitest.Timeout)
 	defer cancel()
 	next, stop := iter.Pull2(shop.Events(ctx, ""))
 	defer stop()
@@ -53,7 +55,7 @@ func TestSupplyIsTold(t *testing.T) {
 			}
 		}
 		if step.buy < 0 {
-			must(t, http.StatusOK, http.MethodPost, nodes[0].Ops, "/v1/skus/"+sku+"/restock", "supply", map[string]int{"quantity": -step.buy})
+			apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[0].Ops, "/v1/skus/"+sku+"/restock", "supply", map[string]int{"quantity": -step.buy})
 		}
 		for told := ""; told == ""; {
 			e, err, _ := next()

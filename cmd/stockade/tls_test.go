@@ -14,6 +14,10 @@ import (
 
 	"stockade/cmd/stockade/server"
 	"stockade/internal/certs"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/client"
 )
 
@@ -28,23 +32,23 @@ func certified(t *testing.T, dir string, all []*process) {
 		}
 		args = append(args, p.id+"="+host)
 	}
-	runArgs(t, args...).want(t, exitOK)
+	runArgs(t, args...).Expect(t, exitOK)
 }
 
 // TestCertificatesMadeAgain: a name alone is one of those that are there, whose addresses stay. A typing mistake makes none.
 func TestCertificatesMadeAgain(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "certs")
-	runArgs(t, "certs", "make", dir, "a=a.shop", "b=10.0.0.2").want(t, exitOK)
-	before := readText(t, filepath.Join(dir, "b", "tls.crt"))
-	runArgs(t, "certs", "make", dir, "a", "x").want(t, exitError, "x has no certificate to renew", "x=10.0.0.9")
-	if r := runArgs(t, "certs", "make", dir, "a"); r.stdout != filepath.Join(dir, "a")+"\n" {
+	runArgs(t, "certs", "make", dir, "a=a.shop", "b=10.0.0.2").Expect(t, exitOK)
+	before := testfile.Read(t, filepath.Join(dir, "b", "tls.crt"))
+	runArgs(t, "certs", "make", dir, "a", "x").Expect(t, exitError, "x has no certificate to renew", "x=10.0.0.9")
+	if r := runArgs(t, "certs", "make", dir, "a"); r.Stdout != filepath.Join(dir, "a")+"\n" {
 		t.Errorf("%+v", r)
 	}
 	again, err := certs.Open(filepath.Join(dir, "a"), false)
 	if err != nil || again.Covers("a.shop") != nil || again.Covers("10.0.0.2") == nil {
 		t.Errorf("%v; a.shop: %v", err, again.Covers("a.shop"))
 	}
-	if _, err := os.Stat(filepath.Join(dir, "x")); err == nil || readText(t, filepath.Join(dir, "b", "tls.crt")) != before {
+	if _, err := os.Stat(filepath.Join(dir, "x")); err == nil || testfile.Read(t, filepath.Join(dir, "b", "tls.crt")) != before {
 		t.Error("others were made too")
 	}
 }
@@ -74,7 +78,7 @@ func TestSecurityChangesWhileItSells(t *testing.T) {
 	certified(t, dir, all)
 	sold := map[string]int64{"plain": 0, "both": 0, "secure": 0} // by SKU
 	for sku := range sold {
-		must(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": 1_000_000})
+		apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": 1_000_000})
 	}
 	var addrs []string
 	for _, p := range all {
@@ -87,21 +91,21 @@ func TestSecurityChangesWhileItSells(t *testing.T) {
 		}
 	})
 	r := runArgs(t, "doctor", "--ops-url", "https://"+nodes[1].Ops, "--certs", dir)
-	if !strings.Contains(r.stdout, "node n1 also accepts connections without TLS") || !strings.Contains(router.logTail(), "--accept-plain") {
-		t.Errorf("it is not said that plain connections are accepted: %s", r.stdout)
+	if !strings.Contains(r.Stdout, "node n1 also accepts connections without TLS") || !strings.Contains(router.logTail(), "--accept-plain") {
+		t.Errorf("it is not said that plain connections are accepted: %s", r.Stdout)
 	}
 
 	// Clients get a token before they need it, and no certificate.
 	made := runArgs(t, "token", "make", "shop", "--role", "sell", "--ops-url", "https://"+nodes[1].Ops, "--certs", filepath.Join(dir, "n2"))
-	made.want(t, exitOK)
-	must(t, http.StatusOK, http.MethodGet, nodes[1].HTTP, "/v1/skus/plain/availability", "", nil)
+	made.Expect(t, exitOK)
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[1].HTTP, "/v1/skus/plain/availability", "", nil)
 	trust := func() client.Config {
 		c, err := certs.ForClient(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
 		c.Certificates = nil
-		return client.Config{Nodes: addrs, FixedNodes: true, TLS: c, Token: strings.TrimSpace(made.stdout)}
+		return client.Config{Nodes: addrs, FixedNodes: true, TLS: c, Token: strings.TrimSpace(made.Stdout)}
 	}
 	sold["both"] = sellWhile(t, trust(), "both", func(sold *atomic.Int64) {
 		for _, p := range all {
@@ -123,12 +127,12 @@ func TestSecurityChangesWhileItSells(t *testing.T) {
 	})
 	for sku, want := range sold {
 		r := runArgs(t, "sku", "get", sku, "--ops-url", "https://"+nodes[1].Ops, "--certs", filepath.Join(dir, "n2"), "--json")
-		if !strings.Contains(r.stdout, fmt.Sprintf(`"reserved":%d,`, want)) {
-			t.Errorf("%d of %s were sold: %s %s", want, sku, r.stdout, r.stderr)
+		if !strings.Contains(r.Stdout, fmt.Sprintf(`"reserved":%d,`, want)) {
+			t.Errorf("%d of %s were sold: %s %s", want, sku, r.Stdout, r.Stderr)
 		}
 	}
-	runArgs(t, "health", "--ops-url", "http://"+nodes[1].Ops).want(t, exitError, "400", "use https://")
-	runArgs(t, "health", "--ops-url", "https://"+nodes[1].Ops).want(t, exitError, "--certs or STOCKADE_CERTS")
+	runArgs(t, "health", "--ops-url", "http://"+nodes[1].Ops).Expect(t, exitError, "400", "use https://")
+	runArgs(t, "health", "--ops-url", "https://"+nodes[1].Ops).Expect(t, exitError, "--certs or STOCKADE_CERTS")
 }
 
 // changeSecurity does one step of changing the gossip keys and the authority, and waits until all
@@ -138,18 +142,18 @@ func changeSecurity(t *testing.T, dir string, all []*process, step int, keys, au
 	file := filepath.Join(dir, server.GossipKeys)
 	args := []string{"cluster", "keys", keys, "--gossip-key-file", file}
 	if keys != "add" {
-		names := strings.Fields(runArgs(t, "cluster", "keys", "list", "--gossip-key-file", file).stdout)
+		names := strings.Fields(runArgs(t, "cluster", "keys", "list", "--gossip-key-file", file).Stdout)
 		args = append(args, names[len(names)-1]) // the one that is not sent with
 	}
-	runArgs(t, args...).want(t, exitOK)
+	runArgs(t, args...).Expect(t, exitOK)
 	for _, p := range all {
-		if err := os.WriteFile(filepath.Join(dir, p.id, server.GossipKeys), []byte(readText(t, file)), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, p.id, server.GossipKeys), []byte(testfile.Read(t, file)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	runArgs(t, "certs", authority, dir).want(t, exitOK)
+	runArgs(t, "certs", authority, dir).Expect(t, exitOK)
 	for _, p := range all {
-		eventually(t, p.id+" takes over the change", startTimeout, func() error {
+		await.Eventually(t, p.id+" takes over the change", clitest.Timeout, func() error {
 			for _, msg := range []string{"reloaded the gossip keys", "reloaded the certificates"} {
 				if n := strings.Count(p.logTail(), msg); n < step {
 					return errors.New(msg + " only " + fmt.Sprint(n) + " times")

@@ -15,6 +15,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -42,7 +44,7 @@ func TestTraceOfAReservation(t *testing.T) {
 		}
 	}))
 	defer receiver.Close()
-	dev := startArgs(t, onFreePorts("dev", "--in-use", "2", "--otlp", receiver.URL, "--seed", "a=100,b=100")...)
+	dev := startArgs(t, clitest.OnFreePorts("dev", "--in-use", "2", "--otlp", receiver.URL, "--seed", "a=100,b=100")...)
 	router := idleNode(t, dev.addrs.Ops)
 
 	// He is the first whose unit is not held at the anchor.
@@ -50,8 +52,8 @@ func TestTraceOfAReservation(t *testing.T) {
 	buyer := 0
 	for !slices.ContainsFunc(b.Buckets, func(at api.Bucket) bool { return at.Reserved > 0 && at.Shard != int(allocator.Anchor("b", 2)) }) {
 		buyer++
-		must(t, http.StatusCreated, http.MethodPost, router.HTTP, "/v1/reservations", "", api.ReserveRequest{SKU: "b", Quantity: 1, BuyerID: fmt.Sprint(buyer)})
-		must(t, http.StatusOK, http.MethodGet, dev.addrs.Ops, "/v1/skus/b?consistency=strong", "", nil).into(t, &b)
+		apitest.MustCall(t, http.StatusCreated, http.MethodPost, router.HTTP, "/v1/reservations", "", api.ReserveRequest{SKU: "b", Quantity: 1, BuyerID: fmt.Sprint(buyer)})
+		apitest.MustCall(t, http.StatusOK, http.MethodGet, dev.addrs.Ops, "/v1/skus/b?consistency=strong", "", nil).Decode(t, &b)
 	}
 
 	const trace, sender = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
@@ -60,8 +62,8 @@ func TestTraceOfAReservation(t *testing.T) {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+router.HTTP+"/v1/reservations", strings.NewReader(body))
 		r.RequestURI = "" // it is a client's
 		r.Header = http.Header{"Content-Type": {"application/json"}, "Traceparent": {parent}}
-		if a, err := send(caller, r); err != nil || a.status != http.StatusCreated {
-			t.Fatalf("reserve %s: %v, %d %s", sku, err, a.status, a.body)
+		if a, err := apitest.Send(apitest.Client, r); err != nil || a.Status != http.StatusCreated {
+			t.Fatalf("reserve %s: %v, %d %s", sku, err, a.Status, a.Body)
 		}
 	}
 	dev.stop(t, exitOK) // sends what has ended
@@ -109,7 +111,7 @@ func wayTo(spans map[string]told, s told) string {
 func idleNode(t *testing.T, ops string) api.Node {
 	t.Helper()
 	var cluster api.Cluster
-	must(t, http.StatusOK, http.MethodGet, ops, "/v1/cluster", "", nil).into(t, &cluster)
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, ops, "/v1/cluster", "", nil).Decode(t, &cluster)
 	i := slices.IndexFunc(cluster.Nodes, func(n api.Node) bool {
 		return !slices.ContainsFunc(cluster.Shards, func(s api.Shard) bool { return s.Leader != nil && *s.Leader == n.ID })
 	})

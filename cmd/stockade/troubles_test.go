@@ -15,6 +15,11 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
 )
 
 const (
@@ -92,7 +97,7 @@ func newLab(t *testing.T, m *machines, seed uint64) *lab {
 	startAll(t, all)
 	l.chaos = &chaos{t: t, seed: seed, nodes: nodes, campaign: newCampaign(t, seed, nodes, true)}
 	l.campaign.doors, l.campaign.buyers = all, troubleBuyers
-	must(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/queue", "", map[string]any{"on_hand": 1_000_000})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/queue", "", map[string]any{"on_hand": 1_000_000})
 	l.queue = startQueue(t, m.network+"254", filepath.Join(l.certs, "ca.crt"), []*process{l.router, nodes[0]}, "queue", 10)
 	l.watch(all)
 	return l
@@ -106,7 +111,7 @@ func (l *lab) watch(all []*process) {
 	}
 	token := l.admin("token", "make", "prometheus", "--role", "read")
 	l.pages = &pages{of: all, began: time.Now(), prom: startPrometheus(l.t, map[string]string{
-		"ca.crt":               readText(l.t, filepath.Join(l.certs, "ca.crt")),
+		"ca.crt":               testfile.Read(l.t, filepath.Join(l.certs, "ca.crt")),
 		"token":                token,
 		"haproxy.yml":          fmt.Sprintf("- targets: [%q]\n", l.network+"254:8405"),
 		"targets/stockade.yml": fmt.Sprintf("- targets: [%s]\n", strings.Join(targets, ", ")),
@@ -132,7 +137,7 @@ func (l *lab) watch(all []*process) {
 	for _, p := range all {
 		l.campaign.clients.Go(func() {
 			for !l.campaign.over.Load() {
-				_, _ = call(http.MethodGet, p.Ops, "/readyz", "", nil) // as HAProxy, which has its own opinion
+				_, _ = apitest.Call(http.MethodGet, p.Ops, "/readyz", "", nil) // as HAProxy, which has its own opinion
 				<-time.After(2 * time.Second)
 			}
 		})
@@ -150,10 +155,10 @@ func (l *lab) urls() string {
 // admin runs a command until it succeeds, and gives what it prints.
 func (l *lab) admin(args ...string) (out string) {
 	args = append(args, "--ops-url", l.urls(), "--certs", filepath.Join(l.certs, "n1"))
-	err := soon(startTimeout, func() error {
+	err := await.Poll(clitest.Timeout, func() error {
 		r := runArgs(l.t, args...)
-		if out = r.stdout; r.code != exitOK {
-			return errors.New(r.stderr)
+		if out = r.Stdout; r.Code != exitOK {
+			return errors.New(r.Stderr)
 		}
 		return nil
 	})
@@ -207,7 +212,7 @@ func (l *lab) suffer(lasts time.Duration) {
 			}
 			l.t.Logf("all buyers at HAProxy were served after %v", served)
 			l.t.Logf("%s it took %v, and all worked after %v",
-				time.Now().Format(time.TimeOnly), time.Since(began).Round(time.Second), l.progress(startTimeout))
+				time.Now().Format(time.TimeOnly), time.Since(began).Round(time.Second), l.progress(clitest.Timeout))
 			<-time.After(troubleRest)
 		}
 	}
@@ -319,8 +324,8 @@ func (l *lab) fullMemory() {
 		a.restart(l.t)
 		<-time.After(90 * time.Second)
 	})
-	page, err := call(http.MethodGet, a.Ops, "/metrics", "", nil)
-	l.t.Logf("%s uses %s of its memory (%v)", a.id, memoryUsed.FindSubmatch(page.body), err)
+	page, err := apitest.Call(http.MethodGet, a.Ops, "/metrics", "", nil)
+	l.t.Logf("%s uses %s of its memory (%v)", a.id, memoryUsed.FindSubmatch(page.Body), err)
 	a.within = usual
 	a.restart(l.t)
 }
@@ -334,7 +339,7 @@ func (l *lab) upgraded() {
 	for _, p := range l.nodes {
 		l.admin("cluster", "drain", p.id, "--wait")
 		p.restart(l.t)
-		runArgs(l.t, "health", "--wait", "60s", "--ops-url", "https://"+p.Ops, "--certs", filepath.Join(l.certs, p.id)).want(l.t, exitOK)
+		runArgs(l.t, "health", "--wait", "60s", "--ops-url", "https://"+p.Ops, "--certs", filepath.Join(l.certs, p.id)).Expect(l.t, exitOK)
 		l.admin("cluster", "undrain", p.id)
 	}
 }
@@ -413,13 +418,13 @@ func (l *lab) losesHistory(t *testing.T) {
 	reserve := func(at *process, key string) (ids map[string]bool) {
 		ids = map[string]bool{}
 		for i := range 100 {
-			got, err := insist([]*process{at}, 0, startTimeout, func(p *process) (answer, error) {
-				return call(http.MethodPost, p.HTTP, "/v1/reservations", fmt.Sprint(key, i), map[string]any{"sku": plenty, "quantity": 1})
+			got, err := insist([]*process{at}, 0, clitest.Timeout, func(p *process) (apitest.Response, error) {
+				return apitest.Call(http.MethodPost, p.HTTP, "/v1/reservations", fmt.Sprint(key, i), map[string]any{"sku": plenty, "quantity": 1})
 			})
-			if id := reservationID.FindSubmatch(got.body); err == nil && id != nil {
+			if id := reservationID.FindSubmatch(got.Body); err == nil && id != nil {
 				ids[string(id[1])] = true
 			} else {
-				t.Errorf("reserve: %s %v", got.body, err)
+				t.Errorf("reserve: %s %v", got.Body, err)
 			}
 		}
 		return ids
@@ -445,7 +450,7 @@ func (l *lab) losesHistory(t *testing.T) {
 
 // says waits until a process has a line in the end of its log.
 func (l *lab) says(p *process, line string) {
-	err := soon(startTimeout, func() error {
+	err := await.Poll(clitest.Timeout, func() error {
 		if tail := p.logTail(); !strings.Contains(tail, line) {
 			return errors.New(tail)
 		}
@@ -466,6 +471,6 @@ func (l *lab) found(format string, args ...any) {
 func (l *lab) backups(t *testing.T) {
 	t.Helper()
 	r := runArgs(t, "backup", "verify", l.saved)
-	r.want(t, exitOK)
-	t.Logf("backups:\n%s\n%s", r.stdout, readText(t, filepath.Join(l.saved, "log")))
+	r.Expect(t, exitOK)
+	t.Logf("backups:\n%s\n%s", r.Stdout, testfile.Read(t, filepath.Join(l.saved, "log")))
 }

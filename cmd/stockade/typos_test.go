@@ -26,8 +26,8 @@ func expectNoRequests(t *testing.T) {
 func suggestionFor(t *testing.T, args string) string {
 	t.Helper()
 	r := runArgs(t, strings.Fields(args)...)
-	r.want(t, exitUsage, "unknown ")
-	_, suggestion, _ := strings.Cut(strings.ToLower(r.stderr), "did you mean ")
+	r.Expect(t, exitUsage, "unknown ")
+	_, suggestion, _ := strings.Cut(strings.ToLower(r.Stderr), "did you mean ")
 	suggestion, _, _ = strings.Cut(suggestion, "?")
 	return suggestion
 }
@@ -65,10 +65,10 @@ func TestOnlyCloseMatchesAreSuggested(t *testing.T) {
 
 func TestArgumentHints(t *testing.T) {
 	expectNoRequests(t)
-	runArgs(t, "sku", "put", "mug", "5").want(t, exitUsage, "pass --on-hand 5")
-	runArgs(t, "sku", "adjust", "mug", "-3").want(t, exitUsage, "pass --delta -3")
+	runArgs(t, "sku", "put", "mug", "5").Expect(t, exitUsage, "pass --on-hand 5")
+	runArgs(t, "sku", "adjust", "mug", "-3").Expect(t, exitUsage, "pass --delta -3")
 	for _, topic := range []string{"", "sku", "sku get", "sku get mug", "backup file", "help"} {
-		runArgs(t, strings.Fields("help "+topic)...).want(t, exitOK)
+		runArgs(t, strings.Fields("help "+topic)...).Expect(t, exitOK)
 	}
 }
 
@@ -136,8 +136,8 @@ func TestDestructiveCommandsAreMarked(t *testing.T) {
 
 func TestExplainSuggestsOnlyCloseCodes(t *testing.T) {
 	r := runArgs(t, "explain", "xyzzy")
-	if r.want(t, exitError, "stockade explain"); strings.Contains(r.stderr, "did you mean") {
-		t.Error(r.stderr)
+	if r.Expect(t, exitError, "stockade explain"); strings.Contains(r.Stderr, "did you mean") {
+		t.Error(r.Stderr)
 	}
 }
 
@@ -154,8 +154,8 @@ func TestMakeIsCreate(t *testing.T) {
 	for _, name := range []string{"create", "make"} {
 		dir := filepath.Join(t.TempDir(), "certs")
 		r := runArgs(t, "certs", name, dir, "a=127.0.0.1")
-		if r.want(t, exitOK); r.stdout != filepath.Join(dir, "a")+"\n" {
-			t.Errorf("certs %s prints %q", name, r.stdout)
+		if r.Expect(t, exitOK); r.Stdout != filepath.Join(dir, "a")+"\n" {
+			t.Errorf("certs %s prints %q", name, r.Stdout)
 		}
 	}
 }

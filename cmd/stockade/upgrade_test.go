@@ -18,6 +18,10 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
@@ -53,7 +57,7 @@ func upgradeFrom(t *testing.T, from *release) {
 	u.restart(u.nodes[1], old)
 	u.restart(u.nodes[2], "")
 	early := runArgs(t, "cluster", "upgrade", "--ops-url", "http://"+u.nodes[0].Ops)
-	early.want(t, exitError, "(waiting for "+u.nodes[1].id+")")
+	early.Expect(t, exitError, "(waiting for "+u.nodes[1].id+")")
 	u.restart(u.nodes[1], "")
 
 	// A rollback is possible even after all nodes were upgraded, and from snapshots that the new version wrote.
@@ -117,7 +121,7 @@ func startReleased(t *testing.T, from *release) *upgrade {
 	begin(u.router)
 	u.shop = &shop{t: t, all: append([]*process{u.router}, u.nodes...)}
 	u.campaign = newCampaign(t, 1, u.nodes, from.format >= format.Receipts)
-	u.scenarios = &scenarioDriver{t: t, client: caller}
+	u.scenarios = &scenarioDriver{t: t, client: apitest.Client}
 	for _, p := range u.shop.all {
 		u.scenarios.servers = append(u.scenarios.servers, p.addresses)
 	}
@@ -130,7 +134,7 @@ func (u *upgrade) restart(p *process, program string) {
 	u.t.Logf("restarting %s with %s", p.id, cmp.Or(program, "the current version"))
 	p.stop(u.t)
 	p.begin(u.t, program)
-	runArgs(u.t, "health", "--wait", startTimeout.String(), "--ops-url", "http://"+p.Ops).want(u.t, exitOK)
+	runArgs(u.t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+p.Ops).Expect(u.t, exitOK)
 	u.healed = append(u.healed, time.Now())
 	if p != u.router {
 		u.lead(p)
@@ -143,10 +147,10 @@ func (u *upgrade) lead(node *process) {
 	u.t.Helper()
 	for shard := 0; shard < len(clusterOf(u.t, node).Shards); shard += 2 {
 		path := fmt.Sprintf("/v1/cluster/shards/%d/handoff?to=%s", shard, node.id)
-		eventually(u.t, "POST "+path+" succeeds", startTimeout, func() error {
-			a, err := call(http.MethodPost, node.Ops, path, "", nil)
-			if err == nil && a.status >= http.StatusMultipleChoices {
-				return fmt.Errorf("%d %s", a.status, a.body)
+		await.Eventually(u.t, "POST "+path+" succeeds", clitest.Timeout, func() error {
+			a, err := apitest.Call(http.MethodPost, node.Ops, path, "", nil)
+			if err == nil && a.Status >= http.StatusMultipleChoices {
+				return fmt.Errorf("%d %s", a.Status, a.Body)
 			}
 			return err
 		})
@@ -197,7 +201,7 @@ func (u *upgrade) switchSales(action string, want int) {
 func (u *upgrade) expectSales(want int) {
 	u.t.Helper()
 	body := []byte(`{"sku":"` + shopProbe + `","quantity":1}`)
-	eventually(u.t, fmt.Sprintf("reserve requests return %d", want), startTimeout, func() error {
+	await.Eventually(u.t, fmt.Sprintf("reserve requests return %d", want), clitest.Timeout, func() error {
 		for range 12 {
 			c := u.scenarios.send(recordedCall{Method: http.MethodPost, Path: "/v1/reservations", Body: body})
 			if c.Status != want {
@@ -212,7 +216,7 @@ func (u *upgrade) expectSales(want int) {
 // A shard checks every 30 to 60 seconds whether a snapshot is due.
 func waitForSnapshots(t *testing.T, node *process, since time.Time, shards int) {
 	t.Helper()
-	eventually(t, node.id+" writes snapshots", 3*startTimeout, func() error {
+	await.Eventually(t, node.id+" writes snapshots", 3*clitest.Timeout, func() error {
 		written := make(map[string]bool)
 		err := filepath.WalkDir(node.data(), func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.Name() != "state.bin" || strings.HasSuffix(filepath.Dir(path), ".tmp") {
@@ -234,7 +238,7 @@ func waitForSnapshots(t *testing.T, node *process, since time.Time, shards int) 
 // finishUpgrade has the cluster of some nodes use the newest format.
 func finishUpgrade(t *testing.T, nodes ...*process) {
 	t.Helper()
-	runArgs(t, "cluster", "upgrade", "--ops-url", "http://"+nodes[0].Ops).want(t, exitOK)
+	runArgs(t, "cluster", "upgrade", "--ops-url", "http://"+nodes[0].Ops).Expect(t, exitOK)
 	for _, p := range nodes {
 		uses(t, p, format.Newest)
 	}
@@ -243,7 +247,7 @@ func finishUpgrade(t *testing.T, nodes ...*process) {
 // uses waits until a node writes a format.
 func uses(t *testing.T, p *process, f format.Version) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%s writes format %d", p.id, f), startTimeout, func() error {
+	await.Eventually(t, fmt.Sprintf("%s writes format %d", p.id, f), clitest.Timeout, func() error {
 		if now := clusterOf(t, p).Format; now != int(f) {
 			return fmt.Errorf("it writes format %d", now)
 		}
@@ -270,7 +274,7 @@ func (p *process) begin(t *testing.T, program string) {
 
 func clusterOf(t *testing.T, p *process) (c api.Cluster) {
 	t.Helper()
-	must(t, http.StatusOK, http.MethodGet, p.Ops, "/v1/cluster", "", nil).into(t, &c)
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, p.Ops, "/v1/cluster", "", nil).Decode(t, &c)
 	return c
 }
 
@@ -300,9 +304,9 @@ const (
 
 func (s *shop) open() {
 	s.t.Helper()
-	must(s.t, http.StatusCreated, http.MethodPut, s.all[0].Ops, "/v1/skus/"+shopTee, "", map[string]any{"on_hand": 1000, "max_per_buyer": 1})
-	must(s.t, http.StatusCreated, http.MethodPut, s.all[0].Ops, "/v1/skus/"+shopMug, "", map[string]any{"on_hand": 1000})
-	must(s.t, http.StatusCreated, http.MethodPut, s.all[0].Ops, "/v1/skus/"+shopProbe, "", map[string]any{"on_hand": 1_000_000})
+	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.all[0].Ops, "/v1/skus/"+shopTee, "", map[string]any{"on_hand": 1000, "max_per_buyer": 1})
+	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.all[0].Ops, "/v1/skus/"+shopMug, "", map[string]any{"on_hand": 1000})
+	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.all[0].Ops, "/v1/skus/"+shopProbe, "", map[string]any{"on_hand": 1_000_000})
 }
 
 // visit has a new buyer buy a cart and return a part. Then it repeats all that was ever asked.
@@ -320,8 +324,8 @@ func (s *shop) visit() {
 			s.same(q, s.insist(p, 0, q.path, q.key, q.body))
 		}
 		more := api.ReserveRequest{SKU: shopTee, Quantity: 1, BuyerID: fmt.Sprintf("buyer-%d", (n+i)%len(s.sold))}
-		if a := s.insist(p, http.StatusConflict, "/v1/reservations", "", more); !bytes.Contains(a.body, []byte("buyer-limit-exceeded")) {
-			s.t.Errorf("%s lets a buyer have more: %s", p.id, a.body)
+		if a := s.insist(p, http.StatusConflict, "/v1/reservations", "", more); !bytes.Contains(a.Body, []byte("buyer-limit-exceeded")) {
+			s.t.Errorf("%s lets a buyer have more: %s", p.id, a.Body)
 		}
 	}
 }
@@ -330,26 +334,28 @@ func (s *shop) visit() {
 func (s *shop) ask(path, key string, body any) map[string]any {
 	s.t.Helper()
 	q := question{path: path, key: key, body: body}
-	s.insist(s.all[len(s.asked)%len(s.all)], 0, path, key, body).into(s.t, &q.first)
+	s.insist(s.all[len(s.asked)%len(s.all)], 0, path, key, body).Decode(s.t, &q.first)
 	s.asked = append(s.asked, q)
 	return q.first
 }
 
 // insist sends a request to a process until it has a final answer.
-func (s *shop) insist(p *process, want int, path, key string, body any) answer {
+func (s *shop) insist(p *process, want int, path, key string, body any) apitest.Response {
 	s.t.Helper()
-	a, err := insist([]*process{p}, 0, startTimeout, func(p *process) (answer, error) { return call(http.MethodPost, p.HTTP, path, key, body) })
-	if err != nil || want != 0 && a.status != want || want == 0 && a.status >= http.StatusBadRequest {
-		s.t.Fatalf("%s %s, key %s: %v, %d %s", p.id, path, key, err, a.status, a.body)
+	a, err := insist([]*process{p}, 0, clitest.Timeout, func(p *process) (apitest.Response, error) {
+		return apitest.Call(http.MethodPost, p.HTTP, path, key, body)
+	})
+	if err != nil || want != 0 && a.Status != want || want == 0 && a.Status >= http.StatusBadRequest {
+		s.t.Fatalf("%s %s, key %s: %v, %d %s", p.id, path, key, err, a.Status, a.Body)
 	}
 	return a
 }
 
 // same compares an answer with the first one.
-func (s *shop) same(q question, a answer) {
+func (s *shop) same(q question, a apitest.Response) {
 	s.t.Helper()
 	var now map[string]any
-	a.into(s.t, &now)
+	a.Decode(s.t, &now)
 	want := maps.Clone(q.first)
 	if now["status_now"] == string(api.StatusConfirmed) && s.finalized {
 		// Since format 6, the replay of a reserve request shows what remains of the sale.
@@ -372,7 +378,7 @@ func (s *shop) read(program string) *exec.Cmd {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
-	eventually(s.t, "events come", startTimeout, func() error {
+	await.Eventually(s.t, "events come", clitest.Timeout, func() error {
 		f, err := os.Stat(s.eventsFile())
 		if err == nil && f.Size() == 0 {
 			err = errors.New("there are none")
@@ -394,13 +400,13 @@ func (s *shop) close(reader *exec.Cmd) {
 	want := make(map[string]string)
 	for _, id := range s.sold {
 		var r api.Reservation
-		must(s.t, http.StatusOK, http.MethodGet, s.all[0].HTTP, "/v1/reservations/"+id, "", nil).into(s.t, &r)
+		apitest.MustCall(s.t, http.StatusOK, http.MethodGet, s.all[0].HTTP, "/v1/reservations/"+id, "", nil).Decode(s.t, &r)
 		r.Returned = nil // the released version does not write it down
 		want[id] = row(&r)
 	}
-	eventually(s.t, "all events were read", startTimeout, func() error {
+	await.Eventually(s.t, "all events were read", clitest.Timeout, func() error {
 		got, seen := make(map[string]string), make(map[string]bool)
-		for line := range strings.Lines(readText(s.t, s.eventsFile())) {
+		for line := range strings.Lines(testfile.Read(s.t, s.eventsFile())) {
 			var e api.Event
 			if err := json.Unmarshal([]byte(line), &e); err != nil {
 				return err // it is being written

@@ -11,13 +11,16 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
 // eventCursor returns the current position of a process's event stream.
 func eventCursor(t *testing.T, p *process) (cursor string) {
 	t.Helper()
-	eventually(t, p.id+" reports a cursor", startTimeout, func() error {
+	await.Eventually(t, p.id+" reports a cursor", clitest.Timeout, func() error {
 		events, err := readEvents(p, "")
 		if err == nil {
 			cursor = events[len(events)-1].Cursor
@@ -30,7 +33,7 @@ func eventCursor(t *testing.T, p *process) (cursor string) {
 // expectSameEvents waits until all processes report the same events of the scenarios after a cursor.
 func expectSameEvents(t *testing.T, all []*process, cursor string) {
 	t.Helper()
-	eventually(t, "all processes report the same events", startTimeout, func() error {
+	await.Eventually(t, "all processes report the same events", clitest.Timeout, func() error {
 		var first map[string]string
 		for i, p := range all {
 			events, err := readEvents(p, cursor)
@@ -61,11 +64,11 @@ func readEvents(p *process, cursor string) (events []api.Event, err error) {
 		return nil, err
 	}
 	request.Header.Set("X-Timeout-Ms", "150")
-	got, err := send(caller, request)
-	if err != nil || got.status != http.StatusOK || len(got.body) == 0 {
-		return nil, errors.Join(err, fmt.Errorf("%s returned %d %s", p.id, got.status, got.body))
+	got, err := apitest.Send(apitest.Client, request)
+	if err != nil || got.Status != http.StatusOK || len(got.Body) == 0 {
+		return nil, errors.Join(err, fmt.Errorf("%s returned %d %s", p.id, got.Status, got.Body))
 	}
-	for line := range bytes.Lines(got.body) {
+	for line := range bytes.Lines(got.Body) {
 		var event api.Event
 		if err := json.Unmarshal(line, &event); err != nil {
 			return nil, err

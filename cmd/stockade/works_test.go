@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/apitest"
 	"stockade/router/api"
 )
 
@@ -33,15 +34,15 @@ func (w *works) look(nodes []*process) (applied map[int]uint64, err error) {
 	if w.most == nil {
 		w.most, w.before = map[int]uint64{}, map[int]uint64{}
 	}
-	client := &http.Client{Timeout: lookTimeout, Transport: caller.Transport}
+	client := &http.Client{Timeout: lookTimeout, Transport: apitest.Client.Transport}
 	for _, p := range nodes {
-		a, failed := callBy(client, http.MethodGet, p.Ops, "/v1/cluster", "", nil)
-		if failed == nil && a.status != http.StatusOK {
-			failed = fmt.Errorf("%s: %d %s", p.id, a.status, a.body)
+		a, failed := apitest.CallWith(client, http.MethodGet, p.Ops, "/v1/cluster", "", nil)
+		if failed == nil && a.Status != http.StatusOK {
+			failed = fmt.Errorf("%s: %d %s", p.id, a.Status, a.Body)
 		}
 		var view api.Cluster
 		if failed == nil {
-			failed = json.Unmarshal(a.body, &view)
+			failed = json.Unmarshal(a.Body, &view)
 		}
 		if failed == nil {
 			return w.note(&view), nil

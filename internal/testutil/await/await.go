@@ -1,0 +1,38 @@
+// Package await lets a test wait for a condition by polling it in real time.
+package await
+
+import (
+	"context"
+	"testing"
+	"time"
+)
+
+const pollInterval = 20 * time.Millisecond
+
+// Eventually calls check until it returns nil. It fails the test if that takes longer than timeout. The condition
+// describes what the test is waiting for.
+func Eventually(t *testing.T, condition string, timeout time.Duration, check func() error) {
+	t.Helper()
+	if err := Poll(timeout, check); err != nil {
+		t.Fatalf("timed out after %v waiting for %q: %v", timeout, condition, err)
+	}
+}
+
+// Poll calls check until it returns nil. If that takes longer than timeout, Poll returns the last error.
+func Poll(timeout time.Duration, check func() error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	tick := time.NewTicker(pollInterval)
+	defer tick.Stop()
+	for {
+		err := check()
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
