@@ -57,8 +57,8 @@ check: test deps lint-clients test-packages test-containers ## Run everything th
 	@$(MAKE) --no-print-directory -j2 --output-sync=recurse -o deps check-waiting check-computing console
 
 check-waiting:
-	@$(TEST) -timeout 20m ./cmd/stockade
-	@$(TEST) ./bench ./deploy/dashboards
+	@$(TEST) -timeout 20m ./tests/e2e
+	@$(TEST) ./cmd/stockade ./bench ./deploy/dashboards
 
 check-computing:
 	@nice -n 19 $(MAKE) -o deps lint-go manifests sim systems SEEDS=1500 MOMENTS=40 CLUSTERS=4 BULK_SKUS=2100 TIMEOUT=15m
@@ -104,7 +104,7 @@ lint-go:
 systems: OTHER = -gcflags='all=-N -l'
 systems: ## Compile and vet for macOS and Windows
 	@GOOS=darwin GOARCH=arm64 $(GO) vet $(OTHER) ./...
-	@GOOS=windows GOARCH=amd64 $(GO) vet $(OTHER) $$($(GO) list ./... | grep -v '/cmd/stockade$$')
+	@GOOS=windows GOARCH=amd64 $(GO) vet $(OTHER) $$($(GO) list ./... | grep -v -e '/cmd/stockade$$' -e '/tests/e2e$$')
 	@GOOS=windows GOARCH=amd64 $(GO) build $(OTHER) -o /dev/null ./cmd/stockade
 
 # All states of transfers, refusals and pulls: see tests/model/README.md. What it finds depends on these
@@ -122,14 +122,14 @@ sim: ## Run the simulators: SEEDS protocol runs (default 10000), MOMENTS power f
 	  CLUSTERSIM_SEEDS=$(CLUSTERS) CLUSTERSIM_FAULTS=60 CLUSTERSIM_BULK_SKUS=$(BULK_SKUS) $(TEST) -timeout $(TIMEOUT) -count 1 -v ./tests/clustersim
 
 # It has networks and disks of its own, which end with it.
-chaos: deps ## Inject faults under load for MINUTES (default 10) and check responses and alerts; 60 minutes cover each fault several times (requires root)
+chaos: deps build ## Inject faults under load for MINUTES (default 10) and check responses and alerts; 60 minutes cover each fault several times (requires root)
 	$(call install,ip:iproute2 iptables:iptables)
-	@CHAOS_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -exec 'unshare --net --mount' -run '^TestTroubles$$' -v ./cmd/stockade
-	@CHAOS_MINUTES=$(MINUTES) $(GO) test -count 1 -run '^TestOutage$$' -v ./cmd/stockade
+	@CHAOS_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -exec 'unshare --net --mount' -run '^TestTroubles$$' -v ./tests/e2e
+	@CHAOS_MINUTES=$(MINUTES) $(GO) test -count 1 -run '^TestOutage$$' -v ./tests/e2e
 
 soak: MINUTES = 60
 soak: ## Apply a steady load for MINUTES (default 60) and monitor memory, disk, file descriptors and goroutines
-	@SOAK_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -run '^TestSoak$$' -v ./cmd/stockade
+	@SOAK_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -run '^TestSoak$$' -v ./tests/e2e
 
 console: deps ## Test the console in a browser during a demo sale (2 minutes); set PICTURES to a directory to save screenshots
 	@mkdir -p $(or $(PICTURES),.) && cd tests/browser && CONSOLE_PICTURES=$(abspath $(PICTURES)) $(TEST) -count 1 -timeout 10m .
@@ -155,14 +155,14 @@ test-systemd: ## Test the package under systemd in a container; the first run do
 	@deploy/systemd/test.sh
 
 alerts: deps ## Check with Prometheus that each fault triggers its alert, and that a rolling restart triggers none (6 minutes)
-	@ALERTS=1 $(GO) test -count 1 -run '^(TestPrometheus|TestRareAlerts)$$' -v ./cmd/stockade
+	@ALERTS=1 $(GO) test -count 1 -run '^(TestPrometheus|TestRareAlerts)$$' -v ./tests/e2e
 
 failover: ## Measure failover time: kill a leader KILLS times (default 50) under load, sent through ROUTERS standalone routers (default 0)
-	@FAILOVER_KILLS=$(KILLS) FAILOVER_ROUTERS=$(ROUTERS) $(GO) test -timeout 24h -count 1 -run '^TestFailover$$' -v ./cmd/stockade
+	@FAILOVER_KILLS=$(KILLS) FAILOVER_ROUTERS=$(ROUTERS) $(GO) test -timeout 24h -count 1 -run '^TestFailover$$' -v ./tests/e2e
 
 members: LIVE = 100000
 members: ## Measure the effect on clients of adding, removing, replacing and restarting nodes, with LIVE open reservations (default 100000)
-	@MEMBERS_LIVE=$(LIVE) $(GO) test -count 1 -run '^TestMembersUnderLoad$$' -v ./cmd/stockade
+	@MEMBERS_LIVE=$(LIVE) $(GO) test -count 1 -run '^TestMembersUnderLoad$$' -v ./tests/e2e
 
 mutants: ## Inject known bugs one at a time and check that a test catches each (several minutes)
 	@bench/mutants.sh

@@ -1,22 +1,12 @@
 package main
 
 import (
-	"bytes"
 	"encoding/json"
 	"strings"
 	"testing"
 
-	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
 )
-
-// runArgs runs the program as main does, with args as they would be typed.
-func runArgs(t *testing.T, args ...string) clitest.Result {
-	t.Helper()
-	var stdout, stderr bytes.Buffer
-	code := run(t.Context(), args, &stdout, &stderr)
-	return clitest.Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
-}
 
 // printed is what `config print --origins` shows of one setting: value and origin.
 func printed(t *testing.T, output, name string) (text, origin string) {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,55 +23,6 @@ import (
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
-
-// running is a run of the program that lasts.
-type running struct {
-	addrs  addresses
-	stdout *clitest.SyncBuffer
-	stderr *clitest.SyncBuffer
-	cancel context.CancelFunc
-	code   chan int
-}
-
-// startArgs runs the program in this process and waits until its address file is
-// there. It is stopped at the end of the test if it still runs.
-func startArgs(t *testing.T, args ...string) *running {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), "addrs.json")
-	ctx, cancel := context.WithCancel(t.Context())
-	r := &running{stdout: new(clitest.SyncBuffer), stderr: new(clitest.SyncBuffer), cancel: cancel, code: make(chan int, 1)}
-	go func() { r.code <- run(ctx, append(args, "--addr-file", file), r.stdout, r.stderr) }()
-	t.Cleanup(func() { r.stop(t, exitOK) })
-	await.Eventually(t, strings.Join(args, " ")+" is ready", clitest.Timeout, func() error {
-		select {
-		case code := <-r.code:
-			r.code <- code
-			t.Fatalf("%v ended with %d: %s", args, code, r.stderr)
-		default:
-		}
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return err
-		}
-		return json.Unmarshal(text, &r.addrs)
-	})
-	return r
-}
-
-// stop asks the program to stop, waits, and checks the exit code. Further calls do nothing.
-func (r *running) stop(t *testing.T, want int) {
-	t.Helper()
-	r.cancel()
-	select {
-	case code := <-r.code:
-		if code != want {
-			t.Errorf("exit code %d, want %d: %s", code, want, r.stderr)
-		}
-		r.code <- want
-	case <-time.After(clitest.Timeout):
-		t.Fatalf("it does not stop: %s", r.stderr)
-	}
-}
 
 // shell runs lines as a user would paste them.
 func shell(t *testing.T, lines []string) string {

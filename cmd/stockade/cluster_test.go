@@ -1,0 +1,36 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"stockade/router/api"
+)
+
+// A command that waits shows each thing once, and what is left of the time.
+func TestProgressOfTheCluster(t *testing.T) {
+	fills := func(shard, percent int) api.Operation {
+		return api.Operation{Node: "d", Kind: "fills", Shard: &shard, Percent: &percent}
+	}
+	awaits := func(shard int, node string) api.Operation {
+		return api.Operation{Node: node, Kind: "awaited", Shard: &shard}
+	}
+	var p clusterProgress
+	now := time.Now()
+	for i, step := range []struct {
+		left []api.Operation
+		want string
+	}{
+		{[]api.Operation{fills(0, 0), fills(1, 0)}, "- node d is receiving a replica of shard 0: 0%\n- node d is receiving a replica of shard 1: 0%\n"},
+		{[]api.Operation{fills(0, 50), fills(1, 0)}, "- node d is receiving a replica of shard 0: 50%\n2 operations pending, about 30s remaining\n"},
+		{[]api.Operation{fills(0, 50), fills(1, 0)}, ""},
+		{[]api.Operation{fills(1, 0)}, "1 operation pending, about 30s remaining\n"},
+		{[]api.Operation{awaits(0, "n3"), awaits(1, "n3"), awaits(0, "n2"), awaits(1, "n2")}, "- no quorum for shards 0-1: no response from n2, n3\n"},
+	} {
+		var got strings.Builder
+		if p.show(&got, step.left, now.Add(time.Duration(i)*10*time.Second)); got.String() != step.want {
+			t.Errorf("step %d: got %q, want %q", i, &got, step.want)
+		}
+	}
+}

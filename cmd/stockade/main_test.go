@@ -1,0 +1,101 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"stockade/cmd/stockade/server"
+	"stockade/internal/platform"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testseed"
+)
+
+// TestMain gives the tests their own temporary directory, so that leftovers on the machine, such as those of a killed
+// "stockade dev", do not affect them. The tests in this package run commands in their own process. Tests that start the
+// binary are in tests/e2e.
+func TestMain(m *testing.M) {
+	// This call executes the test binary a second time. Without it, the first "dev" would do so in the middle of the tests.
+	platform.AllowLateWakeups(time.Millisecond)
+	code := 1
+	dir, err := os.MkdirTemp("", "stockade-test-*")
+	if err == nil {
+		// Commands take every variable that starts with STOCKADE_ for a setting, so they must not see the seed.
+		err = errors.Join(os.Setenv("TMPDIR", dir), os.Unsetenv(testseed.Env))
+	}
+	if err == nil {
+		code = m.Run()
+		err = os.RemoveAll(dir)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+	}
+	os.Exit(code)
+}
+
+// runArgs runs the program as main does, with args as they would be typed.
+func runArgs(t *testing.T, args ...string) clitest.Result {
+	t.Helper()
+	var stdout, stderr bytes.Buffer
+	code := run(t.Context(), args, &stdout, &stderr)
+	return clitest.Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
+}
+
+// running is a run of the program that lasts.
+type running struct {
+	addrs  addresses
+	stdout *clitest.SyncBuffer
+	stderr *clitest.SyncBuffer
+	cancel context.CancelFunc
+	code   chan int
+}
+
+// startArgs runs the program in this process and waits until its address file is
+// there. It is stopped at the end of the test if it still runs.
+func startArgs(t *testing.T, args ...string) *running {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "addrs.json")
+	ctx, cancel := context.WithCancel(t.Context())
+	r := &running{stdout: new(clitest.SyncBuffer), stderr: new(clitest.SyncBuffer), cancel: cancel, code: make(chan int, 1)}
+	go func() { r.code <- run(ctx, append(args, "--addr-file", file), r.stdout, r.stderr) }()
+	t.Cleanup(func() { r.stop(t, exitOK) })
+	await.Eventually(t, strings.Join(args, " ")+" is ready", clitest.Timeout, func() error {
+		select {
+		case code := <-r.code:
+			r.code <- code
+			t.Fatalf("%v ended with %d: %s", args, code, r.stderr)
+		default:
+		}
+		text, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal(text, &r.addrs)
+	})
+	return r
+}
+
+// stop asks the program to stop, waits, and checks the exit code. Further calls do nothing.
+func (r *running) stop(t *testing.T, want int) {
+	t.Helper()
+	r.cancel()
+	select {
+	case code := <-r.code:
+		if code != want {
+			t.Errorf("exit code %d, want %d: %s", code, want, r.stderr)
+		}
+		r.code <- want
+	case <-time.After(clitest.Timeout):
+		t.Fatalf("it does not stop: %s", r.stderr)
+	}
+}
+
+type addresses = server.Addresses

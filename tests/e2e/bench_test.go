@@ -1,0 +1,111 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"stockade/bench"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
+	"stockade/router/api"
+)
+
+// documentedBench matches the benchmarks that documents show.
+var documentedBench = regexp.MustCompile(`(?m)^(?:go run \./cmd/)?stockade (bench(?: [^|>#\n]*)?)`)
+
+// TestBench runs, for a shorter time, what the documents show, and the other workloads, in an
+// open loop and in a closed one. That the units add up is the benchmark's own proof; whether
+// that notices is tested where it is.
+func TestBench(t *testing.T) {
+	t.Setenv("STOCKADE_OPS_URL", "http://"+sharedNodes(t)[0].Ops)
+	runs := []string{
+		"bench zipf --skus 20", "bench carts --rate 100", "bench opening --rate 200", "bench mix --rate 50 --arrivals constant",
+		"bench restock --rate 200", "bench batch --batch 20", "bench hot --client", "bench hot --keyed=false",
+	}
+	others := len(runs)
+	for _, page := range []string{"README.md", "docs/benchmark.md"} {
+		for _, m := range documentedBench.FindAllStringSubmatch(testfile.Read(t, "../../"+page), -1) {
+			if !strings.HasPrefix(m[1], "bench check") { // TestBenchReports has that
+				runs = append(runs, m[1])
+			}
+		}
+	}
+	if found := len(runs) - others; found < 4 {
+		t.Errorf("the documents have %d commands", found)
+	}
+	t.Chdir(t.TempDir()) // the commands write files
+	for _, line := range runs {
+		r := runCommand(t, append(strings.Fields(line), "--warmup", "100ms", "--duration", "500ms", "--json")...)
+		var result bench.Result
+		if err := json.Unmarshal([]byte(r.Stdout), &result); err != nil || r.Code != clitest.ExitOK {
+			t.Errorf("%s: exit code %d, %v: %s%s", line, r.Code, err, r.Stderr, r.Stdout)
+			continue
+		}
+		if result.Proof.Sold == 0 || !result.Proof.Holds() || result.Cluster.Nodes != 3 {
+			t.Errorf("%s: %s", line, r.Stdout)
+		}
+	}
+	var left api.AvailabilityPage
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, shared.nodes[0].HTTP, "/v1/availability?prefix=bench-&limit=1000", "", nil).Decode(t, &left)
+	for _, a := range left.Data {
+		if a.Available > 10_000_000 {
+			t.Errorf("%d units of %s are left", a.Available, a.SKU)
+		}
+	}
+}
+
+// TestBenchReports covers the output of a run: text, files and the check of objectives, also of an
+// interrupted run.
+func TestBenchReports(t *testing.T) {
+	node := sharedNodes(t)[0]
+	at := []string{"bench", "--ops-url", "http://" + node.Ops, "--warmup", "0s"}
+	html := filepath.Join(t.TempDir(), "r.html")
+	r := runCommand(t, append(at, "--duration", "300ms", "--html", html, "--json")...)
+	if r.Code != clitest.ExitOK {
+		t.Errorf("exit code %d: %s%s", r.Code, r.Stdout, r.Stderr)
+	}
+	if text := testfile.Read(t, html); !strings.Contains(text, "</html>") {
+		t.Errorf("the report is %.200s", text)
+	}
+	result := testfile.Write(t, "r.json", r.Stdout)
+	pass := testfile.Write(t, "pass.yaml", "objectives: [{measure: proof.holds, at_least: 1}]")
+	fail := testfile.Write(t, "fail.yaml", "objectives: [{measure: proof.holds, at_least: 1}, {measure: proof.sold, at_most: 0}]")
+	if r := runCommand(t, "bench", "check", "--slo", pass, result); r.Code != clitest.ExitOK || r.Stdout != "PASS  proof.holds: 1 (at least 1)\n" {
+		t.Errorf("%+v", r)
+	}
+	r = runCommand(t, "bench", "check", "--slo", fail, result, "--json")
+	r.Expect(t, clitest.ExitError, "one or more objectives were not met")
+	if strings.Count(r.Stdout, `"pass":true`) != 1 || strings.Count(r.Stdout, `"pass":false`) != 1 {
+		t.Errorf("%s", r.Stdout)
+	}
+
+	ctx, interrupt := context.WithCancel(t.Context())
+	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost { // the run has begun
+			interrupt()
+		}
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	defer target.Close()
+	var stdout, stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, currentBinary(t), append(at, "--duration", "1h", "--target", target.Listener.Addr().String())...)
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+	if err := cmd.Run(); cmd.ProcessState == nil {
+		t.Fatal(err)
+	}
+	if code := cmd.ProcessState.ExitCode(); code != clitest.ExitError || !strings.Contains(stdout.String(), "interrupted") || !strings.Contains(stdout.String(), "proof: ") {
+		t.Errorf("exit code %d: %s%s", code, stdout.String(), stderr.String())
+	}
+}

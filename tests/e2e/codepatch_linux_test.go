@@ -1,0 +1,150 @@
+package e2e
+
+import (
+	"bytes"
+	"debug/elf"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"reflect"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"stockade/internal/testutil/testfile"
+)
+
+// Some faults no setting makes: a disk that is slow or hangs, a clock that is wrong in one of several processes on a
+// machine, and a fault of the program itself. These are written into the memory of processes that a test has started, as
+// debuggers do. The code is for amd64.
+
+// poke replaces code of a process while that stands still. What it returns puts the old code back.
+func poke(t *testing.T, p *process, at uint64, code []byte) (back func()) {
+	t.Helper()
+	p.signal(t, syscall.SIGSTOP)
+	defer p.signal(t, syscall.SIGCONT)
+	memory, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", p.cmd.Process.Pid), os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer memory.Close()
+	before := make([]byte, len(code))
+	_, errRead := memory.ReadAt(before, int64(at))
+	_, errWrite := memory.WriteAt(code, int64(at))
+	if err := errors.Join(errRead, errWrite); err != nil {
+		t.Fatal(err)
+	}
+	return func() { poke(t, p, at, before) }
+}
+
+// jump is the code that goes on somewhere else.
+func jump(from, to uint64) []byte {
+	const length = 5
+	return binary.LittleEndian.AppendUint32([]byte{0xe9}, uint32(to-from-length))
+}
+
+// buildBinaryWithFaults builds the binary with the additional functions in testdata/faults.go, and returns its path.
+// The binary behaves normally until a test calls redirect.
+func buildBinaryWithFaults(t *testing.T) string {
+	t.Helper()
+	added := filepath.Join(repositoryRoot, "cmd/stockade/injectedfaults.go")
+	source := filepath.Join(repositoryRoot, "tests/e2e/testdata/faults.go")
+	overlay := testfile.Write(t, "overlay.json", fmt.Sprintf(`{"Replace": {%q: %q}}`, added, source))
+	path := filepath.Join(t.TempDir(), "stockade")
+	if err := buildBinary(path, "-overlay", overlay); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// redirect makes a process call the function named fault, from testdata/faults.go, in place of the function original.
+// The process must run a binary from buildBinaryWithFaults. The returned function undoes the change.
+func redirect(t *testing.T, p *process, original any, fault string) (back func()) {
+	t.Helper()
+	from := functionAddress(t, p.program, runtime.FuncForPC(reflect.ValueOf(original).Pointer()).Name())
+	to := functionAddress(t, p.program, "main."+fault)
+	return poke(t, p, from, jump(from, to))
+}
+
+// functionAddress looks up a function in the symbol table of the binary at path.
+func functionAddress(t *testing.T, path, name string) uint64 {
+	t.Helper()
+	file, err := elf.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	symbols, err := file.Symbols()
+	if err != nil {
+		t.Fatal(err)
+	}
+	i := slices.IndexFunc(symbols, func(s elf.Symbol) bool { return s.Name == name })
+	if i < 0 {
+		t.Fatalf("the binary %s has no function %s", path, name)
+	}
+	return symbols[i].Value
+}
+
+// advanceClock has a process see another wall clock than all others on this machine, until what it returns is called.
+func advanceClock(t *testing.T, p *process, seconds int32) (back func()) {
+	t.Helper()
+	const wall, unused = "__vdso_clock_gettime", "__vdso_clock_getres" // Go calls only the first
+	base, at := vdso(t, p, wall, unused)
+	skewed := []byte{
+		0xb8, 0xe4, 0, 0, 0, // mov eax, 228: clock_gettime
+		0x0f, 0x05, // syscall
+		0x85, 0xff, // test edi, edi
+		0x75, 0x07, // jne to the end: it is not the wall clock
+		0x48, 0x81, 0x06, 0, 0, 0, 0, // add qword [rsi], seconds
+		0xc3, // ret
+	}
+	binary.LittleEndian.PutUint32(skewed[14:], uint32(seconds))
+	poke(t, p, base+at[unused], skewed)
+	return poke(t, p, base+at[wall], jump(at[wall], at[unused]))
+}
+
+// vdso tells where a process has the functions that the kernel gives it, and where in there some of them are.
+func vdso(t *testing.T, p *process, names ...string) (base uint64, at map[string]uint64) {
+	t.Helper()
+	place := func(pid string) (from, to uint64) {
+		for line := range strings.Lines(testfile.Read(t, "/proc/"+pid+"/maps")) {
+			if strings.HasSuffix(line, "[vdso]\n") {
+				if _, err := fmt.Sscanf(line, "%x-%x", &from, &to); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		return from, to
+	}
+	from, to := place("self")
+	own, err := os.Open("/proc/self/mem")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer own.Close()
+	image := make([]byte, to-from)
+	if _, err := io.ReadFull(io.NewSectionReader(own, int64(from), int64(to-from)), image); err != nil {
+		t.Fatal(err)
+	}
+	file, err := elf.NewFile(bytes.NewReader(image))
+	if err != nil {
+		t.Fatal(err)
+	}
+	symbols, err := file.DynamicSymbols()
+	at = make(map[string]uint64)
+	for _, s := range symbols {
+		at[s.Name] = s.Value
+	}
+	for _, name := range names {
+		if at[name] == 0 {
+			t.Fatalf("the kernel gives no %s (%v)", name, err)
+		}
+	}
+	base, _ = place(fmt.Sprint(p.cmd.Process.Pid))
+	return base, at
+}

@@ -1,0 +1,88 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"stockade/allocator"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/router/api"
+)
+
+// TestDistributionBesideFormat5 sells out SKUs while one node runs the current version and two run the release with
+// format 5. The leaders of that release send small stocks back to the anchor shard.
+func TestDistributionBesideFormat5(t *testing.T) {
+	t.Parallel()
+	const shards, onHand = 3, 30
+	const distributionTimeout = 5 * time.Second
+	from := releases[2]
+	nodes := newNodes(t.TempDir(), from.activeShards(shards)...)
+	for _, node := range nodes {
+		node.program = from.program(t)
+		node.startFor(t)
+	}
+	startAll(t, nodes)
+	current := nodes[0]
+	current.stop(t)
+	current.begin(t, "")
+	runCommand(t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+current.Ops).Expect(t, clitest.ExitOK)
+
+	// Each attempt uses new SKUs, because leadership may still be moving back to the restarted node.
+	var skus []string
+	attempt := 0
+	await.Eventually(t, "an old leader returns its share to a new anchor", clitest.Timeout, func() error {
+		attempt++
+		skus = skuPerAnchor(fmt.Sprint("lamp", attempt), shards)
+		for _, sku := range skus {
+			askAny(t, nodes, http.StatusCreated, http.MethodPut, "/v1/skus/"+sku, "", map[string]any{"on_hand": onHand})
+		}
+		return await.Poll(distributionTimeout, func() error {
+			for _, sku := range skus {
+				if anchorHasReceivedUnits(audit(t, current.addresses, sku)) {
+					return nil
+				}
+			}
+			return fmt.Errorf("no units of %v came back", skus)
+		})
+	})
+
+	for _, sku := range skus {
+		for i := range onHand + 1 {
+			want := http.StatusCreated
+			if i == onHand {
+				want = http.StatusConflict
+			}
+			key := fmt.Sprintf("%s-order-%d", sku, i)
+			askAny(t, nodes, want, http.MethodPost, "/v1/reservations", key, api.ReserveRequest{SKU: sku, Quantity: 1})
+		}
+		if got := audit(t, current.addresses, sku); got.Reserved != onHand || !got.SoldOut {
+			t.Errorf("%s: expected %d reserved units and none left, got %+v", sku, onHand, got.Sums)
+		}
+	}
+}
+
+// skuPerAnchor returns one SKU name for each anchor shard.
+func skuPerAnchor(prefix string, shards int) []string {
+	var skus []string
+	for i := 0; len(skus) < shards; i++ {
+		sku := fmt.Sprintf("%s-%d", prefix, i)
+		if int(allocator.Anchor(allocator.SKU(sku), shards)) == len(skus) {
+			skus = append(skus, sku)
+		}
+	}
+	return skus
+}
+
+func anchorHasReceivedUnits(books api.Audit) bool {
+	for _, shard := range books.Shards {
+		for _, flow := range shard.Flows {
+			if shard.Anchor && flow.Received > 0 {
+				return true
+			}
+		}
+	}
+	return false
+}

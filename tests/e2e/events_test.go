@@ -1,0 +1,277 @@
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/router/api"
+	"stockade/router/client"
+)
+
+// postgres is a server of the test's own, which can be killed.
+type postgres struct {
+	dir, bin, url string
+	as            *syscall.Credential // it does not run as root
+	cmd           *exec.Cmd
+}
+
+// startPostgres makes a database in a temporary directory. Without PostgreSQL the test is skipped.
+func startPostgres(t *testing.T) *postgres {
+	t.Helper()
+	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb")
+	if len(found) == 0 {
+		t.Skip("no PostgreSQL: make deps installs it")
+	}
+	dir, err := os.MkdirTemp("/tmp", "pg-*") // sockets have short names, and its user must reach it
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	p := &postgres{dir: dir, bin: filepath.Dir(found[0]), url: "postgres:///postgres?user=postgres&host=" + dir}
+	if os.Getuid() == 0 {
+		owner, err := user.Lookup("postgres")
+		if err != nil {
+			t.Skip(err)
+		}
+		uid, _ := strconv.ParseUint(owner.Uid, 10, 32)
+		gid, _ := strconv.ParseUint(owner.Gid, 10, 32)
+		p.as = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
+		if err := os.Chown(dir, int(uid), int(gid)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if out, err := p.command("initdb", "-D", dir+"/data", "-U", "postgres", "-A", "trust", "--no-sync").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	p.start(t)
+	t.Cleanup(p.kill)
+	return p
+}
+
+func (p *postgres) command(name string, args ...string) *exec.Cmd {
+	cmd := exec.Command(filepath.Join(p.bin, name), args...)
+	cmd.Dir, cmd.SysProcAttr = p.dir, &syscall.SysProcAttr{Credential: p.as, Setpgid: true}
+	return cmd
+}
+
+func (p *postgres) start(t *testing.T) {
+	t.Helper()
+	p.cmd = p.command("postgres", "-D", p.dir+"/data", "-k", p.dir, "-c", "listen_addresses=")
+	p.cmd.Stderr = t.Output() // a pipe that all its processes hold: kill waits for the last one
+	if err := p.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// kill ends the server at once, and returns when its children have seen it too: as long as one of
+// them has the shared memory, a new server refuses to start.
+func (p *postgres) kill() {
+	_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
+	_ = p.cmd.Wait()
+}
+
+// TestTablesEqualTheCluster sells while the sink, PostgreSQL and a leader are killed. Afterwards the
+// tables have what the cluster answers, row by row.
+func TestTablesEqualTheCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes: make check")
+	}
+	db, nodes := startPostgres(t), sharedNodes(t)
+	var targets []string
+	for _, n := range nodes {
+		targets = append(targets, n.HTTP)
+	}
+	sinkOf := func() *exec.Cmd {
+		cmd := exec.Command(currentBinary(t), "events", "--to", db.url, "--target", strings.Join(targets, ","))
+		cmd.Stderr = os.Stderr
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		return cmd
+	}
+	sink, spare := sinkOf(), sinkOf() // one works, the other one follows
+	defer func() { _, _ = spare.Process.Kill(), spare.Wait() }()
+
+	const sku, units = "events-sale", 3000
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]int{"on_hand": units})
+	shop, err := client.New(client.Config{Nodes: targets, Timeout: clitest.Timeout})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer shop.Close()
+	sold := make(chan string, units)
+	var selling sync.WaitGroup
+	for buyer := range 30 {
+		selling.Go(func() {
+			for i := range units / 30 {
+				sold <- buy(t, shop, sku, buyer+i)
+			}
+		})
+	}
+	var ids []string
+	for len(ids) < units {
+		ids = append(ids, <-sold)
+		switch len(ids) {
+		case units / 5:
+			_, _ = sink.Process.Kill(), sink.Wait()
+		case 2 * units / 5:
+			db.kill()
+			db.start(t)
+		case 3 * units / 5:
+			nodes[2].kill(t)
+		case 4 * units / 5:
+			nodes[2].start(t)
+		}
+	}
+	selling.Wait()
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[0].Ops, "/v1/skus/"+sku+"/restock", "events", map[string]int{"quantity": 7})
+
+	want, gone := make(map[string]string), 0
+	for _, id := range ids {
+		var r api.Reservation
+		apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].HTTP, "/v1/reservations/"+id, "", nil).Decode(t, &r)
+		want[id] = row(&r)
+		gone += len(r.Shipped)
+	}
+	await.Eventually(t, "the tables equal the cluster", clitest.Timeout, func() error { return db.compare(t.Context(), want, sku, int64(units+7-gone)) })
+}
+
+// buy makes a reservation, and ends it in one of several ways.
+func buy(t *testing.T, shop *client.Client, sku string, n int) string {
+	ctx := context.Background()
+	r, err := shop.Reserve(ctx, client.NewKey(), api.ReserveRequest{SKU: sku, Quantity: 1, BuyerID: "b" + strconv.Itoa(n), Reference: "a\x00b"})
+	if err != nil {
+		t.Error(err)
+		return ""
+	}
+	switch n % 4 {
+	case 0:
+		if _, err = shop.Confirm(ctx, r.ID); err == nil && n%8 == 0 {
+			_, err = shop.Ship(ctx, "", r.ID)
+		}
+	case 1:
+		_, err = shop.Cancel(ctx, r.ID)
+	case 2:
+		if _, err = shop.Confirm(ctx, r.ID); err == nil {
+			_, err = shop.Return(ctx, client.NewKey(), r.ID)
+		}
+	}
+	if err != nil {
+		t.Error(err)
+	}
+	return r.ID
+}
+
+// row is a reservation as text.
+func row(r *api.Reservation) string {
+	r.Reference = strings.ReplaceAll(r.Reference, "\x00", "\uFFFD")
+	text, _ := json.Marshal(r)
+	return string(text)
+}
+
+// compare reads the tables.
+func (p *postgres) compare(ctx context.Context, want map[string]string, sku string, onHand int64) error {
+	db, err := pgx.Connect(ctx, p.url)
+	if err != nil {
+		return err
+	}
+	defer db.Close(ctx)
+	var counted int64
+	if err := db.QueryRow(ctx, `SELECT on_hand FROM stockade_skus WHERE sku = $1`, sku).Scan(&counted); err != nil || counted != onHand {
+		return errors.Join(err, fmt.Errorf("%d units, not %d", counted, onHand))
+	}
+	// The movements add up to what is on hand, and to what is sold.
+	var moved, sold int64
+	if err := db.QueryRow(ctx, `SELECT coalesce(sum(quantity) FILTER (WHERE reservation IS NULL), 0),
+		coalesce(sum(CASE type WHEN 'sold' THEN quantity WHEN 'returned' THEN -quantity END), 0) -
+		(SELECT sum(quantity) FROM stockade_lines l JOIN stockade_reservations r ON r.id = l.reservation WHERE l.sku = $1 AND status = 'confirmed')
+		FROM stockade_movements WHERE sku = $1`, sku).Scan(&moved, &sold); err != nil || moved != onHand || sold != 0 {
+		return errors.Join(err, fmt.Errorf("the movements have %d units, not %d, and %d too many were sold", moved, onHand, sold))
+	}
+	rows, err := db.Query(ctx, `SELECT r.id, status, buyer_id, reference, created_at, expires_at, ended_at, quantity, shipped, returned
+		FROM stockade_reservations r JOIN stockade_lines l ON l.reservation = r.id WHERE l.sku = $1`, sku)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	seen := 0
+	for rows.Next() {
+		r, line, shipped, returned := api.Reservation{}, api.Line{SKU: sku}, api.Line{SKU: sku}, api.Line{SKU: sku}
+		var created, expires time.Time
+		var ended *time.Time
+		if err := rows.Scan(&r.ID, &r.Status, &r.BuyerID, &r.Reference, &created, &expires, &ended, &line.Quantity, &shipped.Quantity, &returned.Quantity); err != nil {
+			return err
+		}
+		r.Lines, r.CreatedAt, r.ExpiresAt = []api.Line{line}, api.TimeOf(created), api.TimeOf(expires)
+		if ended != nil {
+			r.EndedAt = api.TimeOf(*ended)
+		}
+		if shipped.Quantity > 0 {
+			r.Shipped = []api.Line{shipped}
+		}
+		if returned.Quantity > 0 {
+			r.Returned = []api.Line{returned}
+		}
+		if has := row(&r); has != want[r.ID] {
+			return fmt.Errorf("the table has %s\nthe cluster %s", has, want[r.ID])
+		}
+		seen++
+	}
+	if seen != len(want) {
+		return fmt.Errorf("%d rows, not %d", seen, len(want))
+	}
+	return rows.Err()
+}
+
+// TestEventsAreShown: a person sees what happens, as lines.
+func TestEventsAreShown(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes: make check")
+	}
+	nodes := sharedNodes(t)
+	cmd := exec.Command(currentBinary(t), "events", "--ops-url", "http://"+nodes[1].Ops, "--after", "0")
+	out, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
+	const sku = "events-shown"
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]int{"on_hand": 1})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPost, nodes[0].HTTP, "/v1/reservations", "", map[string]any{"sku": sku, "quantity": 1})
+	var types []api.EventType
+	for lines := json.NewDecoder(out); len(types) < 2; {
+		var e api.Event
+		if err := lines.Decode(&e); err != nil {
+			t.Fatal(err)
+		}
+		if e.Data.SKU != nil && e.Data.SKU.SKU == sku || e.Data.Reservation != nil && e.Data.Reservation.Lines[0].SKU == sku {
+			types = append(types, e.Type)
+		}
+	}
+	slices.Sort(types) // they may be of two shards, and may have happened before it began
+	if !strings.HasPrefix(string(types[0]), "reservation.") || !strings.HasPrefix(string(types[1]), "sku.") {
+		t.Errorf("it showed %v", types)
+	}
+}

@@ -1,0 +1,384 @@
+package e2e
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"stockade/internal/certs"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
+	"stockade/router/api"
+	"stockade/router/client"
+)
+
+// routerSlots is the number of concurrent requests that haproxy.cfg allows for its two routers together.
+const routerSlots = 2 * 64
+
+// TestHAProxyDropsAbandonedRequests checks that a request in HAProxy's queue never reaches a router after its client
+// has disconnected, and that the wait in the queue is short. The routers are stubs, so that the test decides when
+// their slots become free.
+func TestHAProxyDropsAbandonedRequests(t *testing.T) {
+	needHAProxy(t)
+	var received atomic.Int64
+	released := make(chan struct{})
+	routers, authority := startStubRouters(t, func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		received.Add(1)
+		<-released
+		w.WriteHeader(http.StatusCreated)
+	})
+	release := sync.OnceFunc(func() { close(released) })
+	defer release()
+	host := clitest.LoopbackPrefix() + "1"
+	front := startHAProxy(t, host, authority, routers)
+	waiting := occupySlots(t, front, routerSlots, &received)
+
+	// HAProxy counts a request that it drops as "other", and a request that times out in the queue as "5xx".
+	// On a busy machine the timeout can come first, so the test may need several attempts.
+	const queued = `haproxy_backend_current_queue{proxy="routers"}`
+	const dropped = `haproxy_frontend_http_responses_total{proxy="selling",code="other"}`
+	awaitMetric := func(series string, want int64) error {
+		return await.Poll(time.Second, func() error { return expectCount(min(1, metricSum(t, host+":8405", series)), want) })
+	}
+	await.Eventually(t, "HAProxy drops an abandoned request from its queue", clitest.Timeout, func() error {
+		conn := sendReserve(t, front, `{}`)
+		wasQueued := awaitMetric(queued, 1)
+		_ = conn.Close()
+		return errors.Join(wasQueued, awaitMetric(queued, 0), awaitMetric(dropped, 1))
+	})
+
+	// HAProxy rejects a request that has been queued for so long that its client is about to abandon it.
+	expectStatus(t, sendReserve(t, front, `{}`), http.StatusServiceUnavailable)
+
+	release()
+	for _, conn := range append(waiting, sendReserve(t, front, `{}`)) {
+		expectStatus(t, conn, http.StatusCreated)
+	}
+	if got := received.Load(); got != routerSlots+1 {
+		t.Errorf("the routers received %d requests, want only the %d whose clients waited", got, routerSlots+1)
+	}
+}
+
+// TestHAProxyForwardsDisconnects checks that a router notices a disconnect through HAProxy, and therefore cancels a
+// reservation that has no idempotency key. A client that stays connected keeps its wait and its event stream.
+func TestHAProxyForwardsDisconnects(t *testing.T) {
+	needHAProxy(t)
+	const sku = "haproxy-disconnect"
+	const body = `{"sku":"` + sku + `","quantity":1,"wait_ms":30000}`
+	node := sharedNodes(t)[0]
+	routers, authority := startTLSRouters(t, node)
+	front := startHAProxy(t, clitest.LoopbackPrefix()+"1", authority, routers)
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": 0})
+	stream, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+front+"/v1/events?sku="+sku, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	events, err := (&http.Client{Timeout: clitest.Timeout}).Do(stream)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer events.Body.Close()
+
+	abandoned := sendReserve(t, front, body)
+	waitForWaitQueue(t, node, sku, 1)
+	connected := sendReserve(t, front, body)
+	waitForWaitQueue(t, node, sku, 2)
+	_ = abandoned.Close()
+	await.Eventually(t, "a router notices the disconnect", backWithin, func() error {
+		for _, router := range routers {
+			if metricSum(t, router.Ops, `code="client-gone",operation="reserve"`) > 0 {
+				return nil
+			}
+		}
+		return errors.New("no router has counted a request as client-gone")
+	})
+
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, node.Ops, "/v1/skus/"+sku+"/restock", sku, map[string]any{"quantity": 2})
+	expectStatus(t, connected, http.StatusCreated)
+	await.Eventually(t, "only the connected client keeps a unit", clitest.Timeout, func() error {
+		return expectCount(audit(t, node.addresses, sku).Reserved, 1)
+	})
+	for lines := bufio.NewScanner(events.Body); !strings.Contains(lines.Text(), string(api.EventReserved)); {
+		if !lines.Scan() {
+			t.Fatalf("the event stream ended before it reported the reservation: %v", lines.Err())
+		}
+	}
+}
+
+// TestHAProxySparesFallbackNode checks that both backends use a fallback node only while the other node is down.
+func TestHAProxySparesFallbackNode(t *testing.T) {
+	needHAProxy(t)
+	type state struct{ fallback, notReady, want string }
+	var current atomic.Pointer[state]
+	current.Store(new(state))
+	nodes, authority := startStubs(t, func(id string) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			state := current.Load()
+			excluded := id == state.fallback && r.Header.Get("X-Exclude-Fallback") == "1"
+			if r.URL.Path == "/readyz" && (excluded || id == state.notReady) {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+			_, _ = io.WriteString(w, id)
+		})
+	})
+	front := startHAProxy(t, clitest.LoopbackPrefix()+"1", authority, nodes, "inter 3s", "inter 500ms")
+	for _, step := range []state{
+		{want: "r1 r2"}, // Routers and the nodes of older releases never fail the check because of the header.
+		{fallback: "r1", want: "r2"},
+		{fallback: "r2", want: "r1"},
+		{fallback: "r2", notReady: "r1", want: "r2"},
+		{fallback: "r2", want: "r1"},
+	} {
+		current.Store(&step)
+		for _, path := range []string{"/v1/nodes", "/v1/events"} { // one path for each backend
+			await.Eventually(t, fmt.Sprintf("HAProxy routes %s in the state %+v", path, step), clitest.Timeout, func() error {
+				return expectResponders(front, path, step.want)
+			})
+		}
+	}
+}
+
+// expectResponders sends several requests to stubs that respond with their ID. It returns an error unless the sorted
+// IDs of the stubs that responded are those in want.
+func expectResponders(front, path, want string) error {
+	responders := make(map[string]bool)
+	for range 8 {
+		response, err := apitest.Call(http.MethodGet, front, path, "", nil)
+		if err != nil {
+			return err
+		}
+		responders[string(response.Body)] = true
+	}
+	if got := strings.Join(slices.Sorted(maps.Keys(responders)), " "); got != want {
+		return fmt.Errorf("got responses from %q, want %q", got, want)
+	}
+	return nil
+}
+
+func needHAProxy(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts processes: make check")
+	}
+	if _, err := exec.LookPath("haproxy"); err != nil {
+		t.Skip("haproxy is not installed: make deps installs it")
+	}
+}
+
+// startTLSRouters starts two routers with certificates, which join the cluster of a node that has none. It returns the
+// routers and the path of the CA certificate.
+func startTLSRouters(t *testing.T, node *process) (routers []*process, authority string) {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "certs")
+	for _, id := range []string{"r1", "r2"} {
+		host := clitest.LoopbackPrefix() + "1"
+		runCommand(t, "certs", "create", dir, "--router", id+"="+host).Expect(t, clitest.ExitOK)
+		routers = append(routers, startRouter(t, id, "--join", node.Gossip, "--http", host+":8400", "--ops", host+":8401",
+			"--certs", filepath.Join(dir, id), "--accept-plain", "--gossip-key-file", ""))
+	}
+	return routers, filepath.Join(dir, "ca.crt")
+}
+
+// startStubRouters calls startStubs. The stubs pass POST requests to reserve, and respond to other requests with 200.
+func startStubRouters(t *testing.T, reserve http.HandlerFunc) (routers []*process, authority string) {
+	t.Helper()
+	handler := http.NewServeMux()
+	handler.HandleFunc("POST /", reserve)
+	handler.HandleFunc("GET /", func(http.ResponseWriter, *http.Request) {})
+	return startStubs(t, func(string) http.Handler { return handler })
+}
+
+// startStubs starts two HTTPS servers in place of the routers r1 and r2. Like routers, they prefer HTTP/2. It returns
+// the stubs and the path of the CA certificate.
+func startStubs(t *testing.T, handlerFor func(id string) http.Handler) (routers []*process, authority string) {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "certs")
+	ca, err := certs.OpenAuthority(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range []string{"r1", "r2"} {
+		host := clitest.LoopbackPrefix() + "1"
+		if _, err := ca.Make(certs.Member{Name: id, Router: true, Addresses: []string{host}}, 24*time.Hour); err != nil {
+			t.Fatal(err)
+		}
+		certificate, err := tls.LoadX509KeyPair(filepath.Join(dir, id, "tls.crt"), filepath.Join(dir, id, "tls.key"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		router := &process{id: id, addresses: addresses{HTTP: host + ":8400", Ops: host + ":8401"}}
+		for _, address := range []string{router.HTTP, router.Ops} {
+			listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", address)
+			if err != nil {
+				t.Fatal(err)
+			}
+			stub := &httptest.Server{
+				Listener: listener,
+				Config:   &http.Server{Handler: handlerFor(id), ReadHeaderTimeout: time.Minute},
+				TLS:      &tls.Config{Certificates: []tls.Certificate{certificate}, NextProtos: []string{"h2", "http/1.1"}},
+			}
+			stub.StartTLS()
+			t.Cleanup(stub.Close)
+		}
+		routers = append(routers, router)
+	}
+	return routers, filepath.Join(dir, "ca.crt")
+}
+
+// blockingBody is the body of the requests that occupySlots sends.
+const blockingBody = `{"block":true}`
+
+// occupySlots sends requests that the stub routers must block and count in received. It returns their connections.
+// Each request arrives before the next one is sent, so none of them waits in HAProxy's queue.
+func occupySlots(t *testing.T, front string, slots int64, received *atomic.Int64) (conns []net.Conn) {
+	t.Helper()
+	for i := range slots {
+		conns = append(conns, sendReserve(t, front, blockingBody))
+		await.Eventually(t, "a request reaches a router", clitest.Timeout, func() error { return expectCount(received.Load(), i+1) })
+	}
+	return conns
+}
+
+// sendReserve sends a reserve request without an idempotency key on a new connection, and returns that connection.
+func sendReserve(t *testing.T, address, body string) net.Conn {
+	t.Helper()
+	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	const head = "POST /v1/reservations HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
+	if _, err := fmt.Fprintf(conn, head+"Content-Length: %d\r\n\r\n%s", len(body), body); err != nil {
+		t.Fatal(err)
+	}
+	return conn
+}
+
+// expectStatus reads a response from a connection and checks its status.
+func expectStatus(t *testing.T, conn net.Conn, want int) {
+	t.Helper()
+	_ = conn.SetReadDeadline(time.Now().Add(2 * backWithin))
+	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		t.Fatalf("want a response with status %d, got %v", want, err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode != want {
+		t.Errorf("got status %d, want %d", response.StatusCode, want)
+	}
+}
+
+// waitForWaitQueue waits until the given number of requests are waiting for units of a SKU.
+func waitForWaitQueue(t *testing.T, node *process, sku string, want int64) {
+	t.Helper()
+	await.Eventually(t, "requests wait for units", clitest.Timeout, func() error {
+		var availability api.Availability
+		path := "/v1/skus/" + sku + "/availability?consistency=strong"
+		apitest.MustCall(t, http.StatusOK, http.MethodGet, node.HTTP, path, "", nil).Decode(t, &availability)
+		var waiting int64
+		for _, shard := range availability.Shards {
+			waiting += int64(shard.Waiting)
+		}
+		return expectCount(waiting, want)
+	})
+}
+
+// metricSum returns the sum of all series at an address whose name and labels contain the given text.
+func metricSum(t *testing.T, address, text string) (sum int64) {
+	t.Helper()
+	page := apitest.MustCall(t, http.StatusOK, http.MethodGet, address, "/metrics", "", nil)
+	for line := range strings.Lines(string(page.Body)) {
+		series, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if number, err := strconv.ParseInt(value, 10, 64); err == nil && strings.Contains(series, text) {
+			sum += number
+		}
+	}
+	return sum
+}
+
+func expectCount(got, want int64) error {
+	if got != want {
+		return fmt.Errorf("got %d, want %d", got, want)
+	}
+	return nil
+}
+
+// TestHAProxy sells through HAProxy, with the configuration that users get, and two
+// routers with certificates. First a router is stopped as in an upgrade: no request fails, and
+// one that waits is answered. Then one and a node are killed and come back: clients that keep
+// the contract see no failure.
+func TestHAProxy(t *testing.T) {
+	if _, err := exec.LookPath("haproxy"); err != nil {
+		t.Skip("haproxy is not installed: make deps installs it")
+	}
+	nodes, at, dir := sharedNodes(t), clitest.LoopbackPrefix(), filepath.Join(t.TempDir(), "certs")
+	var routers []*process
+	for _, n := range []string{"1", "2"} {
+		runCommand(t, "certs", "make", dir, "--router", "r"+n+"="+at+n).Expect(t, clitest.ExitOK)
+		routers = append(routers, startRouter(t, "r"+n, "--join", nodes[0].Gossip, "--http", at+n+":8400", "--ops", at+n+":8401",
+			"--certs", filepath.Join(dir, "r"+n), "--accept-plain", "--gossip-key-file", "")) // the nodes have no certificates
+	}
+	front := startHAProxy(t, at+"3", filepath.Join(dir, "ca.crt"), routers)
+	for sku, units := range map[string]int{"haproxy": 1_000_000, "haproxy-none": 0} {
+		apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": units})
+	}
+	sold := sellOnce(t, front, "haproxy", func() {
+		var waiting sync.WaitGroup
+		for range 4 { // some of them at the router that stops
+			waiting.Go(func() {
+				a, err := apitest.Call(http.MethodPost, front, "/v1/reservations", "", map[string]any{"sku": "haproxy-none", "quantity": 1, "wait_ms": 7000})
+				if err != nil || !bytes.Contains(a.Body, []byte(`"code":`)) { // HAProxy's own answers have none
+					t.Errorf("a request that waits for units: %d %s, %v", a.Status, a.Body, err)
+				}
+			})
+		}
+		routers[0].restart(t)
+		waiting.Wait()
+	})
+	sold += sellWhile(t, client.Config{Nodes: []string{front}, FixedNodes: true}, "haproxy", func(sold *atomic.Int64) {
+		for _, p := range []*process{routers[0], nodes[0]} {
+			atLeast(t, sold, sold.Load()+200)
+			p.kill(t)
+			atLeast(t, sold, sold.Load()+200)
+			startAll(t, []*process{p})
+		}
+	})
+	if got := audit(t, nodes[1].addresses, "haproxy"); got.Reserved != sold {
+		t.Errorf("%d were sold; %+v", sold, got.Sums)
+	}
+}
+
+// startHAProxy starts HAProxy on a host, with the repository's configuration and two routers, and gives where it sells.
+// The optional edits are pairs of old and new text for the configuration.
+func startHAProxy(t *testing.T, host, authority string, routers []*process, edits ...string) (front string) {
+	t.Helper()
+	front = host + ":8480"
+	addresses := strings.NewReplacer("127.0.0.1:8480", front, "127.0.0.1:8405", host+":8405", "/etc/haproxy/ca.crt", authority, "log /dev/log", "log stderr",
+		"127.0.0.1:8500", routers[0].HTTP, "127.0.0.1:8600", routers[1].HTTP, "port 8501", "port 8401", "port 8601", "port 8401")
+	config := addresses.Replace(testfile.Read(t, "../../deploy/haproxy/haproxy.cfg"))
+	path := testfile.Write(t, "haproxy.cfg", strings.NewReplacer(edits...).Replace(config))
+	if out, err := exec.Command("haproxy", "-c", "-q", "-f", path).CombinedOutput(); err != nil {
+		t.Fatalf("haproxy -c: %v\n%s", err, out)
+	}
+	startOther(t, exec.Command("haproxy", "-db", "-f", path), front, "/v1/nodes")
+	return front
+}

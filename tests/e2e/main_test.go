@@ -1,0 +1,72 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"stockade/internal/platform"
+	"stockade/internal/testutil/testseed"
+)
+
+// repositoryRoot is the absolute path of the repository. It stays valid if a test changes its working directory.
+var repositoryRoot string
+
+// binDir is the temporary directory for the binary under test.
+var binDir string
+
+// seedSetting is the value that testseed.Env had when the tests started.
+var seedSetting string
+
+// TestMain gives the tests their own temporary directory, so that leftovers on the machine, such as those of a killed
+// "stockade dev", do not affect them.
+func TestMain(m *testing.M) {
+	// Child processes inherit this setting, so they do not execute themselves a second time to apply it. A second
+	// execution would undo the patches of advanceClock.
+	platform.AllowLateWakeups(time.Millisecond)
+	code, err := runTests(m)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+	}
+	os.Exit(code)
+}
+
+// runTests prepares the environment, runs the tests, cleans up, and returns the exit code.
+func runTests(m *testing.M) (code int, err error) {
+	repositoryRoot, err = filepath.Abs("../..")
+	if err != nil {
+		return 1, err
+	}
+	dir, err := os.MkdirTemp("", "stockade-test-*")
+	if err != nil {
+		return 1, err
+	}
+	binDir = filepath.Join(dir, "bin")
+	// The binary takes every variable that starts with STOCKADE_ for a setting, so it must not inherit the seed.
+	seedSetting = os.Getenv(testseed.Env)
+	if err := errors.Join(os.Unsetenv(testseed.Env), os.Setenv("TMPDIR", dir)); err != nil {
+		return 1, err
+	}
+	code = m.Run()
+	shared.end()
+	return code, os.RemoveAll(dir)
+}
+
+// chooseSeed returns the seed that testseed.Env set when the tests started, or a random seed. A seed repeats the random
+// choices of a run but not its timing, so reproducing a failure can take several attempts. Call chooseSeed before
+// t.Parallel, because it sets the variable for a moment.
+func chooseSeed(t *testing.T) uint64 {
+	t.Helper()
+	if err := os.Setenv(testseed.Env, seedSetting); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = os.Unsetenv(testseed.Env) }()
+	if seed, ok := testseed.FromEnv(t); ok {
+		return seed
+	}
+	return rand.Uint64()
+}

@@ -1,0 +1,163 @@
+package e2e
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
+)
+
+// operationsPages lists the pages under docs/operations that have sh blocks, in the order in
+// which TestOperations runs them. Each page continues with the cluster that the previous one left.
+var operationsPages = []string{
+	"deployment.md", // creates the cluster
+	"scaling.md",    // adds the routers that later pages restart
+	"return-window.md",
+	"upgrades.md",
+	"recovery.md",
+	"stop-sales.md",
+	"troubleshooting.md",
+	"audit-log.md",
+	"personal-data.md",
+	"backups.md", // replaces the cluster with a restored one
+	"tls.md",
+}
+
+var (
+	// shellBlock matches a block that TestOperations runs. Commands that it cannot run are in bash blocks.
+	shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)```")
+	// lineContinuation matches a backslash at the end of a line, and the next line's indentation.
+	lineContinuation = regexp.MustCompile(`\\\n *`)
+)
+
+// pageCommands returns the lines of a page's sh blocks, without indentation and with continued lines joined.
+func pageCommands(t *testing.T, path string) []string {
+	t.Helper()
+	var lines []string
+	for _, block := range shellBlock.FindAllStringSubmatch(testfile.Read(t, path), -1) {
+		text := strings.TrimSpace(lineContinuation.ReplaceAllString(block[1], ""))
+		if !strings.HasPrefix(text, "# on ") {
+			t.Errorf("%s: an sh block must start with \"# on MACHINE\":\n%s", path, text)
+		}
+		for line := range strings.Lines(text) {
+			lines = append(lines, strings.TrimSpace(line))
+		}
+	}
+	return lines
+}
+
+// operationsCommands returns the commands of all operationsPages. It fails the test unless that
+// list names exactly the pages that have sh blocks.
+func operationsCommands(t *testing.T) []string {
+	t.Helper()
+	dir := filepath.Join("../../docs", "operations")
+	paths, err := filepath.Glob(filepath.Join(dir, "*.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range append(paths, dir+".md") {
+		if shellBlock.MatchString(testfile.Read(t, path)) && !slices.Contains(operationsPages, filepath.Base(path)) {
+			t.Fatalf("%s has sh blocks that no test runs: add the page to operationsPages", path)
+		}
+	}
+	var commands []string
+	for _, name := range operationsPages {
+		lines := pageCommands(t, filepath.Join(dir, name))
+		if len(lines) == 0 {
+			t.Fatalf("%s is in operationsPages but has no sh blocks", name)
+		}
+		commands = append(commands, lines...)
+	}
+	return commands
+}
+
+// TestOperations runs the commands of the operations pages on one cluster. A line "# on NAME"
+// selects the machine for the lines that follow, and each machine is a loopback address. Servers
+// keep running in the background, and the test stands in for systemctl.
+func TestOperations(t *testing.T) {
+	o := &operator{t: t, root: t.TempDir(), network: clitest.LoopbackPrefix(), path: filepath.Dir(currentBinary(t)) + ":" + os.Getenv("PATH"), services: make(map[string]*process)}
+	for _, line := range operationsCommands(t) {
+		o.do(line)
+	}
+	if len(o.services) != 6 || o.ran < 12 {
+		t.Errorf("%d services and %d other commands: do the pages still look like that?", len(o.services), o.ran)
+	}
+	for _, p := range o.services {
+		if !p.running() { // it was removed
+			continue
+		}
+		await.Eventually(t, p.id+" takes over that there is one gossip key again", clitest.Timeout, func() error {
+			if !strings.Contains(p.logTail(), "keys=1 ") {
+				return errors.New(p.logTail())
+			}
+			return nil
+		})
+	}
+}
+
+// operator follows the pages.
+type operator struct {
+	t        *testing.T
+	root     string // replaces / of the machines
+	network  string // and this for 10.0.0.
+	path     string
+	at       string // the machine
+	services map[string]*process
+	ran      int
+}
+
+func (o *operator) do(line string) {
+	o.t.Helper()
+	text := strings.NewReplacer("10.0.0.", o.network, "/etc/stockade", o.root+"/etc", "/var/backups", o.root, "/var/lib/stockade", filepath.Join(o.root, "data", o.at)).Replace(line)
+	switch {
+	case strings.HasPrefix(line, "# on "):
+		o.at = strings.TrimPrefix(line, "# on ")
+	case strings.HasPrefix(line, "export "):
+		name, v, _ := strings.Cut(strings.TrimPrefix(text, "export "), "=")
+		o.t.Setenv(name, v) // nodes and routers have a flag, which is stronger
+	case strings.HasPrefix(line, "stockade node "), strings.HasPrefix(line, "stockade router "):
+		p := &process{id: o.at, dir: filepath.Join(o.root, "at", o.at), args: strings.Fields(text)[1:]}
+		p.startFor(o.t)
+		o.services[o.at] = p
+	case strings.HasPrefix(line, "systemctl "):
+		o.systemctl(strings.Fields(line)[1:])
+	default:
+		o.ran++
+		cmd := exec.Command("sh", "-c", text)
+		cmd.Env = append(os.Environ(), "PATH="+o.path)
+		if out, err := cmd.CombinedOutput(); err != nil { // once: an operator does not try it again either
+			o.t.Fatalf("%s: %v: %s", line, err, out)
+		}
+	}
+}
+
+func (o *operator) systemctl(args []string) {
+	o.t.Helper()
+	p := o.services[o.at]
+	switch args[0] {
+	case "restart":
+		p.signal(o.t, syscall.SIGTERM)
+		if code := p.wait(o.t); code != 0 {
+			o.t.Errorf("%s ended with %d", p.id, code)
+		}
+		p.start(o.t)
+	case "stop":
+		p.signal(o.t, syscall.SIGTERM)
+		p.wait(o.t)
+	case "kill":
+		p.kill(o.t)
+	case "start":
+		p.start(o.t)
+	default:
+		o.t.Fatalf("systemctl %v", args)
+	}
+}

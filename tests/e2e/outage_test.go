@@ -1,0 +1,194 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+)
+
+// backWithin is how soon after a trouble everybody must be served again.
+const backWithin = 10 * time.Second
+
+// These constants are how long a buyer waits for one response before closing the connection.
+const (
+	patientTimeout = 30 * time.Second
+	libraryTimeout = 2500 * time.Millisecond // as in the client libraries
+)
+
+// TestOutage checks that the retries after an outage or a burst of traffic do not cause a lasting outage at HAProxy.
+func TestOutage(t *testing.T) {
+	askedFor(t, chaosMinutesEnv, "chaos")
+	t.Run("all nodes down", testAllNodesDown)
+	t.Run("burst at slow routers", testBurstAtSlowRouters)
+}
+
+// testBurstAtSlowRouters sends 15 seconds of work in a burst, from buyers who abandon an attempt as the client libraries
+// do. If HAProxy forwards requests that are abandoned or about to be, no attempt succeeds and the retries never end.
+// The routers are stubs with a fixed latency, so that their capacity does not depend on the machine.
+func testBurstAtSlowRouters(t *testing.T) {
+	const (
+		freeSlots = 8 // Blocked requests occupy the others, so that little traffic overloads the routers.
+		latency   = 400 * time.Millisecond
+		capacity  = int(freeSlots * time.Second / latency) // requests per second
+		limit     = 4 * backWithin
+	)
+	var blocked atomic.Int64
+	routers, authority := startStubRouters(t, func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if string(body) == blockingBody {
+			blocked.Add(1)
+			<-t.Context().Done()
+			return
+		}
+		select {
+		case <-time.After(latency):
+			w.WriteHeader(http.StatusCreated)
+		case <-r.Context().Done():
+		}
+	})
+	front := startHAProxy(t, clitest.LoopbackPrefix()+"1", authority, routers)
+	occupySlots(t, front, routerSlots-freeSlots, &blocked)
+	s := newQueue(t, front, "burst", libraryTimeout)
+	s.arrive(4)
+	// The burst lasts as long as one attempt and the pause after it, so that the retries arrive evenly.
+	const burst = 15 * capacity
+	began := time.Now()
+	pace := time.Tick((libraryTimeout + time.Second) / time.Duration(burst))
+	for n := range burst {
+		<-pace
+		s.running.Go(func() { s.buy(fmt.Sprint("burst-", n)) })
+	}
+	await.Eventually(t, "the buyers are served", limit, func() error {
+		if bought, waiting := s.bought.Load(), s.waiting.Load(); bought < int64(burst) || waiting > 0 {
+			return fmt.Errorf("%d buyers were served, and %d are still waiting", bought, waiting)
+		}
+		return nil
+	})
+	t.Logf("%d buyers were served after %v", burst, time.Since(began).Round(100*time.Millisecond))
+}
+
+// testAllNodesDown stops all nodes for half a minute while buyers keep arriving, at two routers that have a tenth of a
+// core each. A buyer whose request fails retries after a second, so thousands are waiting when the nodes return.
+func testAllNodesDown(t *testing.T) {
+	nodes := newNodes(t.TempDir())
+	for _, p := range nodes {
+		p.startFor(t)
+	}
+	startAll(t, nodes)
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/outage", "", map[string]any{"on_hand": 1_000_000})
+	routers, authority := startTLSRouters(t, nodes[0])
+	s := startQueue(t, clitest.LoopbackPrefix()+"1", authority, routers, "outage", 100)
+	for _, p := range routers {
+		s.running.Go(func() { throttle(s.ctx, p) })
+	}
+	<-time.After(5 * time.Second)
+	for _, p := range nodes {
+		p.kill(t)
+	}
+	<-time.After(30 * time.Second)
+	startAll(t, nodes)
+	waiting := s.waiting.Load()
+	took, err := s.served()
+	if t.Logf("%d buyers waited, and were served after %v", waiting, took); err != nil {
+		t.Error(err)
+	}
+}
+
+// throttle lets a process run for a tenth of the time.
+func throttle(ctx context.Context, p *process) {
+	for ctx.Err() == nil {
+		_ = p.cmd.Process.Signal(syscall.SIGSTOP)
+		<-time.After(90 * time.Millisecond)
+		_ = p.cmd.Process.Signal(syscall.SIGCONT)
+		<-time.After(10 * time.Millisecond)
+	}
+}
+
+// queue has buyers come through HAProxy at a steady pace, each with a connection of its own, as PHP makes them.
+type queue struct {
+	client  *http.Client
+	url     string
+	sku     string
+	ctx     context.Context
+	running sync.WaitGroup
+	waiting atomic.Int64 // buyers who were refused, or have waited for a second, and have no unit yet
+	bought  atomic.Int64
+}
+
+// startQueue starts HAProxy on a host, and so many buyers a second.
+func startQueue(t *testing.T, host, authority string, routers []*process, sku string, rate time.Duration) *queue {
+	t.Helper()
+	s := newQueue(t, startHAProxy(t, host, authority, routers), sku, patientTimeout)
+	s.arrive(rate)
+	return s
+}
+
+// newQueue returns a queue without buyers. Its buyers stop when the test ends.
+func newQueue(t *testing.T, front, sku string, timeout time.Duration) *queue {
+	t.Helper()
+	s := &queue{
+		client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: timeout},
+		url:    "http://" + front + "/v1/reservations",
+		sku:    sku,
+		ctx:    t.Context(),
+	}
+	t.Cleanup(s.running.Wait)
+	return s
+}
+
+// arrive starts the given number of buyers per second.
+func (s *queue) arrive(rate time.Duration) {
+	s.running.Go(func() {
+		for n, tick := 0, time.Tick(time.Second/rate); s.ctx.Err() == nil; n++ {
+			<-tick
+			s.running.Go(func() { s.buy(fmt.Sprint("shop-", n)) })
+		}
+	})
+}
+
+// buy asks until the buyer has a unit.
+func (s *queue) buy(key string) {
+	var late sync.Once
+	waits := func() { late.Do(func() { s.waiting.Add(1) }) }
+	patience := time.AfterFunc(time.Second, waits)
+	for s.ctx.Err() == nil {
+		r, _ := http.NewRequestWithContext(s.ctx, http.MethodPost, s.url, strings.NewReader(`{"sku":"`+s.sku+`","quantity":1,"ttl_seconds":60}`)) // the URL is good
+		r.Header.Set("Content-Type", "application/json")
+		r.Header.Set("Idempotency-Key", key)
+		if answer, err := s.client.Do(r); err == nil {
+			_, _ = io.Copy(io.Discard, answer.Body)
+			if _ = answer.Body.Close(); answer.StatusCode == http.StatusCreated {
+				break
+			}
+		}
+		waits()
+		<-time.After(time.Second)
+	}
+	patience.Stop()
+	waits()
+	s.waiting.Add(-1)
+	s.bought.Add(1)
+}
+
+// served waits until somebody has bought and nobody waits. It is an error if that takes longer than backWithin.
+func (s *queue) served() (took time.Duration, err error) {
+	began, bought := time.Now(), s.bought.Load()
+	for (s.waiting.Load() > 0 || s.bought.Load() == bought) && time.Since(began) < 6*backWithin {
+		<-time.After(50 * time.Millisecond)
+	}
+	if took = time.Since(began).Round(100 * time.Millisecond); took > backWithin {
+		err = fmt.Errorf("buyers have waited at the load balancer for %v more; %d still do", took, s.waiting.Load())
+	}
+	return took, err
+}

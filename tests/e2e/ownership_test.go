@@ -1,0 +1,42 @@
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"stockade/internal/testutil/clitest"
+	"stockade/shard/cluster/clusterconfig"
+)
+
+// TestOnceRunAsRoot: a file that belongs to somebody else is not damaged.
+func TestOnceRunAsRoot(t *testing.T) {
+	if _, err := exec.LookPath("setpriv"); err != nil || os.Geteuid() != 0 || testing.Short() {
+		t.Skip("starts a node as another user: needs root and setpriv, and no -short")
+	}
+	dir, err := os.MkdirTemp("/tmp", "stockade-") // where others can get
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	p, at := &process{id: "a", dir: dir}, clitest.LoopbackPrefix()+"1"
+	p.args = []string{"node", "--id", "a", "--initial-cluster", "a=" + at + ":8402", "--http", at + ":8400", "--ops", at + ":8401", "--data-dir", p.data()}
+	p.startFor(t)
+	p.ready(t)
+	p.signal(t, syscall.SIGTERM)
+	p.wait(t)
+	f := folder{t: t, dir: p.dir}
+	f.run("cp "+currentBinary(t)+" stockade && chown -R nobody . && chown root data/journal/votes.db", nil)
+	p.program = filepath.Join(dir, "stockade")
+	p.within = []string{"setpriv", "--reuid", "nobody", "--clear-groups"}
+	p.start(t)
+	if code, says := p.wait(t), p.logTail(); code != clitest.ExitError || !strings.Contains(says, "belongs to root") || !strings.Contains(says, "chown -R nobody") || strings.Contains(says, "move the") {
+		t.Errorf("it ends with %d: %s", code, says)
+	}
+	if fault := clusterconfig.Fault(p.data()); fault != nil {
+		t.Errorf("it keeps %+v", fault)
+	}
+}

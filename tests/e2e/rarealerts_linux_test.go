@@ -1,0 +1,200 @@
+package e2e
+
+import (
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"math/big"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/router/api"
+	"stockade/router/client"
+	"stockade/router/diagnose"
+)
+
+// TestRareAlerts gives a cluster that sells the faults that take long or can't be had otherwise, each for its alert.
+// TestPrometheus has those that matter most.
+func TestRareAlerts(t *testing.T) {
+	askedFor(t, "ALERTS", "alerts")
+	r := &rareFaults{machines: &machines{t: t, network: clitest.LoopbackPrefix()}}
+	dir, sink := t.TempDir(), clitest.LoopbackPrefix()+"1:9100"
+	binary := buildBinaryWithFaults(t)
+	for _, n := range []string{"1", "2", "3", "4", "5"} {
+		node := newNode(dir, r.network, n, slices.Concat(watchedArgs, []string{"--snapshot-entries", "100"})...)
+		node.program = binary
+		r.all = append(r.all, node)
+	}
+	r.watched = startWatched(t, r.all[:3], fmt.Sprintf("- targets: [%q]\n  labels: {__scheme__: http}\n- targets: [%q, %q]\n",
+		sink, r.network+"4:8401", r.network+"5:8401"), "> 3600 and", "> 70 and", "> 100000", "> 100")
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, r.nodes[0].Ops, "/v1/skus/rare", "", map[string]any{"on_hand": 1_000_000_000})
+	steps := []struct {
+		name string
+		do   func(*testing.T)
+	}{
+		{"a certificate ends, and nobody takes events", func(t *testing.T) {
+			startDeadSink(t, r.watched, sink)
+			shortenCertificate(t, filepath.Join(r.watched.dir, "ca.key"), filepath.Join(r.watched.dir, "n2"))
+			r.fires(t, "StockadeEventsBehind", fmt.Sprintf("instance=%q", sink))
+			r.fires(t, "StockadeCertificateEnds", fmt.Sprintf("instance=%q", r.nodes[1].Ops))
+		}},
+		{"a clock is wrong", r.wrongClock}, {"a fault of the program", r.panics}, {"a node stands still", r.standsStill},
+		{"a snapshot hangs", r.hungSnapshot},
+	}
+	sellWhile(t, client.Config{Nodes: []string{r.nodes[0].HTTP, r.nodes[1].HTTP}, FixedNodes: true}, "rare", func(*atomic.Int64) {
+		for _, step := range steps {
+			t.Run(step.name, step.do)
+		}
+	})
+	t.Run("a crowd, and slow disks", r.slowDisks)
+	t.Run("a shard is gone while others work", r.lostShard)
+}
+
+// rareFaults is the cluster that has them: three nodes, and two that come later.
+type rareFaults struct {
+	*watched
+	*machines
+	all []*process
+}
+
+func (r *rareFaults) wrongClock(t *testing.T) {
+	defer advanceClock(t, r.nodes[1], 3)()
+	r.fires(t, "StockadeClockSkew", `peer="n2"`)
+}
+
+func (r *rareFaults) panics(t *testing.T) {
+	r.says(t, fmt.Sprintf("stockade_http_panics_total{instance=%q}", r.nodes[0].Ops), "0") // or there is no increase
+	defer redirect(t, r.nodes[0], diagnose.Of, "faultPanic")()
+	_, _ = apitest.Call(http.MethodGet, r.nodes[0].Ops, "/console/stream", "", nil)
+	r.fires(t, "StockadePanic", fmt.Sprintf("instance=%q", r.nodes[0].Ops))
+}
+
+func (r *rareFaults) standsStill(t *testing.T) {
+	r.nodes[2].signal(t, syscall.SIGSTOP)
+	defer r.nodes[2].signal(t, syscall.SIGCONT)
+	r.fires(t, "StockadeFollowerBehind", `peer="n3"`)
+}
+
+// hungSnapshot has a disk make no new directories, while writes to the files that are there go on. Healthy shards take a
+// snapshot each minute here.
+func (r *rareFaults) hungSnapshot(t *testing.T) {
+	on := r.nodes[1]
+	r.says(t, fmt.Sprintf("min(stockade_snapshot_timestamp_seconds{instance=%q}) > 0", on.Ops), "")
+	defer redirect(t, on, os.MkdirAll, "faultHang")()
+	r.fires(t, "StockadeSnapshotOld", fmt.Sprintf("instance=%q", on.Ops))
+}
+
+// slowDisks has each sync take a fifth of a second while a crowd comes, and while more holds end than fit into
+// so few log entries.
+func (r *rareFaults) slowDisks(t *testing.T) {
+	fillUp(t, r.nodes[0], api.ReserveRequest{SKU: "rare", Quantity: 1, BuyerID: "crowd", TTLSeconds: 30}, 300)
+	for _, p := range r.nodes {
+		defer redirect(t, p, syscall.Fdatasync, "faultSlowSync")()
+	}
+	defer r.crowd(t)()
+	r.fires(t, "StockadeSlowSync", "")
+	r.fires(t, "StockadeShedding", "")
+	r.fires(t, "StockadeExpiryLag", "")
+}
+
+// lostShard ends two of five nodes: what others have for the shards that lose their majority waits.
+func (r *rareFaults) lostShard(t *testing.T) {
+	certified(t, r.watched.dir, r.all[3:])
+	for _, p := range r.all[3:] {
+		p.args = append(p.args, "--certs", filepath.Join(r.watched.dir, p.id))
+		p.startFor(t)
+	}
+	var c api.Cluster
+	await.Eventually(t, "all five nodes have their replicas", 2*clitest.Timeout, func() error {
+		apitest.MustCall(t, http.StatusOK, http.MethodGet, r.nodes[0].Ops, "/v1/cluster", "", nil).Decode(t, &c)
+		if len(c.Nodes) < 5 || len(c.Operations) > 0 {
+			return fmt.Errorf("%d nodes, %+v", len(c.Nodes), c.Operations)
+		}
+		return nil
+	})
+	lost := diagnose.Selling(&c)[0].Voters[:2]
+	for _, p := range r.all {
+		if slices.Contains(lost, p.id) {
+			p.kill(t)
+		}
+	}
+	left := r.nodes[slices.IndexFunc(r.nodes, func(p *process) bool { return !slices.Contains(lost, p.id) })]
+	for i := range 12 { // that one is paused is told to all shards, by the one that has its policy
+		go func() {
+			sku := fmt.Sprint("/v1/skus/new-", i)
+			_, _ = apitest.Call(http.MethodPut, left.Ops, sku, "", map[string]any{"on_hand": 1})
+			_, _ = apitest.Call(http.MethodPost, left.Ops, sku+"/pause", "", nil)
+		}()
+	}
+	r.says(t, `max(min_over_time(stockade_shard_outbox_messages[20s])) > 0`, "")
+	r.says(t, `count(ALERTS{alertname="StockadeStockStranded"}) or vector(0)`, "0") // these carry no units
+}
+
+// crowd has many callers reserve a thousand units at once, all for the same buyer and so from one shard, until the
+// function that it returns is called.
+func (r *rareFaults) crowd(t *testing.T) (end func()) {
+	t.Helper()
+	var over atomic.Bool
+	var all sync.WaitGroup
+	for range 40 {
+		all.Go(func() {
+			for !over.Load() {
+				one := api.ReserveRequest{SKU: "rare", Quantity: 1, BuyerID: "crowd", TTLSeconds: 5}
+				_, _ = apitest.Call(http.MethodPost, r.nodes[0].HTTP, "/v1/reservations/batch", "", thousandOf(one))
+				<-time.After(100 * time.Millisecond) // a refusal comes at once
+			}
+		})
+	}
+	return func() {
+		over.Store(true)
+		all.Wait()
+	}
+}
+
+// startDeadSink brings events to a webhook that does not answer.
+func startDeadSink(t *testing.T, w *watched, metrics string) {
+	t.Helper()
+	dir := t.TempDir()
+	secrets := filepath.Join(dir, "secrets")
+	if err := os.WriteFile(secrets, []byte("whsec_"+strings.Repeat("c2Vj", 10)+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	startOther(t, exec.Command(currentBinary(t), "events", "--to", "http://"+clitest.LoopbackPrefix()+"1:1/stock", "--secrets", secrets,
+		"--state", filepath.Join(dir, "state"), "--target", w.nodes[0].HTTP, "--metrics", metrics), metrics, "/metrics")
+}
+
+// shortenCertificate replaces a process's certificate by one that ends in ten minutes, which is less than fourteen of
+// the test's days.
+func shortenCertificate(t *testing.T, authority, dir string) {
+	t.Helper()
+	file := filepath.Join(dir, "tls.crt")
+	ca, errCA := tls.LoadX509KeyPair(authority, authority) // it has both
+	own, errOwn := tls.LoadX509KeyPair(file, filepath.Join(dir, "tls.key"))
+	if err := errors.Join(errCA, errOwn); err != nil {
+		t.Fatal(err)
+	}
+	short := *own.Leaf
+	short.NotAfter, short.SerialNumber = time.Now().Add(10*time.Minute), big.NewInt(2)
+	der, err := x509.CreateCertificate(rand.Reader, &short, ca.Leaf, own.Leaf.PublicKey, ca.PrivateKey)
+	if err == nil {
+		err = os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,200 @@
+package e2e
+
+import (
+	"archive/zip"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"stockade/cmd/stockade/inspect"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/raftfsm/format"
+	"stockade/router/api"
+)
+
+var update = flag.Bool("update", false, "rewrite the release fixtures in testdata/releases")
+
+const (
+	fixtureShards    = 2
+	fixtureRetention = 2 * time.Minute // longer than the wait for a snapshot
+	fillerSKU        = "filler"
+
+	// checkpointCommands is the number of commands after which a leader writes its state hash to the log.
+	checkpointCommands = 4096
+)
+
+// TestWriteReleaseFixtures has each release write its fixture for [TestReleaseFixtures]. It runs only with -update.
+func TestWriteReleaseFixtures(t *testing.T) {
+	if !*update {
+		t.Skip("takes long: see testdata/releases/README.md")
+	}
+	for _, r := range releases {
+		t.Run(r.commit, func(t *testing.T) {
+			t.Parallel()
+			writeReleaseFixture(t, r)
+		})
+	}
+}
+
+func writeReleaseFixture(t *testing.T, r *release) {
+	host := clitest.LoopbackPrefix() + "1"
+	node := &process{id: "n1", dir: t.TempDir(), program: r.program(t)}
+	args := append(r.activeShards(fixtureShards), "--id", node.id, "--initial-cluster", node.id+"="+host+":8402",
+		"--http", host+":8400", "--ops", host+":8401", "--data-dir", node.data(), "--retention", fixtureRetention.String())
+	node.args = slices.Concat([]string{"node", "--snapshot-entries", "100"}, args)
+	node.startFor(t)
+	node.ready(t)
+	driver := &scenarioDriver{t: t, client: apitest.Client, servers: []addresses{node.addresses}}
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+fillerSKU, "", map[string]any{"on_hand": 10_000})
+
+	// The first runs become older than the retention period, so that their records can be purged.
+	driver.advance(r.format)
+	driver.finish()
+	filler := reserveFiller(t, node)
+	<-time.After(fixtureRetention + 5*time.Second) // Polling would fill the log with reads.
+	await.Eventually(t, "a shard purges its oldest records", clitest.Timeout, func() error {
+		// A long-lived record can keep the oldest block of one shard, so try reservations of both shards.
+		for _, id := range filler[:16] {
+			read := driver.send(recordedCall{Method: http.MethodGet, Path: "/v1/reservations/" + id})
+			if read.Status == http.StatusNotFound {
+				return nil
+			}
+		}
+		return errors.New("all records are still retained")
+	})
+	for _, run := range driver.runs {
+		// After the retention period, only format 5 recognizes retries, and not those of a cart change.
+		run.Keyed = slices.DeleteFunc(run.Keyed, func(c recordedCall) bool {
+			return r.format < format.Facts || strings.HasSuffix(c.Path, "/change")
+		})
+	}
+
+	// The snapshots contain a run of each scenario at each step.
+	for range longestScenario() {
+		driver.advance(r.format)
+	}
+	since := time.Now()
+	filler = reserveFiller(t, node)
+	waitForSnapshots(t, node, since, fixtureShards)
+	node.stop(t)
+	node.args = slices.Concat([]string{"node", "--snapshot-entries", "1000000"}, args)
+	node.begin(t, node.program)
+
+	// The log tail contains every step of every scenario, followed by a state hash.
+	driver.advance(r.format)
+	passCheckpoint(t, node, filler)
+	manifest := releaseManifest{Calls: recordResponses(driver), Runs: driver.runs}
+	expectSameResponses(driver, manifest.Calls, nil) // This fails if stock was in transit during the recording.
+	dir := t.TempDir()
+	backup := exec.Command(node.program, "backup", "--to", filepath.Join(dir, fixtureBackup), "--ops-url", "http://"+node.Ops)
+	if out, err := backup.CombinedOutput(); err != nil {
+		t.Fatalf("backup: %v: %s", err, out)
+	}
+	node.stop(t)
+	manifest.StoppedAt = time.Now().UTC()
+	expectLogTails(t, node.data())
+
+	text, err := json.Marshal(manifest)
+	noError(t, err)
+	noError(t, os.WriteFile(filepath.Join(dir, fixtureManifest), text, 0o600))
+	noError(t, os.Rename(node.data(), filepath.Join(dir, fixtureDataDir)))
+	noError(t, writeTo(r.fixturePath(), func(w io.Writer) error {
+		archive := zip.NewWriter(w)
+		noError(t, archive.AddFS(os.DirFS(dir)))
+		return archive.Close()
+	}))
+}
+
+// reserveFiller creates reservations that expire at once, and returns their IDs. They give each shard enough log
+// entries for a snapshot. They also complete the current block of 256 records, which a shard purges only as a whole.
+func reserveFiller(t *testing.T, node *process) (ids []string) {
+	t.Helper()
+	body := map[string]any{"sku": fillerSKU, "quantity": 1, "ttl_seconds": 1, "wait_ms": 5000}
+	for range 320 * fixtureShards {
+		var reservation api.Reservation
+		apitest.MustCall(t, http.StatusCreated, http.MethodPost, node.HTTP, "/v1/reservations", "", body).Decode(t, &reservation)
+		ids = append(ids, reservation.ID)
+	}
+	return ids
+}
+
+// passCheckpoint cancels the given reservations repeatedly, until each shard has written its state hash to the log.
+// A version that replays the log with different results then stops with a hash mismatch.
+func passCheckpoint(t *testing.T, node *process, ids []string) {
+	t.Helper()
+	var batch api.ActionsRequest
+	for _, id := range ids {
+		batch.Actions = append(batch.Actions, api.Action{Op: api.ActionCancel, ID: id})
+	}
+	before := clusterOf(t, node)
+	await.Eventually(t, "each shard passes a checkpoint", clitest.Timeout, func() error {
+		passed := clusterOf(t, node)
+		// The leader writes the hash with the first entry after the checkpoint.
+		apitest.MustCall(t, http.StatusOK, http.MethodPost, node.HTTP, "/v1/actions/batch", "", batch)
+		for i, shard := range passed.Shards {
+			applied := shard.Replicas[0].Applied
+			if applied/checkpointCommands == before.Shards[i].Replicas[0].Applied/checkpointCommands {
+				return fmt.Errorf("shard %d has applied only %d commands", i, applied)
+			}
+		}
+		return nil
+	})
+}
+
+// recordResponses retries every keyed request, reads every SKU and reservation, and returns the responses.
+func recordResponses(driver *scenarioDriver) (calls []recordedCall) {
+	read := func(admin bool, path string) {
+		calls = append(calls, driver.send(recordedCall{Admin: admin, Method: http.MethodGet, Path: path}))
+	}
+	read(true, "/v1/skus?limit=250&prefix="+scenarioPrefix)
+	for _, run := range driver.runs {
+		for _, first := range run.Keyed {
+			calls = append(calls, driver.send(first))
+		}
+		for sku := range run.Stock {
+			path := "/v1/skus/" + run.Prefix + sku[1:]
+			read(true, path+"?consistency=strong")
+			read(true, path+"/reservations")
+			read(false, path+"/availability?consistency=strong")
+		}
+		if id := run.Values["id"]; id != "" {
+			read(false, "/v1/reservations/"+id)
+		}
+	}
+	// Older releases do not find a sale after the retention period, but newer ones do.
+	return slices.DeleteFunc(calls, func(c recordedCall) bool { return c.Status == http.StatusNotFound })
+}
+
+// expectLogTails checks that each shard in a data directory has a snapshot, and log entries after that snapshot.
+func expectLogTails(t *testing.T, dataDir string) {
+	t.Helper()
+	contents, err := inspect.Read(dataDir, false, false)
+	noError(t, err)
+	if len(contents.Damage) > 0 || len(contents.Shards) != fixtureShards {
+		t.Fatalf("want %d undamaged shards, got %+v", fixtureShards, contents)
+	}
+	for _, shard := range contents.Shards {
+		var newest uint64
+		for _, snapshot := range contents.Snapshots {
+			if snapshot.Shard == shard.Shard {
+				newest = max(newest, snapshot.Index)
+			}
+		}
+		if newest == 0 || shard.Last <= newest {
+			t.Fatalf("shard %d: want a snapshot and a log tail, but the snapshot ends at entry %d and the log at %d",
+				shard.Shard, newest, shard.Last)
+		}
+	}
+}

@@ -1,0 +1,268 @@
+package e2e
+
+import (
+	"archive/zip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/testfile"
+	"stockade/raftfsm/format"
+	"stockade/router"
+	"stockade/router/history"
+	"stockade/router/httpapi"
+	"stockade/shard"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/shardrpc"
+)
+
+// These constants name the contents of a release fixture, which is a zip file.
+const (
+	fixtureDataDir  = "data"
+	fixtureBackup   = "cluster.backup"
+	fixtureManifest = "manifest.json"
+)
+
+// releaseManifest describes the state that a release left in its data directory and its backup.
+type releaseManifest struct {
+	StoppedAt time.Time      `json:"stopped_at"`
+	Calls     []recordedCall `json:"calls"` // reads and retries, with the responses of the release
+	Runs      []*scenarioRun `json:"runs"`
+}
+
+func (r *release) fixturePath() string { return filepath.Join("testdata", "releases", r.commit+".zip") }
+
+// TestReleaseFixtures opens a data directory and restores a backup that the binary of each release wrote. The current
+// version must return the same responses as the release did, and complete the scenarios that the release began.
+// The test runs in virtual time, from the moment when the release stopped, so the fixtures never expire.
+func TestReleaseFixtures(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes several seconds: make check")
+	}
+	for _, r := range releases {
+		t.Run(r.commit+"/data directory", func(t *testing.T) {
+			withFixture(t, r, func(t *testing.T, dir string, manifest *releaseManifest) {
+				expectLogTails(t, filepath.Join(dir, fixtureDataDir))
+				node := openVirtualNode(t, filepath.Join(dir, fixtureDataDir))
+				driver := node.serve(t, manifest.Runs)
+				if got := node.Cluster().Format; got != r.format {
+					t.Errorf("the cluster uses format %d before the upgrade is finalized, want %d", got, r.format)
+				}
+				expectSameResponses(driver, manifest.Calls, changedFields[r.format])
+				driver.advance(r.format)
+				_, err := node.Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: format.Newest})
+				noError(t, err)
+				driver.advance(format.Newest)
+				driver.finish()
+				driver.retryAll()
+			})
+		})
+		t.Run(r.commit+"/backup", func(t *testing.T) {
+			withFixture(t, r, func(t *testing.T, dir string, manifest *releaseManifest) {
+				node := openVirtualNode(t, filepath.Join(dir, "restored"))
+				backup, err := os.Open(filepath.Join(dir, fixtureBackup))
+				noError(t, err)
+				defer backup.Close()
+				_, err = node.Restore(t.Context(), backup)
+				noError(t, err)
+				// The backups of these releases do not contain the data for undoing a bulk change.
+				runs := slices.DeleteFunc(manifest.Runs, func(run *scenarioRun) bool { return run.Scenario == bulkScenario })
+				driver := node.serve(t, runs)
+				// The restored cluster uses the newest format, in which a replay shows the current lines of a sale.
+				reads := slices.DeleteFunc(manifest.Calls, func(c recordedCall) bool { return c.Method != http.MethodGet })
+				expectSameResponses(driver, reads, slices.Concat(changedFields[r.format], convertedFields[r.format]))
+				driver.finish()
+				driver.retryAll()
+			})
+		})
+	}
+}
+
+// withFixture unpacks the fixture of a release, and calls f in virtual time at the moment when the release stopped.
+func withFixture(t *testing.T, r *release, f func(t *testing.T, dir string, manifest *releaseManifest)) {
+	t.Helper()
+	archive, err := zip.OpenReader(r.fixturePath())
+	noError(t, err)
+	defer archive.Close()
+	dir := t.TempDir()
+	noError(t, os.CopyFS(dir, archive))
+	var manifest releaseManifest
+	noError(t, json.Unmarshal([]byte(testfile.Read(t, filepath.Join(dir, fixtureManifest))), &manifest))
+
+	// Pooled objects contain channels, which must not cross the boundary of virtual time.
+	emptyPools := func() {
+		runtime.GC()
+		runtime.GC()
+	}
+	emptyPools()
+	defer emptyPools()
+	simtime.Test(t, func(t *testing.T) {
+		<-time.After(time.Until(manifest.StoppedAt))
+		f(t, dir, &manifest)
+	})
+}
+
+// openVirtualNode opens the only node of a cluster, on a simulated network. It creates the cluster if dataDir is new.
+func openVirtualNode(t *testing.T, dataDir string) *virtualNode {
+	t.Helper()
+	found, exists, err := clusterconfig.Inspect(dataDir)
+	noError(t, err)
+	cfg := shard.DefaultConfig()
+	cfg.NodeID = "n1"
+	cfg.Listen = "n1:8402"
+	if exists {
+		cfg.Listen = found.Peer
+	}
+	cfg.Initial = []clusterconfig.Peer{{ID: cfg.NodeID, Addr: cfg.Listen}}
+	cfg.DataDir = dataDir
+	cfg.Shards = fixtureShards
+	cfg.InUse = fixtureShards
+	cfg.Retention = fixtureRetention
+	cfg.Network = memnet.New().Host(cfg.Listen)
+	cfg.Clock = simtime.Clock{}
+	cfg.Logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
+	var store *history.Store
+	cfg.History = func(ctx context.Context, question []byte) ([]byte, error) { return store.Answer(ctx, question) }
+	node, err := shard.Open(t.Context(), cfg)
+	noError(t, err)
+	store, err = history.OpenStore(dataDir, cfg.Logger)
+	noError(t, err)
+	t.Cleanup(func() {
+		select {
+		case err := <-node.Fatal():
+			t.Errorf("the node stopped: %v", err)
+		default:
+		}
+		noError(t, errors.Join(node.Close(context.Background()), store.Close()))
+	})
+	return &virtualNode{Node: node, store: store, log: cfg.Logger}
+}
+
+// virtualNode is a node that runs in virtual time.
+type virtualNode struct {
+	*shard.Node
+	store *history.Store
+	log   *slog.Logger
+}
+
+// serve puts a router and the HTTP API in front of the node, and returns a driver that continues the given runs there.
+func (n *virtualNode) serve(t *testing.T, runs []*scenarioRun) *scenarioDriver {
+	t.Helper()
+	recorder := history.NewRecorder(history.Config{
+		Self: string(n.ID()), Shards: fixtureShards, Node: n.Local(), Store: n.store, Log: n.log,
+		Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return map[shardrpc.NodeID]shardrpc.Node{n.ID(): n.Local()} },
+	})
+	go recorder.Run(t.Context().Done())
+	t.Cleanup(recorder.Wait)
+	registry := prometheus.NewRegistry()
+	data, admin := httpapi.New(httpapi.Config{
+		Router: router.New(router.Config{
+			Members: n.Node, Dispatcher: n.Dispatcher(), Levels: n.LevelTable(), Metrics: router.NewMetrics(registry),
+		}),
+		Metrics: httpapi.NewMetrics(registry), History: recorder, Log: n.log,
+	})
+	ports := addresses{HTTP: "localhost:8400", Ops: "localhost:8401"}
+	client := &http.Client{Transport: handlerTransport{ports.HTTP: data, ports.Ops: admin}}
+	return &scenarioDriver{t: t, client: client, servers: []addresses{ports}, runs: runs}
+}
+
+// handlerTransport passes each request directly to the handler for its address, without a connection.
+type handlerTransport map[string]http.Handler
+
+func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	request := httptest.NewRequestWithContext(r.Context(), r.Method, r.URL.String(), r.Body)
+	request.Header = r.Header
+	request.ContentLength = r.ContentLength
+	response := httptest.NewRecorder()
+	h[r.URL.Host].ServeHTTP(response, request)
+	return response.Result(), nil
+}
+
+// expectSameResponses sends recorded requests again. Each response must have all fields of the recorded response, with
+// the same values, except for the ignored fields. A request is repeated while its response differs, because stock can
+// be in transit between shards.
+func expectSameResponses(driver *scenarioDriver, calls []recordedCall, ignored []string) {
+	t := driver.t
+	t.Helper()
+	for _, recorded := range calls {
+		await.Eventually(t, "the response is the recorded one", backWithin, func() error {
+			now := driver.send(recorded)
+			var want, got any
+			noError(t, json.Unmarshal(recorded.Response, &want))
+			noError(t, json.Unmarshal(now.Response, &got))
+			if now.Status != recorded.Status {
+				return fmt.Errorf("want status %d, but %v", recorded.Status, now)
+			}
+			return firstDifference(recorded.Method+" "+recorded.Path+": response", want, got, ignored)
+		})
+	}
+}
+
+// volatileFields may differ between two responses to the same request. "buckets" and "shards" show how the stock is
+// distributed, which the cluster changes by itself.
+var volatileFields = []string{"as_of", "effective_at", "buckets", "shards"}
+
+// changedFields lists, by format, the fields that may differ from the responses of a release. The format 4 release
+// omits shipments by time from "shipped".
+var changedFields = map[format.Version][]string{
+	format.Receipts: {"shipped"},
+}
+
+// convertedFields lists the fields that may also differ once the cluster uses the newest format. Converting the
+// pre-orders of format 4 assigns stock to them.
+var convertedFields = map[format.Version][]string{
+	format.Receipts: {"backordered"},
+}
+
+// firstDifference returns an error for a JSON value that is different or missing in got, or nil if there is none.
+func firstDifference(path string, want, got any, ignored []string) error {
+	switch want := want.(type) {
+	case map[string]any:
+		fields, _ := got.(map[string]any)
+		for name, value := range want {
+			if slices.Contains(volatileFields, name) || slices.Contains(ignored, name) {
+				continue
+			}
+			if err := firstDifference(path+"."+name, value, fields[name], ignored); err != nil {
+				return err
+			}
+		}
+	case []any:
+		items, _ := got.([]any)
+		if len(items) != len(want) {
+			return fmt.Errorf("%s is %v, want %v", path, got, want)
+		}
+		for i, item := range want {
+			if err := firstDifference(fmt.Sprintf("%s[%d]", path, i), item, items[i], ignored); err != nil {
+				return err
+			}
+		}
+	default:
+		if want != got {
+			return fmt.Errorf("%s is %v, want %v", path, got, want)
+		}
+	}
+	return nil
+}
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

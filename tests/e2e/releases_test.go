@@ -1,0 +1,78 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"testing"
+
+	"stockade/raftfsm/format"
+)
+
+// release is a released version of Stockade.
+type release struct {
+	commit string
+	format format.Version
+
+	built sync.Once // guards the following fields
+	path  string
+	err   error
+}
+
+// releases lists all releases, oldest first. To add one, see testdata/releases/README.md.
+var releases = []*release{
+	{commit: "37099e1", format: 3},
+	{commit: "3bb0ae7", format: 4},
+	{commit: "123f7c7d", format: 5},
+}
+
+var firstRelease = releases[0]
+
+var errNotInHistory = errors.New("the release is not in the Git history of this checkout")
+
+// program returns the path of the release's binary, which it builds from the Git history on first use.
+func (r *release) program(t *testing.T) string {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts processes: make check")
+	}
+	r.built.Do(func() { r.path, r.err = buildCommit(r.commit) })
+	if errors.Is(r.err, errNotInHistory) {
+		t.Skip(r.err)
+	}
+	if r.err != nil {
+		t.Fatal(r.err)
+	}
+	return r.path
+}
+
+// activeShards returns the flags for a cluster with the given number of shards, all of which are active.
+func (r *release) activeShards(shards int) []string {
+	flags := []string{"--shards", strconv.Itoa(shards)}
+	if r.format > format.First { // In the first release, all shards are always active.
+		flags = append(flags, "--in-use", strconv.Itoa(shards))
+	}
+	return flags
+}
+
+// buildCommit builds the stockade binary of a commit in a temporary directory, and returns its path.
+func buildCommit(commit string) (string, error) {
+	dir, err := os.MkdirTemp("", commit+"-*")
+	if err != nil {
+		return "", err
+	}
+	archive := exec.Command("git", "-C", "../..", "archive", "--output", filepath.Join(dir, "source.tar"), commit)
+	if out, err := archive.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("%w: git archive: %w: %s", errNotInHistory, err, out)
+	}
+	build := exec.Command("sh", "-c", "tar -xf source.tar && go build -trimpath -o stockade ./cmd/stockade")
+	build.Dir = dir
+	if out, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build %s: %w: %s", commit, err, out)
+	}
+	return filepath.Join(dir, "stockade"), nil
+}

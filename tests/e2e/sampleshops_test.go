@@ -1,0 +1,247 @@
+package e2e
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/router/api"
+)
+
+// TestShops buys in the sample shop of each client, through a proxy that loses answers and gives its own. What a buyer is told
+// must be true at that moment, and in the end the books must be equal. SHOP_ORDERS says how many orders there are.
+func TestShops(t *testing.T) {
+	nodes := sharedNodes(t)
+	needClients(t)
+	orders, err := strconv.Atoi(cmp.Or(os.Getenv("SHOP_ORDERS"), "150"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	goShop := filepath.Join(t.TempDir(), "shop")
+	(&folder{t: t, dir: clientsDir}).run("go build -o "+goShop+" ./shop", nil)
+	for name, command := range map[string]string{
+		"go": goShop + " AT", "typescript": "node typescript/shop/shop.mjs AT", "python": "python3 -B python/shop/shop.py AT", "php": "php -q -S AT -t php/shop",
+	} {
+		t.Run(name, func(t *testing.T) {
+			at, proxy := clitest.LoopbackPrefix()+"9:8080", newFaultyProxy(t, nodes, false, nil)
+			words := strings.Fields(strings.Replace(command, "AT", at, 1))
+			cmd := exec.Command(words[0], words[1:]...)
+			cmd.Dir, cmd.Env = clientsDir, append(os.Environ(), "STOCKADE_URL="+proxy.URL, "STOCKADE_OPS_URL=http://"+nodes[0].Ops, "PYTHONPATH=python")
+			startOther(t, cmd, at, "/")
+			mugs := func() (s api.SKU) {
+				apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/skus/mug?consistency=strong", "", nil).Decode(t, &s)
+				return s
+			}
+			apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[0].Ops, "/v1/skus/mug/restock", "mugs-"+name, api.RestockRequest{Quantity: int64(orders)})
+			before := mugs()
+			proxy.oneIn(8, "drop", "lose", "twice", "504", "503 for 60", "late 503", "late 503 for 60", "late 429 for 60", "late 403")
+			s := &shopping{t: t, page: "http://" + at + "/", node: nodes[0].Ops, told: make(map[string]int64)}
+			var buyers sync.WaitGroup
+			var made atomic.Int64
+			for range 8 {
+				buyers.Go(func() {
+					transport := new(http.Transport)
+					defer transport.CloseIdleConnections()
+					for n := made.Add(1); n <= int64(orders) && !t.Failed(); n = made.Add(1) {
+						if err := s.buy(transport); err != nil {
+							t.Errorf("order %d: %v", n, err)
+						}
+					}
+				})
+			}
+			buyers.Wait()
+			after := mugs()
+			t.Logf("%d orders, %d requests; units by what buyers were told last: %v", orders, proxy.count(), s.told)
+			if held, sold := after.Reserved-before.Reserved, after.Committed-before.Committed; held != s.told["held"] || sold != s.told["paid"] {
+				t.Errorf("%d units are held, and %d sold", held, sold)
+			}
+			if s.told["refused"] == 0 || s.told["refunded"] == 0 || s.told["to wait"] == 0 {
+				t.Error("something did not happen")
+			}
+		})
+	}
+}
+
+// shopping is what the buyers of a shop do and are told.
+type shopping struct {
+	t          *testing.T
+	page, node string
+	mu         sync.Mutex
+	told       map[string]int64
+}
+
+var (
+	orderOnPage  = regexp.MustCompile(`name="order" value="(.*?)"`)
+	statusOnPage = regexp.MustCompile(`<b>(.*?)</b>`)
+	shopWords    = map[string]string{
+		"Your items are reserved.": "held", "Paid. Thank you!": "paid", "Your order was refunded.": "refunded",
+		"These items are not available. You were not charged.": "refused",
+	}
+)
+
+// buy is a new buyer who orders up to three mugs; most pay, some give them back, and some click twice.
+func (s *shopping) buy(transport *http.Transport) error {
+	cookies, _ := cookiejar.New(nil) // never fails
+	browser := &http.Client{Transport: transport, Jar: cookies}
+	page, err := s.ask(browser, nil)
+	key := orderOnPage.FindStringSubmatch(page)
+	if key == nil {
+		return fmt.Errorf("the page is %s: %w", page, err)
+	}
+	units, status := 1+rand.Int64N(3), ""
+	for _, do := range []string{"order", "pay", "refund"}[:[]int{1, 2, 2, 2, 3}[rand.IntN(5)]] {
+		form := url.Values{"do": {do}, "order": {key[1]}, "mug": {fmt.Sprint(units)}}
+		for status = ""; status == ""; {
+			page, err := s.ask(browser, form)
+			said := statusOnPage.FindAllStringSubmatch(page, -1)
+			if len(said) != 1 {
+				return fmt.Errorf("after %s the page is %s: %w", do, page, err)
+			}
+			if status = shopWords[said[0][1]]; status == "" {
+				s.note("to wait", units)
+			}
+			if rand.IntN(2) == 0 {
+				form = nil
+			}
+		}
+		at, _ := url.Parse(s.page) // it was asked for
+		if truth, err := s.truth(key[1], cookies.Cookies(at)[0].Value); err != nil || truth != status {
+			return fmt.Errorf("after %s it is told %s, and is %s: %w", do, status, truth, err)
+		}
+	}
+	s.note(status, units)
+	return nil
+}
+
+// ask posts a form, or without one loads the page.
+func (s *shopping) ask(browser *http.Client, form url.Values) (string, error) {
+	method := http.MethodPost
+	if form == nil {
+		method = http.MethodGet
+	}
+	r, err := http.NewRequestWithContext(s.t.Context(), method, s.page, strings.NewReader(form.Encode()))
+	if err != nil {
+		return "", err
+	}
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	a, err := apitest.Send(browser, r)
+	return string(a.Body), err
+}
+
+// truth asks the cluster what an order is.
+func (s *shopping) truth(key, cookie string) (string, error) {
+	var found api.ReservationPage
+	a, err := apitest.Call(http.MethodGet, s.node, fmt.Sprintf("/v1/reservations?key=%s&buyer=%x", key, sha256.Sum256([]byte(cookie))), "", nil)
+	if err = cmp.Or(err, json.Unmarshal(a.Body, &found)); err != nil || a.Status != http.StatusOK {
+		return string(a.Body), err
+	}
+	switch {
+	case len(found.Data) == 0:
+		return "refused", nil
+	case len(found.Data[0].Returned) > 0:
+		return "refunded", nil
+	}
+	return map[api.Status]string{api.StatusReserved: "held", api.StatusConfirmed: "paid"}[found.Data[0].Status], nil
+}
+
+func (s *shopping) note(what string, units int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.told[what] += units
+}
+
+// TestCancelledInPython: asyncio gives up a call that waits for a unit, and then the unit comes.
+func TestCancelledInPython(t *testing.T) {
+	node := sharedNodes(t)[0]
+	needClients(t)
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/given-up", "", map[string]any{"on_hand": 1})
+	(&folder{t: t, dir: filepath.Join(clientsDir, "python")}).run("python3 -B - "+node.HTTP, []byte(`
+import asyncio, sys, stockade
+async def main():
+    client = stockade.AsyncStockade([sys.argv[1]])
+    first = await client.reserve(sku="given-up", quantity=1)
+    try:
+        await asyncio.wait_for(client.reserve(sku="given-up", quantity=1, buyer_id="gives-up", wait_ms=20000), 0.5)
+    except asyncio.TimeoutError:
+        await client.cancel(first["id"])
+asyncio.run(main())`))
+	var found api.ReservationPage
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, node.Ops, "/v1/reservations?buyer=gives-up&ended=1", "", nil).Decode(t, &found)
+	if len(found.Data) != 1 || found.Data[0].Status != api.StatusCanceled {
+		t.Errorf("the buyer has %+v", found.Data)
+	}
+}
+
+// TestPostgresShop has the worker of the TypeScript client bring a delivery on sale, and a sale into the shop's tables.
+// It follows all events from the first on, so the cluster is its own.
+func TestPostgresShop(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes: make check")
+	}
+	at := startDev(t, "--nodes", "1")
+	db := startPostgres(t)
+	needClients(t)
+	f := folder{t: t, dir: t.TempDir()}
+	if err := os.CopyFS(f.dir+"/client", os.DirFS(filepath.Join(clientsDir, "typescript"))); err != nil {
+		t.Fatal(err)
+	}
+	f.run("cd client/worker && npm install", nil) // downloads, for as long as that takes; so npm start has all
+	await.Eventually(t, "PostgreSQL answers", clitest.Timeout, func() error {
+		c, err := pgx.Connect(t.Context(), db.url)
+		if err == nil {
+			err = c.Close(t.Context())
+		}
+		return err
+	})
+	worker := exec.Command("npm", "start", "--prefix", f.dir+"/client/worker")
+	worker.Stderr, worker.SysProcAttr = new(clitest.SyncBuffer), &syscall.SysProcAttr{Setpgid: true}
+	worker.Env = append(os.Environ(), "STOCKADE_URL=http://"+at.HTTP, "STOCKADE_OPS_URL=http://"+at.Ops, "DATABASE_URL="+db.url)
+	if err := worker.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = syscall.Kill(-worker.Process.Pid, syscall.SIGTERM) // npm and what it has started
+		_ = worker.Wait()
+	})
+	in := func(sql, want string) {
+		t.Helper()
+		await.Eventually(t, sql, clitest.Timeout, func() error {
+			c, err := pgx.Connect(t.Context(), db.url)
+			if err != nil {
+				return err
+			}
+			defer c.Close(t.Context())
+			var got string
+			if err := c.QueryRow(t.Context(), sql).Scan(&got); err != nil || got != want {
+				return fmt.Errorf("%q, %w: %s", got, err, worker.Stderr)
+			}
+			return nil
+		})
+	}
+	in(`INSERT INTO deliveries (sku, quantity) VALUES ('lamp', 7) RETURNING sku`, "lamp")
+	in(`SELECT available::text FROM products WHERE sku = 'lamp'`, "7")
+	r := api.ReserveRequest{SKU: "lamp", Quantity: 2, Reference: "lamps-1"}
+	apitest.MustCall(t, http.StatusCreated, http.MethodPost, at.HTTP, "/v1/reservations", "", &r)
+	in(`SELECT available::text FROM products WHERE sku = 'lamp'`, "5")
+	in(`SELECT status FROM orders WHERE id = 'lamps-1'`, "reserved")
+}

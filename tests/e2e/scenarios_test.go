@@ -1,0 +1,231 @@
+package e2e
+
+import (
+	"stockade/raftfsm/format"
+)
+
+// scenario is a short sequence of requests that uses some features, with the stock that is expected after each step.
+// The outcome must be the same in every format since the one that introduced the features.
+type scenario struct {
+	name  string
+	since format.Version
+	steps []func(r *scenarioRun)
+}
+
+// scenarios are run by the upgrade tests. The release fixtures contain unfinished runs, so regenerate the fixtures
+// after you change the steps of a scenario. A finished run must leave no open reservation, which would keep the
+// records of other runs from being purged.
+var scenarios = []scenario{
+	{"cart", format.First, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@tee", `{"on_hand":10,"max_per_buyer":2,"metadata":{"name":"Tee"}}`)
+			r.create("@mug", `{"on_hand":10,"safety_stock":1}`)
+			r.reserve(`"lines":[{"sku":"@tee","quantity":2},{"sku":"@mug","quantity":3}],"buyer_id":"@ann","reference":"A1"`)
+			r.expect("@tee", stockTotals{OnHand: 10, Reserved: 2})
+			r.expect("@mug", stockTotals{OnHand: 10, Reserved: 3})
+		},
+		func(r *scenarioRun) {
+			r.do("POST /v1/reservations/$id/extend", "", `{"ttl_seconds":600}`)
+			r.do("POST /v1/reservations/$id/confirm", "", `{"lines":[{"sku":"@tee","quantity":2},{"sku":"@mug","quantity":2}]}`)
+			r.expect("@tee", stockTotals{OnHand: 10, Committed: 2})
+			r.expect("@mug", stockTotals{OnHand: 10, Committed: 2})
+		},
+		func(r *scenarioRun) {
+			r.rejects(`{"sku":"@tee","quantity":1,"buyer_id":"@ann"}`, "buyer-limit-exceeded")
+			r.post("/v1/reservations/$id/return", `{"lines":[{"sku":"@mug","quantity":1}]}`)
+			r.expect("@mug", stockTotals{OnHand: 10, Committed: 1})
+		},
+	}},
+	{"restock, adjustment and pause", format.First, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@mug", `{"on_hand":5}`)
+			r.post("/v1/skus/@mug/restock", `{"quantity":7,"reference":"receipt"}`)
+			r.reserve(`"sku":"@mug","quantity":4`)
+			r.do("POST /v1/skus/@mug/pause", "", "")
+			r.expect("@mug", stockTotals{OnHand: 12, Reserved: 4})
+		},
+		func(r *scenarioRun) {
+			r.rejects(`{"sku":"@mug","quantity":1}`, "sku-paused")
+			r.post("/v1/skus/@mug/adjust", `{"delta":-3,"reason":"broken"}`)
+			r.do("PATCH /v1/skus/@mug", "", `{"max_per_reservation":2}`)
+			r.expect("@mug", stockTotals{OnHand: 9, Reserved: 4})
+		},
+		func(r *scenarioRun) {
+			r.do("POST /v1/skus/@mug/resume", "", "")
+			r.do("POST /v1/reservations/$id/cancel", "", "")
+			r.expectField("/v1/skus/@mug", "max_per_reservation", "2")
+			r.expect("@mug", stockTotals{OnHand: 9})
+		},
+	}},
+	{"cart change, shipment and count", format.Receipts, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@tee", `{"on_hand":10,"low_at":8}`)
+			r.create("@mug", `{"on_hand":10}`)
+			r.reserve(`"sku":"@mug","quantity":1`)
+			r.expect("@mug", stockTotals{OnHand: 10, Reserved: 1})
+		},
+		func(r *scenarioRun) {
+			r.post("/v1/reservations/$id/change", `{"lines":[{"sku":"@mug","quantity":0},{"sku":"@tee","quantity":4}]}`)
+			r.confirm()
+			r.expect("@tee", stockTotals{OnHand: 10, Committed: 4})
+			r.expect("@mug", stockTotals{OnHand: 10})
+		},
+		func(r *scenarioRun) {
+			r.post("/v1/reservations/$id/ship", `{"lines":[{"sku":"@tee","quantity":3}]}`)
+			r.post("/v1/skus/@tee/count", `{"counted":6,"booked":7}`)
+			r.expect("@tee", stockTotals{OnHand: 6, Committed: 1})
+		},
+		func(r *scenarioRun) {
+			r.post("/v1/reservations/$id/return", `{"lines":[{"sku":"@tee","quantity":1}],"from":"shipped"}`)
+			r.do("POST /v1/skus/@tee/ship", "", `{"sold_before":"2100-01-01T00:00:00Z"}`)
+			r.expect("@tee", stockTotals{OnHand: 6})
+		},
+	}},
+	{"waitlist", format.Receipts, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@camera", `{"on_hand":0}`)
+			r.Values["id"] = r.post("/v1/waitlist", `{"sku":"@camera","quantity":2,"buyer_id":"@ann"}`).field("id")
+			r.expect("@camera", stockTotals{})
+		},
+		func(r *scenarioRun) {
+			r.expectField("/v1/reservations/$id", "status", "waiting")
+			r.post("/v1/skus/@camera/restock", `{"quantity":3}`)
+			r.expectField("/v1/reservations/$id", "status", "reserved")
+			r.expect("@camera", stockTotals{OnHand: 3, Reserved: 2})
+		},
+		func(r *scenarioRun) {
+			r.confirm()
+			r.expect("@camera", stockTotals{OnHand: 3, Committed: 2})
+		},
+	}},
+	{"pre-order", format.Receipts, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@game", `{"on_hand":0,"backorder_limit":5}`)
+			r.reserve(`"sku":"@game","quantity":3`)
+			r.confirm()
+			r.expect("@game", stockTotals{Committed: 3})
+		},
+		func(r *scenarioRun) {
+			r.post("/v1/skus/@game/restock", `{"quantity":1}`)
+			r.expect("@game", stockTotals{OnHand: 1, Committed: 3})
+		},
+		func(r *scenarioRun) {
+			r.post("/v1/skus/@game/restock", `{"quantity":4}`)
+			if r.Format >= format.Facts { // Format 4 does not assign incoming stock to orders.
+				r.expectField("/v1/reservations/$id", "backordered", "<nil>")
+			}
+			r.expect("@game", stockTotals{OnHand: 5, Committed: 3})
+		},
+		func(r *scenarioRun) {
+			r.post("/v1/reservations/$id/ship", `{"lines":[{"sku":"@game","quantity":3}]}`)
+			r.expect("@game", stockTotals{OnHand: 2})
+		},
+	}},
+	{"bundle, alternatives, move and deletion", format.Receipts, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@cup", `{"on_hand":10}`)
+			r.create("@outlet", `{"on_hand":0}`)
+			r.create("@pair", `{"components":[{"sku":"@cup","quantity":2}]}`)
+			r.reserve(`"sku":"@pair","quantity":1`)
+			r.confirm()
+			r.reserve(`"lines":[{"any_of":["@outlet","@cup"],"quantity":1}]`)
+			r.expect("@cup", stockTotals{OnHand: 10, Reserved: 1, Committed: 2})
+		},
+		func(r *scenarioRun) {
+			r.post("/v1/skus/@cup/move", `{"to_sku":"@outlet","quantity":4,"back_at":"2100-01-01T00:00:00Z"}`)
+			r.confirm()
+			r.expect("@cup", stockTotals{OnHand: 6, Committed: 3})
+			r.expect("@outlet", stockTotals{OnHand: 4})
+		},
+		func(r *scenarioRun) {
+			r.create("@typo", `{"on_hand":0}`)
+			r.do("POST /v1/skus/@typo/pause", "", "")
+			r.do("DELETE /v1/skus/@typo", "", "")
+			r.do("POST /v1/buyers/erase", "", `{"buyer_id":"@ann"}`)
+		},
+	}},
+	{"dated count, shipments and returns", format.Facts, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@mug", `{"on_hand":20}`)
+			r.reserve(`"sku":"@mug","quantity":8`)
+			r.Values["sold"] = r.confirm().field("ended_at")
+			r.post("/v1/reservations/$id/ship", `{"lines":[{"sku":"@mug","quantity":3}],"happened_at":"$sold"}`)
+			r.expect("@mug", stockTotals{OnHand: 17, Committed: 5})
+		},
+		func(r *scenarioRun) {
+			r.Values["counted"] = r.timeAfter("@mug", r.Values["sold"])
+			r.post("/v1/skus/@mug/count", `{"counted":15,"counted_at":"$counted"}`)
+			r.expect("@mug", stockTotals{OnHand: 15, Committed: 5})
+		},
+		func(r *scenarioRun) {
+			// The count already includes these movements.
+			r.post("/v1/reservations/$id/ship", `{"lines":[{"sku":"@mug","quantity":2}],"happened_at":"$sold"}`)
+			r.post("/v1/reservations/$id/return", `{"lines":[{"sku":"@mug","quantity":1}],"from":"shipped","happened_at":"$sold"}`)
+			r.post("/v1/skus/@mug/restock", `{"quantity":4,"happened_at":"$sold"}`)
+			r.expect("@mug", stockTotals{OnHand: 15, Committed: 3})
+		},
+		func(r *scenarioRun) {
+			r.Values["later"] = r.timeAfter("@mug", r.Values["counted"])
+			r.post("/v1/reservations/$id/ship", `{"lines":[{"sku":"@mug","quantity":3}],"happened_at":"$later"}`)
+			r.post("/v1/reservations/$id/return", `{"lines":[{"sku":"@mug","quantity":1}],"happened_at":"$later"}`)
+			r.expect("@mug", stockTotals{OnHand: 13})
+		},
+	}},
+	{"partial line, limit group and exchange", format.Facts, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@small", `{"on_hand":3,"max_per_buyer":4,"limit_group":"@shoes"}`)
+			r.create("@large", `{"on_hand":9,"max_per_buyer":4,"limit_group":"@shoes","max_hold_seconds":3600}`)
+			r.reserve(`"sku":"@small","quantity":4,"at_least":1,"buyer_id":"@ann"`)
+			r.confirm()
+			r.expect("@small", stockTotals{OnHand: 3, Committed: 3})
+		},
+		func(r *scenarioRun) {
+			r.post("/v1/reservations/$id/exchange",
+				`{"lines":[{"sku":"@large","quantity":2}],"instead_of":[{"sku":"@small","quantity":2}]}`)
+			r.expect("@small", stockTotals{OnHand: 3, Committed: 1})
+			r.expect("@large", stockTotals{OnHand: 9, Committed: 2})
+		},
+		func(r *scenarioRun) {
+			r.rejects(`{"sku":"@large","quantity":2,"buyer_id":"@ann"}`, "buyer-limit-exceeded")
+			r.do("POST /v1/reservations", "@lost", `{"sku":"@large","quantity":1,"buyer_id":"@ann"}`)
+			r.do("POST /v1/reservations/cancel", "", `{"idempotency_key":"@lost","buyer_id":"@ann"}`)
+		},
+	}},
+	{bulkScenario, format.Facts, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@a", `{"on_hand":1}`)
+			r.create("@b", `{"on_hand":2}`)
+			r.do("POST /v1/bulk", "@add", `{"prefix":"@","delta":5}`)
+			r.do("POST /v1/bulk", "@limit", `{"prefix":"@","rules":{"max_per_reservation":3}}`)
+			r.expect("@a", stockTotals{OnHand: 6})
+			r.expect("@b", stockTotals{OnHand: 7})
+		},
+		func(r *scenarioRun) {
+			r.do("POST /v1/bulk", "@add", `{"prefix":"@","delta":5}`) // A retry adds nothing.
+			r.do("POST /v1/bulk", "@pause", `{"prefix":"@","paused":true}`)
+			r.expectField("/v1/skus/@a", "paused", "true")
+		},
+		func(r *scenarioRun) {
+			r.do("POST /v1/bulk/undo", "", `{"id":"@pause"}`)
+			r.expectField("/v1/skus/@a", "paused", "false")
+			r.expectField("/v1/skus/@b", "max_per_reservation", "3")
+		},
+		func(r *scenarioRun) {
+			r.do("POST /v1/bulk/undo", "", `{"id":"@limit"}`)
+			r.do("POST /v1/bulk/undo", "", `{"id":"@add"}`)
+			r.expectField("/v1/skus/@b", "max_per_reservation", "0")
+			r.expect("@a", stockTotals{OnHand: 1})
+			r.expect("@b", stockTotals{OnHand: 2})
+		},
+	}},
+}
+
+const bulkScenario = "bulk change and undo"
+
+// longestScenario returns the largest number of steps in a scenario.
+func longestScenario() (steps int) {
+	for _, s := range scenarios {
+		steps = max(steps, len(s.steps))
+	}
+	return steps
+}

@@ -1,0 +1,54 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/clitest"
+	"stockade/router/api"
+)
+
+// agree waits until all replicas of a shard have applied the same number of
+// commands, and compares their hashes. No test may write meanwhile.
+func agree(t *testing.T, nodes []*process) {
+	t.Helper()
+	var view api.Cluster
+	deadline := time.Now().Add(clitest.Timeout)
+	for {
+		apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/cluster", "", nil).Decode(t, &view)
+		err := sameCount(&view, len(nodes))
+		if err == nil {
+			break
+		}
+		if time.Now().After(deadline) {
+			t.Errorf("replicas after %v without a command: %v", clitest.Timeout, err)
+			return
+		}
+		<-time.After(50 * time.Millisecond)
+	}
+	for _, s := range view.Shards {
+		for _, r := range s.Replicas[1:] {
+			if first := s.Replicas[0]; r.Hash != first.Hash {
+				t.Errorf("shard %d after %d commands: node %s has hash %s, node %s %s", s.Shard, r.Applied, first.Node, first.Hash, r.Node, r.Hash)
+			}
+		}
+	}
+}
+
+// sameCount is an error if a replica is missing or behind.
+func sameCount(view *api.Cluster, nodes int) error {
+	for _, s := range view.Shards {
+		if len(s.Replicas) != nodes {
+			return fmt.Errorf("shard %d: %d of %d replicas answer", s.Shard, len(s.Replicas), nodes)
+		}
+		for _, r := range s.Replicas[1:] {
+			if first := s.Replicas[0]; r.Applied != first.Applied {
+				return fmt.Errorf("shard %d: node %s has applied %d commands, node %s %d", s.Shard, first.Node, first.Applied, r.Node, r.Applied)
+			}
+		}
+	}
+	return nil
+}

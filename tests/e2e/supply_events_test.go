@@ -1,0 +1,78 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"net/http"
+	"slices"
+	"testing"
+
+	"stockade/allocator"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/clitest"
+	"stockade/router/api"
+	"stockade/router/client"
+)
+
+// TestSupplyIsTold: buyers buy at all shards, and the leader of the one that looks after the SKU is killed after the first
+// event. Each event comes once.
+func TestSupplyIsTold(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes: make check")
+	}
+	nodes := sharedNodes(t)
+	const sku = "supply"
+	put(t, nodes[0], sku, map[string]any{"on_hand": 12, "low_at": 5})
+	shop, err := client.New(client.Config{Nodes: []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}, Timeout: clitest.Timeout})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer shop.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*clitest.Timeout)
+	defer cancel()
+	next, stop := iter.Pull2(shop.Events(ctx, ""))
+	defer stop()
+	// The stream opens only when it is first read. It must be open before the first event that the test expects.
+	if _, err, _ := next(); err != nil {
+		t.Fatal(err)
+	}
+	buyers := 0
+	for i, step := range []struct {
+		buy  int
+		want string
+	}{
+		{7, "sku.low 5"}, {5, "sku.sold_out 0"}, {-4, "sku.back 4"}, {4, "sku.sold_out 0"},
+	} {
+		for range step.buy {
+			buyers++
+			r, err := shop.Reserve(ctx, client.NewKey(), api.ReserveRequest{SKU: sku, Quantity: 1, BuyerID: fmt.Sprint("buyer-", buyers)})
+			if err == nil {
+				_, err = shop.Confirm(ctx, r.ID)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if step.buy < 0 {
+			apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[0].Ops, "/v1/skus/"+sku+"/restock", "supply", map[string]int{"quantity": -step.buy})
+		}
+		for told := ""; told == ""; {
+			e, err, _ := next()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if e.Data.SKU == nil || e.Data.SKU.SKU != sku || !slices.Contains([]api.EventType{api.EventSKULow, api.EventSKUSoldOut, api.EventSKUBack}, e.Type) {
+				continue
+			}
+			if told = fmt.Sprint(e.Type, " ", e.Data.Left); told != step.want {
+				t.Fatalf("step %d: told %q, want %q", i, told, step.want)
+			}
+		}
+		if i == 0 {
+			nodes[leaderOf(t, nodes, int(allocator.Anchor(sku, failoverShards)))].kill(t)
+		} else {
+			startAll(t, nodes)
+		}
+	}
+}

@@ -1,0 +1,26 @@
+// This file is not part of the product. The end-to-end tests add it to cmd/stockade when they build a binary for fault
+// injection. A test then patches a running process to call one of these functions in place of another.
+
+package main
+
+import (
+	"runtime"
+	"time"
+)
+
+// faults keeps the linker from discarding the functions, which nothing calls.
+var faults = []any{faultPanic, faultHang, faultSlowSync}
+
+func init() { runtime.KeepAlive(faults) }
+
+// faultPanic can replace any function, because it does not return.
+func faultPanic() { panic("a fault of the program") }
+
+// faultHang can replace any function, because it does not return.
+func faultHang() { select {} }
+
+// faultSlowSync replaces syscall.Fdatasync.
+func faultSlowSync(int) error {
+	<-time.After(200 * time.Millisecond)
+	return nil
+}

@@ -1,0 +1,147 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"stockade/cmd/stockade/server"
+	"stockade/internal/certs"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
+	"stockade/router/client"
+)
+
+// certified makes certificates for processes in a directory, each for its name and address.
+func certified(t *testing.T, dir string, all []*process) {
+	t.Helper()
+	args := []string{"certs", "make", dir}
+	for _, p := range all {
+		host, _, _ := strings.Cut(p.args[slices.Index(p.args, "--http")+1], ":")
+		if p.args[0] == "router" {
+			args = append(args, "--router")
+		}
+		args = append(args, p.id+"="+host)
+	}
+	runCommand(t, args...).Expect(t, clitest.ExitOK)
+}
+
+// restart stops a process and starts it with other arguments at the end.
+func (p *process) restart(t *testing.T, more ...string) {
+	t.Helper()
+	p.signal(t, syscall.SIGTERM)
+	if code := p.wait(t); code != clitest.ExitOK {
+		t.Errorf("%s ended with %d", p.id, code)
+	}
+	p.args = append(p.args, more...)
+	p.start(t)
+	p.ready(t)
+}
+
+// TestSecurityChangesWhileItSells turns a plain cluster into a secure one by two rolling restarts, and its
+// clients to TLS and a token. Then it changes its gossip keys, its certificates and its authority. No request fails.
+func TestSecurityChangesWhileItSells(t *testing.T) {
+	nodes, dir := newNodes(t.TempDir()), filepath.Join(t.TempDir(), "certs")
+	for _, p := range nodes {
+		p.startFor(t)
+	}
+	startAll(t, nodes)
+	router := startRouter(t, "r1", "--join", nodes[0].Gossip+","+nodes[1].Gossip)
+	all := append(slices.Clone(nodes), router)
+	certified(t, dir, all)
+	sold := map[string]int64{"plain": 0, "both": 0, "secure": 0} // by SKU
+	for sku := range sold {
+		apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": 1_000_000})
+	}
+	var addrs []string
+	for _, p := range all {
+		addrs = append(addrs, p.HTTP)
+	}
+	sold["plain"] = sellWhile(t, client.Config{Nodes: addrs, FixedNodes: true}, "plain", func(sold *atomic.Int64) {
+		for _, p := range all {
+			p.restart(t, "--certs", filepath.Join(dir, p.id), "--accept-plain")
+			atLeast(t, sold, sold.Load()+100)
+		}
+	})
+	r := runCommand(t, "doctor", "--ops-url", "https://"+nodes[1].Ops, "--certs", dir)
+	if !strings.Contains(r.Stdout, "node n1 also accepts connections without TLS") || !strings.Contains(router.logTail(), "--accept-plain") {
+		t.Errorf("it is not said that plain connections are accepted: %s", r.Stdout)
+	}
+
+	// Clients get a token before they need it, and no certificate.
+	made := runCommand(t, "token", "make", "shop", "--role", "sell", "--ops-url", "https://"+nodes[1].Ops, "--certs", filepath.Join(dir, "n2"))
+	made.Expect(t, clitest.ExitOK)
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[1].HTTP, "/v1/skus/plain/availability", "", nil)
+	trust := func() client.Config {
+		c, err := certs.ForClient(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Certificates = nil
+		return client.Config{Nodes: addrs, FixedNodes: true, TLS: c, Token: strings.TrimSpace(made.Stdout)}
+	}
+	sold["both"] = sellWhile(t, trust(), "both", func(sold *atomic.Int64) {
+		for _, p := range all {
+			i := slices.Index(p.args, "--accept-plain")
+			p.args = slices.Delete(p.args, i, i+1)
+			p.restart(t)
+			atLeast(t, sold, sold.Load()+100)
+		}
+		changeSecurity(t, dir, all, 1, "add", "add-authority")
+	})
+	sold["secure"] = sellWhile(t, trust(), "secure", func(sold *atomic.Int64) {
+		changeSecurity(t, dir, all, 2, "use", "make")
+		atLeast(t, sold, sold.Load()+100)
+		changeSecurity(t, dir, all, 3, "remove", "remove-authority")
+		for _, p := range nodes { // new connections, by the new authority alone
+			p.restart(t)
+			atLeast(t, sold, sold.Load()+100)
+		}
+	})
+	for sku, want := range sold {
+		r := runCommand(t, "sku", "get", sku, "--ops-url", "https://"+nodes[1].Ops, "--certs", filepath.Join(dir, "n2"), "--json")
+		if !strings.Contains(r.Stdout, fmt.Sprintf(`"reserved":%d,`, want)) {
+			t.Errorf("%d of %s were sold: %s %s", want, sku, r.Stdout, r.Stderr)
+		}
+	}
+	runCommand(t, "health", "--ops-url", "http://"+nodes[1].Ops).Expect(t, clitest.ExitError, "400", "use https://")
+	runCommand(t, "health", "--ops-url", "https://"+nodes[1].Ops).Expect(t, clitest.ExitError, "--certs or STOCKADE_CERTS")
+}
+
+// changeSecurity does one step of changing the gossip keys and the authority, and waits until all
+// processes have taken it over.
+func changeSecurity(t *testing.T, dir string, all []*process, step int, keys, authority string) {
+	t.Helper()
+	file := filepath.Join(dir, server.GossipKeys)
+	args := []string{"cluster", "keys", keys, "--gossip-key-file", file}
+	if keys != "add" {
+		names := strings.Fields(runCommand(t, "cluster", "keys", "list", "--gossip-key-file", file).Stdout)
+		args = append(args, names[len(names)-1]) // the one that is not sent with
+	}
+	runCommand(t, args...).Expect(t, clitest.ExitOK)
+	for _, p := range all {
+		if err := os.WriteFile(filepath.Join(dir, p.id, server.GossipKeys), []byte(testfile.Read(t, file)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	runCommand(t, "certs", authority, dir).Expect(t, clitest.ExitOK)
+	for _, p := range all {
+		await.Eventually(t, p.id+" takes over the change", clitest.Timeout, func() error {
+			for _, msg := range []string{"reloaded the gossip keys", "reloaded the certificates"} {
+				if n := strings.Count(p.logTail(), msg); n < step {
+					return errors.New(msg + " only " + fmt.Sprint(n) + " times")
+				}
+			}
+			return nil
+		})
+	}
+}
