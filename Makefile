@@ -2,8 +2,7 @@
 
 GO ?= go
 
-# The linter is pinned in tools.mod, apart from go.mod so that its dependencies stay out of
-# the product's.
+# The linter is pinned in tools.mod instead of go.mod, so that its dependencies stay separate from the product's.
 LINT = $(GO) tool -modfile=tools.mod golangci-lint
 
 # You can override the following variables on the command line, for example: make fuzz FUZZTIME=5m
@@ -37,22 +36,27 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 CC ?= cc
 
+# If STEP_TIMES names a file, the duration of every recipe line is appended to it. .ci/run prints the sum for each target.
+ifdef STEP_TIMES
+SHELL = .ci/time-step $@
+endif
+
 .DEFAULT_GOAL := help
 .PHONY: help test check check-waiting check-computing cc deps lint lint-clients lint-go systems model sim chaos soak alerts failover members console manifests test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-# What is compiled for tests is vetted by lint.
+# Tests skip go vet, because the lint target runs it.
 TEST = $(GO) test -vet=off
 
-# -short leaves out tests that start processes, go by the real clock or simulate for long; check runs them. More packages are tested at a time
-# than there are processors, since virtual time takes one, and some wait.
+# -short skips tests that start processes, depend on real time or run long simulations. The check target runs those.
+# Two packages are tested per processor, because a test in virtual time uses only one processor and other tests often wait.
 test: cc ## Run the short tests with the race detector (3 minutes, longer with empty caches)
 	@CGO_ENABLED=1 $(TEST) -race -short -timeout 30m -p $$((2 * $$(getconf _NPROCESSORS_ONLN))) ./...
 
-# Tests of real processes often wait. What only computes runs beside them, on the processor time that they leave.
-# The console's tests start as soon as one of the two has finished.
+# The tests in check-waiting spend much of their time waiting for real processes. The CPU-bound steps in check-computing
+# run in parallel with them, at the lowest priority. The console's tests start when either group has finished.
 check: test deps lint-clients test-packages test-containers ## Run everything that CI runs: tests, linters, models, simulators, real processes, containers and deployment files
 	@$(MAKE) --no-print-directory -j2 --output-sync=recurse -o deps check-waiting check-computing console
 
@@ -65,7 +69,7 @@ check-computing:
 	@nice -n 19 $(TEST) -timeout 15m ./allocator/...
 	@cd tests/model && sha256sum --quiet --check checked 2>/dev/null || nice -n 19 $(MAKE) -o deps -C ../.. model
 
-# install COMMAND:PACKAGES…: installs packages of Debian whose command is not there.
+# install takes a list of COMMAND:PACKAGE+PACKAGE entries, and installs the Debian packages of each missing command.
 define install
 @need=; for tool in $(1); do command -v "$${tool%%:*}" >/dev/null || need="$$need $$(echo "$${tool#*:}" | tr + ' ')"; done; \
   [ -z "$$need" ] && exit 0; \
@@ -75,7 +79,8 @@ define install
   || { echo "required packages are missing; on Debian, run as root: apt-get install$$need" >&2; exit 1; }
 endef
 
-# Podman chooses its network at its first use, for ever, so all that it needs must be there.
+# PACKERS lists the tools that build a release. Podman chooses its network backend permanently on first use, so its
+# network tools must be installed together with it.
 PACKERS = npm:nodejs+npm /usr/bin/pip3:python3-pip+python3-venv runc:runc podman-compose:podman-compose \
   /usr/lib/podman/aardvark-dns:aardvark-dns /usr/lib/podman/netavark:netavark podman:podman+iptables
 
@@ -100,28 +105,30 @@ lint-go:
 	@cd bench/peers && $(GO) vet ./...
 	@cd tests/browser && $(GO) vet ./...
 
-# What is only looked at needs no optimization. The program's own tests start Unix tools, so that Windows can't even compile them.
+# This code is never run, so it is compiled without optimization. The tests in cmd/stockade and tests/e2e use Unix system
+# calls, and do not compile for Windows.
 systems: OTHER = -gcflags='all=-N -l'
 systems: ## Compile and vet for macOS and Windows
 	@GOOS=darwin GOARCH=arm64 $(GO) vet $(OTHER) ./...
 	@GOOS=windows GOARCH=amd64 $(GO) vet $(OTHER) $$($(GO) list ./... | grep -v -e '/cmd/stockade$$' -e '/tests/e2e$$')
 	@GOOS=windows GOARCH=amd64 $(GO) build $(OTHER) -o /dev/null ./cmd/stockade
 
-# All states of transfers, refusals and pulls: see tests/model/README.md. What it finds depends on these
-# files alone, so check runs it only when they have changed since.
+# Spin explores all states of transfers, rejections and pulls (see tests/model/README.md). The result depends only on
+# the files in tests/model, so check runs this target only if they have changed since the last successful run.
 model: deps ## Check the protocol models with Spin (5 minutes)
 	@tests/model/run.sh
 	@cd tests/model && sha256sum run.sh *.pml >checked
 
-# Simulated disks sync nothing by themselves, but what is beside them is real: on a
-# file system in memory it is twice as fast.
+# Simulated disks never call fsync, but the simulators also write real files. They run twice as fast on an in-memory
+# file system.
 sim: ## Run the simulators: SEEDS protocol runs (default 10000), MOMENTS power failures (default 500), CLUSTERS whole clusters (default 50), bulk jobs of BULK_SKUS SKUs (default 20000) and fixed scenarios (several minutes)
 	@STOCKADE_SIM_SEEDS=$(SEEDS) $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestProtocol$$' -v ./shard/leader/waitqueue
 	@[ ! -w /dev/shm ] || export TMPDIR=/dev/shm; \
 	  POWERLOSS_MOMENTS=$(MOMENTS) $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestPowerLoss$$' -v ./shard && \
 	  CLUSTERSIM_SEEDS=$(CLUSTERS) CLUSTERSIM_FAULTS=60 CLUSTERSIM_BULK_SKUS=$(BULK_SKUS) $(TEST) -timeout $(TIMEOUT) -count 1 -v ./tests/clustersim
 
-# It has networks and disks of its own, which end with it.
+# TestTroubles runs in its own network and mount namespaces, so its networks and disks disappear when it ends. It cannot
+# download modules there, so the build target runs first.
 chaos: deps build ## Inject faults under load for MINUTES (default 10) and check responses and alerts; 60 minutes cover each fault several times (requires root)
 	$(call install,ip:iproute2 iptables:iptables)
 	@CHAOS_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -exec 'unshare --net --mount' -run '^TestTroubles$$' -v ./tests/e2e
@@ -137,7 +144,7 @@ console: deps ## Test the console in a browser during a demo sale (2 minutes); s
 manifests: ## Validate the Kubernetes manifests against the Kubernetes API types
 	@cd deploy/kubernetes && $(GO) test ./...
 
-# Tests need the packages of this machine only.
+# These targets need the release packages only for this machine's platform.
 check test-packages test-containers test-kubernetes: PLATFORMS = $(shell $(GO) env GOOS)/$(shell $(GO) env GOARCH)
 
 test-packages: release ## Install the release packages in copies of this system and run a test sale (requires root)
@@ -198,7 +205,7 @@ bench-peers: ## Install PostgreSQL, Redis and etcd and compare them with Stockad
 	@bench/peers/install.sh redis etcd postgresql
 	@$(PEERS) -run '^(TestCrash|TestRates)$$'
 
-# With the flags of "go run", so that it only links what that has compiled.
+# This build uses the same flags as "go run", so it reuses the packages that "go run" has compiled.
 build: ## Build bin/stockade
 	@$(GO) build -o bin/stockade ./cmd/stockade
 
