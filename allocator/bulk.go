@@ -19,7 +19,7 @@ const (
 )
 
 // AppendBulkEntry appends an entry to a bulk job, and creates the job if Index is zero. The result is
-// CodePreconditionFailed if the job does not have exactly Index entries, and CodeKeyExpired if the job is gone.
+// CodePreconditionFailed if the job does not have exactly Index entries, and CodeKeyExpired if the job was purged.
 type AppendBulkEntry struct {
 	Job   Key
 	Index uint32
@@ -43,7 +43,7 @@ func (c *AppendBulkEntry) fields(x *coder) {
 	x.check(len(c.Entry) > 0, "empty bulk entry")
 }
 
-// RequiredRules implements Versioned.
+// RequiredRules implements VersionedCommand.
 func (*AppendBulkEntry) RequiredRules() Rules { return Rules6 }
 
 // BulkEntry is a stored entry of a bulk job.
@@ -59,9 +59,9 @@ type BulkJobPage struct {
 	Evicted bool        `json:"Evicted"` // The job's entries were deleted before the end of BulkJobRetention.
 }
 
-// SealKey settles the outcome of a Restock, an Adjust or a PutSKU at the SKU's anchor. If a command with the key was applied,
-// Result.Through is the time at which that happened. Otherwise, Result.Through is zero and the key can no longer be
-// used, so that a delayed command has no effect.
+// SealKey resolves the unknown outcome of a Restock, an Adjust or a PutSKU at the SKU's anchor. If a command with
+// the key was applied, Result.Through is the time at which that happened. Otherwise, Result.Through is zero and the
+// key can no longer be used, so that a delayed command has no effect.
 type SealKey struct {
 	Key Key
 	SKU SKU
@@ -87,7 +87,7 @@ func (c *SealKey) fields(x *coder) {
 	number(x, &c.Since, 1, MaxMoment)
 }
 
-// RequiredRules implements Versioned.
+// RequiredRules implements VersionedCommand.
 func (*SealKey) RequiredRules() Rules { return Rules6 }
 
 // PauseChange describes the last pause or resume of a SKU. It is the zero value if there was none since format 6.
@@ -96,5 +96,5 @@ type PauseChange struct {
 	Job     uint64 `json:"Job"`     // The value of SetPaused.Job.
 }
 
-// RequiredRules implements Versioned.
+// RequiredRules implements VersionedCommand.
 func (c *SetPaused) RequiredRules() Rules { return rules6If(c.IfMatch != 0) }

@@ -6,15 +6,15 @@ import (
 	"fmt"
 )
 
-// ErrResult is wrapped with a reason when bytes are not an encoded result.
+// ErrMalformedResult is wrapped with a reason when bytes cannot be decoded as a result.
 var ErrResult = errors.New("allocator: malformed result")
 
-// resultVersion is the first byte of an encoded result. The code, the flags and
-// the log time follow, then the parts that the flags name, in their order.
+// resultVersion is the first byte of an encoded result. The code, the flags and the log time follow. After them
+// come the optional parts that the flags announce, in the order of the flags.
 const resultVersion = 1
 
-// Parts of a result, and its booleans, as bits of the flags. A part is present
-// exactly when it is not zero.
+// The bits of an encoded result's flags byte. The first two are boolean fields. Each of the others announces an
+// optional part, which is present exactly when its value is not zero.
 const (
 	hasReplayed = 1 << iota
 	hasCreated
@@ -26,17 +26,19 @@ const (
 	hasThrough
 )
 
-// resultHead is the length of the version, the code, the flags and the time.
+// resultHeaderLen is the encoded length of the version, the code, the flags and the log time.
 const resultHead = 1 + 1 + 1 + 8
 
-// AppendTo appends the encoded result to b. It encodes results beyond a
-// command's limits (lines, lengths of texts) too, but they can't be decoded.
+// AppendTo appends the encoded result to b. It does not validate the result, so DecodeResult rejects the output if
+// the result has too many lines or a text that is too long.
 func (r Result) AppendTo(b []byte) []byte { return AppendResult(b, &r) }
 
-// AppendResult is Result.AppendTo without a copy of the result, which is large.
+// AppendResult works like Result.AppendTo, but avoids copying the large Result struct.
 func AppendResult(b []byte, r *Result) []byte {
-	b = binary.LittleEndian.AppendUint64(append(b, resultVersion, codeBytes[r.Code], 0), uint64(r.At))
-	at, flags := len(b)-resultHead+2, byte(0)
+	b = append(b, resultVersion, codeBytes[r.Code], 0)
+	flagsOffset := len(b) - 1
+	b = binary.LittleEndian.AppendUint64(b, uint64(r.At))
+	var flags byte
 	if r.Replayed {
 		flags |= hasReplayed
 	}
@@ -44,25 +46,34 @@ func AppendResult(b []byte, r *Result) []byte {
 		flags |= hasCreated
 	}
 	if r.Reservation.Status != 0 || !r.Reservation.empty() {
-		b, flags = r.Reservation.appendTo(b), flags|HasReservation
+		flags |= HasReservation
+		b = r.Reservation.appendTo(b)
 	}
 	if r.SKU != "" || r.Limit|r.Requested|r.Available != 0 {
-		b, flags = appendText(b, r.SKU), flags|hasRefusal
-		b = appendQuantity(appendQuantity(appendQuantity(b, r.Limit), r.Requested), r.Available)
+		flags |= hasRefusal
+		b = appendText(b, r.SKU)
+		b = appendQuantity(b, r.Limit)
+		b = appendQuantity(b, r.Requested)
+		b = appendQuantity(b, r.Available)
 	}
 	if len(r.Shortages) > 0 {
-		b, flags = appendShortages(b, r.Shortages), flags|hasShortages
+		flags |= hasShortages
+		b = appendShortages(b, r.Shortages)
 	}
 	if r.Version != 0 {
-		b, flags = binary.AppendUvarint(b, r.Version), flags|hasVersion
+		flags |= hasVersion
+		b = binary.AppendUvarint(b, r.Version)
 	}
 	if r.Granted != 0 {
-		b, flags = appendQuantity(b, r.Granted), flags|hasGranted
+		flags |= hasGranted
+		b = appendQuantity(b, r.Granted)
 	}
 	if r.Through != 0 {
-		b, flags = binary.AppendUvarint(b, r.Through), flags|hasThrough
+		flags |= hasThrough
+		b = binary.AppendUvarint(b, r.Through)
 	}
-	if r.Stock != (SKUStock{}) || r.InternalChanges != 0 { // the flags are all in use
+	// All flag bits are in use, so the decoder detects the following parts by the bytes that remain.
+	if r.Stock != (SKUStock{}) || r.InternalChanges != 0 {
 		b = appendQuantity(b, r.Stock.OnHand)
 		b = binary.AppendVarint(b, int64(r.Stock.Booked))
 		b = appendQuantity(b, r.Stock.Short)
@@ -70,7 +81,7 @@ func AppendResult(b []byte, r *Result) []byte {
 	if r.InternalChanges != 0 {
 		b = binary.AppendUvarint(b, r.InternalChanges)
 	}
-	b[at] = flags
+	b[flagsOffset] = flags
 	return b
 }
 
@@ -86,17 +97,20 @@ func appendShortages(b []byte, all []Shortage) []byte {
 	return b
 }
 
-// statusMoved is a bit of the statuses of a reservation of which something was shipped, returned or not there.
+// statusHasProgress is a bit in an encoded reservation's status byte. It means that lists of shipped, returned and
+// backordered units follow the lines.
 const statusMoved = 0x80
 
-// noLines stands where the number of lines would, when a time follows instead: what is ready lacks nothing.
+// filledAtMarker takes the place of the number of backordered lines when Reservation.PreorderFilledAt follows instead.
+// A filled pre-order has no backordered lines, so a reservation never needs both.
 const noLines = 0x7f
 
-// hasRevision is a bit of the statuses: a revision follows the lines.
+// statusHasRevision is a bit in an encoded reservation's status byte. It means that the reservation ends with a
+// revision.
 const hasRevision = 8
 
-// appendTo appends a reservation. Large numbers have a fixed size, which is
-// faster to encode and hardly longer. Both statuses share a byte.
+// appendTo appends the encoded reservation to b. Large numbers have a fixed size, which is faster to encode than a
+// varint and hardly longer. Status and CurrentStatus share one byte.
 func (r *Reservation) appendTo(b []byte) []byte {
 	statuses := byte(r.Status | r.StatusNow<<4)
 	if len(r.Shipped)+len(r.Returned)+len(r.Backordered) > 0 || r.Ready != 0 {
@@ -114,7 +128,9 @@ func (r *Reservation) appendTo(b []byte) []byte {
 	b = appendText(b, r.Reference)
 	b = appendLines(b, r.Lines)
 	if statuses&statusMoved != 0 {
-		if b = appendLines(appendLines(b, r.Shipped), r.Returned); r.Ready != 0 {
+		b = appendLines(b, r.Shipped)
+		b = appendLines(b, r.Returned)
+		if r.Ready != 0 {
 			b = appendMillis(append(b, noLines), r.Ready)
 		} else {
 			b = appendLines(b, r.Backordered)
@@ -136,13 +152,15 @@ func appendLines(b []byte, lines []Line) []byte {
 }
 
 func (r *Reservation) empty() bool {
-	return r.ID == ReservationID{} && r.Status == 0 && r.StatusNow == 0 && r.Created == 0 && r.Expires == 0 && r.Ended == 0 && r.Revision == 0 && r.Ready == 0 &&
+	return r.ID == ReservationID{} && r.Status == 0 && r.StatusNow == 0 &&
+		r.Created == 0 && r.Expires == 0 && r.Ended == 0 && r.Revision == 0 && r.Ready == 0 &&
 		len(r.Lines)+len(r.BuyerID)+len(r.Reference)+len(r.Shipped)+len(r.Returned)+len(r.Backordered) == 0
 }
 
-// DecodeResult decodes b into r, and overwrites all of r. It is strict, and
-// checks every length before it allocates. It fails with ErrResult, and then r
-// is undefined. r shares no memory with b.
+// DecodeResult decodes b into r and overwrites every field of r. It accepts only the canonical encoding, and checks
+// each length before it allocates. The decoded result shares no memory with b.
+//
+// An error wraps ErrMalformedResult and leaves r undefined.
 func DecodeResult(b []byte, r *Result) error {
 	c := cursor{b: b}
 	*r = Result{}
@@ -150,14 +168,17 @@ func DecodeResult(b []byte, r *Result) error {
 	r.Code = decodeCode(c.u8())
 	c.check(r.Code < codeEnd, "unknown code")
 	flags := c.u8()
-	r.Replayed, r.Created = flags&hasReplayed != 0, flags&hasCreated != 0
+	r.Replayed = flags&hasReplayed != 0
+	r.Created = flags&hasCreated != 0
 	r.At = Millis(c.u64())
 	if flags&HasReservation != 0 {
 		c.reservation(&r.Reservation)
 	}
 	if flags&hasRefusal != 0 {
 		r.SKU = SKU(c.text(MaxSKULen, "SKU too long"))
-		r.Limit, r.Requested, r.Available = Quantity(c.uvarint()), Quantity(c.uvarint()), Quantity(c.uvarint())
+		r.Limit = Quantity(c.uvarint())
+		r.Requested = Quantity(c.uvarint())
+		r.Available = Quantity(c.uvarint())
 		c.check(r.SKU != "" || r.Limit != 0 || r.Requested != 0 || r.Available != 0, "empty rejection")
 	}
 	if flags&hasShortages != 0 {
@@ -185,8 +206,8 @@ func DecodeResult(b []byte, r *Result) error {
 	return nil
 }
 
-// positive reads a number that must not be zero, since its part is left out
-// then.
+// nonzeroUvarint reads the value of an optional part. It fails on zero, because the encoder omits a part that is
+// zero.
 func (c *cursor) positive() uint64 {
 	v := c.uvarint()
 	c.check(v != 0, "empty part")
@@ -195,16 +216,20 @@ func (c *cursor) positive() uint64 {
 
 func (c *cursor) reservation(r *Reservation) {
 	statuses := c.u8()
-	r.Status, r.StatusNow = Status(statuses&(hasRevision-1)), Status(statuses&^statusMoved>>4)
+	r.Status = Status(statuses & (hasRevision - 1))
+	r.StatusNow = Status(statuses &^ statusMoved >> 4)
 	id := c.u64()
 	r.ID = ReservationID{Shard: ShardID(id >> 48), Seq: id & MaxSeq}
-	r.Created, r.Expires = Millis(c.u64()), Millis(c.u64())
+	r.Created = Millis(c.u64())
+	r.Expires = Millis(c.u64())
 	r.Ended = Millis(c.uvarint())
 	r.BuyerID = string(c.text(MaxBuyerLen, "buyer too long"))
 	r.Reference = string(c.text(MaxReferenceLen, "reference too long"))
 	r.Lines = c.shownLines()
 	if statuses&statusMoved != 0 {
-		if r.Shipped, r.Returned = c.shownLines(), c.shownLines(); c.at < len(c.b) && c.b[c.at] == noLines {
+		r.Shipped = c.shownLines()
+		r.Returned = c.shownLines()
+		if c.at < len(c.b) && c.b[c.at] == noLines {
 			c.u8()
 			r.Ready = Millis(c.positive())
 		} else {
@@ -218,7 +243,7 @@ func (c *cursor) reservation(r *Reservation) {
 	c.check(!r.empty(), "empty reservation")
 }
 
-// shownLines reads the lines of a result.
+// resultLines reads a list of lines in a result. Unlike the lines of a command, these may have a quantity of zero.
 func (c *cursor) shownLines() (lines []Line) {
 	n := int(c.upTo(MaxLines, "too many lines"))
 	if n > 0 {
@@ -238,14 +263,15 @@ func (c *cursor) shortages() []Shortage {
 	for i := 0; i < n && c.why == ""; i++ {
 		s := &all[i]
 		s.SKU = SKU(c.text(MaxSKULen, "SKU too long"))
-		s.Requested, s.Available = Quantity(c.uvarint()), Quantity(c.uvarint())
+		s.Requested = Quantity(c.uvarint())
+		s.Available = Quantity(c.uvarint())
 		s.Known = c.bits(1) != 0
 	}
 	return all
 }
 
-// ResultCode reads only the code of an encoded result. For invalid bytes it
-// returns a code whose text is "invalid".
+// ResultCode returns the code of an encoded result without decoding the rest. For malformed input it returns a code
+// whose String method returns "invalid".
 func ResultCode(encoded []byte) Code {
 	if len(encoded) < 3 || encoded[0] != resultVersion {
 		return codeEnd

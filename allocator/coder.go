@@ -8,17 +8,17 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// ErrCommand is wrapped with a reason when bytes are not a command, or beyond
-// the limits.
+// ErrMalformedCommand is wrapped with a reason when bytes cannot be decoded as a command, or when the command
+// exceeds a limit.
 var ErrCommand = errors.New("allocator: malformed command")
 
-// Decoder reads one command after the other into the same memory, so that this allocates nothing.
+// CommandDecoder decodes a sequence of commands without allocating, by reusing the same memory for each command.
 type Decoder struct {
 	coder
-	old [len(commands)]Command
+	old [len(commands)]Command // The last decoded command of each kind.
 }
 
-// Read decodes a command, which is valid until the next one and as long as b does not change.
+// Decode decodes the command in b. The command is valid until the next call, and only while b is unchanged.
 func (r *Decoder) Read(b []byte) (Command, error) {
 	r.cursor = cursor{b: b}
 	kind := Kind(r.u8())
@@ -35,32 +35,38 @@ func (r *Decoder) Read(b []byte) (Command, error) {
 	return c, nil
 }
 
-// DecodeCommand decodes a command. It is strict: it rejects everything that
-// AppendTo would not write, values beyond the limits, and unsorted lines. It
-// fails with ErrCommand. Safe for concurrent use; the command shares no memory
-// with b.
+// DecodeCommand decodes a command into new memory that is not shared with b. It is safe for concurrent use.
+//
+// It rejects non-canonical encodings, values beyond the limits, and unsorted lines. Errors wrap
+// ErrMalformedCommand.
 func DecodeCommand(b []byte) (Command, error) {
 	r := Decoder{coder: coder{copies: true}}
 	return r.Read(b)
 }
 
-// start begins to write a command behind b.
+// newEncoder returns a coder that appends a command of the given kind to b.
 func start(b []byte, kind Kind) coder { return coder{writes: true, out: append(b, byte(kind))} }
 
-// coder writes or reads the fields of a command, which lists them once for both. What is read is checked, what is written
-// is not. Fields may also be set when they are written: so AppendTo has a copy of its command.
+// coder encodes or decodes the fields of a command, so that each command lists its fields only once for both
+// directions. It validates values only when decoding.
+//
+// A codeFields method may assign to fields even when encoding. The AppendTo methods therefore take their command by
+// value.
 type coder struct {
-	cursor          // what it reads
-	out      []byte // what it has written
-	writes   bool
-	copies   bool   // what it reads shares no memory with the encoded command
-	room     []Line // for the lists that it reads
-	spare    []Line // for a second one
-	messages []Message
+	cursor             // The input, when decoding.
+	out      []byte    // The output, when encoding.
+	writes   bool      // The coder encodes. Otherwise it decodes.
+	copies   bool      // Decoded strings and blobs are copied instead of sharing memory with the input.
+	room     []Line    // Reusable memory for a decoded list of lines.
+	spare    []Line    // Reusable memory for the second list of an Exchange.
+	messages []Message // Reusable memory for the messages of a TransferIn.
 }
 
-// more begins an optional last part, which must not be empty. Without it nothing is written: so commands from before it was
-// added can be read, and those that don't use it keep their bytes.
+// hasTrailingPart reports whether an optional, non-empty part follows at the end of the command. When encoding, it
+// returns present. When decoding, it reports whether any input remains.
+//
+// An absent part takes no bytes. Commands from formats without the part therefore stay readable, and commands that
+// do not use the part keep their encoding.
 func (x *coder) more(there bool) bool {
 	if x.writes {
 		return there
@@ -68,7 +74,8 @@ func (x *coder) more(there bool) bool {
 	return x.at < len(x.b)
 }
 
-// has codes which optional parts there are, up to eight, as bits.
+// presenceBits encodes or decodes a byte whose bits say which of up to eight optional parts are present. It returns
+// that byte.
 func (x *coder) has(there ...bool) byte {
 	if !x.writes {
 		return x.bits(len(there))
@@ -77,17 +84,22 @@ func (x *coder) has(there ...bool) byte {
 	return x.out[len(x.out)-1]
 }
 
+// boolFlags encodes or decodes up to eight booleans as one byte.
 func (x *coder) flags(all ...*bool) {
 	var there [8]bool
 	for i, f := range all {
 		there[i] = *f
 	}
-	for i, bits := 0, x.has(there[:len(all)]...); i < len(all) && !x.writes; i++ {
+	bits := x.has(there[:len(all)]...)
+	if x.writes {
+		return
+	}
+	for i := range all {
 		*all[i] = bits>>i&1 != 0
 	}
 }
 
-// number codes a number from low to high.
+// codeNumber encodes or decodes a varint. When decoding, it requires a value from low to high, inclusive.
 func number[T ~int | ~int64 | ~uint64 | ~uint32 | ~uint16 | ~uint8](x *coder, v *T, low, high T) {
 	if x.writes {
 		x.out = binary.AppendUvarint(x.out, uint64(*v))
@@ -101,14 +113,14 @@ func number[T ~int | ~int64 | ~uint64 | ~uint32 | ~uint16 | ~uint8](x *coder, v 
 	*v = T(u)
 }
 
-// optional codes a number that is left out when it is zero, as has says.
+// codeOptionalNumber encodes or decodes a number from 1 to high if presenceBit is set. Otherwise it does nothing.
 func optional[T ~int64 | ~uint64 | ~uint32](x *coder, has byte, v *T, high T) {
 	if has != 0 {
 		number(x, v, 1, high)
 	}
 }
 
-// difference codes a count that may be negative.
+// signedDelta encodes or decodes a quantity that may be negative.
 func (x *coder) difference(v *Quantity) {
 	if x.writes {
 		x.out = binary.AppendVarint(x.out, int64(*v))
@@ -117,7 +129,7 @@ func (x *coder) difference(v *Quantity) {
 	*v = x.signed()
 }
 
-// bytes codes up to 16 bytes.
+// bytes encodes or decodes exactly len(p) bytes, without a length prefix. The maximum is 16 bytes.
 func (x *coder) bytes(p []byte) {
 	if x.writes {
 		x.out = append(x.out, p...)
@@ -134,7 +146,7 @@ func (x *coder) word(v *uint64) {
 	*v = x.u64()
 }
 
-// text codes a text of least to most bytes.
+// text encodes or decodes a string of minLen to maxLen bytes.
 func (x *coder) text(v *string, least, most int) {
 	if x.writes {
 		x.out = appendText(x.out, *v)
@@ -152,7 +164,7 @@ func (x *coder) sku(v *SKU) {
 	*v = SKU(x.lend(x.cursor.sku()))
 }
 
-// lend gives a text that was read.
+// toString converts decoded bytes to a string. The string shares memory with the input unless copyStrings is set.
 func (x *coder) lend(b []byte) string {
 	if x.copies {
 		return string(b)

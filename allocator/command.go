@@ -3,7 +3,7 @@ package allocator
 // Kind identifies a type of command in its encoding. Never reuse a value.
 type Kind uint8
 
-// The commands of version 1.
+// The kinds of commands. The first group exists in every format.
 const (
 	KindReserve Kind = iota + 1
 	KindConfirm
@@ -41,167 +41,183 @@ const (
 	KindSealKey
 )
 
-// Command is one of the command types below. It is encoded once, where it is
-// created.
+// Command is an input to a shard's state machine. The process that creates a command encodes it once, and the same
+// bytes are then forwarded and written to the log.
 type Command interface {
 	AppendTo(b []byte) []byte
 	Kind() Kind
-	fields(x *coder) // codes all of them, see fields.go
+	// codeFields encodes or decodes all fields of the command. See fields.go.
+	fields(x *coder)
 }
 
-// Reserve holds units of one or more SKUs, all or none.
+// Reserve reserves units of one or more SKUs atomically.
 type Reserve struct {
-	Key       Key         // idempotency; never zero: the router generates one if the client has none
-	Body      Fingerprint // of everything the client asked for
-	KeyTime   Millis      // creation time in the key (UUIDv7, ULID); 0: none
-	TTL       Millis      // 0: the smallest DefaultTTL of the SKUs
-	Buyer     Buyer       // zero: none
+	// Key is the idempotency key. It is never zero, because the router generates one if the client sends none.
+	Key       Key
+	Body      Fingerprint // The hash of the client's whole request.
+	KeyTime   Millis      // The creation time embedded in a UUIDv7 or ULID key, or zero for other keys.
+	TTL       Millis      // Zero selects the smallest DefaultTTL of the SKUs.
+	Buyer     Buyer       // The hash of BuyerID, or zero if the request has no buyer.
 	BuyerID   string
 	Reference string
-	Lines     []Line // 1..MaxLines, sorted by SKU, each SKU once
-	// Token: the router has verified that the key is a purchase token for the only line's SKU and for
-	// this buyer, or for none. Since format 5 also for a SKU that consists of the lines.
+	Lines     []Line // From 1 to MaxLines lines, sorted by SKU, with each SKU at most once.
+	// HasPurchaseToken means that the router has verified the key as a purchase token. The token is valid for this
+	// buyer or for any buyer. It covers the SKU of the only line or, since format 5, a bundle of the lines' SKUs.
 	Token bool
-	// Choice: the request allows other lines too, which follow when these have no units. So a lack of units comes before
-	// the limits of what would not be taken. Since format 4.
+	// HasAlternatives means that the request allows other lines (any_of), which the router tries if these lines are out
+	// of stock. Insufficient stock then takes precedence over the limits of lines that would not be reserved anyway.
+	// Since format 4.
 	Choice bool
-	// InStock, with Choice: bits for the lines that take only units which are there. Since format 5.
+	// InStockMask has bit i set if line i must not be backordered. It requires HasAlternatives. Since format 5.
 	InStock uint32
-	// Behind, of a Wait: requests that came before it wait in line until this time. See Turn. Since format 5.
+	// EligibleAt is used only by JoinWaitlist. Earlier requests are in the wait queue until this time, so the entry gets
+	// no units before then unless an ActivateWaitlistEntry command arrives. Since format 5.
 	Behind Millis
 }
 
-// Wait puts a buyer on the waiting list of the only line's SKU. The result is a reservation that holds nothing until its
-// units have come, and then for TTL, which is set like the Buyer.
+// JoinWaitlist adds a buyer to the waitlist of the SKU in the only line. The result is a reservation without units.
+// When units are offered to it, it reserves them for TTL. Both TTL and Buyer are required.
 type Wait Reserve
 
-// Turn says that nobody is in line any more who came before a Wait. Until then that gets no units.
+// ActivateWaitlistEntry makes a waitlist entry eligible for units before its EligibleAt time. The leader proposes
+// it when all requests that arrived before the entry have left the wait queue.
 type Turn struct {
 	ID ReservationID
 }
 
-// Confirm sells what a reservation holds. If there are Lines, only these are
-// sold, and the rest becomes available again.
+// Confirm sells the units of a reservation. If Lines is not empty, only those units are sold, and the rest become
+// available again.
 type Confirm struct {
-	ID    ReservationID
-	Lines []Line // empty: everything; else sorted by SKU, each SKU once
+	ID ReservationID
+	// The units to sell, sorted by SKU with each SKU at most once. An empty list sells all units.
+	Lines []Line
 	Left  Left
 
-	IfMatch uint64 // only this revision, as in Change; 0: any. Since format 5
+	// IfMatch is the revision that the reservation must have. Zero accepts any revision. Since format 5.
+	IfMatch uint64
 }
 
-// Cancel makes what a reservation holds available again.
+// Cancel ends a reservation and makes its units available again.
 type Cancel struct {
 	ID ReservationID
 }
 
-// Extend moves the expiry of a reservation to TTL from now, if that is later.
+// Extend moves the expiry of a reservation to TTL from now, if that is later than its current expiry.
 type Extend struct {
 	ID  ReservationID
 	TTL Millis
 }
 
-// Change gives an open reservation other lines, another buyer or reference, or more time. It keeps what is not named,
-// and its id.
+// Change replaces the lines, the buyer or the reference of an open reservation, or extends its TTL. The reservation
+// keeps its ID and all values that the command does not set.
 type Change struct {
-	Key          Key
-	Body         Fingerprint
-	KeyTime      Millis // as in Reserve
-	ID           ReservationID
-	IfMatch      uint64 // only change this revision, which is 1 before the first change; 0: any
-	TTL          Millis // from now on, if that is later; 0: as it is
-	Buyer        Buyer  // zero: as it is
+	Key     Key
+	Body    Fingerprint
+	KeyTime Millis // See Reserve.KeyTime.
+	ID      ReservationID
+	// IfMatch is the revision that the reservation must have, which is 1 before the first change. Zero accepts any
+	// revision.
+	IfMatch uint64
+	// TTL moves the expiry to this long from now, if that is later. Zero keeps the expiry.
+	TTL          Millis
+	Buyer        Buyer // Zero keeps the buyer.
 	BuyerID      string
 	HasReference bool
 	Reference    string
-	Lines        []Line // everything that it shall hold; empty: as it is
-	Choice       bool   // as in Reserve. A refusal is not recorded: the last attempt is made without Choice
-	InStock      uint32 // as in Reserve
-	Left         Left
+	Lines        []Line // The complete new cart. An empty list keeps the lines.
+	// HasAlternatives works as in Reserve. A rejection is not stored under the key, because the router makes its
+	// last attempt without this flag.
+	Choice  bool
+	InStock uint32 // See Reserve.InStockMask.
+	Left    Left
 }
 
-// Exchange gives a sold reservation other units instead of some that have not left the house, or only more, or only fewer.
+// Exchange replaces unshipped units of a confirmed reservation with other units. It can also only add units, or
+// only remove units.
 type Exchange struct {
 	Key       Key
 	Body      Fingerprint
-	KeyTime   Millis // as in Reserve
+	KeyTime   Millis // See Reserve.KeyTime.
 	ID        ReservationID
-	Lines     []Line // what it takes beside what it has
-	InsteadOf []Line // what it gives up, of other SKUs
-	Choice    bool   // as in Change
-	InStock   uint32 // as in Reserve
+	Lines     []Line // The units to add to the reservation.
+	InsteadOf []Line // The units to remove. Their SKUs must not appear in Lines.
+	Choice    bool   // See Change.HasAlternatives.
+	InStock   uint32 // See Reserve.InStockMask.
 	Left      Left
 }
 
-// Return makes units of a confirmed reservation available again. It has a key
-// because returning a part twice would return more.
+// Return makes units of a confirmed reservation available again. It has an idempotency key, because a retry of a
+// partial return would otherwise return more units.
 type Return struct {
 	Key   Key
 	Body  Fingerprint
 	ID    ReservationID
-	Lines []Line // empty: everything that is left
+	Lines []Line // The units to return. An empty list returns all remaining units.
 
-	// Late also accepts units whose reservation's record was dropped. If it left no
-	// receipt, that takes Lines.
+	// AllowPurged also accepts a reservation whose record has been purged. Lines is required if the reservation has no
+	// receipt either. The following fields are encoded only if AllowPurged is set.
 	Late    bool
-	KeyTime Millis // with Late: creation time in the key, as in Reserve
-	Buyer   Buyer  // with Late: whose limit counted the units; zero: none
-	// Unkeyed, with Late: the client sent no key, so that nothing but a receipt
-	// keeps it from returning the units again. Since format 4, like what follows.
+	KeyTime Millis // See Reserve.KeyTime.
+	Buyer   Buyer  // The buyer whose limit counted the units, or zero if there is none.
+	// WithoutClientKey means that the client sent no idempotency key, so that only a receipt can prevent a duplicate
+	// return. This field and the next two exist since format 4.
 	Unkeyed  bool
-	From     ReturnFrom // with Late
-	WriteOff bool       // with Late: the units are not for sale again
+	From     ReturnFrom // Whether shipped or unshipped units are returned.
+	WriteOff bool       // The units do not become available again.
 
-	At Millis // with Late: when they came back; 0: now. Since format 5, as in the commands below
+	// At is the time of the return, or zero for now. This field and the At fields of Ship, ShipSoldBefore, Restock and
+	// Adjust exist since format 5.
+	At Millis
 }
 
-// ReturnFrom says which units come back of a reservation that was shipped in part.
+// ReturnSource selects the units to return from a partially shipped reservation.
 type ReturnFrom uint8
 
 const (
-	// FromEither is enough when only one of the others is possible, or all units come back.
+	// FromEither leaves the choice to the ledger. It is accepted if only one source is possible, or if all units
+	// are returned.
 	FromEither ReturnFrom = iota
-	// FromUnshipped are units that are still in the house: what is left of an order is canceled.
+	// FromUnshipped selects units that have not shipped, which cancels that part of the order.
 	FromUnshipped
-	// FromShipped are units that come back.
+	// FromShipped selects units that the buyer has sent back.
 	FromShipped
 )
 
-// Ship has units of a confirmed reservation leave the house. It has a key because shipping a part twice would
-// ship more.
+// Ship records the shipment of units of a confirmed reservation. It has an idempotency key, because a retry of a
+// partial shipment would otherwise ship more units.
 type Ship struct {
-	Key     Key // zero: none
+	Key     Key // Zero if the request has no idempotency key.
 	Body    Fingerprint
-	KeyTime Millis // creation time in the key, as in Reserve
+	KeyTime Millis // See Reserve.KeyTime.
 	ID      ReservationID
-	Lines   []Line // empty: everything that is left
-	At      Millis // when they left; 0: now
+	Lines   []Line // The shipped units. An empty list ships all remaining units.
+	At      Millis // The time of the shipment, or zero for now.
 }
 
-// ShipSold says that all units of a SKU have left the house that this shard sold before a time.
+// ShipSoldBefore marks as shipped all units of a SKU that this shard sold before the time Before.
 type ShipSold struct {
 	SKU    SKU
 	Before Millis
-	At     Millis // when they left; 0: now
+	At     Millis // The time of the shipment, or zero for now.
 }
 
-// PutSKU creates a SKU or replaces its policy, on its anchor. It ignores
-// Policy.Version.
+// PutSKU creates a SKU or replaces its policy. It is applied at the SKU's anchor, and ignores Policy.Version.
 type PutSKU struct {
-	Key         Key
-	Body        Fingerprint
-	SKU         SKU
-	Policy      Policy
-	HasOnHand   bool // create the SKU with a deposit of OnHand; refused if it exists
+	Key    Key
+	Body   Fingerprint
+	SKU    SKU
+	Policy Policy
+	// HasOnHand creates the SKU with OnHand units. The command is then rejected if the SKU exists.
+	HasOnHand   bool
 	OnHand      Quantity
-	IfNoneMatch bool   // only create
-	Paused      bool   // a new SKU begins like that; from format 5 on
-	IfMatch     uint64 // only replace this public version; 0: any
-	Metadata    []byte // opaque, kept at the anchor
+	IfNoneMatch bool   // The command is rejected if the SKU exists.
+	Paused      bool   // A newly created SKU starts paused. Since format 5.
+	IfMatch     uint64 // The public version that the SKU must have, or zero for any.
+	Metadata    []byte // Opaque data that only the anchor stores.
 	Left        Left
 }
 
-// SetPaused stops or resumes the sale of a SKU, on its anchor.
+// SetPaused pauses or resumes the sale of a SKU. It is applied at the SKU's anchor.
 type SetPaused struct {
 	SKU    SKU
 	Paused bool
@@ -211,150 +227,160 @@ type SetPaused struct {
 	Job uint64
 }
 
-// Restock deposits units on the SKU's anchor.
+// Restock adds received units to a SKU. It is applied at the SKU's anchor.
 type Restock struct {
 	Key       Key
 	Body      Fingerprint
 	SKU       SKU
 	Quantity  Quantity
 	Reference string
-	At        Millis // when they came in; 0: now
-	KeyTime   Millis // creation time in the key, as in Reserve. Since format 6
+	At        Millis // The time at which the units arrived, or zero for now.
+	KeyTime   Millis // See Reserve.KeyTime. Since format 6.
 }
 
-// Adjust corrects the count by Delta, on the SKU's anchor. A negative delta
-// takes available units only.
+// Adjust changes a SKU's stock by Delta. It is applied at the SKU's anchor. A negative Delta can remove only
+// available units.
 type Adjust struct {
 	Key    Key
 	Body   Fingerprint
 	SKU    SKU
-	Delta  Quantity // not 0, at most MaxQuantity either way
-	Reason string   // at most MaxReferenceLen bytes
+	Delta  Quantity // Not zero, and between -MaxQuantity and MaxQuantity.
+	Reason string   // At most MaxReferenceLen bytes.
 	Left   Left
-	At     Millis // since when it is like this; 0: now
+	At     Millis // The time at which the stock changed, or zero for now.
 
-	KeyTime Millis // creation time in the key, as in Reserve. Since format 6
+	KeyTime Millis // See Reserve.KeyTime. Since format 6.
 	// UndoSince marks an adjustment that reverts the movement at At, and is the time of the first attempt to do so.
 	// The adjustment is rejected if the SKU was counted or created after that movement. Since format 6.
 	UndoSince Millis
 }
 
-// Count corrects what is on hand to what was counted, on the SKU's anchor. It takes available units only: what is
-// missing then is short until units come free or come in.
+// InventoryCount corrects a SKU's stock on hand to the result of a physical count. It is applied at the SKU's
+// anchor. It removes only available units. Any further missing units become a shortfall, which freed or incoming
+// units cover later.
 type Count struct {
 	Key     Key
 	Body    Fingerprint
-	KeyTime Millis // creation time in the key, as in Reserve
+	KeyTime Millis // See Reserve.KeyTime.
 	SKU     SKU
 	Counted Quantity
-	At      Millis   // the time of the count, to the second; 0: Booked tells it
-	Booked  Quantity // what was booked at that time
-	Reason  string   // at most MaxReferenceLen bytes
-	// Repeat: only repeat the first answer to the key. A count that is new is refused with CodePreconditionFailed.
+	At      Millis   // The time of the count. If it is zero, Booked is used instead.
+	Booked  Quantity // The book inventory at the time of the count.
+	Reason  string   // At most MaxReferenceLen bytes.
+	// ReplayOnly only replays the result that is stored under Key. If there is no such result, the command is
+	// rejected with CodePreconditionFailed.
 	Repeat bool
 	Left   Left
 }
 
-// DeleteSKU ends a SKU, on its anchor. It is refused while the SKU is on sale, or has units that are to go back to others.
-// What is still held of it can be confirmed and canceled.
+// DeleteSKU deletes a SKU. It is applied at the SKU's anchor. It is rejected while the SKU is on sale or has
+// temporary allocations from other SKUs. Open reservations of a deleted SKU can still be confirmed and canceled.
 type DeleteSKU struct {
 	SKU     SKU
-	IfMatch uint64 // only this public version; 0: any
+	IfMatch uint64 // The public version that the SKU must have, or zero for any.
 }
 
-// NoteSupply has events tell when a SKU runs low, runs out or is back, on its anchor. See ledger/supply.go.
+// ReportStockLevel reports a SKU's cluster-wide unsold stock to its anchor. The anchor emits an event if the SKU
+// has run low, has sold out or is back in stock.
 type NoteSupply struct {
 	SKU  SKU
-	Left Quantity // units in all shards that are not sold
+	Left Quantity // The unsold units in all shards together.
 }
 
-// MoveStock puts units of a SKU aside for another one, on the anchor of the one that gives them. See ledger/aside.go.
+// MoveStock moves units from SKU to the SKU To, permanently or as a temporary allocation. It is applied at the
+// anchor of the source SKU.
 type MoveStock struct {
 	Key      Key
 	Body     Fingerprint
 	SKU      SKU
 	To       SKU
-	Policy   Policy // of To
+	Policy   Policy // The policy of the SKU To.
 	Quantity Quantity
-	BackAt   Millis // a full second, when units that are not sold by then go back; 0: they stay
-	Repeat   bool   // as in a Count
-	KeyTime  Millis // creation time in the key, as in Reserve. Since format 6
+	// BackAt is the time at which unsold units move back, in whole seconds. Zero makes the move permanent.
+	BackAt  Millis
+	Repeat  bool   // See InventoryCount.ReplayOnly.
+	KeyTime Millis // See Reserve.KeyTime. Since format 6.
 
-	// Back ends a loan of SKU from To that was until BackAt, whatever the Quantity. Left is what is not sold of SKU in all
-	// shards, and the Policy is Deleted if there is no To any more.
+	// EndsAllocation ends the allocation that SKU received from To and that is due at BackAt, regardless of
+	// Quantity. ClusterAvailable then contains the unsold units of SKU in all shards. Policy.Deleted is set if To
+	// no longer exists.
 	Back bool
 	Left Left
 }
 
-// Left is what all shards together have of a SKU, if that is less than a command
-// needs. The leader adds it after it has searched for more: the refusal is then
-// final and has no Shortages. The zero value means unknown.
+// ClusterAvailable is the stock of a SKU in all shards together, if that is less than a command needs. The leader
+// appends it to the command after it has searched the other shards for units. The rejection is then final and has
+// no Shortages. The zero value means that the total is unknown.
 type Left struct {
 	SKU   SKU
 	Units Quantity
 }
 
-// CountBuyer returns how many units of a SKU count against a buyer's limit. It
-// is a command because a consistent read takes a log entry anyway.
+// CountBuyerUnits returns the number of units of a SKU that count towards a buyer's limit. It is a command because
+// a linearizable read needs a log entry anyway.
 type CountBuyer struct {
 	SKU   SKU
 	Buyer Buyer
-	Reset bool  // start again at zero
-	Group Group // that of the SKU, which this shard may not know. Since format 5
+	Reset bool // Reset sets the buyer's count to zero.
+	// LimitGroup is the SKU's limit group. The command carries it because this shard may not know the SKU. Since
+	// format 5.
+	Group Group
 }
 
-// EraseBuyer forgets who a buyer is, in one part of everything after the other. It is refused where the buyer holds anything,
-// or waits.
+// EraseBuyer erases a buyer's identity from a shard. To bound the work of one command, the shard's data is divided
+// into parts, and each command processes one part. The command is rejected if the buyer has an open reservation or
+// a waitlist entry in that part.
 type EraseBuyer struct {
 	Buyer   Buyer
 	BuyerID string
-	Part    uint64 // of Parts; the last one is told as an event
-	Parts   uint64 // 0, in the first: as many as the result says
+	Part    uint64 // The part to process, from zero. The last part emits an event.
+	// Parts is the number of parts. The first command passes zero and receives the number in Result.Through.
+	Parts uint64
 }
 
-// TransferOut is the first step of a transfer to another shard: it moves units
-// of a SKU from the bucket to the outbox.
+// TransferOut is the first step of a transfer to another shard. It moves units of a SKU from the bucket to the
+// outbox.
 type TransferOut struct {
 	SKU SKU
 	To  ShardID
-	// Quantity is how many units to send; fewer are sent when fewer are
-	// available. 0 only makes sense with Open.
+	// Quantity is the number of units to send. Fewer are sent if fewer are available. Zero is useful only with
+	// OpenBucket.
 	Quantity Quantity
-	// Open sends the policy even without units, so that the other shard gets a
-	// bucket of the SKU.
+	// OpenBucket sends the policy even if no units are sent, so that the destination creates a bucket for the SKU.
 	Open bool
 }
 
-// TransferIn is the second step: the destination accepts messages. Messages
-// numbered First, First+1, … are accepted exactly once, in order.
+// TransferIn is the second step of a transfer, in which the destination accepts messages. The messages are numbered
+// consecutively from FirstSeq. Each is accepted exactly once, in order.
 type TransferIn struct {
 	From     ShardID
 	First    uint64
-	Messages []Message // 1..MaxMessages
+	Messages []Message // From 1 to MaxMessages messages.
 }
 
-// TransferAck is the last step: the source drops the messages up to Through,
-// which the destination has accepted.
+// TransferAck is the last step of a transfer. The source removes the messages up to ThroughSeq from its outbox,
+// because the destination has accepted them.
 type TransferAck struct {
 	To      ShardID
 	Through uint64
 }
 
-// Audit has the leader's rolling hash after Applied commands. If a replica's own
-// hash differs, Apply returns an error, which stops the replica.
+// VerifyStateHash carries the leader's state hash after AppliedCommands commands. If a replica's own hash differs,
+// applying the command returns an error, which stops the replica.
 type Audit struct {
 	Applied uint64
 	Hash    uint64
 }
 
-// KeepReceipts has every sale leave a receipt when its record is dropped, and sets for how long sold units
-// can be returned. It starts a change of format: returns go by receipts from then on.
+// SetReturnWindow sets how long sold units can be returned. The first such command also enables receipts (format
+// 4). From then on, every sale leaves a receipt when its record is purged, and returns are validated against
+// receipts.
 type KeepReceipts struct {
-	For Millis // 1..MaxReturnsFor
+	For Millis // From 1 to MaxReturnWindow.
 }
 
-// BeginFacts has the shard go by the rules of format 5: see ledger/facts.go.
+// EnableFormat5 switches the shard to the rules of format 5, which package ledger lists.
 type BeginFacts struct{}
 
-// SetSales stops all sales of the shard, or resumes them.
+// SetSalesState stops or resumes all sales in the shard.
 type SetSales struct{ Turn SalesTurn }

@@ -2,18 +2,18 @@ package allocator
 
 import "encoding/binary"
 
-// Encodings shared by commands and results: little-endian words, minimal
-// varints, and texts after their length. Every value has exactly one encoding,
-// so that equal values have equal bytes and decoders can reject all others.
+// Commands and results share these primitive encodings: little-endian integers, minimal varints, and
+// length-prefixed texts. Every value has exactly one encoding, so equal values have equal bytes and decoders can
+// reject all others.
 
-// appendText appends a text with its length.
+// appendText appends a text with a length prefix.
 func appendText[T ~string | ~[]byte](b []byte, text T) []byte {
 	b = binary.AppendUvarint(b, uint64(len(text)))
 	return append(b, text...)
 }
 
-// appendQuantity appends a count. A negative one takes ten bytes; decoders
-// refuse it where it is invalid.
+// appendQuantity appends a quantity as an unsigned varint. A negative quantity takes ten bytes, and decoders reject
+// it where it is invalid.
 func appendQuantity(b []byte, q Quantity) []byte {
 	return binary.AppendUvarint(b, uint64(q))
 }
@@ -34,30 +34,30 @@ func appendBits(b []byte, bits ...bool) []byte {
 	return append(b, v)
 }
 
-// cursor decodes bytes. After the first failure it returns zeros and keeps the
-// reason, so that decoders check for errors once, at the end.
+// byteReader decodes values from a byte slice. After the first failure it returns zeros and keeps the reason, so
+// that a decoder needs to check for errors only once, at the end.
 type cursor struct {
 	b   []byte
-	at  int    // next position
-	why string // empty: no failure yet
+	at  int    // The offset of the next unread byte.
+	why string // The reason for the first failure, or empty if there is none.
 }
 
 func (c *cursor) fail(why string) {
 	if c.why == "" {
 		c.why = why
 	}
-	c.b, c.at = nil, 0
+	c.b = nil
+	c.at = 0
 }
 
-// check fails with why unless ok holds.
+// check records a failure with the given reason unless ok is true.
 func (c *cursor) check(ok bool, why string) {
 	if !ok {
 		c.fail(why)
 	}
 }
 
-// done returns the reason of the first failure, "" for none. Bytes left over are
-// a failure.
+// finish returns the reason for the first failure, or an empty string on success. Unread bytes count as a failure.
 func (c *cursor) done() string {
 	if c.why == "" && c.at != len(c.b) {
 		c.why = "trailing bytes"
@@ -67,7 +67,7 @@ func (c *cursor) done() string {
 
 var noBytes [16]byte
 
-// next returns the next n bytes, at most 16.
+// next returns the next n bytes. The maximum for n is 16.
 func (c *cursor) next(n int) []byte {
 	if len(c.b)-c.at < n {
 		c.fail("too short")
@@ -98,7 +98,7 @@ func (c *cursor) uvarint() uint64 {
 	return c.longUvarint()
 }
 
-// longUvarint reads a varint of several bytes and rejects padding.
+// longUvarint reads a multi-byte varint and rejects encodings that are not minimal.
 func (c *cursor) longUvarint() uint64 {
 	v, n := binary.Uvarint(c.b[c.at:])
 	if n <= 0 || c.b[c.at+n-1] == 0 {
@@ -109,7 +109,7 @@ func (c *cursor) longUvarint() uint64 {
 	return v
 }
 
-// upTo reads a number and fails with why when it is above limit.
+// uvarintAtMost reads a varint, and fails with the given reason if it exceeds limit.
 func (c *cursor) upTo(limit uint64, why string) uint64 {
 	v := c.uvarint()
 	if v > limit {
@@ -119,7 +119,7 @@ func (c *cursor) upTo(limit uint64, why string) uint64 {
 	return v
 }
 
-// signed reads a count that may be negative.
+// signedQuantity reads a zigzag-encoded quantity that may be negative.
 func (c *cursor) signed() Quantity {
 	u := c.uvarint()
 	d := Quantity(u>>1) ^ -Quantity(u&1)
@@ -127,7 +127,7 @@ func (c *cursor) signed() Quantity {
 	return d
 }
 
-// text reads at most limit bytes, which it does not copy.
+// text reads a length-prefixed text of at most limit bytes. The result shares memory with the input.
 func (c *cursor) text(limit int, why string) []byte {
 	n := int(c.upTo(uint64(limit), why))
 	if n > len(c.b)-c.at {
@@ -138,7 +138,8 @@ func (c *cursor) text(limit int, why string) []byte {
 	return c.b[c.at-n : c.at : c.at]
 }
 
-// sku reads a valid SKU, which it does not copy. Nearly always its length takes one byte.
+// sku reads and validates a SKU. The result shares memory with the input. A fast path handles the common one-byte
+// length prefix.
 func (c *cursor) sku() []byte {
 	var v []byte
 	if c.at < len(c.b) && c.b[c.at] < 0x80 && int(c.b[c.at]) < len(c.b)-c.at {

@@ -6,42 +6,39 @@ import (
 	"slices"
 )
 
-// Cut is what all shards know of one SKU: one report per shard, in the order of
-// ShardID. The reports may be from different times; their flows show how they
-// fit together. For the units of this SKU that went from shard s to shard d:
+// Cut is a cluster-wide view of one SKU, with one report per shard in the order of ShardID. The reports may be from
+// different times, and their transfer totals show whether they fit together. For the units of this SKU that went from
+// shard s to shard d:
 //
-//   - Sent, in the report of s, are no longer in its bucket;
-//   - Acked, in the report of s, are no longer in its outbox either;
-//   - Received, in the report of d, are counted there.
+//   - Sent, in the report of s, counts the units that have left the bucket of s.
+//   - Acked, in the report of s, counts the units that have also left the outbox of s.
+//   - Received, in the report of d, counts the units that d has accepted.
 //
-// Messages between two shards arrive in order, so comparing these sums compares
-// how many messages each report includes.
+// Messages between two shards arrive in order, so comparing these totals compares how many messages each report
+// includes.
 //
-// A cut is consistent when Acked <= Received for every pair. Then it misses no
-// unit. Suppose that one is in no bucket and no outbox. Then its shard's report
-// is from after the acknowledgement of its transfer, so the next shard's report
-// is from after its arrival, and since the unit is not there either, from after
-// its next transfer; and so on without end, but a unit has moved only finitely
-// often.
+// A cut is consistent if Acked <= Received for every pair of shards. A consistent cut misses no unit. To see why,
+// suppose that a unit is in no bucket and no outbox. Then the report of its first shard is from after the
+// acknowledgement of its transfer. The report of the next shard is therefore from after the unit's arrival, and since
+// the unit is missing there too, from after the unit's next transfer. This argument repeats forever, but a unit has
+// been transferred only a finite number of times.
 //
-// Units counts what was sent and not received. It misses no unit even in
-// inconsistent cuts, by the same argument with arrivals instead of
-// acknowledgements. A refusal requires a consistent cut all the same: reports
-// that never become consistent are those of a replica that has lost messages.
+// SellableUnits includes the units that were sent and not received. It misses no unit even in an inconsistent cut, by
+// the same argument with arrivals instead of acknowledgements. A rejection still requires a consistent cut, because
+// reports that never become consistent indicate a replica that has lost messages.
 //
-// A cut is exact when it is consistent and Received <= Sent for every pair. Then
-// it counts no unit twice either: each is in the giver's bucket (not sent), in
-// the receiver's (received), or in the outbox (sent and not received, so not
-// acknowledged).
+// A cut is exact if it is consistent and Received <= Sent for every pair of shards. An exact cut also counts no unit
+// twice. Each unit is in the sender's bucket (not sent), in the receiver's bucket (received), or in the outbox (sent
+// but not received, and therefore not acknowledged).
 //
-// A Cut's methods only read. Those that compare shards need a complete cut, and
-// return false or nothing for others.
+// The methods of Cut do not modify it. Methods that compare shards need a complete cut, and otherwise return false or
+// zero.
 type Cut []BucketReport
 
-// MaxCutAge is how old a cut for a refusal may be, in milliseconds.
+// MaxCutAge is the maximum age, in milliseconds, of a cut that is used to reject a request.
 const MaxCutAge = 50
 
-// Complete reports whether there is exactly one report of each shard, in order.
+// IsComplete reports whether the cut has exactly one report from each of the given number of shards, in order.
 func (c Cut) Complete(shards int) bool {
 	for i := range c {
 		if c[i].Shard != ShardID(i) || c[i].Shards != shards {
@@ -51,14 +48,14 @@ func (c Cut) Complete(shards int) bool {
 	return len(c) == shards && shards > 0
 }
 
-// Consistent reports whether the cut includes every unit that was in the cluster
-// the whole time.
+// IsConsistent reports whether the cut includes every unit that was in the cluster while the reports were
+// collected.
 func (c Cut) Consistent() bool {
 	return c.Complete(len(c)) && c.everyPair(func(_, _ int, p pairFlow) bool { return p.acked <= p.received })
 }
 
-// Final reports whether the SKU exists, no unit is missed, and nothing else keeps
-// units from being found: then a request for more than Units can be refused.
+// CanJustifyRejection reports whether a request for more than SellableUnits can be rejected for insufficient stock.
+// That requires a consistent cut of a SKU that exists and is not paused in any shard.
 func (c Cut) Final() bool {
 	known := false
 	for i := range c {
@@ -70,20 +67,20 @@ func (c Cut) Final() bool {
 	return known && c.Consistent()
 }
 
-// Exact reports whether every unit is counted exactly once, so that sums are
-// correct and not only upper bounds.
+// IsExact reports whether the cut counts every unit exactly once. Sums over a cut that is only consistent are upper
+// bounds.
 func (c Cut) Exact() bool {
 	return c.Complete(len(c)) && c.everyPair(func(_, _ int, p pairFlow) bool {
 		return p.acked <= p.received && p.received <= p.sent
 	})
 }
 
-// pairFlow is what went from one shard to another: sent and acked by the giver's
-// report, received by the receiver's.
+// pairFlow contains the transfer totals from one shard to another. The fields sent and acked come from the sender's
+// report, and received comes from the receiver's report.
 type pairFlow struct{ sent, acked, received Quantity }
 
-// everyPair reports whether holds is true for all pairs of a giver and a receiver
-// that ever traded the SKU.
+// allPairs reports whether predicate is true for every sender and receiver that have ever transferred units of the
+// SKU.
 func (c Cut) everyPair(holds func(s, d int, p pairFlow) bool) bool {
 	for s := range c {
 		for _, f := range c[s].Flows {
@@ -95,7 +92,7 @@ func (c Cut) everyPair(holds func(s, d int, p pairFlow) bool) bool {
 			if f.Sent != 0 && !holds(s, d, pairFlow{f.Sent, f.Acked, back.Received}) {
 				return false
 			}
-			// The giver's report is older than its first transfer.
+			// In this case, the report of sender d is older than its first transfer to s.
 			if back.Sent == 0 && f.Received != 0 && !holds(d, s, pairFlow{received: f.Received}) {
 				return false
 			}
@@ -104,7 +101,7 @@ func (c Cut) everyPair(holds func(s, d int, p pairFlow) bool) bool {
 	return true
 }
 
-// With returns the flow with a peer; empty if there is none.
+// FlowWith returns the transfer totals with a peer, or the zero value if there were no transfers.
 func (r *BucketReport) With(peer ShardID) Flow {
 	at, ok := slices.BinarySearchFunc(r.Flows, peer, func(f Flow, p ShardID) int { return cmp.Compare(f.Peer, p) })
 	if !ok {
@@ -113,7 +110,7 @@ func (r *BucketReport) With(peer ShardID) Flow {
 	return r.Flows[at]
 }
 
-// Of returns the report of a shard; nil if there is none.
+// ReportOf returns the report of a shard, or nil if the cut has none.
 func (c Cut) Of(shard ShardID) *BucketReport {
 	for i := range c {
 		if c[i].Shard == shard {
@@ -123,7 +120,7 @@ func (c Cut) Of(shard ShardID) *BucketReport {
 	return nil
 }
 
-// Known reports whether any shard has a bucket of the SKU.
+// HasBucket reports whether any shard has a bucket for the SKU.
 func (c Cut) Known() bool {
 	for i := range c {
 		if c[i].Known {
@@ -133,7 +130,7 @@ func (c Cut) Known() bool {
 	return false
 }
 
-// Available is the sum of units for sale in the buckets.
+// Available returns the available units in all buckets.
 func (c Cut) Available() (sum Quantity) {
 	for i := range c {
 		sum += c[i].Available
@@ -141,7 +138,7 @@ func (c Cut) Available() (sum Quantity) {
 	return sum
 }
 
-// Reserved is the sum of units that open reservations hold.
+// Reserved returns the reserved units in all buckets.
 func (c Cut) Reserved() (sum Quantity) {
 	for i := range c {
 		sum += c[i].Reserved
@@ -149,7 +146,7 @@ func (c Cut) Reserved() (sum Quantity) {
 	return sum
 }
 
-// InTransit is the sum of units sent and not yet received.
+// InTransit returns the units that have been sent but not yet received.
 func (c Cut) InTransit() (sum Quantity) {
 	if !c.Complete(len(c)) {
 		return 0
@@ -161,9 +158,9 @@ func (c Cut) InTransit() (sum Quantity) {
 	return sum
 }
 
-// UnderWay is how many units of a shard's flow its peer has not received yet; 0
-// without a report of the peer. The cut need not be complete, but its reports
-// must be in order, from shard 0 on.
+// FlowInTransit returns how many units of flow f, sent by shard from, the peer has not received yet. It returns
+// zero if the cut has no report from the peer. The cut may be incomplete, but its reports must be in order,
+// starting at shard 0.
 func (c Cut) UnderWay(from ShardID, f Flow) Quantity {
 	if int(f.Peer) >= len(c) {
 		return 0
@@ -173,12 +170,12 @@ func (c Cut) UnderWay(from ShardID, f Flow) Quantity {
 
 func (p pairFlow) inTransit() Quantity { return max(0, p.sent-p.received) }
 
-// Units is everything that can be sold: available and in transit. In a
-// consistent cut there are no others.
+// SellableUnits returns the units that are available or in transit. If the cut is consistent, no other units can be
+// sold.
 func (c Cut) Units() Quantity { return c.Available() + c.InTransit() }
 
-// OnHand is all units in buckets and in transit. In an exact cut it equals what
-// came in less what left.
+// OnHand returns all units in buckets and in transit. In an exact cut, this equals the stock received minus the
+// stock removed.
 func (c Cut) OnHand() Quantity {
 	sum := c.InTransit()
 	for i := range c {
@@ -187,34 +184,33 @@ func (c Cut) OnHand() Quantity {
 	return sum
 }
 
-// Balance is the proof that no unit of a SKU was lost or created.
+// Reconciliation is the result of checking that no unit of a SKU was lost or duplicated.
 type Balance struct {
-	// Exact reports whether the reports fit together. If not, pairs and the total
-	// are undefined: read the reports again.
+	// Exact is true if the reports fit together. Otherwise, Pairs and the totals are meaningless, and the caller
+	// should fetch the reports again.
 	Exact bool
-	// Balanced: the cut is exact, and all sums are right.
+	// Balanced is true if the cut is exact and all sums match.
 	Balanced bool
-	// Stocked is the total of deposits and adjustments, less what was shipped; OnHand is what the
-	// reports have. They are equal if balanced.
+	// ExpectedOnHand is the total of deposits and adjustments minus shipments. OnHand is the number of units that
+	// the reports contain. The two are equal if Balanced is true.
 	Stocked Quantity
 	OnHand  Quantity
-	// Pairs are the flows between shards that ever traded the SKU.
+	// Pairs lists the totals for each pair of shards that have ever transferred units of the SKU.
 	Pairs []PairBalance
 	// Problems describes each difference in a sentence.
 	Problems []string
 }
 
-// PairBalance compares what one shard sent with what another received.
+// TransferBalance compares the units that one shard sent with the units that another shard received.
 type PairBalance struct {
 	From      ShardID
 	To        ShardID
-	Sent      Quantity // total sent by From
-	InTransit Quantity // sent and not received
-	Received  Quantity // total received by To
+	Sent      Quantity // The total sent by From.
+	InTransit Quantity // The units that were sent but not received.
+	Received  Quantity // The total received by To.
 }
 
-// Balance checks each bucket, each pair of shards, and the deposits against the
-// units on hand.
+// Reconcile checks each bucket and each pair of shards, and compares the expected stock with the units on hand.
 func (c Cut) Balance() Balance {
 	b := Balance{Exact: c.Exact(), OnHand: c.OnHand()}
 	for i := range c {
@@ -224,7 +220,8 @@ func (c Cut) Balance() Balance {
 	if b.Exact {
 		c.addPairs(&b)
 		if b.Stocked != b.OnHand {
-			b.problem("stock mismatch: stock received minus stock removed is %d units, but the shards account for %d", b.Stocked, b.OnHand)
+			b.problem("stock mismatch: stock received minus stock removed is %d units, but the shards account for %d",
+				b.Stocked, b.OnHand)
 		}
 	} else {
 		c.explain(&b)
@@ -237,8 +234,8 @@ func (b *Balance) problem(format string, args ...any) {
 	b.Problems = append(b.Problems, fmt.Sprintf(format, args...))
 }
 
-// addBucket checks one bucket: units that came in are there or were sent, and
-// units sent and not acknowledged are in the outbox.
+// checkBucket records a problem unless every unit that entered the bucket is still there, was shipped or was sent.
+// It also checks that the outbox contains exactly the unacknowledged units.
 func (b *Balance) addBucket(r *BucketReport) {
 	in, out := r.Deposited+r.Adjusted, r.Held()+r.Gone
 	for _, f := range r.Flows {
@@ -248,7 +245,8 @@ func (b *Balance) addBucket(r *BucketReport) {
 			b.problem("shard %d has transfers with shard %d, which does not exist", r.Shard, f.Peer)
 		}
 		if box := r.outboxTo(f.Peer); f.Sent-f.Acked != box {
-			b.problem("shard %d: %d units sent to shard %d are unacknowledged, but the outbox contains %d", r.Shard, f.Sent-f.Acked, f.Peer, box)
+			b.problem("shard %d: %d units sent to shard %d are unacknowledged, but the outbox contains %d",
+				r.Shard, f.Sent-f.Acked, f.Peer, box)
 		}
 	}
 	if in != out {
@@ -269,8 +267,7 @@ func (r *BucketReport) outboxTo(peer ShardID) (sum Quantity) {
 	return sum
 }
 
-// addPairs lists what each shard sent and the other received. In an exact cut
-// these always fit.
+// addPairs adds the transfer totals of each pair of shards to b. The totals always match in an exact cut.
 func (c Cut) addPairs(b *Balance) {
 	c.everyPair(func(s, d int, p pairFlow) bool {
 		b.Pairs = append(b.Pairs, PairBalance{
@@ -283,7 +280,7 @@ func (c Cut) addPairs(b *Balance) {
 	})
 }
 
-// explain says why the reports do not fit together.
+// explainInexact adds the reasons why the cut is not exact to the problems of b.
 func (c Cut) explain(b *Balance) {
 	if !c.Complete(len(c)) {
 		b.problem("expected exactly one report from each shard")
@@ -291,10 +288,12 @@ func (c Cut) explain(b *Balance) {
 	}
 	c.everyPair(func(s, d int, p pairFlow) bool {
 		if p.acked > p.received {
-			b.problem("the report from shard %d is stale: it shows %d units received from shard %d, but the sender shows %d acknowledged", d, p.received, s, p.acked)
+			b.problem("the report from shard %d is stale: it shows %d units received from shard %d, but the sender shows %d acknowledged",
+				d, p.received, s, p.acked)
 		}
 		if p.received > p.sent {
-			b.problem("the report from shard %d is stale: it shows %d units sent to shard %d, but the receiver shows %d", s, p.sent, d, p.received)
+			b.problem("the report from shard %d is stale: it shows %d units sent to shard %d, but the receiver shows %d",
+				s, p.sent, d, p.received)
 		}
 		return true
 	})

@@ -1,5 +1,5 @@
-// Package allocator is what is said to the stock of a shard and what it answers: commands, results, events and reports, their
-// limits and their encodings. Routers and nodes both speak it.
+// Package allocator defines the interface of a shard's inventory state machine: commands, results, events and
+// reports, with their limits and binary encodings. Both routers and nodes use it.
 //
-// The state machine that applies the commands is package ledger below it. DESIGN.md is about both.
+// Package ledger contains the state machine that applies the commands. DESIGN.md describes both packages.
 package allocator

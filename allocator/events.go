@@ -7,67 +7,70 @@ import (
 	"iter"
 )
 
-// EventKind says what happened. The values are part of the format between nodes: never reuse one.
+// EventKind is the type of an event. Nodes exchange these values, so never reuse one.
 type EventKind uint8
 
-// The kinds of events. The first four have the values of the status that the reservation got.
+// The kinds of events. The first four have the same value as the reservation's new Status.
 const (
 	EventReserved  = EventKind(StatusReserved)
 	EventConfirmed = EventKind(StatusConfirmed)
 	EventCanceled  = EventKind(StatusCanceled)
 	EventExpired   = EventKind(StatusExpired)
-	// EventExtended: a reservation expires later.
+	// EventExtended means that a reservation's expiry was postponed.
 	EventExtended = EventKind(iota + 1)
-	// EventReturned: units of a confirmed reservation are for sale again.
+	// EventReturned means that units of a confirmed reservation were returned.
 	EventReturned
-	// EventReturnedLate is the same after the retention, when the reservation's record is gone. Its
-	// Reservation has only the id, as lines what was returned now, and what was shipped and returned in all.
+	// EventReturnedAfterPurge is EventReturned for a reservation whose record has been purged. Its Reservation
+	// contains only the ID, the units of this return as Lines, and the totals in Shipped and Returned.
 	EventReturnedLate
-	// EventReservation tells of a reservation that exists: nothing has happened.
+	// EventReservationSnapshot describes the current state of a reservation. It does not represent a change.
 	EventReservation
-	// EventSKUCreated and the kinds below are of a SKU, from its anchor.
+	// EventSKUCreated means that a SKU was created. Like all events about a SKU, it is emitted by the SKU's anchor.
 	EventSKUCreated
-	// EventSKUChanged: the SKU has another policy, or was paused or resumed.
+	// EventSKUChanged means that a SKU's policy was changed, or that the SKU was paused or resumed.
 	EventSKUChanged
-	// EventRestocked: units came in.
+	// EventRestocked means that units were added by a restock.
 	EventRestocked
-	// EventAdjusted: the count was corrected.
+	// EventAdjusted means that the stock was changed by an adjustment.
 	EventAdjusted
-	// EventSKU tells of a SKU that exists: nothing has happened.
+	// EventSKUSnapshot describes the current state of a SKU. It does not represent a change.
 	EventSKU
 
-	// EventShipped: units of a confirmed reservation have left the house.
+	// EventShipped means that units of a confirmed reservation were shipped.
 	EventShipped
-	// EventShippedLate is the same when the reservation's record is gone. Its Reservation is like that of
-	// EventReturnedLate, with the lines that were shipped now.
+	// EventShippedAfterPurge is EventShipped for a reservation whose record has been purged. Its Reservation has
+	// the same fields as for EventReturnedAfterPurge, with the units of this shipment as Lines.
 	EventShippedLate
-	// EventSKUShipped: units of a SKU have left the house, or have come back.
+	// EventSKUShipped means that a SKU's stock on hand changed because units were shipped, or shipped units were
+	// returned.
 	EventSKUShipped
-	// EventCounted: units of a SKU were counted, and the number was another one.
+	// EventStockCounted means that an inventory count changed a SKU's stock on hand.
 	EventCounted
-	// EventChanged: an open reservation has other lines, another buyer or reference, or more time.
+	// EventChanged means that the lines, buyer, reference or expiry of an open reservation were changed.
 	EventChanged
-	// EventSKUDeleted: a SKU is gone.
+	// EventSKUDeleted means that a SKU was deleted.
 	EventSKUDeleted
-	// EventWaiting: a buyer stands on a waiting list.
+	// EventWaitlisted means that a buyer joined a waitlist.
 	EventWaiting
-	// EventOffered: units have come for a reservation that has waited, which holds them now.
+	// EventOffered means that units were reserved for a waitlist entry.
 	EventOffered
-	// EventUnlisted: a reservation has ended before any units came.
+	// EventLeftWaitlist means that a waitlist entry ended without an offer.
 	EventUnlisted
-	// EventSKULow: so many units are left, the Change, as the policy calls low.
+	// EventSKULow means that a SKU's unsold stock fell to Policy.LowAt or below. Change is the remaining stock.
 	EventSKULow
-	// EventSKUSoldOut: the last unit was sold.
+	// EventSKUSoldOut means that the last unit of a SKU was sold.
 	EventSKUSoldOut
-	// EventSKUBack: after that there are units again, the Change.
+	// EventSKUBackInStock means that a sold-out SKU has units again. Change is the number of units.
 	EventSKUBack
-	// EventBuyerErased: nobody shall know any more who a buyer is. Its Reservation has only the BuyerID.
+	// EventBuyerErased means that a buyer's identity was erased, and that consumers should erase it too. Its
+	// Reservation contains only the BuyerID.
 	EventBuyerErased
-	// EventMoved: units went to another SKU or came from it, which the Reference names.
+	// EventStockMoved means that units were moved to or from another SKU, whose name is in Reference.
 	EventMoved
-	// EventReady: the last unit of a reservation has come that was sold ahead. Its Reservation may be a Receipt.
+	// EventPreorderReady means that the last backordered unit of a pre-order arrived. Its Reservation may be a
+	// receipt.
 	EventReady
-	// EventExchanged: a sold reservation has other units. Its Reservation may be a Receipt.
+	// EventExchanged means that units of a confirmed reservation were exchanged. Its Reservation may be a receipt.
 	EventExchanged
 
 	eventEnd
@@ -76,11 +79,11 @@ const (
 // Event is a change of a reservation or of a SKU's stock or policy.
 type Event struct {
 	Kind        EventKind
-	At          Millis      // log time of the change
-	Reservation Reservation // after the change
-	SKU         SKUSummary  // after the change
-	Change      Quantity    // units that came in, or went if negative
-	Reference   string      // of a restock, the reason of an adjustment, or the other SKU of a move
+	At          Millis      // The log time of the change.
+	Reservation Reservation // The reservation after the change.
+	SKU         SKUSummary  // The SKU after the change.
+	Change      Quantity    // The units that were added, or removed if negative.
+	Reference   string      // A restock's reference, an adjustment's reason, or a move's other SKU.
 }
 
 // eventClass says what an event describes. The zero value marks a kind that is missing from eventClasses.
@@ -134,35 +137,46 @@ func (k EventKind) class() eventClass {
 	return eventClasses[k]
 }
 
-// OfSKU reports whether the event is of a SKU, and not of a reservation.
+// IsSKUEvent reports whether the event describes a SKU instead of a reservation.
 func (k EventKind) OfSKU() bool { return k.class() == classSKU || k.class() == classOnHand }
 
 // ChangesOnHand reports whether the event's Change is a change of the stock on hand of an existing SKU.
 func (k EventKind) ChangesOnHand() bool { return k.class() == classOnHand }
 
-// ErrEvent is wrapped with a reason when bytes are not encoded events.
+// ErrMalformedEvent is wrapped with a reason when bytes cannot be decoded as events.
 var ErrEvent = errors.New("allocator: malformed event")
 
-// An event is its kind, the length of what follows (4 bytes), and an encoded Result with the
-// reservation, or what AppendSKUEvent writes.
+// eventHeaderLen is the length of an encoded event's header: the kind (1 byte) and the length of the body (4
+// bytes). The body is an encoded Result for a reservation event. AppendSKUEvent defines the body of a SKU event.
 const eventHeader = 1 + 4
 
-// AppendEvent appends the event of a reservation, which is in an encoded Result.
+// AppendReservationEvent appends an event to b. The argument result is an encoded Result that contains the
+// reservation.
 func AppendEvent(b []byte, kind EventKind, result []byte) []byte {
-	return append(binary.LittleEndian.AppendUint32(append(b, byte(kind)), uint32(len(result))), result...)
+	b = append(b, byte(kind))
+	b = binary.LittleEndian.AppendUint32(b, uint32(len(result)))
+	return append(b, result...)
 }
 
-// AppendSKUEvent appends the event of a SKU.
+// AppendSKUEvent appends the encoding of a SKU event to b.
 func AppendSKUEvent(b []byte, e *Event) []byte {
 	b = append(b, byte(e.Kind), 0, 0, 0, 0)
-	start, sku, policy := len(b), &e.SKU, &e.SKU.Policy
-	for _, v := range [...]uint64{uint64(e.At), uint64(sku.Created), uint64(sku.Updated), uint64(sku.OnHand), uint64(e.Change)} {
+	start := len(b)
+	sku := &e.SKU
+	policy := &sku.Policy
+	fixed := [...]uint64{uint64(e.At), uint64(sku.Created), uint64(sku.Updated), uint64(sku.OnHand), uint64(e.Change)}
+	for _, v := range fixed {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
-	b = appendText(appendText(policy.AppendFixed(b), sku.SKU), e.Reference)
-	if sku.Booked != sku.OnHand || sku.Short != 0 || policy.BackorderLimit|policy.LowAt != 0 || policy.NeedsFacts() { // since format 4
-		b = appendQuantity(binary.AppendVarint(b, int64(sku.Booked)), sku.Short)
-		b = appendQuantity(appendQuantity(b, policy.BackorderLimit), policy.LowAt)
+	b = policy.AppendFixed(b)
+	b = appendText(b, sku.SKU)
+	b = appendText(b, e.Reference)
+	needsFormat4Part := sku.Booked != sku.OnHand || sku.Short != 0 || policy.BackorderLimit|policy.LowAt != 0
+	if needsFormat4Part || policy.NeedsFacts() {
+		b = binary.AppendVarint(b, int64(sku.Booked))
+		b = appendQuantity(b, sku.Short)
+		b = appendQuantity(b, policy.BackorderLimit)
+		b = appendQuantity(b, policy.LowAt)
 	}
 	if policy.NeedsFacts() {
 		b = policy.AppendNewer(b)
@@ -172,14 +186,20 @@ func AppendSKUEvent(b []byte, e *Event) []byte {
 }
 
 func (c *cursor) skuEvent(e *Event) {
-	e.At, e.SKU.Created, e.SKU.Updated = Millis(c.u64()), Millis(c.u64()), Millis(c.u64())
-	e.SKU.OnHand, e.Change = Quantity(c.u64()), Quantity(c.u64())
+	e.At = Millis(c.u64())
+	e.SKU.Created = Millis(c.u64())
+	e.SKU.Updated = Millis(c.u64())
+	e.SKU.OnHand = Quantity(c.u64())
+	e.Change = Quantity(c.u64())
 	c.fixedPolicy(&e.SKU.Policy)
 	e.SKU.SKU = SKU(c.sku())
 	e.Reference = string(c.text(MaxReferenceLen, "reference too long"))
 	e.SKU.Booked = e.SKU.OnHand
 	if c.at < len(c.b) {
-		e.SKU.Booked, e.SKU.Short, e.SKU.Policy.BackorderLimit, e.SKU.Policy.LowAt = c.signed(), Quantity(c.uvarint()), Quantity(c.uvarint()), Quantity(c.uvarint())
+		e.SKU.Booked = c.signed()
+		e.SKU.Short = Quantity(c.uvarint())
+		e.SKU.Policy.BackorderLimit = Quantity(c.uvarint())
+		e.SKU.Policy.LowAt = Quantity(c.uvarint())
 	}
 	if c.at < len(c.b) {
 		c.check(e.SKU.Policy.ReadNewer(c.b[c.at:]), "bad policy")
@@ -187,8 +207,9 @@ func (c *cursor) skuEvent(e *Event) {
 	}
 }
 
-// DecodeEvents reads encoded events. Those of kinds that this build does not know are skipped, but
-// count. It ends after an error, which wraps ErrEvent. It omits the record that UnitChanges reads.
+// DecodeEvents iterates over encoded events. For a kind that this release does not know, it yields an Event with
+// Kind zero, so that later events keep their positions. It omits the record that UnitChanges reads. The iteration
+// ends after the first error, which wraps ErrMalformedEvent.
 func DecodeEvents(b []byte) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		for len(b) > 0 {
@@ -216,7 +237,7 @@ func DecodeEvents(b []byte) iter.Seq2[Event, error] {
 
 func (e *Event) decode(kind EventKind, b []byte) error {
 	switch {
-	case kind == 0 || kind >= eventEnd: // of a newer node
+	case kind == 0 || kind >= eventEnd: // A newer node emitted the event.
 		return nil
 	case kind.OfSKU():
 		c := cursor{b: b}
@@ -235,7 +256,7 @@ func (e *Event) decode(kind EventKind, b []byte) error {
 	return nil
 }
 
-// ErasedBuyers gives the ids of the buyers that encoded events say are erased.
+// ErasedBuyers iterates over the buyer IDs of all EventBuyerErased events in the encoded events.
 func ErasedBuyers(events []byte) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for kind, event := range eachEvent(events) {
@@ -247,7 +268,8 @@ func ErasedBuyers(events []byte) iter.Seq[string] {
 	}
 }
 
-// EventsWithout appends encoded events to b, without the id of a buyer. Only those keep it that say that he is erased.
+// AppendEventsWithoutBuyer appends the encoded events to b, and removes the given buyer ID from them. Only
+// EventBuyerErased events keep the ID.
 func EventsWithout(b, events []byte, buyerID string) []byte {
 	for kind, event := range eachEvent(events) {
 		start := len(b) + eventHeader
@@ -262,7 +284,7 @@ func EventsWithout(b, events []byte, buyerID string) []byte {
 	return b
 }
 
-// eachEvent gives the kind of each encoded event, and what follows its header.
+// eachEvent iterates over the kind and body of each encoded event. It stops at a truncated event.
 func eachEvent(b []byte) iter.Seq2[EventKind, []byte] {
 	return func(yield func(EventKind, []byte) bool) {
 		for len(b) >= eventHeader {

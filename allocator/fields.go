@@ -2,22 +2,46 @@ package allocator
 
 import "slices"
 
-// A command is a byte for its Kind, then its fields in the order of these lists. Old logs stay readable: a new optional
-// field gets a free bit of the flags or goes to the end (see more), any other change of the layout a new Kind.
+// An encoded command is one byte for its Kind, followed by its fields in the order of its codeFields method.
+// Existing logs must stay readable. An added optional field therefore uses a free flag bit or goes at the end (see
+// hasTrailingPart). Any other change of the layout needs another Kind.
 
-// commands gives an empty command of each kind.
+// commandFactories has a function for each kind that returns a zeroed command of that kind.
 var commands = [...]func(old Command) Command{
-	KindReserve: empty[Reserve], KindConfirm: empty[Confirm], KindCancel: empty[Cancel], KindExtend: empty[Extend],
-	KindReturn: empty[Return], KindPutSKU: empty[PutSKU], KindSetPaused: empty[SetPaused], KindRestock: empty[Restock],
-	KindAdjust: empty[Adjust], KindTransferOut: empty[TransferOut], KindTransferIn: empty[TransferIn], KindTransferAck: empty[TransferAck],
-	KindAudit: empty[Audit], KindCountBuyer: empty[CountBuyer], KindKeepReceipts: empty[KeepReceipts], KindShip: empty[Ship],
-	KindShipSold: empty[ShipSold], KindCount: empty[Count], KindChange: empty[Change], KindDeleteSKU: empty[DeleteSKU],
-	KindWait: empty[Wait], KindNoteSupply: empty[NoteSupply], KindEraseBuyer: empty[EraseBuyer], KindMoveStock: empty[MoveStock],
-	KindBeginFacts: empty[BeginFacts], KindTurn: empty[Turn], KindExchange: empty[Exchange], KindSetSales: empty[SetSales],
-	KindRaiseRules: empty[RaiseRules], KindAppendBulkEntry: empty[AppendBulkEntry], KindSealKey: empty[SealKey],
+	KindReserve:         empty[Reserve],
+	KindConfirm:         empty[Confirm],
+	KindCancel:          empty[Cancel],
+	KindExtend:          empty[Extend],
+	KindReturn:          empty[Return],
+	KindPutSKU:          empty[PutSKU],
+	KindSetPaused:       empty[SetPaused],
+	KindRestock:         empty[Restock],
+	KindAdjust:          empty[Adjust],
+	KindTransferOut:     empty[TransferOut],
+	KindTransferIn:      empty[TransferIn],
+	KindTransferAck:     empty[TransferAck],
+	KindAudit:           empty[Audit],
+	KindCountBuyer:      empty[CountBuyer],
+	KindKeepReceipts:    empty[KeepReceipts],
+	KindShip:            empty[Ship],
+	KindShipSold:        empty[ShipSold],
+	KindCount:           empty[Count],
+	KindChange:          empty[Change],
+	KindDeleteSKU:       empty[DeleteSKU],
+	KindWait:            empty[Wait],
+	KindNoteSupply:      empty[NoteSupply],
+	KindEraseBuyer:      empty[EraseBuyer],
+	KindMoveStock:       empty[MoveStock],
+	KindBeginFacts:      empty[BeginFacts],
+	KindTurn:            empty[Turn],
+	KindExchange:        empty[Exchange],
+	KindSetSales:        empty[SetSales],
+	KindRaiseRules:      empty[RaiseRules],
+	KindAppendBulkEntry: empty[AppendBulkEntry],
+	KindSealKey:         empty[SealKey],
 }
 
-// empty gives an empty command, in the memory of an old one if there is one.
+// zeroCommand returns a zeroed command of type T. It reuses the memory of old if old has that type.
 func empty[T any, C interface {
 	*T
 	Command
@@ -30,23 +54,24 @@ func empty[T any, C interface {
 	return c
 }
 
-// Optional parts of a Reserve, as bits of its flags. Most requests have few of
-// them, and Reserve is the command whose size matters.
+// The bits of a Reserve's flags byte, which say which optional parts are present. Most requests use few of the
+// parts, and Reserve is the command whose size matters most.
 const (
 	reserveKeyTime = 1 << iota
 	reserveTTL
 	reserveBuyer
 	reserveBuyerID
 	reserveReference
-	reserveToken  // has no bytes of its own
-	reserveChoice // nor this
+	reserveToken  // This flag has no payload.
+	reserveChoice // This flag has no payload.
 	reserveInStock
 )
 
 func (c *Reserve) fields(x *coder) {
 	x.key(&c.Key, &c.Body)
 	x.check(c.Key != Key{}, "missing idempotency key")
-	has := x.has(c.KeyTime != 0, c.TTL != 0, c.Buyer != Buyer{}, c.BuyerID != "", c.Reference != "", c.Token, c.Choice, c.InStock != 0)
+	has := x.has(c.KeyTime != 0, c.TTL != 0, c.Buyer != Buyer{}, c.BuyerID != "", c.Reference != "",
+		c.Token, c.Choice, c.InStock != 0)
 	optional(x, has&reserveKeyTime, &c.KeyTime, MaxMoment)
 	optional(x, has&reserveTTL, &c.TTL, MaxTTL)
 	if has&reserveBuyer != 0 {
@@ -58,11 +83,14 @@ func (c *Reserve) fields(x *coder) {
 	if has&reserveReference != 0 {
 		x.text(&c.Reference, 1, MaxReferenceLen)
 	}
-	c.Token, c.Choice = has&reserveToken != 0, has&reserveChoice != 0
+	c.Token = has&reserveToken != 0
+	c.Choice = has&reserveChoice != 0
 	optional(x, has&reserveInStock, &c.InStock, 1<<MaxLines-1)
 	x.lines(&c.Lines)
 	x.check(len(c.Lines) > 0, "no lines")
-	if c.Token && len(c.Lines) > 1 { // older routers leave this out, and their command must not reach older replicas
+	// A purchase token for several lines requires an extra byte. Routers before format 5 do not write it, so their
+	// command is rejected here instead of reaching a replica of their release, which could not apply it.
+	if c.Token && len(c.Lines) > 1 {
 		x.check(x.has(true) == 1, "purchase token used with multiple SKUs")
 	}
 }
@@ -86,16 +114,19 @@ func (c *Confirm) fields(x *coder) {
 
 func (c *Cancel) fields(x *coder) { x.id(&c.ID) }
 
-func (c *Extend) fields(x *coder) { x.id(&c.ID); number(x, &c.TTL, 1, MaxTTL) }
+func (c *Extend) fields(x *coder) {
+	x.id(&c.ID)
+	number(x, &c.TTL, 1, MaxTTL)
+}
 
-// Optional parts of a Change, as bits of its flags.
+// The bits of a Change's flags byte, which say which optional parts are present.
 const (
 	changeKeyTime = 1 << iota
 	changeIfMatch
 	changeTTL
 	changeBuyer
 	changeReference
-	changeChoice // has no bytes of its own
+	changeChoice // This flag has no payload.
 	changeInStock
 )
 
@@ -103,7 +134,8 @@ func (c *Change) fields(x *coder) {
 	x.key(&c.Key, &c.Body)
 	x.check(c.Key != Key{}, "missing idempotency key")
 	x.id(&c.ID)
-	has := x.has(c.KeyTime != 0, c.IfMatch != 0, c.TTL != 0, c.Buyer != Buyer{}, c.HasReference, c.Choice, c.InStock != 0)
+	has := x.has(c.KeyTime != 0, c.IfMatch != 0, c.TTL != 0, c.Buyer != Buyer{},
+		c.HasReference, c.Choice, c.InStock != 0)
 	optional(x, has&changeKeyTime, &c.KeyTime, MaxMoment)
 	optional(x, has&changeIfMatch, &c.IfMatch, 1<<64-1)
 	optional(x, has&changeTTL, &c.TTL, MaxTTL)
@@ -111,7 +143,8 @@ func (c *Change) fields(x *coder) {
 		x.buyer(&c.Buyer)
 		x.text(&c.BuyerID, 1, MaxBuyerLen)
 	}
-	if c.HasReference = has&changeReference != 0; c.HasReference {
+	c.HasReference = has&changeReference != 0
+	if c.HasReference {
 		x.text(&c.Reference, 0, MaxReferenceLen)
 	}
 	c.Choice = has&changeChoice != 0
@@ -128,7 +161,7 @@ func (c *Exchange) fields(x *coder) {
 	x.flags(&c.Choice)
 	number(x, &c.InStock, 0, 1<<MaxLines-1)
 	x.lines(&c.InsteadOf)
-	x.room, x.spare = x.spare, x.room
+	x.room, x.spare = x.spare, x.room // The second list must not overwrite the first.
 	x.lines(&c.Lines)
 	x.check(len(c.Lines)+len(c.InsteadOf) > 0, "no lines")
 	for _, l := range c.Lines {
@@ -141,14 +174,17 @@ func (c *Return) fields(x *coder) {
 	x.key(&c.Key, &c.Body)
 	x.id(&c.ID)
 	x.lines(&c.Lines)
-	if c.Late = x.more(c.Late); !c.Late {
+	c.Late = x.more(c.Late)
+	if !c.Late {
 		return
 	}
 	number(x, &c.KeyTime, 0, MaxMoment)
 	x.bytes(c.Buyer[:])
 	if x.more(c.Unkeyed || c.From != FromEither || c.WriteOff || c.At != 0) {
 		has := x.has(c.Unkeyed, c.From == FromUnshipped, c.From == FromShipped, c.WriteOff, c.At != 0)
-		c.Unkeyed, c.From, c.WriteOff = has&1 != 0, ReturnFrom(has>>1&3), has&8 != 0
+		c.Unkeyed = has&1 != 0
+		c.From = ReturnFrom(has >> 1 & 3)
+		c.WriteOff = has&8 != 0
 		x.check(has != 0 && c.From <= FromShipped, "unknown flag")
 		optional(x, has&16, &c.At, MaxMoment)
 	}
@@ -175,7 +211,8 @@ func (c *PutSKU) fields(x *coder) {
 	x.flags(&c.HasOnHand, &c.IfNoneMatch, &c.Paused)
 	number(x, &c.OnHand, 0, MaxQuantity)
 	x.check(c.HasOnHand || c.OnHand == 0, "quantity set without the on-hand flag")
-	x.check(!c.Policy.Composed || c.OnHand|c.Policy.SafetyStock|c.Policy.BackorderLimit == 0, "stock set on a SKU with components")
+	hasNoStock := c.OnHand|c.Policy.SafetyStock|c.Policy.BackorderLimit == 0
+	x.check(!c.Policy.Composed || hasNoStock, "stock set on a SKU with components")
 	number(x, &c.IfMatch, 0, 1<<64-1)
 	x.blob(&c.Metadata, MaxMetadataLen, "metadata too long")
 	x.left(&c.Left)
@@ -228,15 +265,22 @@ func (c *Count) fields(x *coder) {
 	x.text(&c.Reason, 0, MaxReferenceLen)
 	number(x, &c.KeyTime, 0, MaxMoment)
 	dated := c.At != 0
-	if x.flags(&c.Repeat, &dated); dated {
+	x.flags(&c.Repeat, &dated)
+	if dated {
 		number(x, &c.At, 1, MaxMoment)
 	}
 	x.left(&c.Left)
 }
 
-func (c *DeleteSKU) fields(x *coder) { x.sku(&c.SKU); number(x, &c.IfMatch, 0, 1<<64-1) }
+func (c *DeleteSKU) fields(x *coder) {
+	x.sku(&c.SKU)
+	number(x, &c.IfMatch, 0, 1<<64-1)
+}
 
-func (c *NoteSupply) fields(x *coder) { x.sku(&c.SKU); number(x, &c.Left, 0, 2*MaxOnHand) }
+func (c *NoteSupply) fields(x *coder) {
+	x.sku(&c.SKU)
+	number(x, &c.Left, 0, 2*MaxOnHand)
+}
 
 func (c *MoveStock) fields(x *coder) {
 	x.key(&c.Key, &c.Body)
@@ -274,9 +318,10 @@ func (c *TransferIn) fields(x *coder) {
 	}
 }
 
-// letters gives empty messages, unless too few bytes follow for so many.
+// allocMessages returns n zeroed messages to decode into. It fails if the remaining input is too short for n
+// messages.
 func (x *coder) letters(n int) []Message {
-	const least = 5 // bytes of a message
+	const least = 5 // The minimum length of an encoded message.
 	if n > (len(x.b)-x.at)/least {
 		x.fail("too short")
 		return nil
@@ -295,7 +340,8 @@ func (m *Message) fields(x *coder) {
 	case MessageGone, MessageLeft, MessagePromised:
 		x.difference(&m.Quantity)
 		x.check(m.Quantity != 0, "quantity out of range")
-		if number(x, &m.Policy.Born, 0, MaxMoment); m.Kind == MessageLeft {
+		number(x, &m.Policy.Born, 0, MaxMoment)
+		if m.Kind == MessageLeft {
 			number(x, &m.Ticket, 1, uint64(MaxMoment))
 		}
 		return
@@ -328,12 +374,16 @@ func (c *TransferAck) fields(x *coder) {
 	number(x, &c.Through, 0, 1<<64-1)
 }
 
-func (c *Audit) fields(x *coder) { number(x, &c.Applied, 0, 1<<64-1); x.word(&c.Hash) }
+func (c *Audit) fields(x *coder) {
+	number(x, &c.Applied, 0, 1<<64-1)
+	x.word(&c.Hash)
+}
 
 func (c *CountBuyer) fields(x *coder) {
 	x.sku(&c.SKU)
 	x.buyer(&c.Buyer)
-	if x.flags(&c.Reset); x.more(c.Group[0] != 0) {
+	x.flags(&c.Reset)
+	if x.more(c.Group[0] != 0) {
 		x.group(&c.Group)
 		x.check(c.Group[0] != 0, "empty part")
 	}
@@ -353,7 +403,7 @@ func (c *BeginFacts) fields(*coder) {}
 
 func (c *SetSales) fields(x *coder) { number(x, &c.Turn, 0, 1<<32-1) }
 
-// Parts of several commands.
+// The following methods encode or decode parts that several commands share.
 
 func (x *coder) key(k *Key, body *Fingerprint) {
 	x.bytes(k[:])
@@ -370,7 +420,7 @@ func (x *coder) buyer(b *Buyer) {
 	x.check(*b != Buyer{}, "empty buyer")
 }
 
-// lines codes lines in ascending order of SKU.
+// lines encodes or decodes a list of lines, which must be sorted by SKU.
 func (x *coder) lines(all *[]Line) {
 	if x.writes {
 		x.out = appendLines(x.out, *all)
@@ -394,6 +444,7 @@ func (x *coder) lines(all *[]Line) {
 	*all = lines
 }
 
+// clusterAvailable encodes or decodes an optional ClusterAvailable at the end of a command.
 func (x *coder) left(l *Left) {
 	if x.more(l.SKU != "") {
 		x.sku(&l.SKU)
@@ -401,7 +452,9 @@ func (x *coder) left(l *Left) {
 	}
 }
 
-// beforeLeft begins an optional part before a Left, which stays the last one: leaders append it. No name of a SKU begins with a zero.
+// hasMarkedPart reports whether an optional part follows, in a command that can end with a ClusterAvailable. That
+// field must stay last, because leaders append it to the encoded command. A zero byte marks the optional part. The
+// marker is unambiguous, because a ClusterAvailable starts with the length of a SKU, which is never zero.
 func (x *coder) beforeLeft(there bool) bool {
 	switch {
 	case x.writes && there:
@@ -413,7 +466,7 @@ func (x *coder) beforeLeft(there bool) bool {
 	return there
 }
 
-// when codes a time as an optional last part.
+// trailingTime encodes or decodes an optional time at the end of a command. A time of zero is omitted.
 func (x *coder) when(v *Millis) {
 	if x.more(*v != 0) {
 		number(x, v, 1, MaxMoment)
@@ -446,9 +499,12 @@ func (x *coder) policy(p *Policy) {
 	number(x, &p.MaxTTL, 0, MaxTTL)
 	number(x, &p.SaleStarts, 0, MaxMoment)
 	number(x, &p.SaleEnds, 0, MaxMoment)
-	reject, born, ahead := p.LateConfirm == LateConfirmReject, p.Born != 0, p.BackorderLimit|p.LowAt != 0
+	reject := p.LateConfirm == LateConfirmReject
+	born := p.Born != 0
+	ahead := p.BackorderLimit|p.LowAt != 0
 	newer := p.NeedsFacts()
-	if x.flags(&reject, &p.Composed, &newer); newer {
+	x.flags(&reject, &p.Composed, &newer)
+	if newer {
 		x.newerPolicy(p)
 		x.check(p.NeedsFacts(), "empty part")
 	}
@@ -466,7 +522,7 @@ func (x *coder) policy(p *Policy) {
 	}
 }
 
-// newerPolicy codes what a policy has since format 5.
+// format5Policy encodes or decodes the policy fields that format 5 introduced.
 func (x *coder) newerPolicy(p *Policy) {
 	number(x, &p.ExpectedAt, 0, MaxMoment)
 	number(x, &p.MaxHold, 0, MaxTTL)
@@ -483,8 +539,9 @@ func (x *coder) group(g *Group) {
 	copy(g[:], name)
 }
 
-// AppendTo appends l to an encoded Confirm, Change, Exchange, PutSKU, Adjust, Count or MoveStock that has none. It
-// is their last part, and left out when zero.
+// AppendTo appends l to an encoded Confirm, Change, Exchange, PutSKU, Adjust, InventoryCount or MoveStock that does
+// not contain a ClusterAvailable yet. The field is always the last part of those commands. A zero value appends
+// nothing.
 func (l Left) AppendTo(command []byte) []byte {
 	x := coder{writes: true, out: command}
 	x.left(&l)

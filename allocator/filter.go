@@ -5,58 +5,74 @@ import (
 	"strings"
 )
 
-// OpenFilter chooses open reservations; a zero field allows any.
+// ReservationFilter selects reservations in a search. By default it matches only open reservations. A field with
+// the zero value does not restrict the search.
 type OpenFilter struct {
 	SKU     SKU    `json:"SKU"`
 	BuyerID string `json:"BuyerID"`
-	Buyer   Buyer  `json:"Buyer"`  // the same, for receipts, which have no texts
-	Key     Key    `json:"Key"`    // of the request
-	Before  Millis `json:"Before"` // made at this log time or earlier
-	After   uint64 `json:"After"`  // sequence numbers above this one
+	Buyer   Buyer  `json:"Buyer"`  // The hash of BuyerID. It matches receipts, which store no buyer ID.
+	Key     Key    `json:"Key"`    // The idempotency key of the reserve request.
+	Before  Millis `json:"Before"` // The latest log time of creation, inclusive.
+	After   uint64 `json:"After"`  // Only higher sequence numbers match.
 
 	Reference string `json:"Reference"`
-	Sold      bool   `json:"Sold"`  // also those that were sold, for as long as units can be returned; by Reference as long as there is a record
-	Ended     bool   `json:"Ended"` // also those that ended in any way, as long as there is a record or a receipt
+	// IncludeSold also matches confirmed reservations until their return window ends. A search by Reference finds
+	// them only until their record is purged.
+	Sold bool `json:"Sold"`
+	// IncludeEnded also matches all ended reservations that still have a record or a receipt.
+	Ended bool `json:"Ended"`
 
-	Preorders Preorders `json:"Preorders"`         // with Sold. Since format 5
-	Spelling  Spelling  `json:"Spelling,omitzero"` // nodes of earlier releases find only the exact one
+	// Preorders restricts the search to pre-orders. It is used with IncludeSold. Since format 5.
+	Preorders Preorders `json:"Preorders"`
+	// MatchMode applies to BuyerID and Reference. Nodes of earlier releases ignore it and match exactly.
+	Spelling Spelling `json:"Spelling,omitzero"`
 }
 
-// Spelling says how texts are compared. Receipts have none, and are found by the exact buyer.
+// MatchMode selects how a search compares texts. The zero value requires an exact match. Receipts store no texts,
+// so they match only by the exact buyer.
 type Spelling uint8
 
 const (
-	// AnySpelling takes any case, with a # in front or without.
+	// MatchIgnoreCase ignores letter case and a leading #.
 	AnySpelling Spelling = iota + 1
-	// AnyPart takes the texts that have each of its words in them, whatever is between these, and with accents or without.
+	// MatchWords matches a text that contains every word of the query. It ignores letter case, separators and
+	// accents.
 	AnyPart
 )
 
-// Takes reports whether a text is found by who wants another.
+// Matches reports whether text matches query. An empty query matches every text.
 func (s Spelling) Takes(text, wanted string) bool {
 	switch {
 	case wanted == "" || text == wanted:
 		return true
 	case s == AnyPart:
-		words, all := wordsOf(wanted), strings.Join(wordsOf(text), "")
-		return len(words) > 0 && !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(all, word) })
+		words := wordsOf(wanted)
+		all := strings.Join(wordsOf(text), "")
+		isMissing := func(word string) bool { return !strings.Contains(all, word) }
+		return len(words) > 0 && !slices.ContainsFunc(words, isMissing)
 	}
-	return s == AnySpelling && text != "" && strings.EqualFold(strings.TrimPrefix(text, "#"), strings.TrimPrefix(wanted, "#"))
+	return s == AnySpelling && text != "" &&
+		strings.EqualFold(strings.TrimPrefix(text, "#"), strings.TrimPrefix(wanted, "#"))
 }
 
-// withoutAccents makes the usual ways to write a letter of Western Europe one: Müller, Mueller and Muller.
-var withoutAccents = strings.NewReplacer(strings.Fields("ae a oe o ue u ä a ö o ü u ß ss á a à a â a ã a å a ç c é e è e ê e ë e í i î i ï i ñ n ó o ô o õ o ø o ú u û u")...)
+// accentFolder maps the common spellings of Western European letters to one form, so that Müller, Mueller and
+// Muller are equal.
+var withoutAccents = strings.NewReplacer(strings.Fields(
+	"ae a oe o ue u ä a ö o ü u ß ss á a à a â a ã a å a ç c é e è e ê e ë e í i î i ï i ñ n ó o ô o õ o ø o ú u û u",
+)...)
 
+// normalizedWords splits text at separators, after converting it to lower case and removing accents.
 func wordsOf(text string) []string {
-	return strings.FieldsFunc(withoutAccents.Replace(strings.ToLower(text)), func(r rune) bool { return strings.ContainsRune(" \u00a0#-–—_.,;:/@+", r) })
+	isSeparator := func(r rune) bool { return strings.ContainsRune(" \u00a0#-–—_.,;:/@+", r) }
+	return strings.FieldsFunc(withoutAccents.Replace(strings.ToLower(text)), isSeparator)
 }
 
-// Preorders chooses sales that lacked units.
+// PreorderFilter selects pre-orders by their state.
 type Preorders uint8
 
 const (
-	// PreordersWaiting are those that still do.
+	// PreordersWaiting selects pre-orders that still have backordered units.
 	PreordersWaiting Preorders = iota + 1
-	// PreordersReady have got all, and not all have left.
+	// PreordersReady selects pre-orders whose units have all arrived and that have not shipped completely.
 	PreordersReady
 )

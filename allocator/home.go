@@ -7,15 +7,15 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// Anchor is the shard that owns a SKU's policy and deposits. It depends on
-// nothing but the arguments. shards must be at least 1.
+// AnchorShard returns the shard that owns a SKU's policy and receives its new stock. The result depends only on the
+// arguments. The argument shards is the number of shards that anchor SKUs, and must be at least 1.
 func Anchor(sku SKU, shards int) ShardID {
 	shard, _ := bits.Mul64(container.HashBytes(container.HashSecond, []byte(sku)), uint64(max(shards, 1)))
 	return ShardID(shard)
 }
 
-// Home is the shard that decides the requests of a buyer, or of a key if there
-// is none, in a cluster that was split.
+// HomeShard returns the shard that processes a request in a cluster that has been split. The choice depends on the
+// buyer, or on the idempotency key if the request has no buyer.
 func Home(key Key, buyer Buyer, shards int) ShardID {
 	if buyer != (Buyer{}) {
 		key = Key(buyer)
@@ -23,9 +23,9 @@ func Home(key Key, buyer Buyer, shards int) ShardID {
 	return ShardID(keyNumber(key) % uint64(shards))
 }
 
-// KeyAt makes a random key one whose home is a shard.
+// KeyForShard modifies a random key so that HomeShard maps it to home.
 func KeyAt(key Key, home ShardID, shards int) Key {
-	n := keyNumber(key) >> 1 // so that the sum fits
+	n := keyNumber(key) >> 1 // The shift prevents an overflow in the next line.
 	binary.LittleEndian.PutUint64(key[:], n-n%uint64(shards)+uint64(home))
 	return key
 }

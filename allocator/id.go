@@ -2,46 +2,42 @@ package allocator
 
 import "errors"
 
-// MaxSeq is the last sequence number of a shard: six bytes of an id. At a
-// million records a second it lasts nine years. New leaders and restores skip
-// some, see records.Table.SkipUsed.
+// MaxSeq is the highest sequence number in a shard. It fills six bytes of a reservation ID, and lasts nine years at
+// a million records per second. Elections and restores skip some numbers. See records.Table.SkipUsedSeqs.
 const MaxSeq = 1<<48 - 1
 
-// ReservationID is the permanent id of a reservation: the shard that decided it
-// and its number there. The zero value is none.
+// ReservationID is the permanent ID of a reservation. It consists of the home shard and a sequence number in that
+// shard. The zero value identifies no reservation.
 type ReservationID struct {
 	Shard ShardID `json:"Shard"`
-	Seq   uint64  `json:"Seq"` // 1..MaxSeq
+	Seq   uint64  `json:"Seq"` // From 1 to MaxSeq.
 }
 
-// IDMark distinguishes the ids of one cluster from those of others. It is part
-// of the check characters, so that an id of another cluster is rejected as
-// mistyped, except for one in 65,536. Without it an old id could name another
-// customer's reservation, since every cluster counts from one. Only the text
-// form depends on it.
+// IDSalt distinguishes the reservation IDs of one cluster from those of others. It is mixed into the checksum of an
+// ID's text form, so that an ID from another cluster is rejected, except in one of 65,536 cases. Every cluster
+// counts from one, so without the salt a foreign ID could refer to another buyer's reservation.
 type IDMark uint16
 
-// Errors of IDMark.Parse.
+// Errors of IDSalt.Parse.
 var (
-	// ErrReservationIDForm is returned when the text does not have the form of
-	// an id.
+	// ErrReservationIDForm is returned when the text does not have the form of a reservation ID.
 	ErrReservationIDForm = errors.New("allocator: malformed reservation ID")
-	// ErrReservationIDCheck is returned when the check characters are wrong: the
-	// id is mistyped, or from another cluster.
+	// ErrReservationIDCheck is returned when the checksum is wrong, because the ID is mistyped or from another
+	// cluster.
 	ErrReservationIDCheck = errors.New("allocator: reservation ID checksum mismatch")
 )
 
 const (
 	idPrefix = "r-"
-	idChars  = 16 // 80 bits in groups of five
-	idBytes  = 10 // shard 2, sequence 6, check 2
+	idChars  = 16 // 80 bits, at five bits per character.
+	idBytes  = 10 // The shard (2), the sequence number (6) and the checksum (2).
 )
 
 // idAlphabet is Crockford's base 32, which leaves out letters that look like
 // digits.
 const idAlphabet = "0123456789abcdefghjkmnpqrstvwxyz"
 
-// idValues maps a character in either case to its value; 255 is invalid.
+// idValues maps each character of idAlphabet, in upper or lower case, to its value. All other bytes map to 255.
 var idValues = func() (t [256]uint8) {
 	for i := range t {
 		t[i] = 255
@@ -56,16 +52,16 @@ var idValues = func() (t [256]uint8) {
 	return t
 }()
 
-// String formats the id without a mark, for logs and tests.
+// String formats the ID without a salt, for logs and tests.
 func (id ReservationID) String() string { return IDMark(0).Format(id) }
 
-// Format returns the id as users of the cluster see it: "r-" and 16 characters.
+// Format returns the ID as clients see it: "r-" followed by 16 characters.
 func (m IDMark) Format(id ReservationID) string {
 	var text [len(idPrefix) + idChars]byte
 	return string(m.AppendFormat(text[:0], id))
 }
 
-// AppendFormat appends the text of Format.
+// AppendFormat appends the text that Format returns to b.
 func (m IDMark) AppendFormat(b []byte, id ReservationID) []byte {
 	var text [len(idPrefix) + idChars]byte
 	copy(text[:], idPrefix)
@@ -73,7 +69,8 @@ func (m IDMark) AppendFormat(b []byte, id ReservationID) []byte {
 	var acc, n uint
 	at := len(idPrefix)
 	for _, c := range raw {
-		acc, n = acc<<8|uint(c), n+8
+		acc = acc<<8 | uint(c)
+		n += 8
 		for ; n >= 5; n -= 5 {
 			text[at] = idAlphabet[acc>>(n-5)&31]
 			at++
@@ -82,8 +79,8 @@ func (m IDMark) AppendFormat(b []byte, id ReservationID) []byte {
 	return append(b, text[:]...)
 }
 
-// Parse reverses Format, and accepts upper case too. It fails with
-// ErrReservationIDForm or ErrReservationIDCheck.
+// Parse is the inverse of Format, and also accepts upper case. It fails with ErrReservationIDForm or
+// ErrReservationIDCheck.
 func (m IDMark) Parse(text string) (ReservationID, error) {
 	if len(text) != len(idPrefix)+idChars || text[0]|0x20 != 'r' || text[1] != '-' {
 		return ReservationID{}, ErrReservationIDForm
@@ -96,15 +93,18 @@ func (m IDMark) Parse(text string) (ReservationID, error) {
 		if v == 255 {
 			return ReservationID{}, ErrReservationIDForm
 		}
-		if acc, n = acc<<5|uint(v), n+5; n >= 8 {
+		acc = acc<<5 | uint(v)
+		n += 5
+		if n >= 8 {
 			raw[at] = byte(acc >> (n - 8))
-			at, n = at+1, n-8
+			at++
+			n -= 8
 		}
 	}
 	return m.unpack(raw)
 }
 
-// unpack checks and decodes the bytes of an id.
+// unpack decodes the binary form of an ID and verifies its checksum.
 func (m IDMark) unpack(raw [idBytes]byte) (ReservationID, error) {
 	var id ReservationID
 	id.Shard = ShardID(raw[0])<<8 | ShardID(raw[1])
@@ -124,8 +124,8 @@ func (id ReservationID) valid() bool {
 	return id.Shard < MaxShards && id.Seq >= 1 && id.Seq <= MaxSeq
 }
 
-// bytes encodes the id with its checksum. The mark changes all checksums in the
-// same way, so they detect the same errors.
+// pack returns the binary form of the ID, including its checksum. The salt is XORed into the checksum, which does
+// not affect the errors that the checksum detects.
 func (id ReservationID) bytes(m IDMark) (raw [idBytes]byte) {
 	raw[0], raw[1] = byte(id.Shard>>8), byte(id.Shard)
 	for i := range 6 {
@@ -136,8 +136,8 @@ func (id ReservationID) bytes(m IDMark) (raw [idBytes]byte) {
 	return raw
 }
 
-// crc16 is the CCITT polynomial. It detects every error within 16 adjacent bits,
-// so every wrong character and every swap of neighbors.
+// crc16 computes the CRC-16 of b with the CCITT polynomial. It detects every error within 16 adjacent bits, which
+// includes any single wrong character and any swap of adjacent characters.
 func crc16(b []byte) uint16 {
 	crc := uint16(0xffff)
 	for _, c := range b {

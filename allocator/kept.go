@@ -2,31 +2,34 @@ package allocator
 
 import "encoding/binary"
 
-// Kept is an encoded Result without its time: what a shard keeps of an answer, to give it again.
+// StoredResult is an encoded Result without its log time. A shard stores it under an idempotency key, so that it
+// can replay the result to a retry.
 type Kept struct {
 	Code, Flags byte
 	Parts       []byte
 }
 
-// Keep gives what is kept of an encoded Result, in the memory of that.
+// NewStoredResult returns the parts of an encoded Result that are stored for replay. The value shares memory with
+// encoded.
 func Keep(encoded []byte) Kept { return Kept{encoded[1], encoded[2], encoded[resultHead:]} }
 
-// Valid reports whether the code is one of this version.
+// Valid reports whether this release knows the result's code.
 func (k Kept) Valid() bool { return decodeCode(k.Code) < codeEnd }
 
 // OK reports whether the code is CodeOK.
 func (k Kept) OK() bool { return decodeCode(k.Code) == CodeOK }
 
-// AppendReplayed appends the encoded Result that repeats the answer at a time.
+// AppendReplayed appends the stored result to b as an encoded Result, with Replayed set and the given log time.
 func (k Kept) AppendReplayed(b []byte, at Millis) []byte {
-	b = binary.LittleEndian.AppendUint64(append(b, resultVersion, k.Code, k.Flags|hasReplayed), uint64(at))
+	b = append(b, resultVersion, k.Code, k.Flags|hasReplayed)
+	b = binary.LittleEndian.AppendUint64(b, uint64(at))
 	return append(b, k.Parts...)
 }
 
-// KeptBuyer is how the id of a buyer stands in the parts of an answer.
+// EncodeBuyerID returns a buyer ID as it appears in the Payload of a StoredResult.
 func KeptBuyer(id string) []byte { return appendText(nil, id) }
 
-// Without is the answer without the id of a buyer.
+// WithoutBuyer returns the result with the given buyer ID removed from its reservation.
 func (k Kept) Without(buyerID string) Kept {
 	if k.Flags&HasReservation != 0 {
 		k.Parts = withoutBuyer(nil, k.Parts, buyerID)
@@ -34,14 +37,17 @@ func (k Kept) Without(buyerID string) Kept {
 	return k
 }
 
-// withoutBuyer appends an encoded reservation to b, without the id if that is the buyer's.
+// appendWithoutBuyer appends an encoded reservation to b. If the reservation has the given buyer ID, the copy has
+// an empty one.
 func withoutBuyer(b, encoded []byte, id string) []byte {
 	c := cursor{b: encoded}
-	c.next(1 + 8 + 8 + 8) // statuses, id, when it was made and expires
-	c.uvarint()           // when it ended
+	c.next(1 + 8 + 8 + 8) // Skip the status byte, ID, Created and Expires.
+	c.uvarint()           // Skip Ended.
 	before := c.at
 	if string(c.text(MaxBuyerLen, "buyer too long")) != id {
 		return append(b, encoded...)
 	}
-	return append(append(append(b, encoded[:before]...), 0), encoded[c.at:]...)
+	b = append(b, encoded[:before]...)
+	b = append(b, 0) // The length of an empty buyer ID.
+	return append(b, encoded[c.at:]...)
 }

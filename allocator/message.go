@@ -1,75 +1,87 @@
 package allocator
 
-// MessageKind is what a message between shards does.
+// MessageKind is the type of a message between shards.
 type MessageKind uint8
 
 const (
-	// MessageUnits moves units and carries the policy, which opens the bucket.
+	// MessageUnits transfers units. It also carries the SKU's policy, so that the receiver can create a bucket.
 	MessageUnits MessageKind = iota + 1
-	// MessagePolicy carries the policy only.
+	// MessagePolicy carries only the policy.
 	MessagePolicy
-	// MessageGone tells a SKU's anchor that units have left the house elsewhere, or have come back there.
+	// MessageShipped reports to a SKU's anchor that another shard has shipped units, or that shipped units were
+	// returned there.
 	MessageGone
-	// MessageBackordered is MessageUnits for units that are not there yet.
+	// MessageBackorderUnitsFormat4 transfers units that can be backordered but are not in stock. From format 5 on,
+	// MessageBackorderUnits replaces it.
 	MessageBackordered
-	// MessageWaits tells a SKU's anchor that the reservation with Ticket waits for units, or with 0 that it does not any more.
+	// MessageWaitlisted reports to a SKU's anchor that the reservation in Ticket has joined the waitlist. A
+	// Quantity of zero means that the reservation has left the waitlist.
 	MessageWaits
-	// MessageOffer is MessageUnits for the reservation with Ticket, which has waited. With 0 units there will be none.
+	// MessageWaitlistOffer transfers units for the waitlist entry in Ticket. A Quantity of zero means that the
+	// entry will never get an offer.
 	MessageOffer
-	// MessageMoved is MessageUnits for units that were those of From, and go back there at BackAt if that is not 0, or at once if
-	// there is no such SKU any more.
+	// MessageStockMoved transfers units that were moved from SourceSKU. They move back at BackAt if that is not
+	// zero, or immediately if the target SKU has been deleted.
 	MessageMoved
-	// MessageLeft is MessageGone with the time when that happened, the Ticket.
+	// MessageShippedAt is MessageShipped with the time of the shipment in Ticket.
 	MessageLeft
-	// MessageAhead is MessageBackordered for units that the anchor counts as promised. Since format 5, like those below.
+	// MessageBackorderUnits transfers units that are not in stock and that the anchor includes in its backorder
+	// total. This kind and the following ones exist since format 5.
 	MessageAhead
-	// MessageOfferAhead is MessageOffer for such units.
+	// MessageBackorderOffer is MessageWaitlistOffer for units that are not in stock.
 	MessageOfferAhead
-	// MessageHeldAhead tells a SKU's anchor that the reservation with Ticket holds units that have not come.
+	// MessageBackorderReserved reports to a SKU's anchor that the reservation in Ticket has reserved backordered
+	// units.
 	MessageHeldAhead
-	// MessageSoldAhead is the same when it is sold.
+	// MessageBackorderSold reports to a SKU's anchor that the reservation in Ticket was confirmed with backordered
+	// units.
 	MessageSoldAhead
-	// MessageCame is the anchor's answer: so many of them have come.
+	// MessageBackorderFilled reports from the anchor that Quantity backordered units of the reservation in Ticket
+	// have arrived.
 	MessageCame
-	// MessagePromised changes what a SKU's anchor counts as promised.
+	// MessageBackorderTotalChanged changes the anchor's backorder total by Quantity. The total counts the units
+	// that the anchor has issued although they are not in stock.
 	MessagePromised
-	// MessageFreed is MessageUnits for units that a reservation has just freed. Since format 6, like those below.
+	// MessageFreed is MessageUnits for units that a reservation has just released. This kind and the following ones
+	// exist since format 6.
 	MessageFreed
-	// MessageFreedAhead is MessageAhead for units that a reservation has just freed.
+	// MessageFreedBackorder is MessageBackorderUnits for units that a reservation has just released.
 	MessageFreedAhead
-	// MessageReturned is MessageUnits for shipped units that came back. Its Ticket is the time of the return.
+	// MessageReturned is MessageUnits for shipped units that were returned. Its Ticket is the time of the return.
 	MessageReturned
 
 	messageEnd
 )
 
-// Valid reports whether this version knows the kind. 0 is that of older snapshots.
+// Valid reports whether this release knows the kind. It accepts zero, which occurs in older snapshots.
 func (k MessageKind) Valid() bool { return k < messageEnd }
 
-// Ahead reports whether messages of that kind are about units that the anchor counts as promised.
+// ConcernsBackorders reports whether messages of this kind concern units in the anchor's backorder total.
 func (k MessageKind) Ahead() bool {
 	return k >= MessageAhead && k <= MessagePromised || k == MessageFreedAhead
 }
 
-// Word reports whether messages of that kind only tell something, and have neither units nor a policy.
+// IsNotification reports whether messages of this kind carry only information, and neither units nor a policy.
 func (k MessageKind) Word() bool {
 	return k.Gone() || k == MessageWaits || k >= MessageHeldAhead && k <= MessagePromised
 }
 
-// Gone reports whether messages of that kind tell the anchor what has left the house.
+// ReportsShipment reports whether messages of this kind report shipped units to the anchor.
 func (k MessageKind) Gone() bool { return k == MessageGone || k == MessageLeft }
 
-// Units reports whether messages of that kind move units.
+// CarriesUnits reports whether messages of this kind transfer units that are not meant for a particular waitlist
+// entry.
 func (k MessageKind) Units() bool {
 	return k.Unsold() || k == MessageMoved || k == MessageFreed || k == MessageFreedAhead || k == MessageReturned
 }
 
-// Unsold reports whether messages of that kind move units that were available at the sending shard.
+// CarriesAvailableUnits reports whether messages of this kind transfer units that were available at the sending
+// shard.
 func (k MessageKind) Unsold() bool {
 	return k == MessageUnits || k == MessageBackordered || k == MessageAhead
 }
 
-// RequiredRules implements Versioned.
+// RequiredRules implements VersionedCommand.
 func (c *TransferIn) RequiredRules() Rules {
 	for i := range c.Messages {
 		if c.Messages[i].Kind >= MessageFreed {
@@ -79,18 +91,22 @@ func (c *TransferIn) RequiredRules() Rules {
 	return 0
 }
 
-// Message is an outbox entry as it is delivered.
+// Message is an outbox entry in the form in which it is sent to another shard.
 type Message struct {
-	Kind     MessageKind
-	SKU      SKU
-	Quantity Quantity // units; 0 for MessagePolicy; negative when units came back
-	Policy   Policy   // the sender's, at the time of delivery; of a word only Born
-	Ticket   uint64   // the sequence number of a reservation; of a MessageMoved the Policy.Born of From
-	From     SKU
-	BackAt   Millis
+	Kind MessageKind
+	SKU  SKU
+	// Quantity is a number of units. It is zero for MessagePolicy, and negative in a report of returned shipments.
+	Quantity Quantity
+	// Policy is the sender's policy at the time of sending. A notification carries only its Incarnation.
+	Policy Policy
+	// Ticket is normally the sequence number of a reservation. For MessageStockMoved it is the Policy.Incarnation
+	// of SourceSKU. For MessageShippedAt and MessageReturned it is a time.
+	Ticket uint64
+	From   SKU
+	BackAt Millis
 }
 
-// The time at which units go back, in messages, are 32 bits of seconds.
+// Outboxes store BackAt as a 32-bit number of seconds, which determines its resolution and its maximum.
 const (
 	BackAtUnit Millis = 1000
 	MaxBackAt  Millis = (1<<32 - 1) * BackAtUnit

@@ -6,7 +6,7 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// CommandKind reads the kind of an encoded command; 0 if it is empty.
+// CommandKind returns the kind of an encoded command, or zero if the input is empty.
 func CommandKind(encoded []byte) Kind {
 	if len(encoded) == 0 {
 		return 0
@@ -14,8 +14,8 @@ func CommandKind(encoded []byte) Kind {
 	return Kind(encoded[0])
 }
 
-// ReserveKey reads the key of an encoded Reserve or Wait, without validating the rest;
-// false for other commands.
+// ReserveKey returns the idempotency key of an encoded Reserve or JoinWaitlist, without validating the command. It
+// returns false for other commands.
 func ReserveKey(cmd []byte) (key Key, ok bool) {
 	if k := CommandKind(cmd); k != KindReserve && k != KindWait || len(cmd) < 1+len(key) {
 		return key, false
@@ -23,46 +23,51 @@ func ReserveKey(cmd []byte) (key Key, ok bool) {
 	return Key(cmd[1 : 1+len(key)]), true
 }
 
-// ChoiceKey is ReserveKey for a request with a Choice; else it is zero.
+// ReserveKeyIfAlternatives returns the idempotency key of an encoded Reserve that has HasAlternatives set.
+// Otherwise it returns false.
 func ChoiceKey(cmd []byte) (key Key, ok bool) {
-	const flags = 1 + 16 + 8
+	const flags = 1 + 16 + 8 // The flags follow the kind, the key and the fingerprint.
 	if len(cmd) <= flags || cmd[flags]&reserveChoice == 0 {
 		return key, false
 	}
 	return ReserveKey(cmd)
 }
 
-// AttemptKey is ReserveKey, but another one for each cart that a request with a Choice allows: these may wait side by side.
+// CartAttemptKey works like ReserveKey, but derives a separate key for each cart of a request that has
+// alternatives. The carts can then be in the wait queue at the same time.
 func AttemptKey(cmd []byte) (key Key, ok bool) {
-	if key, ok = ChoiceKey(cmd); !ok {
+	key, ok = ChoiceKey(cmd)
+	if !ok {
 		return ReserveKey(cmd)
 	}
 	if c, err := DecodeCommand(cmd); err == nil {
-		binary.LittleEndian.PutUint64(key[:], container.HashBytes(keyNumber(key), appendLines(nil, c.(*Reserve).Lines)))
+		lines := appendLines(nil, c.(*Reserve).Lines)
+		binary.LittleEndian.PutUint64(key[:], container.HashBytes(keyNumber(key), lines))
 	}
 	return key, true
 }
 
-// SameRequest reports whether two encoded Reserves are attempts of one request: they have the same key and body. Their lines
-// may differ, see Choice.
+// SameRequest reports whether two encoded Reserve commands have the same key and fingerprint, and are therefore
+// attempts of one request. Their lines may differ if the request has alternatives.
 func SameRequest(a, b []byte) bool {
-	const known = 1 + 16 + 8
+	const known = 1 + 16 + 8 // The kind, the key and the fingerprint.
 	return len(a) >= known && len(b) >= known && string(a[:known]) == string(b[:known])
 }
 
-// Moves reports whether a split can give a command another home.
+// SplitCanChangeHome reports whether a split of the cluster can route the encoded command to another home shard.
 func Moves(cmd []byte) bool {
 	kind := CommandKind(cmd)
 	return kind == KindReserve || kind == KindWait || kind == KindCountBuyer
 }
 
-// Origin reads who sends an encoded Reserve, Wait or CountBuyer; false for others.
+// KeyAndBuyerOf returns the key and the buyer that determine the home shard of an encoded Reserve, JoinWaitlist or
+// CountBuyerUnits. It returns false for other commands and for malformed input.
 func Origin(cmd []byte) (key Key, buyer Buyer, ok bool) {
 	c := cursor{b: cmd}
 	switch Kind(c.u8()) {
 	case KindReserve, KindWait:
 		key = c.bytes16()
-		c.u64() // the body
+		c.u64() // Skip the fingerprint.
 		flags := c.u8()
 		if flags&reserveKeyTime != 0 {
 			c.uvarint()
@@ -82,7 +87,8 @@ func Origin(cmd []byte) (key Key, buyer Buyer, ok bool) {
 	return key, buyer, c.why == ""
 }
 
-// KeyOf points at the key of an encoded command, without validating the rest; nil: it has none.
+// IdempotencyKeyOf returns a pointer to the key inside an encoded command, without validating the command. It
+// returns nil if the command has no key.
 func KeyOf(cmd []byte) *Key {
 	if len(cmd) <= len(Key{}) || !Kind(cmd[0]).keyed() {
 		return nil
@@ -91,15 +97,17 @@ func KeyOf(cmd []byte) *Key {
 }
 
 func (k Kind) keyed() bool {
-	return k == KindReserve || k == KindReturn || k == KindShip || k == KindChange || k == KindExchange || k == KindCount || k == KindMoveStock || k >= KindPutSKU && k <= KindAdjust && k != KindSetPaused
+	return k == KindReserve || k == KindReturn || k == KindShip || k == KindChange || k == KindExchange ||
+		k == KindCount || k == KindMoveStock || k == KindPutSKU || k == KindRestock || k == KindAdjust
 }
 
-// SeqOf reads the sequence number of the reservation that an encoded Confirm, Cancel or Extend names; else it is 0.
+// ReservationSeqOf returns the sequence number of the reservation in an encoded Confirm, Cancel or Extend. It
+// returns zero for other commands.
 func SeqOf(cmd []byte) uint64 {
 	if k := CommandKind(cmd); k < KindConfirm || k > KindExtend {
 		return 0
 	}
 	c := cursor{b: cmd, at: 1}
-	c.uvarint() // the shard
+	c.uvarint() // Skip the shard.
 	return c.uvarint()
 }

@@ -6,43 +6,54 @@ import (
 	"fmt"
 )
 
-// LateConfirm says what confirming an expired reservation does.
+// LateConfirm selects what happens when a client confirms an expired reservation.
 type LateConfirm uint8
 
 const (
-	// LateConfirmRetake takes the units again if there are any.
+	// LateConfirmRetake sells the units if they are still available.
 	LateConfirmRetake LateConfirm = iota
-	// LateConfirmReject answers CodeReservationExpired.
+	// LateConfirmReject rejects the confirmation with CodeReservationExpired.
 	LateConfirmReject
 )
 
-// Policy has the settings of a SKU's sale. Every bucket has a copy; the anchor's
-// is authoritative, and the highest Version wins.
+// Policy contains the rules for selling a SKU. Every bucket has a copy. The anchor's copy is authoritative, and a
+// higher Version replaces a lower one.
 type Policy struct {
-	Version           uint64      `json:"Version"`           // 1 at creation, one more with each change; clients see PublicVersion
-	SafetyStock       Quantity    `json:"SafetyStock"`       // withheld from sale, at the anchor
-	MaxPerReservation Quantity    `json:"MaxPerReservation"` // 0: no limit
-	MaxPerBuyer       Quantity    `json:"MaxPerBuyer"`       // 0: no limit
-	DefaultTTL        Millis      `json:"DefaultTTL"`
-	MaxTTL            Millis      `json:"MaxTTL"`
-	MaxHold           Millis      `json:"MaxHold,omitzero"` // from when a reservation was made, over all extensions; 0: no limit. Since format 5
-	SaleStarts        Millis      `json:"SaleStarts"`       // 0: no start
-	SaleEnds          Millis      `json:"SaleEnds"`         // 0: no end; else the first moment after the sale
-	LateConfirm       LateConfirm `json:"LateConfirm"`
-	Paused            bool        `json:"Paused"`
-	Watch             bool        `json:"Watch"`          // the SKU gets its own metric series
-	RequireToken      bool        `json:"RequireToken"`   // reserved only with a purchase token
-	BuyerRequired     bool        `json:"BuyerRequired"`  // reserved only by a buyer with an id
-	BackorderLimit    Quantity    `json:"BackorderLimit"` // so many may be sold before they are there
-	ExpectedAt        Millis      `json:"ExpectedAt"`     // when more units are to come, as the shop says; 0: it does not. Since format 5
-	LowAt             Quantity    `json:"LowAt"`          // with so many left the SKU runs low; 0: no event tells that
-	Short             bool        `json:"Short"`          // a count found fewer units than are held and sold, or buyers wait for some; see ledger/count.go
-	Deleted           bool        `json:"Deleted"`
-	Composed          bool        `json:"Composed"`       // the SKU consists of others and has no stock; routers know of which
-	Born              Millis      `json:"Born"`           // 0: no SKU was deleted before this one was made; see ledger/delete.go
-	Group             Group       `json:"Group,omitzero"` // of SKUs that share MaxPerBuyer; see ledger/group.go. Since format 5
+	// Version starts at 1 and increases with each change. Clients see PublicVersion instead.
+	Version           uint64   `json:"Version"`
+	SafetyStock       Quantity `json:"SafetyStock"`       // Units that the anchor keeps out of the sale.
+	MaxPerReservation Quantity `json:"MaxPerReservation"` // Zero means no limit.
+	MaxPerBuyer       Quantity `json:"MaxPerBuyer"`       // Zero means no limit.
+	DefaultTTL        Millis   `json:"DefaultTTL"`
+	MaxTTL            Millis   `json:"MaxTTL"`
+	// MaxHold limits the total lifetime of a reservation, including all extensions. Zero means no limit. Since format 5.
+	MaxHold        Millis      `json:"MaxHold,omitzero"`
+	SaleStarts     Millis      `json:"SaleStarts"` // The start of the sale window, or zero for none.
+	SaleEnds       Millis      `json:"SaleEnds"`   // The exclusive end of the sale window, or zero for none.
+	LateConfirm    LateConfirm `json:"LateConfirm"`
+	Paused         bool        `json:"Paused"`
+	Watch          bool        `json:"Watch"`          // The SKU has its own metric series.
+	RequireToken   bool        `json:"RequireToken"`   // A reservation requires a purchase token.
+	BuyerRequired  bool        `json:"BuyerRequired"`  // A reservation requires a buyer ID.
+	BackorderLimit Quantity    `json:"BackorderLimit"` // The most units that can be sold before they arrive.
+	// ExpectedAt is the time at which the shop expects more units, or zero if it is not set. Since format 5.
+	ExpectedAt Millis `json:"ExpectedAt"`
+	// LowAt is the threshold of unsold stock for EventSKULow. Zero disables that event.
+	LowAt Quantity `json:"LowAt"`
+	// AnchorNeedsStock is set by the anchor while the SKU has a shortfall, a waitlist or unfilled backorders. Other shards
+	// then send the units that become available to the anchor.
+	Short   bool `json:"Short"`
+	Deleted bool `json:"Deleted"`
+	// IsBundle means that the SKU consists of other SKUs and has no stock. Only routers interpret its components.
+	Composed bool `json:"Composed"`
+	// Incarnation distinguishes this SKU from deleted SKUs with the same name. It is zero if no SKU had been deleted when
+	// this one was created.
+	Born Millis `json:"Born"`
+	// LimitGroup names the group of SKUs that share MaxPerBuyer. Since format 5.
+	Group Group `json:"Group,omitzero"`
 
-	// InternalChanges counts the versions that changed only Short. Only the anchor keeps the count. Since format 6.
+	// InternalChanges counts the versions that changed only AnchorNeedsStock. Only the anchor keeps the count.
+	// Since format 6.
 	InternalChanges uint64 `json:"InternalChanges,omitzero"`
 }
 
@@ -54,16 +65,17 @@ func (p *Policy) PublicVersion() uint64 { return p.Version - p.InternalChanges }
 // on the stock of all shards. See ledger/anchor_stock.go.
 func (p *Policy) KeepsStockAtAnchor() bool { return p.Short || p.BackorderLimit > 0 }
 
-// NeedsFacts reports whether the policy says something that is newer than format 4.
+// RequiresFormat5 reports whether the policy sets a field that format 5 introduced.
 func (p *Policy) NeedsFacts() bool { return p.ExpectedAt|p.MaxHold != 0 || p.Group[0] != 0 }
 
-// Ended reports whether the sale is over.
+// HasSaleEnded reports whether the sale window has ended at the given time.
 func (p *Policy) Ended(now Millis) bool { return p.SaleEnds != 0 && now >= p.SaleEnds }
 
-// Group is the name of a group, filled up with zeros; all zeros: none.
+// LimitGroup is the zero-padded name of a group of SKUs that share a per-buyer limit. The zero value means no
+// group.
 type Group [MaxGroupLen]byte
 
-// String is the name.
+// String returns the name without its padding.
 func (g Group) String() string { return string(g.name()) }
 
 func (g *Group) name() []byte { return bytes.TrimRight(g[:], "\x00") }
@@ -80,23 +92,25 @@ func (g *Group) UnmarshalText(name []byte) error {
 	return nil
 }
 
-// GroupOf is the group with a name of up to MaxGroupLen bytes.
+// NewLimitGroup returns the limit group with the given name, which must have at most MaxLimitGroupLen bytes.
 func GroupOf(name string) (g Group) {
 	copy(g[:], name)
 	return g
 }
 
-// SalesTurn counts how often all sales of a cluster were stopped or resumed. The cluster's record has it, and each shard goes by the
-// highest that it has heard of: so neither a late command nor a repeated one takes a newer one back.
+// SalesGeneration counts how often all sales of the cluster have been stopped or resumed. An odd value means that
+// sales are stopped. The cluster configuration stores the value, and each shard uses the highest value that it has
+// seen. A delayed or retried command therefore cannot undo a later one.
 type SalesTurn uint32
 
-// Stopped reports whether nothing is sold: every SKU is as if it were paused.
+// Stopped reports whether all sales are stopped. Every SKU then behaves as if it were paused.
 func (t SalesTurn) Stopped() bool { return t%2 == 1 }
 
-// PolicyBytes is the length of what AppendFixed writes.
+// FixedPolicyLen is the number of bytes that AppendFixedFields appends.
 const PolicyBytes = 8*8 + 3
 
-// AppendFixed appends the fields of format 3, as snapshots and events have them.
+// AppendFixedFields appends the fixed-size encoding of the policy that snapshots and events use. It contains the
+// numbers of format 3 and all flags.
 func (p *Policy) AppendFixed(b []byte) []byte {
 	le := binary.LittleEndian
 	b = le.AppendUint64(b, p.Version)
@@ -112,36 +126,49 @@ func (p *Policy) AppendFixed(b []byte) []byte {
 	return appendBits(b, p.Watch, p.BuyerRequired, p.Composed)
 }
 
-// ReadFixed reads what AppendFixed wrote, and reports whether it is valid.
+// ReadFixedFields decodes the output of AppendFixedFields into p, and reports whether it is valid.
 func (p *Policy) ReadFixed(b []byte) bool {
 	c := cursor{b: b}
 	c.fixedPolicy(p)
 	return c.done() == ""
 }
 
-// fixedPolicy reads what AppendFixed wrote.
+// fixedPolicy reads the output of Policy.AppendFixedFields.
 func (c *cursor) fixedPolicy(p *Policy) {
 	p.Version = c.u64()
-	p.SafetyStock, p.MaxPerReservation, p.MaxPerBuyer = Quantity(c.u64()), Quantity(c.u64()), Quantity(c.u64())
-	p.DefaultTTL, p.MaxTTL = Millis(c.u64()), Millis(c.u64())
-	p.SaleStarts, p.SaleEnds = Millis(c.u64()), Millis(c.u64())
+	p.SafetyStock = Quantity(c.u64())
+	p.MaxPerReservation = Quantity(c.u64())
+	p.MaxPerBuyer = Quantity(c.u64())
+	p.DefaultTTL = Millis(c.u64())
+	p.MaxTTL = Millis(c.u64())
+	p.SaleStarts = Millis(c.u64())
+	p.SaleEnds = Millis(c.u64())
 	p.LateConfirm = LateConfirm(c.u8())
-	bits, more := c.bits(4), c.bits(3)
-	p.Paused, p.RequireToken, p.Short, p.Deleted = bits&1 != 0, bits&2 != 0, bits&4 != 0, bits&8 != 0
-	p.Watch, p.BuyerRequired, p.Composed = more&1 != 0, more&2 != 0, more&4 != 0
+
+	bits := c.bits(4)
+	p.Paused = bits&1 != 0
+	p.RequireToken = bits&2 != 0
+	p.Short = bits&4 != 0
+	p.Deleted = bits&8 != 0
+
+	bits = c.bits(3)
+	p.Watch = bits&1 != 0
+	p.BuyerRequired = bits&2 != 0
+	p.Composed = bits&4 != 0
+
 	ok := p.SafetyStock >= 0 && p.MaxPerReservation >= 0 && p.MaxPerBuyer >= 0 && p.DefaultTTL >= 0 &&
 		p.MaxTTL >= 0 && max(p.DefaultTTL, p.MaxTTL) <= MaxTTL && p.LateConfirm <= LateConfirmReject
 	c.check(ok, "bad policy")
 }
 
-// AppendNewer appends what AppendFixed leaves out of format 5.
+// AppendFormat5Fields appends the policy fields that format 5 introduced. AppendFixedFields omits those fields.
 func (p *Policy) AppendNewer(b []byte) []byte {
 	x := coder{writes: true, out: b}
 	x.newerPolicy(p)
 	return x.out
 }
 
-// ReadNewer reads what AppendNewer wrote, and reports whether it is valid.
+// ReadFormat5Fields decodes the output of AppendFormat5Fields into p, and reports whether it is valid.
 func (p *Policy) ReadNewer(b []byte) bool {
 	x := coder{cursor: cursor{b: b}}
 	x.newerPolicy(p)

@@ -1,85 +1,98 @@
 package allocator
 
-// Vector has the numbers of a shard's last messages with every other shard,
-// indexed by ShardID. Numbers start at 1; 0 means none yet.
+// TransferVector contains the sequence numbers of the last messages that a shard exchanged with each other shard.
+// The slices are indexed by ShardID. Sequence numbers start at 1, so zero means that there was no message.
 type Vector struct {
-	Sent     []uint64 `json:"Sent"`     // last message to that shard
-	Acked    []uint64 `json:"Acked"`    // last message that it acknowledged
-	Received []uint64 `json:"Received"` // last message accepted from it
+	Sent     []uint64 `json:"Sent"`     // The last message sent to each shard.
+	Acked    []uint64 `json:"Acked"`    // The last message that each shard acknowledged.
+	Received []uint64 `json:"Received"` // The last message accepted from each shard.
 }
 
-// Flow is the total of one SKU's units exchanged with one other shard.
+// TransferFlow contains the total units of one SKU that a shard has transferred to and from one peer.
 type Flow struct {
 	Peer     ShardID  `json:"Peer"`
-	Sent     Quantity `json:"Sent"`     // total sent to Peer
-	Acked    Quantity `json:"Acked"`    // the part of Sent that Peer has acknowledged
-	Received Quantity `json:"Received"` // total received from Peer
+	Sent     Quantity `json:"Sent"`     // The total sent to Peer.
+	Acked    Quantity `json:"Acked"`    // The part of Sent that Peer has acknowledged.
+	Received Quantity `json:"Received"` // The total received from Peer.
 }
 
-// InTransit is a message with units that was not acknowledged yet.
+// InTransit describes an outbox message that carries units and has not been acknowledged yet.
 type InTransit struct {
 	To       ShardID  `json:"To"`
 	Seq      uint64   `json:"Seq"`
 	Quantity Quantity `json:"Quantity"`
 }
 
-// BucketReport is everything one shard knows of one SKU, and its vector at the
-// same log index. Without a bucket Known is false, and only Shard, Shards,
-// Vector, Stamp, Applied and Hash are set.
+// BucketReport is one shard's state of one SKU, together with the shard's transfer vector at the same log index. If
+// the shard has no bucket for the SKU, HasBucket is false and only the fields that describe the shard are set.
 type BucketReport struct {
 	Shard   ShardID `json:"Shard"`
-	Shards  int     `json:"Shards"` // of the cluster that sell
+	Shards  int     `json:"Shards"` // The number of active shards in the cluster.
 	SKU     SKU     `json:"SKU"`
 	Known   bool    `json:"Known"`
-	Anchor  bool    `json:"Anchor"` // this shard is the SKU's anchor
+	Anchor  bool    `json:"Anchor"` // This shard is the SKU's anchor.
 	Policy  Policy  `json:"Policy"`
 	Created Millis  `json:"Created"`
 	Updated Millis  `json:"Updated"`
 
 	LastPause PauseChange `json:"LastPause,omitzero"` // Only the anchor knows it. Since format 6.
 
-	Deposited Quantity `json:"Deposited"` // total of creation and restocks (anchor)
-	Adjusted  Quantity `json:"Adjusted"`  // total of adjustments, counts and moves from and to other SKUs, may be negative
-	Counted   Quantity `json:"Counted"`   // what counts have added to what was booked, may be negative (anchor)
-	Short     Quantity `json:"Short"`     // units for sale, held or sold that are not there; see ledger/backorder.go
-	Missing   Quantity `json:"Missing"`   // the part of Short that was not sold ahead (anchor), with Facts; see Lost
-	Facts     bool     `json:"Facts"`     // the shard goes by ledger/facts.go
-	Gone      Quantity `json:"Gone"`      // units that have left the house from here, less those that came back
-	Elsewhere Quantity `json:"Elsewhere"` // the same of all other shards, as far as they have told (anchor)
-	Shipping  bool     `json:"Shipping"`  // somebody has told that units were shipped
-	Waiting   int      `json:"Waiting"`   // reservations on the waiting list that were made here
+	// Deposited is the total of the initial stock and all restocks. Only the anchor sets it.
+	Deposited Quantity `json:"Deposited"`
+	// Adjusted is the net total of adjustments, inventory counts, and moves to and from other SKUs. It may be negative.
+	Adjusted Quantity `json:"Adjusted"`
+	// CountCorrection is the amount that inventory counts have added to the book inventory. It may be negative. Only the
+	// anchor sets it.
+	Counted Quantity `json:"Counted"`
+	// NotInStock is the number of available, reserved or committed units that are not in the warehouse, because of the
+	// backorder limit or a shortfall.
+	Short Quantity `json:"Short"`
+	// TrackedShortfall is the part of NotInStock that is not due to backorders. Only an anchor with Format5 sets it, so use
+	// the Shortfall method instead.
+	Missing Quantity `json:"Missing"`
+	Facts   bool     `json:"Facts"` // The shard applies the rules of format 5.
+	Gone    Quantity `json:"Gone"`  // The units that this shard has shipped, net of returns.
+	// ShippedElsewhere is the sum of Shipped that the other shards have reported so far. Only the anchor sets it.
+	Elsewhere Quantity `json:"Elsewhere"`
+	Shipping  bool     `json:"Shipping"` // A client has reported a shipment of the SKU.
+	Waiting   int      `json:"Waiting"`  // The number of waitlist entries whose home is this shard.
 	Available Quantity `json:"Available"`
 	Reserved  Quantity `json:"Reserved"`
 	Committed Quantity `json:"Committed"`
-	Safety    Quantity `json:"Safety"` // withheld from sale (anchor)
+	Safety    Quantity `json:"Safety"` // Only the anchor has safety stock.
 
-	Flows  []Flow      `json:"Flows"`  // by Peer, ascending; only peers that traded the SKU
-	Outbox []InTransit `json:"Outbox"` // by (To, Seq), ascending; this SKU's messages only
+	Flows  []Flow      `json:"Flows"`  // The peers that have transferred the SKU, sorted by Peer.
+	Outbox []InTransit `json:"Outbox"` // The messages for this SKU, sorted by To and Seq.
 
-	Loans []Loan `json:"Loans"` // what it has of other SKUs, and is to give back (anchor)
+	// Allocations lists the units that the SKU has received from other SKUs and must move back. Only the anchor sets it.
+	Loans []Loan `json:"Loans"`
 
-	Counting bool `json:"Counting"` // there is a limit for buyers, and not all that they had before counts yet
+	// LimitBackfillRunning means that the SKU has a per-buyer limit and that the shard is still counting the reservations
+	// from before the limit was set.
+	Counting bool `json:"Counting"`
 
-	Metadata []byte `json:"Metadata"` // anchor only
+	Metadata []byte `json:"Metadata"` // Only the anchor stores the metadata.
 
-	// Rate is how many units a second were recently requested here. It is not
-	// part of the state: the shard's leader fills it in.
+	// DemandRate is the number of units per second that were recently requested from this shard. It is not part of the
+	// replicated state. The shard's leader fills it in.
 	Rate float64 `json:"Rate"`
-	// Asked is how many units were requested here since the leader's term began. It is not part of the state either.
+	// RequestedUnits is the number of units that were requested from this shard during the leader's term. The leader fills
+	// it in, like DemandRate.
 	Asked int64 `json:"Asked"`
 
 	Vector  Vector `json:"Vector"`
-	Stamp   Millis `json:"Stamp"`   // the highest stamp applied
-	Applied uint64 `json:"Applied"` // commands applied
-	Hash    uint64 `json:"Hash"`    // rolling hash after them
+	Stamp   Millis `json:"Stamp"`   // The shard's log time.
+	Applied uint64 `json:"Applied"` // The number of commands that the shard has applied.
+	Hash    uint64 `json:"Hash"`    // The state hash after those commands.
 }
 
-// Held is the sum of units in the bucket itself.
+// TotalUnits returns the sum of the bucket's available, reserved and committed units and its safety stock.
 func (r *BucketReport) Held() Quantity {
 	return r.Available + r.Reserved + r.Committed + r.Safety
 }
 
-// Lost is how many units of the anchor's SKU count as there, and are not.
+// Shortfall returns the number of units that should be in the warehouse but are missing. It is meaningful only in
+// the anchor's report.
 func (r *BucketReport) Lost() Quantity {
 	if r.Facts {
 		return r.Missing
@@ -87,10 +100,11 @@ func (r *BucketReport) Lost() Quantity {
 	return max(0, r.Short-r.Policy.BackorderLimit)
 }
 
-// Stocked is what came into the house here, less what left it.
+// NetInflow returns the stock that this shard has added by deposits and adjustments, minus the units that it has
+// shipped.
 func (r *BucketReport) Stocked() Quantity { return r.Deposited + r.Adjusted - r.Gone }
 
-// Received is the total of units received from other shards.
+// Received returns the total units received from other shards.
 func (r *BucketReport) Received() (sum Quantity) {
 	for _, f := range r.Flows {
 		sum += f.Received
@@ -98,39 +112,40 @@ func (r *BucketReport) Received() (sum Quantity) {
 	return sum
 }
 
-// SKUSummary is one row of a listing.
+// SKUSummary is one row in a list of SKUs.
 type SKUSummary struct {
 	SKU     SKU    `json:"SKU"`
 	Policy  Policy `json:"Policy"`
 	Created Millis `json:"Created"`
 	Updated Millis `json:"Updated"`
 	SKUStock
-	Name string `json:"Name,omitempty"` // of the product, which who lists finds in the metadata
+	// Name is the product name. The code that builds the list extracts it from the SKU's metadata.
+	Name string `json:"Name,omitempty"`
 }
 
-// Stats are the totals of a shard, for metrics.
+// Stats contains the totals of a shard, for metrics.
 type Stats struct {
-	SKUs      int // buckets
+	SKUs      int // The number of buckets.
 	Available Quantity
 	Reserved  Quantity
 	Committed Quantity
 	Safety    Quantity
 	InTransit Quantity
-	Live      int                       // open reservations that hold units
-	Waiting   int                       // reservations on waiting lists
-	Records   int                       // records in memory: reservations and keyed operations
-	Receipts  int                       // sold reservations without a record whose units can be returned
-	Bytes     int64                     // memory of records, receipts, indexes and buckets, estimated
-	EndedBy   [StatusExpired + 1]uint64 // total reservations ended, by final status
-	Retaken   uint64                    // total late confirms that took units again
-	Transfers uint64                    // total TransferOut commands that moved units
+	Live      int                       // Reservations with the status reserved.
+	Waiting   int                       // Reservations with the status waiting.
+	Records   int                       // Records of reservations and idempotent operations.
+	Receipts  int                       // Sales without a record that can still be returned.
+	Bytes     int64                     // The estimated memory of records, receipts, indexes and buckets.
+	EndedBy   [StatusExpired + 1]uint64 // The total of ended reservations, by final status.
+	Retaken   uint64                    // The total of expired reservations that were confirmed.
+	Transfers uint64                    // The total of TransferOut commands that sent units.
 	UnitsSent Quantity
 	OutboxLen int
-	ExpiryLag Millis // age of the most overdue expiry
-	Purchases int    // (buyer, SKU) counters in memory
+	ExpiryLag Millis // The age of the most overdue expiry.
+	Purchases int    // The number of per-buyer limit counters in memory.
 }
 
-// Loan is units that a SKU has of another one. Those that are not sold go back there at a time.
+// Allocation describes units that SKU has temporarily received from SourceSKU. Unsold units move back at BackAt.
 type Loan struct {
 	SKU   SKU      `json:"SKU"`
 	Home  SKU      `json:"Home"`
@@ -138,19 +153,19 @@ type Loan struct {
 	Units Quantity `json:"Units"`
 }
 
-// Sales is what a shard knows of the sales of a SKU.
+// ShipmentState describes whether one shard's sales of a SKU have been shipped.
 type Sales struct {
-	Unshipped bool `json:"Unshipped"` // it has sold some that are still in the house, as far as it knows
-	Shipping  bool `json:"Shipping"`  // somebody has told that units were shipped
+	Unshipped bool `json:"Unshipped"` // Some sold units have not been reported as shipped.
+	Shipping  bool `json:"Shipping"`  // A client has reported a shipment of the SKU.
 }
 
-// Counted is how many units were counted, and when.
+// CountedStock is the quantity and the time of an inventory count.
 type Counted struct {
 	Units Quantity `json:"Units"`
 	At    Millis   `json:"At"`
 }
 
-// Watched is the units of a SKU with its own metric series.
+// WatchedSKUStock contains one shard's stock levels of a SKU that has its own metric series. See Policy.Watch.
 type Watched struct {
 	SKU                                                  SKU
 	Available, Reserved, Committed, SafetyStock, Transit Quantity

@@ -1,103 +1,106 @@
 package allocator
 
-// Code is the business outcome of a command. The enum is closed, and its order
-// is the precedence: if several refusals apply, the lowest is answered. Results
-// and snapshots have other numbers, see encodedCodes.
+// Code is the business outcome of a command. The order of the constants is their precedence: if several rejections
+// apply, the ledger returns the lowest code. Encoded results and snapshots use other numbers. See encodedCodes.
 type Code uint8
 
-// Outcomes. Those marked "internal" never leave the cluster.
+// The result codes. Clients never see the codes that are described as internal.
 const (
 	CodeOK Code = iota
-	// CodeKeyReused: the key stands for a request with another body.
+	// CodeKeyReused means that the idempotency key was already used for a different request.
 	CodeKeyReused
-	// CodeMoved (internal): since a split another shard decides this.
+	// CodeHomeShardChanged means that another shard processes this request since the cluster was split. It is
+	// internal.
 	CodeMoved
-	// CodeKeyExpired: the key tells its age and is older than the retention, or than
-	// a restore, so whether it was used before can't be known any more.
+	// CodeKeyExpired means that the time embedded in the idempotency key is older than the retained keys or than a
+	// restore. The shard cannot know whether the key was used before.
 	CodeKeyExpired
-	// CodeReservationNotFound: no such reservation, or its retention is over.
+	// CodeReservationNotFound means that the reservation does not exist or has been purged.
 	CodeReservationNotFound
-	// CodeReservationCanceled: it was canceled before.
+	// CodeReservationCanceled means that the reservation is already canceled.
 	CodeReservationCanceled
-	// CodeReservationConfirmed: it was confirmed before.
+	// CodeReservationConfirmed means that the reservation is already confirmed.
 	CodeReservationConfirmed
-	// CodeReservationWaiting: it holds nothing yet.
+	// CodeReservationWaiting means that the reservation is on a waitlist and has no units yet.
 	CodeReservationWaiting
-	// CodeReservationNotConfirmed: only confirmed reservations can be returned.
+	// CodeReservationNotConfirmed means that the command, such as a return, requires a confirmed reservation.
 	CodeReservationNotConfirmed
-	// CodeReturnPeriodOver: it was sold too long ago to be returned.
+	// CodeReturnPeriodOver means that the reservation's return window has ended.
 	CodeReturnPeriodOver
-	// CodeLinesExceedReservation: a line asks for more than is held, or for a
-	// SKU that is not in the reservation.
+	// CodeLinesExceedReservation means that a line has more units than the reservation, or a SKU that is not in the
+	// reservation.
 	CodeLinesExceedReservation
-	// CodeFromRequired: some of the units were shipped and some were not, and the return
-	// does not say which come back.
+	// CodeReturnSourceRequired means that the reservation is partially shipped, and that the return does not say
+	// whether it concerns shipped or unshipped units.
 	CodeFromRequired
-	// CodeReservationBackordered: everything is to have left, and some units have not come.
+	// CodeReservationBackordered means that the whole reservation cannot ship, because some units have not arrived.
 	CodeReservationBackordered
-	// CodeReservationShipped: nothing of it is in the house, so it can't be exchanged.
+	// CodeReservationShipped means that the reservation cannot be exchanged, because it has no unshipped units.
 	CodeReservationShipped
-	// CodeReservationFull: an exchange would give it more than MaxLines, or a line more than MaxQuantity.
+	// CodeReservationFull means that an exchange would exceed MaxLines, or MaxQuantity in one line.
 	CodeReservationFull
-	// CodeReservationExpired: too late. With Shortages, a retry after a transfer may succeed.
+	// CodeReservationExpired means that the reservation has expired. If the result has Shortages, a retry after a
+	// transfer may succeed.
 	CodeReservationExpired
-	// CodeSKUNotFound: the anchor does not know the SKU.
+	// CodeSKUNotFound means that the SKU does not exist at its anchor.
 	CodeSKUNotFound
-	// CodeSKUUnknown (internal): this shard has no bucket of the SKU and is not
-	// its anchor. Always with Shortages.
+	// CodeNoBucket means that this shard has no bucket for the SKU and is not its anchor. The result always has
+	// Shortages. It is internal.
 	CodeSKUUnknown
-	// CodePreconditionFailed: If-Match or If-None-Match did not hold.
+	// CodePreconditionFailed means that a precondition, such as If-Match or If-None-Match, is not met.
 	CodePreconditionFailed
-	// CodeBookedTooHigh: a count names more as booked than the SKU ever had.
+	// CodeBookedTooHigh means that an inventory count states a higher book inventory than the SKU has ever had.
 	CodeBookedTooHigh
-	// CodeCountTooOld: what has changed since a count is not known any more.
+	// CodeCountTooOld means that the stock movements since the inventory count are no longer retained.
 	CodeCountTooOld
-	// CodeSKUExists: on_hand was given for a SKU that exists.
+	// CodeSKUExists means that the command sets the initial stock of a SKU that already exists.
 	CodeSKUExists
-	// CodeSKUOnSale: a SKU can only be deleted when its sale is paused or over.
+	// CodeSKUOnSale means that the SKU cannot be deleted, because its sale is neither paused nor over.
 	CodeSKUOnSale
-	// CodeTokenRequired: the SKU is reserved only with a purchase token, and the
-	// request has no valid one for it.
+	// CodeTokenRequired means that the SKU requires a purchase token, and that the request has no valid token for
+	// it.
 	CodeTokenRequired
-	// CodeBuyerRequired: the SKU is reserved only by a buyer, and the request names none.
+	// CodeBuyerRequired means that the SKU requires a buyer ID, and that the request has none.
 	CodeBuyerRequired
-	// CodeSKUPaused: the sale is paused.
+	// CodeSKUPaused means that the SKU's sale is paused.
 	CodeSKUPaused
-	// CodeSaleNotOpen: the sale has not begun or is over.
+	// CodeSaleNotOpen means that the current time is outside the SKU's sale window.
 	CodeSaleNotOpen
-	// CodeNotThere (internal): a line takes only units that are there, and would get others. Routers try the next SKU.
+	// CodeNotInStock means that a line in InStockMask would have to be backordered. The router then tries the next
+	// alternative. It is internal.
 	CodeNotThere
-	// CodeQuantityLimitExceeded: more than MaxPerReservation, or a deposit that
-	// would exceed MaxOnHand.
+	// CodeQuantityLimitExceeded means that a line exceeds MaxPerReservation, or that added stock would exceed
+	// MaxOnHand.
 	CodeQuantityLimitExceeded
-	// CodeTTLLimitExceeded: longer than the SKU's MaxTTL.
+	// CodeTTLLimitExceeded means that the requested TTL exceeds the SKU's MaxTTL.
 	CodeTTLLimitExceeded
-	// CodeBuyerLimitExceeded: more than MaxPerBuyer for this buyer.
+	// CodeBuyerLimitExceeded means that the buyer would exceed MaxPerBuyer.
 	CodeBuyerLimitExceeded
-	// CodeBuyerElsewhere: another shard may have counted what the buyer has, to whom a
-	// reservation was given.
+	// CodeBuyerCountedElsewhere means that the per-buyer limit cannot be checked. The reservation is assigned to a
+	// buyer whose purchases another shard may have counted.
 	CodeBuyerElsewhere
-	// CodeWaitlistFull: MaxWaiting buyers wait for the SKU.
+	// CodeWaitlistFull means that the SKU's waitlist has reached its maximum length.
 	CodeWaitlistFull
-	// CodeSKUComposed: the SKU has no stock of its own, because it consists of others. Routers reserve those instead.
+	// CodeSKUHasComponents means that the SKU is a bundle and has no stock of its own. The router reserves its
+	// components instead.
 	CodeSKUComposed
-	// CodeInsufficientStock: not enough units here. Always with Shortages.
+	// CodeInsufficientStock means that this shard has too few available units. The result has Shortages unless the
+	// command contained a ClusterAvailable for the SKU.
 	CodeInsufficientStock
-	// CodeBelowReserved: an adjustment or a higher safety stock would take units
-	// that are reserved or committed. With Shortages, a retry after a transfer
-	// may succeed.
+	// CodeBelowReserved means that an adjustment or a higher safety stock would need units that are reserved or
+	// committed. If the result has Shortages, a retry after a transfer may succeed.
 	CodeBelowReserved
-	// CodeBuyerHolds: a buyer with open reservations can't be erased.
+	// CodeBuyerHasReservations means that a buyer cannot be erased, because the buyer has open reservations.
 	CodeBuyerHolds
-	// CodeTransferGap (internal): messages are missing before these.
+	// CodeTransferGap means that messages before the first one in a TransferIn are missing. It is internal.
 	CodeTransferGap
-	// CodeOutboxFull (internal): the outbox to that shard is full.
+	// CodeOutboxFull means that the outbox for the destination shard is full. It is internal.
 	CodeOutboxFull
 
-	codeEnd // number of codes
+	codeEnd // The number of codes.
 )
 
-// codeNames are the codes as the API spells them.
+// codeNames contains the name of each code in the HTTP API.
 var codeNames = [codeEnd]string{
 	CodeOK:                      "ok",
 	CodeKeyReused:               "idempotency-key-reused",
@@ -140,15 +143,16 @@ var codeNames = [codeEnd]string{
 	CodeOutboxFull:              "outbox-full",
 }
 
-// encodedCodes are the codes by the byte that stands for them in results and
-// snapshots. A new code comes last here, so that what is on disk keeps its meaning.
+// encodedCodes maps each byte that is used in encoded results and snapshots to its code. Append an added code at
+// the end, so that stored data keeps its meaning.
 var encodedCodes = [codeEnd]Code{
 	CodeOK, CodeKeyReused, CodeKeyExpired, CodeReservationNotFound, CodeReservationCanceled, CodeReservationConfirmed,
 	CodeReservationNotConfirmed, CodeLinesExceedReservation, CodeReservationExpired, CodeSKUNotFound, CodeSKUUnknown,
 	CodePreconditionFailed, CodeSKUExists, CodeSKUPaused, CodeSaleNotOpen, CodeQuantityLimitExceeded, CodeTTLLimitExceeded,
 	CodeBuyerLimitExceeded, CodeInsufficientStock, CodeBelowReserved, CodeTransferGap, CodeOutboxFull, CodeTokenRequired,
 	CodeReturnPeriodOver, CodeFromRequired, CodeBuyerRequired, CodeSKUOnSale,
-	CodeMoved, CodeReservationWaiting, CodeWaitlistFull, CodeBuyerHolds, CodeSKUComposed, CodeBookedTooHigh, CodeCountTooOld, CodeBuyerElsewhere,
+	CodeMoved, CodeReservationWaiting, CodeWaitlistFull, CodeBuyerHolds, CodeSKUComposed,
+	CodeBookedTooHigh, CodeCountTooOld, CodeBuyerElsewhere,
 	CodeReservationBackordered, CodeNotThere, CodeReservationShipped, CodeReservationFull,
 }
 
@@ -160,7 +164,7 @@ var codeBytes = func() (bytes [codeEnd]byte) {
 	return bytes
 }()
 
-// decodeCode gives codeEnd for a byte that stands for no code.
+// decodeCode returns the code for an encoded byte, or codeEnd if the byte is unknown.
 func decodeCode(b byte) Code {
 	if b < byte(codeEnd) {
 		return encodedCodes[b]
@@ -184,59 +188,58 @@ func Codes() []Code {
 	return all
 }
 
-// Result is what applying a command returns. Which fields are set depends on the
-// command and the code.
+// Result is the outcome of applying a command. The command and the code determine which fields are set.
 type Result struct {
 	Code     Code
-	Replayed bool   // the key was used before; this repeats its first answer
-	At       Millis // log time of the batch
+	Replayed bool   // The command is a retry, and this is the result of its first attempt.
+	At       Millis // The log time of the entry that contained the command.
 
-	// Reservation is set for OK results of Reserve, Confirm, Cancel, Extend and
-	// Return, and for refusals that concern an existing reservation.
+	// Reservation is set when a command on a reservation succeeds, and when a rejection concerns an existing
+	// reservation.
 	Reservation Reservation
 
-	// SKU, Limit, Requested and Available explain a refusal. Available is what
-	// this shard had, or what the buyer may still take.
+	// SKU, Limit, Requested and Available explain a rejection. Available is the stock of this shard, or the
+	// remainder of the buyer's limit.
 	SKU       SKU
 	Limit     Quantity
 	Requested Quantity
 	Available Quantity
 
-	// Shortages are the missing units that a transfer could bring. A result of the
-	// log with shortages is not final: the home shard's leader gets units and
-	// proposes the command again. When it refuses a cart for the whole cluster,
-	// they are everything that the cart lacks in all shards together.
+	// Shortages lists the missing units that a transfer could supply. A result from the ledger that has shortages
+	// is not final. The home shard's leader pulls units and proposes the command again. When the leader rejects a
+	// cart for the whole cluster, Shortages lists all units that the cart lacks in all shards together.
 	Shortages []Shortage
 
-	// Version is the SKU's policy version after PutSKU, SetPaused, Restock, Adjust.
+	// Version is the SKU's policy version after a PutSKU, SetPaused, Restock or Adjust.
 	Version uint64
 	// InternalChanges is the policy's field of that name. It is set only together with Version. Since format 6.
 	InternalChanges uint64
-	// Created: PutSKU created the SKU.
+	// Created is true if a PutSKU created the SKU.
 	Created bool
-	// Granted is the units that a TransferOut sent or a CountBuyer counted, or how much an EraseBuyer has erased.
+	// Granted is the number of units that a TransferOut sent or a CountBuyerUnits counted. For an EraseBuyer, it is
+	// the number of erased items.
 	Granted Quantity
-	// Stock is what there is of a SKU after a Count, as its anchor knows it.
+	// Stock is the SKU's stock after an InventoryCount, according to its anchor.
 	Stock SKUStock
-	// Through is the last message accepted (TransferIn) or dropped (TransferAck), or in how many parts a buyer is erased.
-	// For a SealKey, it is the time at which the key was used.
+	// Through is the sequence number of the last message that a TransferIn accepted or a TransferAck removed. For
+	// an EraseBuyer, it is the number of parts. For a SealKey, it is the time at which the key was used.
 	Through uint64
 }
 
 // PublicVersion returns the SKU version that clients see. See Policy.PublicVersion.
 func (r *Result) PublicVersion() uint64 { return r.Version - r.InternalChanges }
 
-// SKUStock is what there is of a SKU in the house.
+// SKUStock contains the physical stock levels of a SKU.
 type SKUStock struct {
 	OnHand Quantity `json:"OnHand"`
-	Booked Quantity `json:"Booked"` // what came in less what has left, without the corrections of counts
-	Short  Quantity `json:"Short"`  // units that are held or sold as being there, and are not
+	Booked Quantity `json:"Booked"` // The book inventory, which inventory counts do not change.
+	Short  Quantity `json:"Short"`  // The units that should be in the warehouse but are missing.
 }
 
-// Shortage is what a command needs of a SKU in this shard's bucket.
+// Shortage describes a SKU of which a command needs more units than this shard's bucket has.
 type Shortage struct {
 	SKU       SKU
 	Requested Quantity
 	Available Quantity
-	Known     bool // this shard has a bucket of the SKU
+	Known     bool // This shard has a bucket for the SKU.
 }

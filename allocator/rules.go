@@ -1,14 +1,14 @@
 package allocator
 
-// Rules is the version of the rules by which a shard applies commands. Each version has the number of the format that
-// introduced it. Zero stands for the rules of format 5 and earlier.
+// RulesVersion is the version of the rules by which a shard applies commands. Each version has the number of the
+// format that introduced it. Zero stands for the rules of format 5 and earlier.
 //
 // Replicas of two releases apply the same log, and a new release replays the log of an old one. A changed rule must
 // therefore take effect at a fixed position in the log, which is where the version is raised.
 type Rules uint8
 
 const (
-	// Rules6 are the rules of format 6. ledger/rules.go lists them.
+	// Rules6 is the rules version of format 6. The file ledger/rules.go lists its changes.
 	Rules6 Rules = 6
 	// NewestRules is the highest version that this release can apply.
 	NewestRules = Rules6
@@ -31,23 +31,24 @@ func (c RaiseRules) AppendTo(b []byte) []byte {
 
 func (c *RaiseRules) fields(x *coder) { number(x, &c.To, Rules6, NewestRules) }
 
-// RequiredRules implements Versioned.
+// RequiredRules implements VersionedCommand.
 func (c *RaiseRules) RequiredRules() Rules { return c.To }
 
-// Versioned is implemented by commands that can use a feature of format 6 or later. Such a command raises the rules
-// version of its shard before it is applied, because its sender may learn of an upgrade before the shard's leader does.
+// VersionedCommand is implemented by commands that can use a feature of format 6 or later. Such a command raises
+// the rules version of its shard before it is applied, because its sender may learn of an upgrade before the
+// shard's leader does.
 type Versioned interface {
 	// RequiredRules returns the lowest rules version that supports the command, or zero if every version does.
 	RequiredRules() Rules
 }
 
-// RequiredRules implements Versioned.
+// RequiredRules implements VersionedCommand.
 func (c *Restock) RequiredRules() Rules { return rules6If(c.KeyTime != 0) }
 
-// RequiredRules implements Versioned.
+// RequiredRules implements VersionedCommand.
 func (c *Adjust) RequiredRules() Rules { return rules6If(c.KeyTime != 0 || c.UndoSince != 0) }
 
-// RequiredRules implements Versioned.
+// RequiredRules implements VersionedCommand.
 func (c *MoveStock) RequiredRules() Rules { return rules6If(c.KeyTime != 0) }
 
 func rules6If(required bool) Rules {

@@ -5,28 +5,28 @@ import (
 	"unicode/utf8"
 )
 
-// SKU names an article for sale: text of 1 to MaxSKULen bytes, see ValidSKU.
+// SKU is the name of an item for sale. It has 1 to MaxSKULen bytes. See ValidSKU.
 type SKU string
 
-// Clone copies a name that is in the memory of something else.
+// Clone returns a copy of the name with its own memory. Use it to keep a SKU that points into a decoder's input.
 func (s SKU) Clone() SKU { return SKU(strings.Clone(string(s))) }
 
-// Quantity counts units.
+// Quantity is a number of units.
 type Quantity int64
 
-// ShardID numbers the shards of a cluster from zero.
+// ShardID identifies a shard. The shards of a cluster are numbered from zero.
 type ShardID uint16
 
-// Millis is a time or a duration in milliseconds. Times are log time since the
-// Unix epoch: the stamp of the shard's leader on each batch.
+// Millis is a time or a duration in milliseconds. A time is log time since the Unix epoch, which comes from the
+// timestamp that the shard's leader puts on each log entry.
 type Millis int64
 
-// Key is a 128-bit hash of an idempotency key and its scope (the buyer, if there
-// is one). The hash is keyed with the cluster's secret, so that nobody outside
-// can construct collisions. The zero Key means "none".
+// Key is a 128-bit hash of an idempotency key and its scope, which is the buyer if there is one. The hash is keyed
+// with the cluster's secret, so that clients cannot construct collisions. The zero value means that there is no
+// key.
 type Key [16]byte
 
-// Buyer is a 128-bit keyed hash of a buyer id. The zero Buyer means "none".
+// BuyerHash is a 128-bit keyed hash of a buyer ID. The zero value means that there is no buyer.
 type Buyer [16]byte
 
 // Fingerprint is a 64-bit hash of a request's body. It distinguishes a retry
@@ -36,43 +36,45 @@ type Fingerprint uint64
 // Limits of the state machine. They bound the memory of a command, and keep sums
 // far from overflow.
 const (
-	MaxSKULen       = 128                                 // bytes of a SKU's name; fits a fixed-size record
-	MaxLines        = 32                                  // lines of one cart
-	MaxQuantity     = 1_000_000_000                       // units in one line, deposit or adjustment
-	MaxOnHand       = 1_000_000_000_000                   // units of one SKU: 1,000 deposits of the largest size
-	MaxBuyerLen     = 128                                 // bytes of a buyer id
-	MaxReferenceLen = 255                                 // bytes of a reference; its length is stored in one byte
-	MaxGroupLen     = 48                                  // bytes of the name of SKUs that share a limit
-	MaxMetadataLen  = 4096                                // bytes of a SKU's metadata, canonical JSON
-	MaxTTL          = Millis(30 * 24 * 3600 * 1000)       // the longest hold; fits 32 bits of milliseconds
-	MaxReturnsFor   = Millis(10 * 365 * 24 * 3600 * 1000) // the longest time for returns: ten years
-	MaxMessages     = 512                                 // messages in one TransferIn
-	MaxShards       = 1024                                // shards of a cluster
-	MaxCommandLen   = 256 * 1024                          // bytes of one encoded command
+	MaxSKULen       = 128                                 // Bytes in a SKU's name, which must fit a fixed-size record.
+	MaxLines        = 32                                  // Lines in one cart.
+	MaxQuantity     = 1_000_000_000                       // Units in one line, restock or adjustment.
+	MaxOnHand       = 1_000_000_000_000                   // Units of one SKU. This allows 1,000 maximal restocks.
+	MaxBuyerLen     = 128                                 // Bytes in a buyer ID.
+	MaxReferenceLen = 255                                 // Bytes in a reference, whose length is stored in one byte.
+	MaxGroupLen     = 48                                  // Bytes in the name of a limit group.
+	MaxMetadataLen  = 4096                                // Bytes in a SKU's metadata, as canonical JSON.
+	MaxTTL          = Millis(30 * 24 * 3600 * 1000)       // The longest TTL, which must fit 32 bits.
+	MaxReturnsFor   = Millis(10 * 365 * 24 * 3600 * 1000) // The longest return window: ten years.
+	MaxMessages     = 512                                 // Messages in one TransferIn.
+	MaxShards       = 1024                                // Shards in a cluster.
+	MaxCommandLen   = 256 * 1024                          // Bytes in one encoded command.
 )
 
-// maxChange bounds a difference of totals far above what a SKU can have, and far below an overflow.
+// maxQuantityDelta bounds signed quantities. It is far above the stock that a SKU can have, and far below an
+// overflow.
 const maxChange = Quantity(1) << 50
 
-// MaxMoment is the maximum of log time, in the year 37,648. The sum of a time
-// and a duration always fits an int64.
+// MaxLogTime is the highest log time, which is in the year 37,648. The sum of a time and a duration always fits an
+// int64.
 const MaxMoment = Millis(1) << 50
 
 // DefaultTTL is the lifetime of a reservation if neither the request nor the SKU
 // has one.
 const DefaultTTL = Millis(600 * 1000)
 
-// DefaultRetention is how long a finished record is kept for retries.
+// DefaultRetention is the default retention period, during which an ended record is kept for retries.
 const DefaultRetention = Millis(15 * 60 * 1000)
 
-// MaxRetention is as long as the longest reservation.
+// MaxRetention is the longest retention period. It equals the longest TTL.
 const MaxRetention = MaxTTL
 
-// ValidSKU reports whether s is a well-formed SKU: UTF-8 without control characters and without spaces at its ends. The
-// rule must be the same in all versions, so it depends on no tables of Unicode.
+// ValidSKU reports whether s is a well-formed SKU: UTF-8 without control characters and without leading or trailing
+// spaces. The rule must be the same in all releases, so it does not use Unicode tables.
 func ValidSKU(s SKU) bool { return validSKU(s) }
 
-// PlainSKU reports whether s is a SKU in format 3 too: up to 64 letters, digits, dots, underscores, colons and hyphens.
+// IsPlainSKU reports whether s is also a valid SKU in format 3, which allows up to 64 ASCII letters, digits, dots,
+// underscores, colons and hyphens.
 func PlainSKU(s SKU) bool { return len(s) > 0 && len(s) <= maxPlainSKU && plain(s) }
 
 const maxPlainSKU = 64
@@ -101,7 +103,7 @@ func plain[T ~string | ~[]byte](s T) bool {
 	return true
 }
 
-// skuByte marks the alphabet of plain SKUs, which nearly all are.
+// isPlainSKUByte is true for the bytes that a plain SKU may contain. Nearly all SKUs are plain.
 var skuByte = func() (t [256]bool) {
 	for _, c := range []byte("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._:-") {
 		t[c] = true
@@ -112,21 +114,21 @@ var skuByte = func() (t [256]bool) {
 // Status is the state of a reservation.
 type Status uint8
 
-// A reservation starts as Reserved and ends as one of the others. Only a late
-// confirm changes Expired to Confirmed.
+// The statuses of a reservation. A reservation starts as reserved or waiting, and ends as confirmed, canceled or
+// expired. An expired reservation can still be confirmed or canceled.
 const (
 	StatusReserved Status = iota + 1
 	StatusConfirmed
 	StatusCanceled
 	StatusExpired
-	// StatusWaiting is that of a reservation that holds nothing yet: it is Reserved when its units have come.
+	// StatusWaiting is the status of a waitlist entry. The entry becomes reserved when units are offered to it.
 	StatusWaiting
 )
 
-// Open reports whether a reservation with the status has not ended.
+// IsOpen reports whether the status is reserved or waiting.
 func (s Status) Open() bool { return s == StatusReserved || s == StatusWaiting }
 
-// String gives the status as the API spells it.
+// String returns the name of the status in the HTTP API.
 func (s Status) String() string {
 	switch s {
 	case StatusReserved:
@@ -151,35 +153,38 @@ type Line struct {
 
 // Reservation is a reservation as its home shard sees it.
 type Reservation struct {
-	ID        ReservationID `json:"ID"`
-	Status    Status        `json:"Status"`
-	Lines     []Line        `json:"Lines"` // quantities still held or sold; 0 after a line was returned
-	BuyerID   string        `json:"BuyerID"`
-	Reference string        `json:"Reference"`
-	Created   Millis        `json:"Created"`
-	Expires   Millis        `json:"Expires"`
-	Ended     Millis        `json:"Ended"` // 0 while reserved
+	ID     ReservationID `json:"ID"`
+	Status Status        `json:"Status"`
+	// The units that are reserved or sold. A fully returned line has the quantity zero.
+	Lines     []Line `json:"Lines"`
+	BuyerID   string `json:"BuyerID"`
+	Reference string `json:"Reference"`
+	Created   Millis `json:"Created"`
+	Expires   Millis `json:"Expires"`
+	Ended     Millis `json:"Ended"` // Zero while the reservation is open.
 
-	Revision uint64 `json:"Revision"` // 2 after the first change, one more with each; 0: it was not changed
-	// What was shipped and what was returned so far of a reservation that was sold; nil: nothing.
+	// Revision is zero if the reservation was never changed. It is 2 after the first change, and then increases by one.
+	Revision uint64 `json:"Revision"`
+	// Shipped and Returned list the units of a confirmed reservation that have been shipped or returned so far.
+	// Each is nil if there are no such units.
 	Shipped  []Line `json:"Shipped"`
 	Returned []Line `json:"Returned"`
-	// Backordered are the units that have not come yet.
+	// Backordered lists the units that have not arrived yet.
 	Backordered []Line `json:"Backordered"`
-	// Ready is when the last of them came, if it was sold before; else 0.
+	// PreorderFilledAt is the time at which the last backordered unit of a pre-order arrived. It is zero for other
+	// reservations. See also ReadyAt.
 	Ready Millis `json:"Ready"`
 
-	// Place is where it stands on the waiting list of its SKU, from 1 on. It is not part of the state of its shard: routers
-	// find it out.
+	// WaitlistPosition is the reservation's position on the SKU's waitlist, starting at 1. The home shard does not
+	// know it, so the router fills it in.
 	Place int `json:"Place"`
 
-	// StatusNow is the current status, set when a repeated Reserve gets its
-	// first answer again.
+	// CurrentStatus is set only in the replay of a Reserve, where Status is the status from the original result.
 	StatusNow Status `json:"StatusNow"`
 }
 
-// ReadyAt returns when a pre-order became ready to ship. It returns 0 for an order that was canceled entirely before
-// any unit shipped: such an order stops waiting, which sets Ready, but it has nothing to ship.
+// ReadyAt returns when a pre-order became ready to ship. It returns 0 for an order that was canceled entirely
+// before any unit shipped. Such an order stops waiting, which sets PreorderFilledAt, but it has nothing to ship.
 func (r *Reservation) ReadyAt() Millis {
 	if r.Ready == 0 || len(r.Shipped) == 0 && !r.HasUnits() {
 		return 0
@@ -197,14 +202,15 @@ func (r *Reservation) HasUnits() bool {
 	return false
 }
 
-// Receipt reports whether the reservation is a sale without a record. Nobody knows its texts any more, and instead of when it would have
-// expired it says when it was sold.
+// IsReceipt reports whether the reservation was rebuilt from a receipt, because its record has been purged. It then
+// has no buyer ID or reference, and Expires is the time of the sale.
 func (r *Reservation) Receipt() bool {
 	return r.Created == 0 || r.Status == StatusConfirmed && r.Expires == r.Ended
 }
 
-// MaxLoans is for how many times a SKU may have units that are to go back.
+// MaxAllocations is the maximum number of temporary allocations that one SKU can have received at a time.
 const MaxLoans = 100
 
-// CountableFor is how long ago a count may have been made: an anchor keeps the changes of what is booked for so long.
+// MaxInventoryCountAge is how far in the past an inventory count may be dated. An anchor retains stock movements
+// for this long.
 const CountableFor = Millis(3 * 24 * 3600 * 1000)

@@ -5,12 +5,12 @@ import (
 	"iter"
 )
 
-// UnitChange says how the units of one SKU changed in one shard. Sales reports are the sums of these changes.
+// UnitChange describes how the units of one SKU changed in one shard. Sales reports are the sums of these changes.
 //
 // The changes explain the stock levels completely:
 //
 //	change of reserved  = Reserved + SetAside - Sold - Released
-//	change of committed = Sold - Settled
+//	change of committed = Sold - RemovedFromCommitted
 //
 // A late confirm and an exchange sell available units directly. Such units count as both Reserved and Sold.
 type UnitChange struct {

@@ -2,15 +2,14 @@ package allocator
 
 import "slices"
 
-// Behind names the shards whose state is too old to stand beside those of the others: the vectors
-// are of all shards, in their order. States among which there is none are one state of the cluster.
-// For each message from one shard to another
+// StaleShards returns the shards whose state is too old to be combined with the states of the others. The argument
+// has one vector per shard, in the order of ShardID. If no shard is stale, the states form a consistent snapshot of
+// the cluster. Two conditions must hold for each message:
+//   - If the receiver has accepted it, the sender must have sent it. Otherwise its units would exist twice.
+//   - If the sender has seen it acknowledged, the receiver must have accepted it. Otherwise its units would be
+//     lost.
 //
-//   - that was taken in, the sender's state must have it as sent, or its units would be there twice;
-//   - that was acknowledged, the receiver's state must have it as taken in, or its units would be
-//     nowhere.
-//
-// What was sent and not taken in is in the sender's outbox, and is delivered later.
+// A message that was sent but not accepted is in the sender's outbox, and is delivered later.
 func Behind(all []Vector) (behind []ShardID) {
 	for shard := range all {
 		for peer := range all {
@@ -23,8 +22,8 @@ func Behind(all []Vector) (behind []ShardID) {
 	return behind
 }
 
-// ahead reports whether the state of shard self has exchanged something with shard peer that the state
-// of that one does not know of.
+// isAheadOf reports whether v, the vector of shard self, includes a message or an acknowledgement that is missing
+// from other, the vector of shard peer.
 func (v *Vector) ahead(self int, of *Vector, peer int) bool {
 	return v.Received[peer] > of.Sent[self] || v.Acked[peer] > of.Received[self]
 }
@@ -34,9 +33,9 @@ func (v *Vector) Equal(w *Vector) bool {
 	return slices.Equal(v.Sent, w.Sent) && slices.Equal(v.Acked, w.Acked) && slices.Equal(v.Received, w.Received)
 }
 
-// Newest chooses the newest states of all shards among which none is behind. had has, by shard, the
-// vectors of the states that it had, the oldest first; chosen are their places there. False: there are
-// no such states.
+// NewestConsistentStates chooses one state per shard so that no shard is stale (see StaleShards), and prefers the
+// newest states. For each shard, candidates lists the vectors of its states, oldest first. The result contains the
+// index of the chosen state for each shard. It returns false if no combination is consistent.
 func Newest(had [][]Vector) (chosen []int, ok bool) {
 	for shard := range had {
 		chosen = append(chosen, len(had[shard])-1)

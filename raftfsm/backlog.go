@@ -9,60 +9,61 @@ import (
 )
 
 const (
-	// smallPart of an entry is always accepted, whatever the pace: one slow write must not
-	// refuse so few commands.
+	// alwaysAdmitDivisor sets the queue length that is admitted regardless of throughput, as a fraction of
+	// MaxBatchCommands. One slow disk write must not cause so few commands to be rejected.
 	smallPart = 4
-	// sweepInterval is the least time between two sweeps for deadlines, which look at every
-	// item that waits. It is also how late a deadline may be reported.
+	// sweepInterval is the minimum time between two sweeps for expired deadlines, each of which examines every
+	// queued item. It is also how late a missed deadline may be reported.
 	sweepInterval = 5 * time.Millisecond
 )
 
-// backlog has the items of a proposer that are not completed: those that wait for an entry, and
-// those in entries in flight. It refuses items that would wait too long, drops those whose deadline
-// passes while they wait, and completes the others when their entry ends.
+// pendingSet tracks the items of a Proposer that are not completed, both those in the queue and those in entries in
+// flight. It rejects items that would wait too long, and drops queued items whose deadline passes. It completes the
+// other items when their entry is applied or fails.
 type backlog struct {
 	limits  Limits
 	metrics *Metrics
-	wake    func() // called when an item waits after none did; must not block
+	wake    func() // Called when the queue stops being empty. It must not block.
 
-	// mu guards the following fields. Nothing blocks under it, and no Done is called. A
-	// goroutine that removes an item from queue, or an entry from inflights, completes it, so
-	// that each is completed exactly once.
+	// mu guards the following fields. Code that holds it must not block or call Item.Done. The goroutine that
+	// removes an item from queue, or an entry from inflights, completes the affected items. Each item is therefore
+	// completed exactly once.
 	mu        sync.Mutex
-	refusing  outcome.Reason // why items are refused; None while they are accepted
+	refusing  outcome.Reason // The reason for rejecting items, or None while items are accepted.
 	queue     queue
 	pace      pace
 	inflights []*inflight
-	open      int           // items admitted whose Done has not returned
-	idle      chan struct{} // closed when nothing is open or in flight; nil if nobody waits for that
+	open      int           // The number of admitted items whose Done has not returned.
+	idle      chan struct{} // Closed when no item or entry remains. It is nil if no caller waits.
 
-	sweeper   *time.Timer // runs sweep at sweepAt
-	sweepAt   time.Time   // zero: not armed
+	sweeper   *time.Timer // Runs sweep at sweepAt.
+	sweepAt   time.Time   // Zero if the timer is not armed.
 	lastSweep time.Time
 }
 
-// newBacklog returns a backlog that refuses everything until accept.
+// newPendingSet returns a pendingSet that rejects all items until startAccepting is called.
 func newBacklog(limits Limits, metrics *Metrics, wake func()) *backlog {
 	b := &backlog{limits: limits, metrics: metrics, wake: wake, refusing: outcome.NotLeader}
 	b.sweeper = stoppedTimer(b.sweep)
 	return b
 }
 
-// accept accepts items from now on.
+// startAccepting starts to admit items, and resets the throughput estimate.
 func (b *backlog) accept() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.refusing, b.pace = outcome.None, pace{}
+	b.refusing = outcome.None
+	b.pace = pace{}
 }
 
-// refuse refuses items from now on.
+// startRejecting rejects all further items with the given reason.
 func (b *backlog) refuse(why outcome.Reason) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.refusing = why
 }
 
-// stop is refuse, and gives the items that wait for an entry. The caller completes them.
+// rejectAndDrain rejects all further items, and removes and returns the queued ones. The caller must complete them.
 func (b *backlog) stop(why outcome.Reason) []*Item {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -70,9 +71,9 @@ func (b *backlog) stop(why outcome.Reason) []*Item {
 	return b.queue.drain()
 }
 
-// admit queues an item and those with it, and returns the ones that it refuses.
+// admit queues an item and the items in its BatchWith. It returns the items that it rejects.
 func (b *backlog) admit(it *Item) (refused []*Item) {
-	// Before locking, so that submitters decode concurrently.
+	// Decode before locking, so that submitters do that work concurrently.
 	it.inspect()
 	for _, with := range it.With {
 		with.inspect()
@@ -91,10 +92,10 @@ func (b *backlog) admit(it *Item) (refused []*Item) {
 	return refused
 }
 
-// enter queues an item, or notes why it does not. The caller holds mu.
+// enqueue queues an item and returns true, or sets the item's rejectReason and returns false. The caller holds mu.
 func (b *backlog) enter(it *Item) bool {
 	switch {
-	case it.refused != outcome.None: // it is invalid
+	case it.refused != outcome.None: // The command is invalid.
 	case b.refusing != outcome.None:
 		it.refused = b.refusing
 	case b.full(it):
@@ -114,9 +115,8 @@ func (b *backlog) enter(it *Item) bool {
 	return true
 }
 
-// full reports whether an item must be refused because there is no room, or because it would
-// wait too long: if refused now it can be retried elsewhere, at its deadline it can't. The
-// caller holds mu.
+// isOverloaded reports whether an item must be rejected because the queue is full or the item would wait too long.
+// An item that is rejected now can be retried elsewhere, whereas at its deadline it cannot. The caller holds mu.
 func (b *backlog) full(it *Item) bool {
 	l := &b.limits
 	if b.queue.len() >= l.MaxQueueCommands || b.queue.bytes+len(it.Command) > l.MaxQueueBytes {
@@ -135,7 +135,8 @@ func (b *backlog) full(it *Item) bool {
 	if it.Deadline.IsZero() {
 		return false
 	}
-	// The result takes longer: entries in flight and its own entry must be committed too.
+	// The result arrives later than that, because the entries in flight and the item's own entry must be committed
+	// too.
 	for _, f := range b.inflights {
 		ahead += len(f.items)
 	}
@@ -144,22 +145,23 @@ func (b *backlog) full(it *Item) bool {
 	return wait > 0 && wait > time.Until(it.Deadline)*3/4
 }
 
-// inflight is one entry from its creation to the end of its Raft future.
+// inflightEntry is a log entry from its creation until its Raft future completes.
 type inflight struct {
-	items   []*Item  // immutable
-	own     [][]byte // commands of the proposer that precede the items
-	opening bool     // the term's first entry
+	items   []*Item  // Never modified.
+	own     [][]byte // The proposer's own commands, which precede the items.
+	opening bool     // This is the first entry of the leader's term.
 	times   Times
 }
 
-// inFlight is the number of entries in flight.
+// inFlightCount returns the number of entries in flight.
 func (b *backlog) inFlight() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.inflights)
 }
 
-// take takes queued items for the next entry; nil if none wait. late are items past their deadline.
+// takeBatch starts an entry with queued items. The entry is nil if no item is ready. It also removes and returns
+// the items whose deadline has passed, which the caller must complete.
 func (b *backlog) take(now time.Time) (f *inflight, late []*Item) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -171,7 +173,7 @@ func (b *backlog) take(now time.Time) (f *inflight, late []*Item) {
 	return f, late
 }
 
-// tick begins an entry without items.
+// startEmptyEntry starts an entry without items, for a tick.
 func (b *backlog) tick() *inflight {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -179,14 +181,15 @@ func (b *backlog) tick() *inflight {
 	return b.begin(nil)
 }
 
-// begin adds an entry to those in flight. The caller holds mu.
+// startEntry creates an entry and adds it to the entries in flight. The caller holds mu.
 func (b *backlog) begin(items []*Item) *inflight {
 	f := &inflight{items: items}
 	b.inflights = append(b.inflights, f)
 	return f
 }
 
-// end removes an entry from those in flight. False: abandon has completed its items.
+// endEntry removes an entry from the entries in flight. It returns false if abandon has already completed the
+// entry's items.
 func (b *backlog) end(f *inflight, applied bool) (open bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -203,7 +206,8 @@ func (b *backlog) end(f *inflight, applied bool) (open bool) {
 	return true
 }
 
-// deliver completes the items of an ended entry. applied is nil unless c is Applied.
+// completeEntry completes the items of an entry that has ended. The argument applied is nil unless the outcome is
+// Applied.
 func (b *backlog) deliver(f *inflight, applied *AppliedEntry, c Completion) {
 	for i, it := range f.items {
 		if applied != nil {
@@ -215,8 +219,9 @@ func (b *backlog) deliver(f *inflight, applied *AppliedEntry, c Completion) {
 	b.completed(len(f.items))
 }
 
-// abandon completes the items in flight as Unknown, for Stopping. No entry may begin any more, and all that
-// have begun are encoded: a completed command belongs to its owner again, who may overwrite it.
+// abandon completes the items in flight with the outcome Unknown and the reason Stopping. A completed item's owner
+// may overwrite its command. The caller must therefore ensure that all started entries are encoded, and that no
+// more entries start.
 func (b *backlog) abandon() {
 	b.mu.Lock()
 	var lost []*Item
@@ -230,6 +235,7 @@ func (b *backlog) abandon() {
 	b.finish(lost, outcome.Unknown, outcome.Stopping)
 }
 
+// failItems completes admitted items without a result.
 func (b *backlog) finish(items []*Item, o outcome.Outcome, why outcome.Reason) {
 	if len(items) > 0 {
 		b.callDone(items, o, why)
@@ -237,7 +243,7 @@ func (b *backlog) finish(items []*Item, o outcome.Outcome, why outcome.Reason) {
 	}
 }
 
-// callDone calls Done for items without a result.
+// callDone calls Done with an outcome that has no result, and counts that outcome in the metrics.
 func (b *backlog) callDone(items []*Item, o outcome.Outcome, why outcome.Reason) {
 	for _, it := range items {
 		it.Done(Completion{Outcome: o, Reason: why})
@@ -245,7 +251,7 @@ func (b *backlog) callDone(items []*Item, o outcome.Outcome, why outcome.Reason)
 	b.metrics.proposals[o].Add(float64(len(items)))
 }
 
-// completed records that Done has returned for n items.
+// markCompleted records that Done has returned for n admitted items.
 func (b *backlog) completed(n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -253,7 +259,7 @@ func (b *backlog) completed(n int) {
 	b.signalIdle()
 }
 
-// whenIdle returns a channel that is closed when no item is left and no entry in flight.
+// whenIdle returns a channel that is closed when all items are completed and no entry is in flight.
 func (b *backlog) whenIdle() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -265,7 +271,7 @@ func (b *backlog) whenIdle() <-chan struct{} {
 	return idle
 }
 
-// signalIdle closes the channel of whenIdle when nothing is left. The caller holds mu.
+// signalIdle closes the channel from whenIdle if no item or entry remains. The caller holds mu.
 func (b *backlog) signalIdle() {
 	if b.idle != nil && b.open == 0 && len(b.inflights) == 0 {
 		close(b.idle)
@@ -273,12 +279,13 @@ func (b *backlog) signalIdle() {
 	}
 }
 
-// sweep drops items that wait for an entry and are past their deadline.
+// sweep completes the queued items whose deadline has passed, and schedules the next sweep.
 func (b *backlog) sweep() {
 	now := time.Now()
 	b.mu.Lock()
 	late, earliest := b.queue.expire(now)
-	b.sweepAt, b.lastSweep = time.Time{}, now
+	b.sweepAt = time.Time{}
+	b.lastSweep = now
 	if !earliest.IsZero() {
 		b.armSweep(earliest, now)
 	}
@@ -296,7 +303,7 @@ func (b *backlog) armSweep(at, now time.Time) {
 	b.sweeper.Reset(at.Sub(now))
 }
 
-// updateGauges requires mu.
+// updateGauges exports the queue length and the number of entries in flight. The caller holds mu.
 func (b *backlog) updateGauges() {
 	b.metrics.queueCommands.Set(float64(b.queue.len()))
 	b.metrics.inFlight.Set(float64(len(b.inflights)))

@@ -18,54 +18,58 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// A backup is the magic and then frames as a snapshot has them, which carry
+// A backup consists of backupMagic, followed by checksummed frames like those of a snapshot. The frames contain these
+// streams:
 //
-//	the header    in JSON
+//	the header    as JSON
 //	per shard     its compressed snapshot
 //
-// each as blocks: length (4 bytes, little-endian), content; a block of length 0 ends it. So it can be
-// written without knowing how long it gets, and its end frame proves that nothing is missing.
+// Each stream is a sequence of blocks. A block is a length (4 bytes, little-endian) followed by that many bytes, and a
+// block of length 0 ends the stream. A backup can therefore be written without knowing its size in advance. The end
+// frame proves that the backup is complete.
 const (
 	backupMagic = "STKDBACK"
 
-	secretLen = 16 // of SipHash
+	secretLen = 16 // The length of a SipHash key.
 
-	// maxBackupHeader is enough for the vectors of a thousand shards.
+	// maxBackupHeaderLen is large enough for the transfer vectors of a thousand shards.
 	maxBackupHeader = 64 << 20
-	// backupWindow bounds the memory that reading takes, and costs little: records repeat soon.
+	// compressionWindow bounds the memory needed to read a backup. It barely affects the compression ratio, because
+	// records repeat at short distances.
 	backupWindow = 1 << 20
 )
 
-// ErrBackupDamaged: the bytes are not a backup, or not what was written, or not all of it.
+// ErrBackupDamaged means that the input is not a backup, is corrupt, or is truncated.
 var ErrBackupDamaged = errors.New("the backup is corrupt")
 
-// BackupHeader says what a backup is of. It is a secret, because of the one that it has.
+// BackupHeader describes the cluster from which a backup was taken. It is confidential, because it contains
+// HashSecret.
 type BackupHeader struct {
 	Format      format.Version `json:"format"`
-	Number      uint64         `json:"number"` // random, not 0
+	Number      uint64         `json:"number"` // A random number that is never zero.
 	ClusterID   string         `json:"cluster_id"`
-	Version     string         `json:"version"` // of the program
+	Version     string         `json:"version"` // The version of the program that took the backup.
 	Taken       time.Time      `json:"taken"`
 	RetentionMS int64          `json:"retention_ms"`
-	HashSecret  []byte         `json:"hash_secret"`      // keys and ids mean the same only with it
-	InUse       int            `json:"in_use,omitempty"` // so many shards anchor SKUs, the first ones; 0: all
-	Split       bool           `json:"split,omitempty"`  // the cluster was: all sell
+	HashSecret  []byte         `json:"hash_secret"`      // Keys and reservation IDs are valid only with this secret.
+	InUse       int            `json:"in_use,omitempty"` // See AnchorShards. Zero means all shards.
+	Split       bool           `json:"split,omitempty"`  // The cluster was split, so all shards are active.
 	Shards      []BackupOfOne  `json:"shards"`
 }
 
-// Used is how many shards anchor SKUs, the first ones.
+// AnchorShards returns the number of shards that anchor SKUs. They are the shards with the lowest IDs.
 func (h *BackupHeader) Used() int { return cmp.Or(h.InUse, len(h.Shards)) }
 
-// BackupOfOne is what the header says of one shard.
+// ShardBackupInfo describes the state of one shard in a BackupHeader.
 type BackupOfOne struct {
-	Time   allocator.Millis `json:"time"` // log time
+	Time   allocator.Millis `json:"time"` // The shard's log time.
 	Vector allocator.Vector `json:"vector"`
 }
 
-// BackupWriter writes a backup: one call of Shard for each, in their order, then Close.
+// BackupWriter writes a backup. Call WriteShard once for each shard in order, and then call Close.
 type BackupWriter struct{ frames *frameWriter }
 
-// NewBackupWriter begins a backup.
+// NewBackupWriter writes the start of a backup, including its header, to w.
 func NewBackupWriter(w io.Writer, h BackupHeader) (*BackupWriter, error) {
 	header, err := json.Marshal(h)
 	if err != nil {
@@ -82,7 +86,7 @@ func NewBackupWriter(w io.Writer, h BackupHeader) (*BackupWriter, error) {
 	return b, blocks.Close()
 }
 
-// Shard adds a compressed snapshot.
+// WriteShard appends the compressed snapshot of the next shard.
 func (b *BackupWriter) Shard(snapshot io.Reader) error {
 	blocks := NewBlockWriter(b.frames)
 	if _, err := io.Copy(blocks, snapshot); err != nil {
@@ -91,10 +95,10 @@ func (b *BackupWriter) Shard(snapshot io.Reader) error {
 	return blocks.Close()
 }
 
-// Close ends the backup. It does not close the writer below.
+// Close writes the end of the backup. It does not close the underlying writer.
 func (b *BackupWriter) Close() error { return b.frames.finish() }
 
-// IsBackup reports whether a file with this beginning is a backup.
+// IsBackup reports whether a file that starts with the given bytes is a backup.
 func IsBackup(beginning []byte) bool { return bytes.HasPrefix(beginning, []byte(backupMagic)) }
 
 // BackupReader reads a backup.
@@ -103,7 +107,7 @@ type BackupReader struct {
 	frames *frameReader
 }
 
-// NewBackupReader reads the header.
+// NewBackupReader reads and validates the header of a backup.
 func NewBackupReader(r io.Reader) (*BackupReader, error) {
 	magic := make([]byte, len(backupMagic))
 	if _, err := io.ReadFull(r, magic); err != nil || string(magic) != backupMagic {
@@ -120,13 +124,14 @@ func NewBackupReader(r io.Reader) (*BackupReader, error) {
 	return b, b.Header.check()
 }
 
-// check looks at what a program relies on: checksums prove only that it is what was written.
+// validate checks the header values that a reader relies on. Checksums prove only that the bytes are unchanged.
 func (h *BackupHeader) check() error {
 	n := len(h.Shards)
 	if err := h.Format.Check(format.Newest); err != nil {
 		return fmt.Errorf("cannot read the backup: %w", err)
 	}
-	bad := n == 0 || n > allocator.MaxShards || h.Number == 0 || len(h.HashSecret) != secretLen || h.InUse < 0 || h.InUse > n
+	bad := n == 0 || n > allocator.MaxShards || h.Number == 0 ||
+		len(h.HashSecret) != secretLen || h.InUse < 0 || h.InUse > n
 	for _, s := range h.Shards {
 		bad = bad || len(s.Vector.Sent) != n || len(s.Vector.Acked) != n || len(s.Vector.Received) != n
 	}
@@ -136,7 +141,7 @@ func (h *BackupHeader) check() error {
 	return nil
 }
 
-// Shard gives the next shard's compressed snapshot, which must be read to its end.
+// NextShard returns the next shard's compressed snapshot. The caller must read it to its end.
 func (b *BackupReader) Shard() io.Reader { return NewBlockReader(b.frames) }
 
 // Close checks that the backup is complete.
@@ -147,6 +152,8 @@ func (b *BackupReader) Close() error {
 	return nil
 }
 
+// wrapBackupError wraps err with ErrBackupDamaged if it indicates corrupt or truncated data. It returns other
+// errors unchanged.
 func damagedBackup(err error) error {
 	if errors.Is(err, ErrSnapshotDamaged) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
 		return fmt.Errorf("%w: %w", ErrBackupDamaged, err)
@@ -154,16 +161,16 @@ func damagedBackup(err error) error {
 	return err
 }
 
-// BackupTotals is what is in a backup.
+// BackupTotals summarizes the contents of a backup.
 type BackupTotals struct {
 	SKUs         int   `json:"skus"`
-	Units        int64 `json:"units"`        // on hand
-	Reservations int   `json:"reservations"` // open
+	Units        int64 `json:"units"`        // The units on hand.
+	Reservations int   `json:"reservations"` // The open reservations.
 }
 
-// VerifyBackup reads a backup to its end, and checks everything: checksums, the invariants of each
-// shard, and that no unit is missing or there twice between any two. One shard at a time is in
-// memory; look gets each, unless it is nil.
+// VerifyBackup reads a whole backup and verifies its checksums, the invariants of each shard, and that no transfer
+// between two shards has lost or duplicated units. It keeps only one shard in memory at a time. If visit is not
+// nil, it is called with the state of each shard.
 func VerifyBackup(r io.Reader, look func(*ledger.State)) (h BackupHeader, all BackupTotals, err error) {
 	b, err := NewBackupReader(r)
 	if err != nil {
@@ -183,7 +190,9 @@ func VerifyBackup(r io.Reader, look func(*ledger.State)) (h BackupHeader, all Ba
 			return h, all, damagedBackup(fmt.Errorf("shard %d: %w", i, err))
 		}
 		c := state.Config()
-		if int(header.Shard) != i || int(c.Shard) != i || c.Shards != len(vectors) || c.InUse != b.Header.Used() || int64(c.Retention) != b.Header.RetentionMS {
+		isExpectedShard := int(header.Shard) == i && int(c.Shard) == i
+		matchesHeader := c.Shards == len(vectors) && c.InUse == b.Header.Used() && int64(c.Retention) == b.Header.RetentionMS
+		if !isExpectedShard || !matchesHeader {
 			return h, all, fmt.Errorf("%w: unexpected data in place of shard %d of %d", ErrBackupDamaged, i, len(vectors))
 		}
 		books.add(allocator.ShardID(i), state)
@@ -205,13 +214,13 @@ func (t *BackupTotals) add(s *ledger.State) {
 	t.Reservations += s.Stats().Live
 }
 
-// books compare what each shard sent with what the others have taken in, for all SKUs at once: a
-// unit counts as the hash of its SKU, so sums are equal only if each SKU's are, but for an accident
-// in 2^64. So their size does not depend on the stock.
+// transferSums compares the units that each shard has sent with the units that the other shards have received, for
+// all SKUs at once. Each unit adds the hash of its SKU to a sum. The sums therefore match only if they match for
+// every SKU, except for a collision with probability 2^-64. The memory does not depend on the number of SKUs.
 type books struct {
 	vectors []allocator.Vector
 	seed    maphash.Seed
-	open    map[[2]allocator.ShardID]uint64 // by sender and receiver: sent, less received
+	open    map[[2]allocator.ShardID]uint64 // Sent minus received, for each sender and receiver.
 }
 
 func newBooks(vectors []allocator.Vector) *books {
@@ -239,20 +248,23 @@ func (b *books) close() error {
 	return nil
 }
 
-// WriteCompressed writes a snapshot as backups have it. It starts no goroutine.
+// WriteCompressedSnapshot writes a snapshot in the compressed form that backups contain. It starts no goroutine.
 func WriteCompressed(w io.Writer, h SnapshotHeader, view *ledger.View) error {
-	z, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(backupWindow))
+	z, err := zstd.NewWriter(w,
+		zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(backupWindow))
 	if err != nil {
 		return err
 	}
-	h.Record, h.Terms = Record{}, nil // they are not of the stock
+	// The meta record and the terms describe the source cluster and its log, not the inventory.
+	h.Record = Record{}
+	h.Terms = nil
 	if _, err := WriteSnapshot(z, h, view); err != nil {
 		return errors.Join(err, z.Close())
 	}
 	return z.Close()
 }
 
-// ReadCompressed reads what WriteCompressed wrote; see ReadSnapshot.
+// ReadCompressedSnapshot reads the output of WriteCompressedSnapshot. See ReadSnapshot.
 func ReadCompressed(r io.Reader) (SnapshotHeader, *ledger.State, error) {
 	z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(backupWindow))
 	if err != nil {
@@ -266,17 +278,17 @@ func ReadCompressed(r io.Reader) (SnapshotHeader, *ledger.State, error) {
 	return h, s, nil
 }
 
-// BlockWriter cuts a stream whose length is not known into blocks, so that something can follow it.
-// Close ends it.
+// BlockWriter splits a stream of unknown length into length-prefixed blocks, so that other data can follow the
+// stream. Close marks the end of the stream.
 type BlockWriter struct{ w io.Writer }
 
-// NewBlockWriter returns a writer of blocks onto w. Each call of Write makes one.
+// NewBlockWriter returns a BlockWriter that writes to w. Each call of Write produces one block.
 func NewBlockWriter(w io.Writer) BlockWriter { return BlockWriter{w} }
 
 // Write implements io.Writer.
 func (b BlockWriter) Write(p []byte) (int, error) {
 	if len(p) == 0 {
-		return 0, nil // a block of length 0 would be the end
+		return 0, nil // A block of length 0 would end the stream.
 	}
 	if err := b.length(len(p)); err != nil {
 		return 0, err
@@ -284,7 +296,7 @@ func (b BlockWriter) Write(p []byte) (int, error) {
 	return b.w.Write(p)
 }
 
-// Close ends the stream, and leaves the writer below open.
+// Close ends the stream. It does not close the underlying writer.
 func (b BlockWriter) Close() error { return b.length(0) }
 
 func (b BlockWriter) length(n int) error {
@@ -294,14 +306,15 @@ func (b BlockWriter) length(n int) error {
 	return err
 }
 
-// BlockReader reads what a BlockWriter wrote. It ends with io.EOF only where that was closed.
+// BlockReader reads a stream from a BlockWriter. It returns io.EOF only at the end marker that BlockWriter.Close
+// wrote.
 type BlockReader struct {
 	r     io.Reader
-	left  uint32 // of the block at hand
+	left  uint32 // The unread bytes of the current block.
 	ended bool
 }
 
-// NewBlockReader returns a reader that takes nothing from r beyond the end of the stream.
+// NewBlockReader returns a BlockReader that never reads from r beyond the end of the stream.
 func NewBlockReader(r io.Reader) *BlockReader { return &BlockReader{r: r} }
 
 // Read implements io.Reader.
@@ -325,7 +338,7 @@ func (b *BlockReader) Read(p []byte) (int, error) {
 	return n, cut(err)
 }
 
-// cut makes the end of the input an error: the stream has one of its own.
+// noEOF converts io.EOF to io.ErrUnexpectedEOF, because a complete stream ends with its own marker.
 func cut(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF

@@ -10,11 +10,11 @@ import (
 	"stockade/raftfsm/outcome"
 )
 
-// results returns the results in Raft's response; an error if the state machine
-// has failed.
+// results extracts the entry's results from Raft's response. It returns an error if the shard is being restored, or
+// if the state machine has failed.
 func (f *inflight) results(response any) (*AppliedEntry, error) {
 	want := len(f.items) + len(f.own)
-	if response == errClosed { //nolint:errorlint // it is the state machine's own answer
+	if response == errClosed { //nolint:errorlint // The state machine returns this error unwrapped.
 		return nil, errClosed
 	}
 	applied, ok := response.(*AppliedEntry)
@@ -43,13 +43,13 @@ func (p *Proposer) run() {
 func (p *Proposer) wakeUp() {
 	select {
 	case p.wake <- struct{}{}:
-	default: // run will wake up anyway
+	default: // A wake-up is already pending.
 	}
 }
 
-// proposeNext proposes one entry. It returns false if there is none.
+// proposeNext proposes one entry. It returns false if no entry can be proposed now.
 func (p *Proposer) proposeNext() bool {
-	// Outside the lock, so that submitters don't wait for the state machine.
+	// Read the progress before locking, so that submitters do not wait for the state machine.
 	progress := p.fsm.Progress()
 	f, late := p.nextEntry(progress)
 	p.backlog.finish(late, outcome.NotApplied, outcome.Deadline)
@@ -60,13 +60,13 @@ func (p *Proposer) proposeNext() bool {
 	return true
 }
 
-// nextEntry takes queued items for the next entry, unless too many are in
-// flight. late are items past their deadline.
+// nextEntry starts an entry for queued items or for a tick. The entry is nil if there is nothing to propose, or if
+// too many entries are in flight. It also returns the items whose deadline has passed.
 func (p *Proposer) nextEntry(progress Progress) (f *inflight, late []*Item) {
 	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	inFlight := p.backlog.inFlight() // it can only fall: entries begin here
+	inFlight := p.backlog.inFlight() // The count cannot rise meanwhile, because entries start only here.
 	if !p.leading || inFlight >= p.backlog.limits.MaxInFlight {
 		return nil, nil
 	}
@@ -78,19 +78,21 @@ func (p *Proposer) nextEntry(progress Progress) (f *inflight, late []*Item) {
 		p.armTick(progress, now, inFlight)
 		return nil, late
 	}
-	f.opening, f.own = p.term.opening, p.ownCommands(progress, inFlight)
+	f.opening = p.term.opening
+	f.own = p.ownCommands(progress, inFlight)
 	p.term.opening = false
 	return f, late
 }
 
-// ownCommands are those that the proposer itself adds to an entry, before the items: an audit, to be as close as
-// possible to its checkpoint, and what brings the time for returns, a stop of sales and the rules of a new format into the state. The caller
-// holds mu.
+// ownCommands returns the commands that the proposer puts into an entry before the items. The state hash check
+// comes first, to be as close as possible to its checkpoint. The other commands bring the shard's rules version,
+// sales state and return window up to date with the cluster. The caller holds mu.
 func (p *Proposer) ownCommands(progress Progress, inFlight int) (own [][]byte) {
 	if audit := p.auditCommand(progress); audit != nil {
 		own = append(own, audit)
 	}
-	if raise := p.rulesDue(progress); raise != nil { // the first command of a new shard, which then takes keys of any age
+	// In a new shard this is the very first command, which lets the shard accept idempotency keys of any age.
+	if raise := p.rulesDue(progress); raise != nil {
 		own = append(own, raise.AppendTo(nil))
 	}
 	if turn := p.salesDue(progress); turn != 0 {
@@ -102,8 +104,10 @@ func (p *Proposer) ownCommands(progress Progress, inFlight int) (own [][]byte) {
 	return own
 }
 
-// returnsDue gives the time for returns that a shard shall have. A shorter one forgets sales for good, and what this node knows may
-// be outdated: so it only raises the time, or replaces the placeholder. Who lowers it proposes that himself.
+// wantedReturnWindow returns the return window that the shard should have, given its current one. A shorter window
+// purges receipts permanently, and this node's configuration may be stale. The proposer therefore only lengthens
+// the window, or replaces the ledger's placeholder value. The code that shortens the window proposes that change
+// itself.
 func (p *Proposer) returnsDue(kept allocator.Millis) allocator.Millis {
 	const placeholder = allocator.MaxReturnsFor
 	if p.fsm.cfg.Format() < format.Receipts {
@@ -116,8 +120,8 @@ func (p *Proposer) returnsDue(kept allocator.Millis) allocator.Millis {
 	return max(min(least, placeholder-1), kept%placeholder)
 }
 
-// rulesDue returns the command that brings the shard's rules up to the cluster's format. It returns nil if the rules
-// are up to date.
+// rulesUpgradeCommand returns the command that brings the shard's rules up to the cluster's format. It returns nil
+// if the rules are up to date.
 func (p *Proposer) rulesDue(progress Progress) allocator.Command {
 	used := p.fsm.cfg.Format()
 	rules := min(allocator.Rules(used), allocator.NewestRules)
@@ -130,7 +134,8 @@ func (p *Proposer) rulesDue(progress Progress) allocator.Command {
 	return nil
 }
 
-// salesDue gives the turn of sales that the shard has missed; 0: none.
+// missedSalesGeneration returns the cluster's sales generation if it is newer than the shard's. Otherwise it
+// returns zero.
 func (p *Proposer) salesDue(progress Progress) allocator.SalesTurn {
 	if now := p.fsm.cfg.SalesTurn; now != nil && now() > progress.SalesTurn {
 		return now()
@@ -138,8 +143,9 @@ func (p *Proposer) salesDue(progress Progress) allocator.SalesTurn {
 	return 0
 }
 
-// auditCommand returns an audit of the last checkpoint, once per checkpoint,
-// with which every replica compares its state. The caller holds mu.
+// stateHashCommand returns an encoded VerifyStateHash for the last checkpoint, which makes every replica compare
+// its state with the leader's. It returns nil if there is no checkpoint or if that one was already proposed. The
+// caller holds mu.
 func (p *Proposer) auditCommand(progress Progress) []byte {
 	if !progress.HasCheckpoint || progress.Checkpoint <= p.term.audited {
 		return nil
@@ -151,7 +157,7 @@ func (p *Proposer) auditCommand(progress Progress) []byte {
 
 // propose encodes an entry and hands it to Raft.
 func (p *Proposer) propose(f *inflight) {
-	f.times.Proposed = time.Now() // all its items are there
+	f.times.Proposed = time.Now() // The entry's items are final at this point.
 	p.encoder.Begin(p.fsm.cfg.Format(), p.clock.Stamp())
 	if f.opening {
 		p.encoder.opening()
@@ -171,7 +177,7 @@ func (p *Proposer) propose(f *inflight) {
 	go p.await(f, future)
 }
 
-// await waits for the end of an entry and completes its items.
+// awaitEntry waits until an entry is applied or fails, and then completes its items.
 func (p *Proposer) await(f *inflight, future raft.ApplyFuture) {
 	var applied *AppliedEntry
 	err := future.Error()
@@ -183,18 +189,21 @@ func (p *Proposer) await(f *inflight, future raft.ApplyFuture) {
 	}
 	c := classify(err)
 	if err == nil {
-		f.times.Applying, c.Times = applied.began, &f.times
+		f.times.Applying = applied.began
+		c.Times = &f.times
 	} else {
 		p.failed(f)
 	}
 	open := p.backlog.end(f, err == nil)
-	p.wakeUp() // before the items' callbacks, so that the next entry does not wait for them
+	// Do this before the items' callbacks, so that they do not delay the next entry.
+	p.wakeUp()
 	if open {
 		p.backlog.deliver(f, applied, c)
 	}
 }
 
-// failed delays the next tick after an entry that has failed, which may have been the term's first.
+// handleFailedEntry delays the next tick. If the failed entry was the first of the term, the next entry takes that
+// role.
 func (p *Proposer) failed(f *inflight) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -202,10 +211,11 @@ func (p *Proposer) failed(f *inflight) {
 	p.term.opening = p.term.opening || f.opening
 }
 
-// tickDue reports whether to propose an entry without commands: the first of a
-// term, one that raises the rules version, or one whose stamp lets the state expire reservations. There is no such
-// tick while an entry is in flight, because its stamp may be late enough; run
-// checks again when it has ended. The caller holds mu.
+// isTickDue reports whether to propose a tick, which is an entry without items. A tick starts a term, carries the
+// proposer's own commands, or advances log time so that reservations expire.
+//
+// Except for the start of a term, no tick is due while an entry is in flight, because that entry's timestamp may be
+// late enough. The run loop checks again when the entry has ended. The caller holds mu.
 func (p *Proposer) tickDue(progress Progress, now time.Time, inFlight int) bool {
 	if p.draining || now.Before(p.term.tickAfter) {
 		return false
@@ -213,21 +223,30 @@ func (p *Proposer) tickDue(progress Progress, now time.Time, inFlight int) bool 
 	if p.term.opening {
 		return true
 	}
-	raised := progress.ReturnsFor != 0 && p.returnsDue(progress.ReturnsFor) > progress.ReturnsFor // before the old time drops anything
-	return inFlight == 0 && (raised || p.rulesDue(progress) != nil || p.salesDue(progress) != 0 || progress.HasDue && p.clock.Until(tickAt(progress)) == 0)
+	// A longer return window must reach the shard before the current one purges any receipts.
+	raised := progress.ReturnsFor != 0 && p.returnsDue(progress.ReturnsFor) > progress.ReturnsFor
+	if inFlight != 0 {
+		return false
+	}
+	if raised || p.rulesDue(progress) != nil || p.salesDue(progress) != 0 {
+		return true
+	}
+	return progress.HasDue && p.clock.Until(tickAt(progress)) == 0
 }
 
-// tickAt is the stamp that a tick needs. It must be new, because the state does
-// only a limited amount of work per stamp.
+// nextTickTime returns the earliest useful timestamp for a tick. It is later than the current log time, because the
+// state does only a limited amount of work per timestamp.
 func tickAt(progress Progress) allocator.Millis {
 	return max(progress.Due, progress.Now+1)
 }
 
-// armTick sets or stops the timer for the next tick. Until the shard uses the newest rules it looks now and then whether the cluster has a newer
-// format, and while sales are stopped whether they were resumed. The caller holds mu.
+// armTick sets or stops the timer for the next tick. Until the shard uses the newest rules, the timer also polls
+// for a newer cluster format. While sales are stopped, it polls for their resumption. The caller holds mu.
 func (p *Proposer) armTick(progress Progress, now time.Time, inFlight int) {
 	p.ticker.Stop()
-	if p.draining || inFlight > 0 || !progress.HasDue && progress.Rules == allocator.NewestRules && !progress.SalesTurn.Stopped() && !p.term.opening {
+	needsPolling := progress.Rules != allocator.NewestRules || progress.SalesTurn.Stopped()
+	needsTick := progress.HasDue || needsPolling || p.term.opening
+	if p.draining || inFlight > 0 || !needsTick {
 		return
 	}
 	wait := p.term.tickAfter.Sub(now)

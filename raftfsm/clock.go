@@ -8,64 +8,55 @@ import (
 	"stockade/internal/platform"
 )
 
-// Log time is the allocator's only time. The leader puts a stamp on each entry,
-// and a reservation expires when a stamp is past its end. So stamps decide when
-// customers lose units that were promised to them. They can't come from wall
-// clocks, which operators and time daemons may set by any amount, and which
-// differ between machines.
+// Log time is the only time that the ledger knows. The leader puts a timestamp (a stamp) on each entry, and a
+// reservation expires when a stamp is past its expiry time. Stamps therefore decide when buyers lose reserved units.
+// They cannot come from wall clocks, which differ between machines, and which operators and time daemons may set to any
+// value.
 //
-// Stamps follow the monotonic clock, which only drifts, and goes on while the
-// machine sleeps: then log time is right when a laptop is opened again. These rules ensure that
-// a hold may live longer than promised, but never shorter:
+// Stamps follow the monotonic clock, which only drifts. That clock keeps running while the machine sleeps, so log time
+// is correct when a laptop wakes up. The following rules ensure that a reservation may last longer than its TTL, but
+// never shorter:
 //
-//  1. Every replica observes the stamps of the entries it applies. If an entry
-//     with stamp S was applied at the time m, log time is at least S plus the
-//     time since m. A follower's reading is the highest such bound by its own
-//     monotonic clock. It is late by the replication delay, and never early.
+//  1. Every replica observes the stamps of the entries that it applies. If an entry with stamp S was applied at time m,
+//     log time is at least S plus the time since m. A follower's reading is the highest such bound, by its own monotonic
+//     clock. The reading is late by the replication delay, and is never early.
 //
-//  2. Clocks drift apart. A follower with a fast clock that had extrapolated
-//     from one stamp for a month would be minutes ahead, and cut holds short by
-//     as much when it becomes leader. So followers extrapolate more slowly, by
-//     followerDiscount, which is more than two clocks can differ. Their reading
-//     stays a lower bound of the leader's log time.
+//  2. Clocks drift apart. A follower with a fast clock that extrapolated from one stamp for a month would be minutes
+//     ahead, and would shorten reservations by that much when it became leader. Followers therefore extrapolate more
+//     slowly, by followerDiscountPPM, which is more than two clocks can differ. Their reading stays a lower bound of the
+//     leader's log time.
 //
-//  3. A leader continues from its reading at the rate of its own clock. A hold
-//     that begins under one leader and ends under the next has lived at least
-//     as long as promised, by the leaders' clocks.
+//  3. A leader continues from its reading at the rate of its own clock. A reservation that starts under one leader and
+//     expires under the next has lasted at least its TTL, by the leaders' clocks.
 //
-//  4. Failovers lose time (the delays of rule 1, the discount of rule 2) and
-//     clocks drift. This would add up over years, and clients read log time in
-//     expires_at. So a leader slews its log time towards its wall clock: only
-//     forward, by at most maxSlew, and never beyond the wall clock. A wrong
-//     wall clock thus does no more harm than a drifting one, and none if it is
-//     behind.
+//  4. Failovers lose time, through the delay of rule 1 and the discount of rule 2, and clocks drift. The error would add
+//     up over years, and clients see log time in expires_at. A leader therefore slews its log time towards its wall
+//     clock: only forward, by at most maxSlewPPM, and never beyond the wall clock. A wall clock that is ahead does no
+//     more harm than a drifting one, and a wall clock that is behind does no harm.
 //
-//  5. If all replicas were down, no monotonic clock covers the gap. A leader
-//     that has heard from no other leader since its process started may jump
-//     forward, once, to the time that the wall clocks of a majority have reached,
-//     so that no minority of fast clocks can end holds early. Without the jump, a
-//     shard that was down for a night would keep its holds for another night.
+//  5. If all replicas were down, no monotonic clock covers the gap. A leader that has not had contact with another
+//     leader since its process started may jump forward once (a cold start). It jumps to the time that the wall clocks
+//     of a quorum have reached, so that a minority of fast clocks cannot expire reservations early. Without the jump, a
+//     shard that was down for a night would keep its reservations for another night.
 //
-// Stamps never go backward in one process. A new leader's may be lower than the
-// last one in the log; the allocator keeps the highest.
+// Stamps never decrease within one process. A new leader's stamp may be lower than the last one in the log, in which
+// case the ledger keeps the higher one.
 const (
-	// maxSlew is how much faster than its monotonic clock a leader's log time
-	// may run, in parts per million. Ordinary quartz clocks are specified to
-	// 20–100 ppm.
+	// maxSlewPPM is how much faster than its monotonic clock a leader's log time may run, in parts per million.
+	// Ordinary quartz clocks are specified to 20–100 ppm.
 	maxSlew = 100
-	// followerDiscount is how much slower than its monotonic clock a follower
-	// extrapolates log time, in parts per million: the error of two clocks.
+	// followerDiscountPPM is how much slower than its monotonic clock a follower extrapolates log time, in parts
+	// per million. It covers the combined error of two clocks.
 	followerDiscount = 2 * maxSlew
-	// slewStep is the shortest time for which a slew is computed: below it,
-	// integer division would lose too much.
+	// minSlewInterval is the shortest interval for which a slew is computed. For shorter intervals, integer
+	// division would lose too much precision.
 	slewStep = time.Millisecond
 
 	million = 1_000_000
 )
 
-// Wall clocks outside of these years are ignored: machines without a battery
-// start in 1970. A jump to a wrong future would be permanent, since log time
-// never goes back.
+// Wall clocks outside this range of years are ignored. A machine without a clock battery starts in 1970, and a jump
+// to a wrong future time would be permanent, because log time never goes back.
 const (
 	firstYear = 2000
 	lastYear  = 2200
@@ -74,14 +65,14 @@ const (
 // Clock reads the clocks of a machine. Implementations are safe for concurrent
 // use.
 type Clock interface {
-	// Monotonic is the time since a fixed moment, with the time that the machine
-	// slept. It never goes backward and can't be set.
+	// Monotonic returns the time since a fixed moment, including the time that the machine was asleep. It never
+	// decreases and cannot be set.
 	Monotonic() time.Duration
-	// Wall is the time of day. It can be set at any time, in either direction.
+	// Wall returns the time of day, which can be set forward or backward at any moment.
 	Wall() time.Time
 }
 
-// SystemClock is the clocks of this machine.
+// SystemClock implements Clock with the operating system's clocks.
 type SystemClock struct{}
 
 // Monotonic implements Clock.
@@ -90,29 +81,30 @@ func (SystemClock) Monotonic() time.Duration { return platform.Monotonic() }
 // Wall implements Clock.
 func (SystemClock) Wall() time.Time { return time.Now() }
 
-// LogClock makes the stamps of one replica by the rules above. All methods are
-// safe for concurrent use and don't block.
+// LogClock generates the log timestamps of one replica, following the rules at the top of clock.go. All methods are
+// safe for concurrent use and do not block.
 type LogClock struct {
 	clock Clock
 
-	mu      sync.Mutex
-	set     bool          // anchor is valid: a stamp was observed or ColdStart called
-	warm    bool          // rule 5 no longer applies
-	leading bool          // rules 3 and 4 apply instead of 2
-	anchor  time.Duration // log time at the monotonic time at, since the Unix epoch
-	at      time.Duration // monotonic
+	mu sync.Mutex
+	// A stamp was observed or a cold start happened, so baseLogTime is valid.
+	set     bool
+	warm    bool          // A cold start (rule 5) is no longer allowed.
+	leading bool          // Rules 3 and 4 apply instead of rule 2.
+	anchor  time.Duration // The log time since the Unix epoch at the moment baseMonotonic.
+	at      time.Duration // A reading of the monotonic clock.
 	last    allocator.Millis
 }
 
-// NewLogClock returns a clock without observations.
+// NewLogClock returns a log clock that has not observed any stamp.
 func NewLogClock(c Clock) *LogClock {
 	return &LogClock{clock: c}
 }
 
-// Observe records that log time has reached stamp. live means that stamp is the
-// current reading of a warm replica, which rules out a cold start. It must be
-// false for the stamps of applied entries, which may be old. The stamp 0 of an
-// empty state is ignored.
+// Observe records that log time has reached stamp. It ignores the stamp 0 of an empty state.
+//
+// Pass live as true only if stamp is the current reading of a warm replica (see Reading), which rules out a cold
+// start. It must be false for the stamps of applied entries, because those may be old.
 func (c *LogClock) Observe(stamp allocator.Millis, live bool) {
 	if stamp <= 0 {
 		return
@@ -125,11 +117,11 @@ func (c *LogClock) Observe(stamp allocator.Millis, live bool) {
 	c.raise(time.Duration(stamp)*time.Millisecond, c.clock.Monotonic())
 }
 
-// ColdStart lets the clock jump forward to wall, at most once, unless it has
-// observed a live leader since the process started. The caller passes the time that
-// the wall clocks of a majority have reached; one that is not Plausible is ignored. It
-// reports whether the clock jumped. Call it after each election win, before
-// Proposer.Start.
+// ColdStart lets the clock jump forward to wall, and reports whether it jumped. It has an effect at most once, and
+// none if the clock has observed a live reading since the process started.
+//
+// The caller passes the time that the wall clocks of a quorum have reached. An implausible time is ignored. Call
+// ColdStart after each election win, before Proposer.Start.
 func (c *LogClock) ColdStart(wall time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -140,17 +132,15 @@ func (c *LogClock) ColdStart(wall time.Time) bool {
 	return c.raise(time.Duration(wall.UnixMilli())*time.Millisecond, c.clock.Monotonic())
 }
 
-// Reading returns a lower bound of log time, and whether a cold start is ruled
-// out. Another replica that is about to cold-start may observe the reading of a
-// warm one as live.
+// Reading returns a lower bound of log time, and whether the clock is warm, which means that a cold start is ruled
+// out. A replica that is about to cold-start may pass the reading of a warm replica to Observe as live.
 func (c *LogClock) Reading() (now allocator.Millis, warm bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return toMillis(c.read(c.clock.Monotonic())), c.warm
 }
 
-// Stamp returns the stamp for an entry proposed now. Only the leader may call
-// it, after Lead.
+// Stamp returns the timestamp for an entry that is proposed now. Only the leader may call it, after BecomeLeader.
 func (c *LogClock) Stamp() allocator.Millis {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -162,7 +152,7 @@ func (c *LogClock) Stamp() allocator.Millis {
 	return c.last
 }
 
-// Until returns the time until stamps reach t; 0 if they have.
+// Until returns how long it takes until log time reaches t. It returns zero if log time has reached t.
 func (c *LogClock) Until(t allocator.Millis) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -172,8 +162,8 @@ func (c *LogClock) Until(t allocator.Millis) time.Duration {
 	return max(0, time.Duration(t)*time.Millisecond-c.read(c.clock.Monotonic()))
 }
 
-// Lead makes the clock run at the leader's rate. It returns false, and does
-// nothing, if no stamp was observed and ColdStart was not called.
+// BecomeLeader makes the clock run at the leader's rate. It returns false and does nothing if the clock has neither
+// observed a stamp nor done a cold start.
 func (c *LogClock) Lead() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -183,7 +173,7 @@ func (c *LogClock) Lead() bool {
 	return c.set
 }
 
-// Follow makes the clock run at a follower's rate again.
+// BecomeFollower makes the clock run at a follower's rate again.
 func (c *LogClock) Follow() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -192,14 +182,15 @@ func (c *LogClock) Follow() {
 	}
 }
 
-// rebase changes the rate without changing the reading.
+// setLeading switches between the leader's and the follower's rate without changing the current reading.
 func (c *LogClock) rebase(leading bool) {
 	at := c.clock.Monotonic()
 	c.anchor, c.at = c.read(at), at
 	c.leading = leading
 }
 
-// raise moves the anchor to t if that is ahead of the reading.
+// advanceTo sets log time to t at the monotonic time at, if t is later than the current reading. It reports whether
+// it changed the clock.
 func (c *LogClock) raise(t, at time.Duration) bool {
 	if c.set && t <= c.read(at) {
 		return false
@@ -209,7 +200,7 @@ func (c *LogClock) raise(t, at time.Duration) bool {
 	return true
 }
 
-// read extrapolates from the anchor to the monotonic time at.
+// readAt extrapolates log time to the monotonic time at.
 func (c *LogClock) read(at time.Duration) time.Duration {
 	if !c.set {
 		return 0
@@ -221,7 +212,7 @@ func (c *LogClock) read(at time.Duration) time.Duration {
 	return c.anchor + passed
 }
 
-// slewed is the leader's reading with the slew of rule 4.
+// slewedReadingAt returns the leader's log time at the monotonic time at, including the slew of rule 4.
 func (c *LogClock) slewed(at time.Duration) time.Duration {
 	now := c.read(at)
 	wall := c.clock.Wall()
@@ -232,14 +223,15 @@ func (c *LogClock) slewed(at time.Duration) time.Duration {
 	return now + max(0, min(ahead, ppm(at-c.at, maxSlew)))
 }
 
-// Plausible reports whether a wall clock seems to have been set.
+// IsPlausibleWallTime reports whether a wall clock seems to have been set, because its year is in the accepted
+// range.
 func Plausible(wall time.Time) bool {
 	year := wall.UTC().Year()
 	return year >= firstYear && year < lastYear
 }
 
-// ppm returns parts millionths of d. It does not overflow for years, and loses
-// at most parts nanoseconds.
+// ppm returns the given number of millionths of d. It does not overflow for durations of years, and its rounding
+// error is at most parts nanoseconds.
 func ppm(d time.Duration, parts int64) time.Duration {
 	if d < time.Hour {
 		return d * time.Duration(parts) / million
@@ -247,7 +239,7 @@ func ppm(d time.Duration, parts int64) time.Duration {
 	return d / million * time.Duration(parts)
 }
 
-// toMillis rounds down, since log time must have reached a stamp.
+// toMillis converts a duration to milliseconds. It rounds down, because a stamp must not be ahead of log time.
 func toMillis(d time.Duration) allocator.Millis {
 	return allocator.Millis(d / time.Millisecond)
 }

@@ -1,20 +1,14 @@
-// Package raftfsm puts one shard's allocator behind Raft.
+// Package raftfsm connects the ledger of one shard to Raft. It contains:
 //
-// It has everything between the two:
+//   - The versioned and checksummed formats of log entries (entry.go), snapshots (snapshot.go) and backups (backup.go).
+//   - FSM, which wraps the ledger as a raft.FSM (fsm.go).
+//   - LogClock, which generates the timestamps of log entries, the ledger's only source of time (clock.go).
+//   - Proposer, which batches commands into an entry while earlier entries are being committed (proposer.go and
+//     batching.go). It tracks the unfinished commands (pending.go), and reports for each whether it was applied, was not
+//     applied, or has an unknown outcome (outcome.go).
 //
-//   - the log entry format (entry.go) and the snapshot format (snapshot.go),
-//     both versioned and checksummed;
-//   - FSM, the allocator as a raft.FSM (fsm.go);
-//   - LogClock, which makes the stamps, the allocator's only time (clock.go);
-//   - Proposer, which collects commands into an entry while others commit
-//     (proposer.go, batching.go), and reports whether each was applied, was not
-//     applied, or is unknown (outcome.go). Those that wait are in its backlog
-//     (backlog.go).
+// Each replica has one FSM, one LogClock and one Proposer. Package shard handles nodes, peers, storage and elections.
 //
-// Each replica has one FSM, one LogClock and one Proposer. Package shard does
-// the rest: nodes, peers, stores and elections.
-//
-// Goroutines: a Proposer runs one that forms entries and one per entry in flight
-// that waits for its end; its two timers run their functions on goroutines of
-// their own. FSM and LogClock start none: Raft calls the FSM.
+// A Proposer runs one goroutine that builds entries, and one goroutine for each entry in flight. Its two timers run
+// their functions on goroutines of their own. FSM and LogClock start no goroutines, because Raft calls the FSM.
 package raftfsm

@@ -10,46 +10,46 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// Each log entry begins with a head. All integers are little-endian.
+// Each log entry starts with a header. All integers are little-endian.
 //
 //	0   kind      1 byte
 //	1   format    1 byte, see package format
 //	2   checksum  4 bytes, CRC-32C of all other bytes
 //
-// It has the same meaning in every format. So the checksum is verified before the format is used, and
-// a damaged one is not reported as a newer one.
+// The header has the same layout in every format. The checksum can therefore be verified before the format number is
+// used, so that a corrupt entry is not mistaken for an entry from a newer release.
 const (
 	kindCommands = 0xE5
-	kindOpening  = 0xE6 // commands too, the first of a leader's term
-	kindRecord   = 0xEC // see Record
-	kindRestore  = 0xED // see Restore
+	kindOpening  = 0xE6 // Like kindCommands, but the first entry of a leader's term.
+	kindRecord   = 0xEC // See MetaRecord.
+	kindRestore  = 0xED // See ShardRestore.
 
 	entryChecksumAt = 2
 	entryHeadLen    = 6
 )
 
-// An entry of commands is a batch under one stamp. After the head:
+// A commands entry is a batch of commands with one timestamp. These fields follow the header:
 //
 //	6   stamp     8 bytes, allocator.Millis
 //	14  count     4 bytes
 //	18  commands  count times: length (4 bytes, not 0), command
 //
-// The first one of a term has a kind of its own since format 4. There the ids of reservations leave out
-// all that an earlier leader may have given: if a majority of the replicas came back from old copies of
-// their disks, it gave some that the log does not know.
+// Since format 4, the first entry of a term has the kind kindTermStart. That entry makes the ledger skip all reservation
+// IDs that an earlier leader may have issued. If a quorum of replicas was restored from old disk images, an earlier
+// leader has issued IDs that are missing from the log.
 const (
 	entryCountAt    = 14
 	entryCommandsAt = 18
-	entryPrefixLen  = 4 // length of one command
+	entryPrefixLen  = 4 // The length prefix of one command.
 
 	openingFormat format.Version = 4
 )
 
-// ErrEntryDamaged: the bytes are not what was written. After this error, or format.ErrUnknown, the
-// replica can't continue.
+// ErrEntryDamaged means that a log entry is corrupt. A replica cannot continue after this error or after
+// format.ErrUnknown.
 var ErrEntryDamaged = errors.New("log entry is corrupt")
 
-// castagnoli has hardware support on common processors.
+// castagnoli is the CRC-32C table. Common CPUs compute this checksum in hardware.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // EntryEncoder encodes log entries in a buffer that it reuses. Not safe for
@@ -64,10 +64,10 @@ func (e *EntryEncoder) Begin(f format.Version, stamp allocator.Millis) {
 	e.count = 0
 	e.buf = appendHead(e.buf[:0], kindCommands, f)
 	e.buf = binary.LittleEndian.AppendUint64(e.buf, uint64(stamp))
-	e.buf = append(e.buf, 0, 0, 0, 0) // the count, set by Finish
+	e.buf = append(e.buf, 0, 0, 0, 0) // Finish sets the count.
 }
 
-// opening marks the entry as the first one of a term, if its format knows that.
+// markTermStart marks the entry as the first one of a term, if the entry's format supports that.
 func (e *EntryEncoder) opening() {
 	if format.Version(e.buf[1]) >= openingFormat {
 		e.buf[0] = kindOpening
@@ -81,8 +81,7 @@ func (e *EntryEncoder) Add(command []byte) {
 	e.buf = append(e.buf, command...)
 }
 
-// Finish returns the entry in memory of its own, because Raft caches it and
-// hands it to other goroutines.
+// Finish returns the entry in newly allocated memory, because Raft caches it and passes it to other goroutines.
 func (e *EntryEncoder) Finish() []byte {
 	entry := make([]byte, len(e.buf))
 	copy(entry, e.buf)
@@ -90,19 +89,19 @@ func (e *EntryEncoder) Finish() []byte {
 	return sealEntry(entry)
 }
 
-// appendHead begins an entry, which sealEntry ends.
+// appendEntryHeader appends an entry's header with an empty checksum, which sealEntry fills in.
 func appendHead(b []byte, kind byte, f format.Version) []byte {
 	return append(b, kind, byte(f), 0, 0, 0, 0)
 }
 
-// sealEntry sets the checksum.
+// sealEntry writes the checksum into the header of a complete entry, and returns the entry.
 func sealEntry(b []byte) []byte {
 	binary.LittleEndian.PutUint32(b[entryChecksumAt:], entryChecksum(b))
 	return b
 }
 
-// checkEntry verifies an entry's head, and with it all bytes. Errors wrap ErrEntryDamaged, or
-// format.ErrUnknown if the format is newer than newest.
+// checkEntry verifies an entry's checksum and format. An error wraps ErrEntryDamaged, or format.ErrUnknown if the
+// entry's format is newer than newest.
 func checkEntry(b []byte, newest format.Version) error {
 	if len(b) < entryHeadLen {
 		return fmt.Errorf("%w: %d bytes is shorter than the %d-byte header", ErrEntryDamaged, len(b), entryHeadLen)
@@ -116,11 +115,12 @@ func checkEntry(b []byte, newest format.Version) error {
 // Entry is a decoded log entry. It points into the bytes it was decoded from.
 type Entry struct {
 	Stamp allocator.Millis
-	Count int    // commands in the entry
-	rest  []byte // commands not yet returned by Next
+	Count int    // The number of commands in the entry.
+	rest  []byte // The commands that Next has not returned yet.
 }
 
-// EntryKind names what the data of a log entry are: the commands that DecodeEntry reads, or else.
+// EntryKind returns a name for the kind of a log entry: "commands" if DecodeEntry can read it, "record" for a
+// MetaRecord, and "unknown" otherwise.
 func EntryKind(data []byte) string {
 	switch {
 	case isCommands(data):
@@ -135,9 +135,8 @@ func isCommands(entry []byte) bool {
 	return len(entry) > 0 && (entry[0] == kindCommands || entry[0] == kindOpening)
 }
 
-// DecodeEntry verifies all of b first, so that a damaged entry is never applied
-// in part. It allocates nothing, and the entry points into b. Errors wrap
-// ErrEntryDamaged or format.ErrUnknown.
+// DecodeEntry decodes a commands entry. It verifies all of b first, so that a corrupt entry is never partially
+// applied. It allocates nothing, and the result points into b. An error wraps ErrEntryDamaged or format.ErrUnknown.
 func DecodeEntry(b []byte) (Entry, error) {
 	if err := checkEntry(b, format.Newest); err != nil {
 		return Entry{}, err
@@ -162,7 +161,7 @@ func decodeCommands(b []byte) (Entry, error) {
 	return e, nil
 }
 
-// Next returns the next command, and false after the last.
+// Next returns the next command. It returns false if there are no more.
 func (e *Entry) Next() ([]byte, bool) {
 	if len(e.rest) == 0 {
 		return nil, false
@@ -173,7 +172,7 @@ func (e *Entry) Next() ([]byte, bool) {
 	return command, true
 }
 
-// chunk appends the next commands to an empty list until it is full.
+// nextCommands appends the entry's next commands to a slice until the slice is at its capacity or the entry ends.
 func (e *Entry) chunk(commands [][]byte) [][]byte {
 	for len(commands) < cap(commands) {
 		command, ok := e.Next()
@@ -185,8 +184,7 @@ func (e *Entry) chunk(commands [][]byte) [][]byte {
 	return commands
 }
 
-// checkCommands checks that there are exactly count commands of valid length,
-// and nothing after them.
+// checkCommands verifies that b contains exactly count commands of valid length, and nothing else.
 func checkCommands(b []byte, count uint32) error {
 	for i := range count {
 		if len(b) < entryPrefixLen {
@@ -195,7 +193,8 @@ func checkCommands(b []byte, count uint32) error {
 		n := binary.LittleEndian.Uint32(b)
 		b = b[entryPrefixLen:]
 		if n == 0 || n > allocator.MaxCommandLen || int(n) > len(b) {
-			return fmt.Errorf("%w: command %d of %d declares %d bytes, but only %d remain", ErrEntryDamaged, i, count, n, len(b))
+			return fmt.Errorf("%w: command %d of %d declares %d bytes, but only %d remain",
+				ErrEntryDamaged, i, count, n, len(b))
 		}
 		b = b[n:]
 	}
@@ -205,7 +204,7 @@ func checkCommands(b []byte, count uint32) error {
 	return nil
 }
 
-// entryChecksum covers everything but the checksum itself.
+// entryChecksum computes the CRC-32C of all bytes of an entry except its checksum field.
 func entryChecksum(b []byte) uint32 {
 	sum := crc32.Update(0, castagnoli, b[:entryChecksumAt])
 	return crc32.Update(sum, castagnoli, b[entryHeadLen:])

@@ -11,7 +11,7 @@ import (
 // frameWriter writes data in checksummed frames.
 type frameWriter struct {
 	w       io.Writer
-	buf     []byte // the current frame: room for its header, then payload
+	buf     []byte // The current frame: space for its header, followed by the payload.
 	frames  uint64
 	bytes   uint64
 	written int64
@@ -37,14 +37,14 @@ func (f *frameWriter) Write(p []byte) (int, error) {
 	return total, nil
 }
 
-// record writes the record, which must come first.
+// writeMetaRecord writes a frame with the meta record, which must be the first frame.
 func (f *frameWriter) record(r Record) error {
 	f.buf = binary.LittleEndian.AppendUint64(f.buf, r.Revision)
 	f.buf = append(f.buf, r.Content...)
 	return f.flush(frameRecord)
 }
 
-// terms writes the terms, which only the record may precede.
+// writeTerms writes a frame with the log terms. Only the meta record may precede that frame.
 func (f *frameWriter) terms(t Terms) error {
 	f.buf = t.appendTo(f.buf)
 	return f.flush(frameTerms)
@@ -79,8 +79,7 @@ func (f *frameWriter) flush(kind byte) error {
 	return nil
 }
 
-// frameChecksum covers the frame's number and everything in the frame except the
-// checksum.
+// frameChecksum computes the CRC-32C of a frame's number and of all bytes of the frame except its checksum field.
 func frameChecksum(number uint64, frame []byte) uint32 {
 	var n [8]byte
 	binary.LittleEndian.PutUint64(n[:], number)
@@ -89,13 +88,14 @@ func frameChecksum(number uint64, frame []byte) uint32 {
 	return crc32.Update(sum, castagnoli, frame[frameHeaderLen:])
 }
 
-// source reads a snapshot and counts its bytes.
+// offsetReader reads a snapshot and tracks the offset, for error messages.
 type source struct {
 	r      io.Reader
 	offset int64
 }
 
-// full fills b. If the input ends within b, the snapshot is damaged.
+// readFull fills b. If the input ends early, it returns ErrSnapshotDamaged with a message that names the truncated
+// part.
 func (s *source) full(b []byte, what string) error {
 	n, err := io.ReadFull(s.r, b)
 	s.offset += int64(n)
@@ -108,18 +108,18 @@ func (s *source) full(b []byte, what string) error {
 	return fmt.Errorf("read snapshot at byte %d: %w", s.offset, err)
 }
 
-// frameReader returns the data of a frameWriter, one verified frame at a time.
-// It returns io.EOF only after a valid end frame with nothing behind it.
+// frameReader reads the data that a frameWriter wrote, and verifies each frame before it returns the frame's data.
+// It returns io.EOF only after a valid end frame that is followed by nothing.
 type frameReader struct {
 	src     *source
-	buf     []byte // the current frame, header included
-	payload []byte // its unread part
+	buf     []byte // The current frame, including its header.
+	payload []byte // The unread part of the current frame.
 	frames  uint64
 	bytes   uint64
 	record  Record
 	terms   Terms
-	ended   bool  // the end frame was verified, and nothing follows
-	err     error // sticky
+	ended   bool  // The end frame was verified, and nothing follows it.
+	err     error // The first error, which all later reads return.
 }
 
 // Read implements io.Reader.
@@ -154,14 +154,15 @@ func (f *frameReader) fill() error {
 	return f.err
 }
 
-// next reads one frame.
+// readFrame reads, verifies and interprets the next frame.
 func (f *frameReader) next() error {
 	start := f.src.offset
 	if err := f.load(start); err != nil {
 		return err
 	}
 	if want, got := binary.LittleEndian.Uint32(f.buf[5:]), frameChecksum(f.frames, f.buf); want != got {
-		return fmt.Errorf("%w: at byte %d: checksum of frame %d is %08x, computed %08x", ErrSnapshotDamaged, start, f.frames, want, got)
+		return fmt.Errorf("%w: at byte %d: checksum of frame %d is %08x, computed %08x",
+			ErrSnapshotDamaged, start, f.frames, want, got)
 	}
 	payload := f.buf[frameHeaderLen:]
 	switch kind := f.buf[0]; {
@@ -174,14 +175,15 @@ func (f *frameReader) next() error {
 	case kind == frameEnd && len(payload) == endPayloadLen:
 		return f.end(start, payload)
 	default:
-		return fmt.Errorf("%w: at byte %d: unexpected frame of kind %d with %d bytes", ErrSnapshotDamaged, start, kind, len(payload))
+		return fmt.Errorf("%w: at byte %d: unexpected frame of kind %d with %d bytes",
+			ErrSnapshotDamaged, start, kind, len(payload))
 	}
 	f.frames++
 	f.bytes += uint64(len(payload))
 	return nil
 }
 
-// load reads a frame that begins at start into buf.
+// loadFrame reads the bytes of the next frame into buf. The offset start is used only in error messages.
 func (f *frameReader) load(start int64) error {
 	if f.buf == nil {
 		f.buf = make([]byte, frameHeaderLen, frameHeaderLen+writeFrame)
@@ -192,7 +194,8 @@ func (f *frameReader) load(start int64) error {
 	}
 	claimed := binary.LittleEndian.Uint32(f.buf[1:])
 	if claimed > maxFrame {
-		return fmt.Errorf("%w: at byte %d: frame %d declares %d bytes, but the limit is %d", ErrSnapshotDamaged, start, f.frames, claimed, maxFrame)
+		return fmt.Errorf("%w: at byte %d: frame %d declares %d bytes, but the limit is %d",
+			ErrSnapshotDamaged, start, f.frames, claimed, maxFrame)
 	}
 	n := int(claimed)
 	if need := frameHeaderLen + n; need > cap(f.buf) {
@@ -202,7 +205,7 @@ func (f *frameReader) load(start int64) error {
 	return f.src.full(f.buf[frameHeaderLen:], "frame")
 }
 
-// end verifies the totals in the end frame, and that nothing follows.
+// verifyEnd verifies the totals in the end frame, and that no data follows that frame.
 func (f *frameReader) end(start int64, payload []byte) error {
 	frames, bytes := binary.LittleEndian.Uint64(payload), binary.LittleEndian.Uint64(payload[8:])
 	if frames != f.frames || bytes != f.bytes {

@@ -19,71 +19,73 @@ import (
 
 // Errors of FSM.Restore and FSM.Snapshot.
 var (
-	// ErrSnapshotForeign: the snapshot is of another cluster or shard, or of a shard with other
-	// settings.
+	// ErrSnapshotForeign means that a snapshot belongs to another cluster or shard, or has incompatible settings.
 	ErrSnapshotForeign = errors.New("snapshot does not match this shard")
-	// ErrFailed: the state machine has stopped after an error, which it reported to Fatal.
+	// ErrFSMFailed means that the state machine has stopped after an error, which it reported to FSMConfig.Fatal.
 	ErrFailed = errors.New("state machine has failed")
 )
 
-// errLogForeign: the log does not continue the state.
+// errLogDiverged means that a log entry's term contradicts the entries that the state has already applied.
 var errLogForeign = errors.New("log does not follow on from the state")
 
 // FSMConfig configures an FSM. It must not change afterwards.
 type FSMConfig struct {
-	ClusterID string                // stored in snapshots; those of other clusters are refused
-	Allocator ledger.Config         // of the shard; that in a snapshot must fit
-	Format    func() format.Version // that the cluster uses now
-	Newest    format.Version        // that can be read
-	Clock     *LogClock             // observes the stamps that are applied
+	ClusterID string                // Stored in snapshots. Snapshots of other clusters are rejected.
+	Allocator ledger.Config         // The shard's settings. A snapshot's settings must be compatible.
+	Format    func() format.Version // Returns the format that the cluster currently uses.
+	Newest    format.Version        // The newest format that this node can read.
+	Clock     *LogClock             // Observes the stamp of each applied entry.
 	Metrics   *Metrics
-	// Events is told what each entry has changed. Optional.
+	// Events receives the events of each applied entry. Optional.
 	Events *events.Log
-	// OnApplied is called after each applied batch and restored snapshot, with the index reached.
-	// It runs on Raft's goroutine and must not block. Optional.
+	// OnApplied is called with the last applied index after each applied batch and each restored snapshot. It runs
+	// on Raft's goroutine and must not block. Optional.
 	OnApplied func(index uint64)
-	// Selling reads in the record how many shards decide reservations (ledger.State.Split). Optional.
+	// ActiveShards extracts the number of active shards from the meta record, for ledger.State.Split. Optional.
 	Selling func(Record) int
-	// SalesTurn is that of the cluster now, which the leader brings into the log before anything else. Optional.
+	// SalesGeneration returns the cluster's current sales generation. The leader writes a newer generation to the
+	// log before any client command. Optional.
 	SalesTurn func() allocator.SalesTurn
-	// ReturnsFor is the time for returns that somebody has set for the cluster; 0: nobody has. Optional.
+	// ReturnWindow returns the return window that an operator has set for the cluster, or zero if none is set.
+	// Optional.
 	ReturnsFor func() allocator.Millis
-	// OnRecord is called with the record when it may have changed, like OnApplied. Optional.
+	// OnMetaRecord is called whenever the meta record may have changed. It runs on Raft's goroutine and must not
+	// block. Optional.
 	OnRecord func(Record)
 
-	// Fatal is called at most once, when the state can't be used any more: after a bug, with a
-	// damaged log, or if the replica differs from its leader. In production it ends the process. If
-	// it returns, the FSM applies nothing from then on.
+	// Fatal is called at most once, when the state becomes unusable because of a bug, a corrupt log, or a state
+	// hash that differs from the leader's. In production it exits the process. If it returns, the FSM applies no
+	// more entries.
 	Fatal func(error)
 }
 
-// FSM is a shard's allocator as a raft.BatchingFSM. Raft calls Apply, ApplyBatch, Snapshot and
-// Restore from one goroutine; the other methods are safe for concurrent use.
+// FSM wraps a shard's ledger as a raft.BatchingFSM. Raft calls Apply, ApplyBatch, Snapshot and Restore from one
+// goroutine. The other methods are safe for concurrent use.
 type FSM struct {
 	cfg     FSMConfig
-	awaited atomic.Int32 // entries of this process whose results somebody waits for
-	closed  atomic.Bool  // a backup is being restored into the shard; see restoring
+	awaited atomic.Int32 // The number of entries from this process whose results are awaited.
+	closed  atomic.Bool  // Mirrors restore, so that IsRestoring needs no lock.
 
 	listing listing
 
-	// mu guards what follows. Readers hold it shared. Lock order: mu, then the
-	// clock's lock. Never call out while holding it.
+	// mu guards the following fields. Readers take a shared lock. Take mu before the clock's lock. Do not call
+	// OnApplied, OnMetaRecord or Fatal while holding it.
 	mu        sync.RWMutex
 	state     *ledger.State
 	record    Record
 	restoring restoring
-	index     uint64 // of the last command or configuration entry that is applied
+	index     uint64 // The index of the last applied command or configuration entry.
 	term      uint64
-	terms     Terms // up to that entry
+	terms     Terms // The terms of the entries up to index.
 	failed    bool
-	scratch   []byte                   // results without a waiting caller
-	chunk     [ledger.WarmBatch][]byte // commands of the current entry
-	hint      int                      // size of the last kept results
+	scratch   []byte                   // A reusable buffer for results that no caller awaits.
+	chunk     [ledger.WarmBatch][]byte // A reusable buffer for commands of the current entry.
+	hint      int                      // The size of the last results that were returned to a caller.
 
 	published published
 }
 
-// published is for those who must not wait for a batch to be applied.
+// progressCache has its own lock, so that callers can read the Progress without waiting for a batch to be applied.
 type published struct {
 	mu       sync.Mutex
 	progress Progress
@@ -91,26 +93,27 @@ type published struct {
 
 var _ raft.BatchingFSM = (*FSM)(nil)
 
-// Progress is what has been applied, and what is to come.
+// Progress describes what the state machine has applied, and when it next has scheduled work.
 type Progress struct {
-	// Index is that of the last command or configuration entry applied, and Term its term. Raft does
-	// not pass its other entries (barriers, no-ops) to a state machine.
+	// Index and Term identify the last applied command or configuration entry. Raft does not pass its other entries
+	// (barriers and no-ops) to a state machine.
 	Index, Term uint64
 
-	Now allocator.Millis
+	Now allocator.Millis // The log time.
 
-	Due    allocator.Millis // when the state next has something to do, if HasDue
+	Due    allocator.Millis // The log time of the next scheduled work, if HasDue is set.
 	HasDue bool
 
-	Commands uint64 // commands applied since the shard began
-	Hash     uint64 // rolling hash after them
+	Commands uint64 // The number of commands applied since the shard was created.
+	Hash     uint64 // The state hash after those commands.
 
-	Checkpoint     uint64 // commands applied at the last checkpoint, if HasCheckpoint
-	CheckpointHash uint64 // rolling hash there
+	// The value of Commands at the last state hash checkpoint, if HasCheckpoint is set.
+	Checkpoint     uint64
+	CheckpointHash uint64 // The state hash at that checkpoint.
 	HasCheckpoint  bool
 
-	ReturnsFor allocator.Millis // how long sold units can be returned; 0: see allocator.KeepReceipts
-	Facts      bool             // see allocator.BeginFacts
+	ReturnsFor allocator.Millis // Zero until the first allocator.SetReturnWindow command.
+	Facts      bool             // The shard applies the rules of format 5.
 	Rules      allocator.Rules
 	SalesTurn  allocator.SalesTurn
 }
@@ -121,7 +124,8 @@ func NewFSM(cfg FSMConfig) (*FSM, error) {
 		return nil, errors.New("new state machine: Format, Clock, Metrics and Fatal are required")
 	}
 	if cfg.ClusterID == "" || len(cfg.ClusterID) > MaxClusterIDLen {
-		return nil, fmt.Errorf("new state machine: cluster ID has %d bytes, must have 1 to %d", len(cfg.ClusterID), MaxClusterIDLen)
+		return nil, fmt.Errorf("new state machine: cluster ID has %d bytes, must have 1 to %d",
+			len(cfg.ClusterID), MaxClusterIDLen)
 	}
 	state, err := ledger.New(cfg.Allocator)
 	if err != nil {
@@ -130,22 +134,22 @@ func NewFSM(cfg FSMConfig) (*FSM, error) {
 	return &FSM{cfg: cfg, state: state}, nil
 }
 
-// AppliedEntry is the response to an entry, with the results of its commands. Its methods are safe
-// for concurrent use.
+// AppliedEntry is the state machine's response to a commands entry. It contains the result of each command. Its
+// methods are safe for concurrent use.
 type AppliedEntry struct {
-	Index uint64           // of the entry
-	Stamp allocator.Millis // log time after the entry's stamp
+	Index uint64           // The entry's log index.
+	Stamp allocator.Millis // The log time after the entry's stamp was applied.
 
 	began   time.Time
 	results []byte
-	ends    []uint32 // where each result ends
+	ends    []uint32 // The end offset of each result in results.
 }
 
-// Len is the number of results: the number of commands in the entry.
+// Len returns the number of results, which equals the number of commands in the entry.
 func (a *AppliedEntry) Len() int { return len(a.ends) }
 
-// Result is the encoded allocator.Result of command i. It must not be changed, and keeps the
-// results of the whole entry in memory.
+// Result returns the encoded allocator.Result of command i. The caller must not modify it. Keeping the slice keeps
+// the results of the whole entry in memory.
 func (a *AppliedEntry) Result(i int) []byte {
 	start := uint32(0)
 	if i > 0 {
@@ -154,14 +158,17 @@ func (a *AppliedEntry) Result(i int) []byte {
 	return a.results[start:a.ends[i]:a.ends[i]]
 }
 
-// Apply implements raft.FSM. Raft uses ApplyBatch instead, but for recovery.
+// Apply implements raft.FSM. Raft calls it only during cluster recovery, and otherwise calls ApplyBatch.
 func (f *FSM) Apply(log *raft.Log) any {
 	return f.ApplyBatch([]*raft.Log{log})[0]
 }
 
-// ApplyBatch implements raft.BatchingFSM. The response to an entry is an *AppliedEntry; errClosed if
-// its commands were not applied; the Record now in force if it was to change that; a stepAnswer if it is
-// part of the restore of a backup; or nil when it is no command or nobody in this process waits.
+// ApplyBatch implements raft.BatchingFSM. The response to each entry is one of the following:
+//   - An *AppliedEntry for a commands entry, or nil if no caller in this process awaits any results.
+//   - errRestoring for a commands entry that was skipped because a backup is being restored.
+//   - The current MetaRecord for an entry that tries to change it.
+//   - A restoreStepResult for a step of a restore.
+//   - nil for an entry that is not a Raft command, or that was already applied.
 func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	responses := make([]any, len(logs))
 	if f.stopped() {
@@ -172,7 +179,8 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	for i, log := range logs {
 		response, err := f.applyEntry(log)
 		if err != nil {
-			f.fail(fmt.Errorf("shard %d: apply log entry %d of term %d: %w", f.cfg.Allocator.Shard, log.Index, log.Term, err))
+			shard := f.cfg.Allocator.Shard
+			f.fail(fmt.Errorf("shard %d: apply log entry %d of term %d: %w", shard, log.Index, log.Term, err))
 			return responses
 		}
 		responses[i] = response
@@ -201,18 +209,21 @@ func (f *FSM) applyEntry(log *raft.Log) (response any, err error) {
 	if skip || err != nil {
 		return nil, err
 	}
-	// Configuration entries count: the index says how far the log was followed.
+	// Configuration entries advance the index too, because it shows how much of the log the replica has processed.
 	if log.Type == raft.LogCommand {
 		if response, err = f.applyCommand(log); err != nil {
 			return nil, err
 		}
 	}
-	f.index, f.term, f.terms = log.Index, log.Term, f.terms.add(log.Index, log.Term)
+	f.index = log.Index
+	f.term = log.Term
+	f.terms = f.terms.add(log.Index, log.Term)
 	f.cfg.Events.Add(log.Index, nil)
 	return response, nil
 }
 
-// applyCommand applies the content of an entry. The caller holds mu.
+// applyEntryData verifies the data of a Raft command entry and applies it according to its kind. The caller holds
+// mu.
 func (f *FSM) applyCommand(log *raft.Log) (response any, err error) {
 	if err := checkEntry(log.Data, f.cfg.Newest); err != nil {
 		return nil, err
@@ -221,7 +232,7 @@ func (f *FSM) applyCommand(log *raft.Log) (response any, err error) {
 	case log.Data[0] == kindRecord:
 		return f.applyRecord(log.Data)
 	case log.Data[0] == kindRestore:
-		f.cfg.Events.Reset(log.Index) // the state is replaced
+		f.cfg.Events.Reset(log.Index) // A restore replaces the state.
 		return f.applyRestore(log.Data)
 	case f.restoring.number != 0:
 		return errClosed, nil
@@ -229,9 +240,9 @@ func (f *FSM) applyCommand(log *raft.Log) (response any, err error) {
 	return f.applyCommands(log)
 }
 
-// position reports whether the state already has the entry, since a snapshot may be newer than the
-// start of the log. An entry with an old index and a later term belongs to a different history:
-// skipping it would lose acknowledged commands.
+// isAlreadyApplied reports whether the state already includes the entry, which happens when a snapshot is newer
+// than the start of the log. It returns an error if the entry's term contradicts the state. For example, an entry
+// with an old index and a later term belongs to a diverged log, and skipping it would lose acknowledged commands.
 func (f *FSM) position(log *raft.Log) (skip bool, err error) {
 	old := log.Index <= f.index
 	if old && log.Term > f.term || !old && log.Term < f.term {
@@ -240,8 +251,8 @@ func (f *FSM) position(log *raft.Log) (skip bool, err error) {
 	return old, nil
 }
 
-// applyCommands applies the commands of an entry. The response is an *AppliedEntry if somebody may
-// wait for it, else nil. The caller holds mu.
+// applyCommands applies a commands entry. The response is an *AppliedEntry if a caller may be waiting for it, and
+// nil otherwise. The caller holds mu.
 func (f *FSM) applyCommands(log *raft.Log) (response any, err error) {
 	began := time.Now()
 	entry, err := decodeCommands(log.Data)
@@ -254,8 +265,8 @@ func (f *FSM) applyCommands(log *raft.Log) (response any, err error) {
 	if log.Data[0] == kindOpening {
 		f.state.SkipUsedIDs()
 	}
-	// Raft drops the responses to entries that this process did not propose. While nobody waits,
-	// results go to scratch.
+	// Raft discards the responses to entries that this process did not propose. While no caller waits, the results
+	// go to a reused buffer.
 	wanted := f.awaited.Load() > 0
 	results, ends := f.scratch[:0], []uint32(nil)
 	if wanted {
@@ -264,7 +275,8 @@ func (f *FSM) applyCommands(log *raft.Log) (response any, err error) {
 	for commands := entry.chunk(f.chunk[:0]); len(commands) > 0; commands = entry.chunk(f.chunk[:0]) {
 		f.state.Warm(commands)
 		for _, command := range commands {
-			if results, err = f.state.Apply(command, results); err != nil {
+			results, err = f.state.Apply(command, results)
+			if err != nil {
 				return nil, fmt.Errorf("command: %w", err)
 			}
 			if wanted {
@@ -275,7 +287,7 @@ func (f *FSM) applyCommands(log *raft.Log) (response any, err error) {
 		}
 	}
 	f.cfg.Events.Add(log.Index, f.state.Events())
-	// Not live: the entry may be applied hours after it was stamped.
+	// The stamp is not live, because an entry may be applied hours after it was proposed.
 	f.cfg.Clock.Observe(entry.Stamp, false)
 	if !wanted {
 		f.scratch = results
@@ -285,14 +297,17 @@ func (f *FSM) applyCommands(log *raft.Log) (response any, err error) {
 	return &AppliedEntry{Index: log.Index, Stamp: f.state.Now(), began: began, results: results, ends: ends}, nil
 }
 
-// publish updates the progress and calls OnApplied.
+// publishProgress updates the cached Progress and calls OnApplied.
 func (f *FSM) publish() {
 	f.mu.RLock()
 	p := Progress{Index: f.index, Term: f.term, Now: f.state.Now()}
-	p.Commands, p.Hash = f.state.Applied(), f.state.Hash()
+	p.Commands = f.state.Applied()
+	p.Hash = f.state.Hash()
 	p.Due, p.HasDue = f.state.NextDue()
 	p.Checkpoint, p.CheckpointHash, p.HasCheckpoint = f.state.Checkpoint()
-	p.ReturnsFor, p.Facts, p.SalesTurn = f.state.ReturnsFor(), f.state.Facts(), f.state.SalesTurn()
+	p.ReturnsFor = f.state.ReturnsFor()
+	p.Facts = f.state.Facts()
+	p.SalesTurn = f.state.SalesTurn()
 	p.Rules = f.state.Rules()
 	f.mu.RUnlock()
 
@@ -304,7 +319,7 @@ func (f *FSM) publish() {
 	}
 }
 
-// fail stops the FSM for good and reports err.
+// fail stops the FSM permanently and passes err to Fatal.
 func (f *FSM) fail(err error) {
 	f.mu.Lock()
 	f.failed = true
@@ -318,32 +333,32 @@ func (f *FSM) stopped() bool {
 	return f.failed
 }
 
-// Read calls read with the state while nothing is applied. Several readers may run concurrently.
-// read must neither change the state nor keep references into it, and should be quick, because
-// commands wait.
+// Read calls read with the state while no entry is being applied. Several readers may run concurrently. The
+// function must neither modify the state nor keep references into it. It should return quickly, because it delays
+// commands.
 func (f *FSM) Read(read func(*ledger.State)) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	read(f.state)
 }
 
-// Progress returns what was applied up to the last batch. It never waits for a batch. The state
-// seen by a later Read is at least as recent.
+// Progress returns the progress as of the last completed batch. It never waits for a batch that is being applied.
+// The state that a later Read sees is at least as recent.
 func (f *FSM) Progress() Progress {
 	f.published.mu.Lock()
 	defer f.published.mu.Unlock()
 	return f.published.progress
 }
 
-// Terms gives the terms of what was applied.
+// Terms returns a copy of the terms of the applied entries.
 func (f *FSM) Terms() Terms {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return slices.Clone(f.terms)
 }
 
-// Freeze returns a view of the state for long reads, and the header of its snapshot. It waits for the
-// batch being applied, then takes microseconds.
+// Freeze returns an immutable view of the state for long reads, and the matching snapshot header. It waits for the
+// entry that is being applied, and then takes microseconds.
 func (f *FSM) Freeze() (SnapshotHeader, *ledger.View) {
 	used := f.cfg.Format()
 	f.mu.Lock()
@@ -351,7 +366,7 @@ func (f *FSM) Freeze() (SnapshotHeader, *ledger.View) {
 	return f.header(used), f.state.Freeze()
 }
 
-// header is that of a snapshot taken now. The caller holds mu.
+// snapshotHeader returns the header for a snapshot of the current state. The caller holds mu.
 func (f *FSM) header(used format.Version) SnapshotHeader {
 	return SnapshotHeader{
 		Format:    used,
@@ -365,8 +380,8 @@ func (f *FSM) header(used format.Version) SnapshotHeader {
 	}
 }
 
-// Snapshot implements raft.FSM. It takes microseconds; Persist does the work. While a backup is
-// being restored into the shard there is none: the log has the restore from its beginning.
+// Snapshot implements raft.FSM. It takes only microseconds, because Persist does the encoding. It fails while a
+// backup is being restored into the shard, so that the log keeps all entries of the restore.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	start, used := time.Now(), f.cfg.Format()
 	f.mu.Lock()
@@ -382,8 +397,8 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	return s, nil
 }
 
-// Restore implements raft.FSM. The new state is built and verified beside the
-// old one, which stays when anything is wrong. Raft closes r.
+// Restore implements raft.FSM. It builds and verifies the new state before it replaces the old one, so an error
+// leaves the old state in place. Raft closes r.
 func (f *FSM) Restore(r io.ReadCloser) error {
 	err := f.restore(r)
 	if err != nil {
@@ -406,9 +421,11 @@ func (f *FSM) restore(r io.Reader) error {
 	return nil
 }
 
+// installState replaces the state with one from a snapshot, if the snapshot belongs to this shard.
 func (f *FSM) swap(h SnapshotHeader, state *ledger.State) error {
 	if h.ClusterID != f.cfg.ClusterID {
-		return fmt.Errorf("%w: it belongs to cluster %q, but this node belongs to %q", ErrSnapshotForeign, h.ClusterID, f.cfg.ClusterID)
+		return fmt.Errorf("%w: it belongs to cluster %q, but this node belongs to %q",
+			ErrSnapshotForeign, h.ClusterID, f.cfg.ClusterID)
 	}
 	if h.Shard != f.cfg.Allocator.Shard {
 		return fmt.Errorf("%w: it belongs to shard %d", ErrSnapshotForeign, h.Shard)
@@ -421,10 +438,13 @@ func (f *FSM) swap(h SnapshotHeader, state *ledger.State) error {
 	if want, got := f.state.Config(), state.Config(); !got.Fits(want) {
 		return fmt.Errorf("%w: its settings are %+v, but this shard's are %+v", ErrSnapshotForeign, got, want)
 	}
-	f.state, f.record, f.index, f.term = state, h.Record, h.Index, h.Term
+	f.state = state
+	f.record = h.Record
+	f.index = h.Index
+	f.term = h.Term
 	f.terms = h.Terms
 	if len(f.terms) == 0 && h.Index > 0 {
-		f.terms = Terms{{h.Term, h.Index, h.Index}} // it was written before format 4
+		f.terms = Terms{{h.Term, h.Index, h.Index}} // Snapshots before format 4 contain no terms.
 	}
 	f.split()
 	f.restoring = restoring{}
@@ -433,7 +453,7 @@ func (f *FSM) swap(h SnapshotHeader, state *ledger.State) error {
 	return nil
 }
 
-// fsmSnapshot is a frozen state to be written. Raft uses it on one goroutine while entries are
+// fsmSnapshot is a frozen state that Raft writes to disk on a separate goroutine, while entries continue to be
 // applied.
 type fsmSnapshot struct {
 	metrics *Metrics

@@ -10,7 +10,7 @@ import (
 	"stockade/raftfsm/outcome"
 )
 
-// Metrics are the series of one replica, each with the label shard.
+// Metrics contains the Prometheus metrics of one replica. Each has the label "shard".
 type Metrics struct {
 	batchCommands prometheus.Histogram
 	batchBytes    prometheus.Counter
@@ -23,8 +23,8 @@ type Metrics struct {
 	snapshot      prometheus.Histogram
 }
 
-// NewMetrics creates the metrics of a shard's replica and registers them unless r is nil.
-// It panics if they are registered already, as prometheus does.
+// NewMetrics creates the metrics of a shard's replica, and registers them unless r is nil. It panics if they are
+// already registered.
 func NewMetrics(r prometheus.Registerer, shard allocator.ShardID) *Metrics {
 	b := metricsBuilder{labels: prometheus.Labels{"shard": strconv.Itoa(int(shard))}}
 	m := &Metrics{
@@ -32,7 +32,8 @@ func NewMetrics(r prometheus.Registerer, shard allocator.ShardID) *Metrics {
 			"Number of commands per proposed log entry.", []float64{8, 64}),
 		batchBytes: b.counter("stockade_raft_proposed_bytes_total", "Total size of proposed log entries, in bytes."),
 		commit: b.histogram("stockade_raft_commit_seconds",
-			"Time from proposing a log entry until this node applies the entry or the proposal fails.", []float64{.001, .002, .005, .01, .02, .05, .1, .25, 1}),
+			"Time from proposing a log entry until this node applies the entry or the proposal fails.",
+			[]float64{.001, .002, .005, .01, .02, .05, .1, .25, 1}),
 		apply: b.histogram("stockade_raft_apply_seconds",
 			"Time to apply a batch of committed log entries.", nil),
 		queueCommands: b.gauge("stockade_raft_queue_commands", "Commands queued for inclusion in a log entry."),
@@ -49,14 +50,14 @@ func NewMetrics(r prometheus.Registerer, shard allocator.ShardID) *Metrics {
 	return m
 }
 
-// metricsBuilder collects the metrics, to register them together.
+// metricsBuilder creates metrics and collects them, so that they can be registered together.
 type metricsBuilder struct {
 	labels prometheus.Labels
 	made   []prometheus.Collector
 }
 
-// histogram creates a native histogram. It has few classic buckets, for alerts only,
-// because each is another series per shard.
+// histogram creates a native histogram. The classic buckets are only for alerts. Keep them few, because each adds a
+// series per shard.
 func (b *metricsBuilder) histogram(name, help string, buckets []float64) prometheus.Histogram {
 	h := prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name: name, Help: help, Buckets: buckets, ConstLabels: b.labels,
@@ -78,8 +79,8 @@ func (b *metricsBuilder) counter(name, help string) prometheus.Counter {
 	return c
 }
 
-// proposals creates the counters of outcomes. Reasons are counted by the dispatcher, per
-// node, because per shard they would be too many series.
+// addProposalCounters creates one counter for each outcome. The dispatcher counts the reasons per node, because
+// counting them per shard would create too many series.
 func (b *metricsBuilder) proposals(m *Metrics) {
 	vec := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name:        "stockade_raft_proposals_total",

@@ -12,16 +12,16 @@ import (
 // failed.
 var errNoResult = errors.New("state machine returned no result")
 
-// answer is the meaning of a Raft error for a command in the failed entry.
+// errorClass maps a Raft error to the outcome of the commands in the affected entry.
 type answer struct {
 	err     error
 	outcome outcome.Outcome
 	reason  outcome.Reason
 }
 
-// answers is the table of classify. Its first three rows of NotApplied are the errors
-// after which Raft has certainly not appended the entry. What the source of
-// hashicorp/raft v1.8.0 says about the futures of Raft.Apply:
+// errorClasses is the table that classify uses. Its first three NotApplied rows are the only errors after which
+// Raft has certainly not appended the entry. The source of hashicorp/raft v1.8.0 shows the following about the
+// futures of Raft.Apply:
 //
 //   - ErrEnqueueTimeout comes only from ApplyLog, if the entry was not taken
 //     from its channel in time (api.go, ApplyLog).
@@ -67,14 +67,14 @@ var answers = []answer{
 	{raft.ErrPipelineReplicationNotSupported, outcome.Unknown, outcome.Store},
 
 	{errNoResult, outcome.Unknown, outcome.Stopping},
-	{errClosed, outcome.NotApplied, outcome.Restoring}, // every replica passes the entry over
+	{errClosed, outcome.NotApplied, outcome.Restoring}, // Every replica skips the entry.
 }
 
 // classify is the only place that turns a Raft error into an outcome. Errors
 // missing in the table are Unknown.
 func classify(err error) Completion {
 	for i := range answers {
-		if answers[i].err == err { //nolint:errorlint // on purpose: see the table
+		if answers[i].err == err { //nolint:errorlint // The table's comment explains the use of ==.
 			return Completion{Outcome: answers[i].outcome, Reason: answers[i].reason}
 		}
 	}

@@ -3,24 +3,24 @@ package raftfsm
 import "time"
 
 const (
-	// paceMemory is the busy time over which the pace is measured: some tens of entries on
-	// a slow disk, and short enough to notice a change.
+	// throughputWindow is the busy time over which throughput is averaged. It covers some tens of entries on a slow
+	// disk, and is short enough to follow changes.
 	paceMemory = 200 * time.Millisecond
-	// paceLeast is the busy time that must have been measured before the pace is used.
+	// minBusyTime is the busy time that must be measured before the estimate is used.
 	paceLeast = 10 * time.Millisecond
 )
 
-// pace measures how fast commands are committed while more wait than fit into one entry. It
-// is unknown while every entry empties the queue: then nobody waits long enough to need it.
-// The backlog's lock guards it.
+// throughputEstimator measures how fast commands are committed while more are queued than fit into one entry. It
+// has no estimate while every entry empties the queue, because no command then waits long enough to need one. The
+// lock of pendingSet guards it.
 type pace struct {
-	commands float64 // committed while busy
+	commands float64 // The decaying count of commands that were committed while busy.
 	busy     time.Duration
-	last     time.Time // end of the last entry
-	backlog  bool      // commands were waiting then
+	last     time.Time // The time at which the last entry was applied.
+	backlog  bool      // Commands were queued at that time.
 }
 
-// committed records the end of an entry with n commands, and whether more are waiting.
+// recordCommit records that an entry with n commands was applied, and whether more commands are queued.
 func (p *pace) committed(n int, backlog bool, now time.Time) {
 	if p.backlog {
 		elapsed := now.Sub(p.last)
@@ -34,7 +34,7 @@ func (p *pace) committed(n int, backlog bool, now time.Time) {
 	p.last, p.backlog = now, backlog
 }
 
-// wait estimates the time for n commands; 0 if the pace is unknown.
+// estimateWait returns the estimated time to commit n commands, or zero if there is no estimate.
 func (p *pace) wait(n int) time.Duration {
 	if p.busy < paceLeast || p.commands < 1 {
 		return 0

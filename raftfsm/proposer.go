@@ -13,75 +13,77 @@ import (
 	"stockade/raftfsm/outcome"
 )
 
-// Item is one command to be written to the log.
+// Item is one command that is submitted to a Proposer, together with its deadline and its callback.
 type Item struct {
-	// Command is encoded, and must not change until Done is called.
+	// Command is the encoded command. It must not change until Done is called.
 	Command []byte
-	// Deadline is when the result becomes useless. An item that still waits for its entry then is
-	// dropped; one in flight gets its result all the same. It should have a monotonic reading, or else
-	// changes of the wall clock move it. Zero: none.
+	// Deadline is the time after which the result is useless, or zero for no deadline. An item that is still queued
+	// at its deadline is dropped. An item in flight still gets its result. The value should have a monotonic
+	// reading, because changes of the wall clock would otherwise move it.
 	Deadline time.Time
-	// Done is required. It is called exactly once, on any goroutine, possibly within
-	// Submit. It must not block: thousands may follow in the same loop.
+	// Done receives the outcome and is required. It is called exactly once, on any goroutine, possibly within
+	// Submit. It must not block, because thousands of other callbacks may follow in the same loop.
 	Done func(Completion)
-	// With are items that shall enter the log in the same entry, if there is room. Urgent ones go first in it.
+	// BatchWith lists further items to put into the same log entry, if the entry has room. Commands other than
+	// reservations come first in the entry.
 	With []*Item
 
-	flow    int            // set by Submit
-	refused outcome.Reason // why it was not queued
+	flow    int            // The item's flow in the queue. Submit sets it.
+	refused outcome.Reason // The reason why the item was not queued.
 }
 
 // Completion is the outcome of an item.
 type Completion struct {
 	Outcome outcome.Outcome
 	Reason  outcome.Reason
-	// Result is the encoded allocator.Result if the outcome is Applied. It must not be
-	// changed, and shares memory with the other results of the entry: copy it to keep it.
+	// Result is the encoded allocator.Result if the outcome is Applied. It must not be modified. It shares memory
+	// with the other results of the entry, so copy it if you keep it.
 	Result []byte
-	// Times are those of the entry if the outcome is Applied, else nil.
+	// Times contains the entry's timing if the outcome is Applied, and is nil otherwise.
 	Times *Times
 }
 
-// Times is when an entry took its steps in this process.
+// EntryTimes records when a log entry passed each stage in this process.
 type Times struct {
-	Proposed time.Time // taken from the queue, to be given to Raft
-	Applying time.Time // committed, and begun to be applied
+	Proposed time.Time // The items were taken from the queue, to be passed to Raft.
+	Applying time.Time // The entry was committed, and the state machine started to apply it.
 	Applied  time.Time
 }
 
-// Applier is the part of *raft.Raft that a Proposer needs. Apply hands an entry over within
-// the timeout; the future ends when the entry is applied here or has failed.
+// Applier is the part of *raft.Raft that a Proposer needs. Apply enqueues an entry within the timeout. Its future
+// completes when the entry has been applied on this node or has failed.
 type Applier interface {
 	Apply(cmd []byte, timeout time.Duration) raft.ApplyFuture
 }
 
-// Limits bound a Proposer.
+// Limits bounds the batches and the queue of a Proposer.
 type Limits struct {
-	MaxBatchCommands int // commands in one entry
-	MaxBatchBytes    int // bytes of the commands in one entry, at least allocator.MaxCommandLen
-	MaxInFlight      int // entries in flight
-	MaxQueueCommands int // commands waiting for an entry
-	MaxQueueBytes    int // their bytes
-	// MaxQueueWait is how long a reservation may wait for an entry, estimated from the current
-	// pace. It is refused at once if it would wait longer, or if its result is expected after
-	// three quarters of the time to its deadline. Other commands are not.
+	MaxBatchCommands int // The commands in one entry.
+	// The bytes of the commands in one entry. It must be at least allocator.MaxCommandLen.
+	MaxBatchBytes    int
+	MaxInFlight      int // The entries that are proposed but not yet applied.
+	MaxQueueCommands int // The commands in the queue.
+	MaxQueueBytes    int // The bytes of the commands in the queue.
+	// MaxQueueWait is how long a reserve command may wait in the queue, estimated from the current throughput. The
+	// command is rejected immediately if it would wait longer, or if its result is expected after three quarters of
+	// the time until its deadline. These rules do not apply to other commands.
 	MaxQueueWait time.Duration
-	// EnqueueTimeout bounds how long Raft's main loop may take to accept an entry. It is
-	// blocked by one disk write at most.
+	// EnqueueTimeout bounds how long Raft's main loop may take to accept an entry. At most one disk write blocks
+	// that loop.
 	EnqueueTimeout time.Duration
 }
 
-// DefaultLimits suit replicas on one machine and on several.
+// DefaultLimits returns limits that suit replicas both on one machine and on several machines.
 func DefaultLimits() Limits {
 	return Limits{
-		MaxBatchCommands: 4096,    // about a millisecond of apply
-		MaxBatchBytes:    1 << 20, // an efficient size for an fsync and a network write
-		// More would make smaller entries: with 2 and several shards, throughput was 10 to 20 % lower. It must
-		// stay 1, because a node takes what is before the last commands in its log for committed (provenCommit
-		// in package shard).
+		MaxBatchCommands: 4096,    // Applying this many takes about a millisecond.
+		MaxBatchBytes:    1 << 20, // This is an efficient size for an fsync and a network write.
+		// MaxInFlight must stay 1, because a restarting node treats everything before the last commands entry in
+		// its log as committed (see package raftgroup). A higher value would also produce smaller entries. With 2
+		// and several shards, throughput was 10 to 20 % lower.
 		MaxInFlight:      1,
-		MaxQueueCommands: 65_536,   // a tenth of a second at full speed
-		MaxQueueBytes:    64 << 20, // the same for large commands
+		MaxQueueCommands: 65_536,   // This is a tenth of a second at full speed.
+		MaxQueueBytes:    64 << 20, // This is the equivalent limit for large commands.
 		// Absorbs a burst of half a second. A longer queue would add latency without
 		// throughput.
 		MaxQueueWait:   500 * time.Millisecond,
@@ -100,12 +102,12 @@ func (l Limits) Validate() error {
 	return nil
 }
 
-// tickRetry is the pause after a failed tick, so that an idle leader does not spin
-// while Raft refuses entries.
+// tickRetryDelay is the pause after a failed entry, so that an idle leader does not spin while Raft rejects
+// entries.
 const tickRetry = 50 * time.Millisecond
 
-// tickCheck is how often a leader looks whether something is due. Go's timers stand still while
-// the machine sleeps, and log time does not.
+// tickPollInterval is the longest time between two checks for scheduled work. A single long timer is not enough,
+// because Go's timers pause while the machine sleeps and log time does not.
 const tickCheck = time.Second
 
 // ErrClockNotSet is returned by Start if LogClock.ColdStart must be called first.
@@ -114,21 +116,21 @@ var ErrClockNotSet = errors.New("log clock is not set")
 // ProposerConfig configures a Proposer. All fields are required.
 type ProposerConfig struct {
 	Raft       Applier
-	FSM        *FSM // of the same replica; the proposer uses its clock and metrics too
+	FSM        *FSM // The same replica's FSM. The proposer also uses its clock and metrics.
 	Limits     Limits
-	ReturnsFor allocator.Millis // how long sold units can be returned at least, unless FSMConfig.ReturnsFor says it
+	ReturnsFor allocator.Millis // The minimum return window, unless FSMConfig.ReturnWindow returns one.
 }
 
-// Proposer is the group commit of one replica: it collects commands for the next log entry
-// while earlier entries are being committed. No timer delays an entry: it is proposed as
-// soon as fewer than MaxInFlight are in flight, with the commands queued by then. So an
-// idle shard answers at once, and a busy one makes larger entries. To wait for fuller ones gained nothing.
+// Proposer implements group commit for one replica. It collects commands for the next log entry while earlier
+// entries are being committed. No timer delays an entry. An entry is proposed as soon as fewer than MaxInFlight are
+// in flight, with the commands that are queued by then. An idle shard therefore responds immediately, and a busy
+// shard builds larger entries. Waiting for fuller entries brought no gain.
 //
-// It proposes between Start and Stop, which follow leadership. All methods are safe for
-// concurrent use.
+// A Proposer proposes only between Start and Stop, which its owner calls when leadership changes. All methods are
+// safe for concurrent use.
 //
-// Goroutines: run, from NewProposer to Close; one await per entry in flight, until Raft
-// ends its future; and the functions of the two timers, which don't block.
+// The goroutine run lives from NewProposer to Close. Each entry in flight has an awaitEntry goroutine until its
+// Raft future completes. The two timers run functions that do not block.
 type Proposer struct {
 	raft    Applier
 	fsm     *FSM
@@ -138,30 +140,29 @@ type Proposer struct {
 
 	returnsFor allocator.Millis
 
-	wake    chan struct{} // wakes run; capacity 1
-	closing chan struct{} // closed by Close
-	ended   chan struct{} // closed when run has returned
-	encoder EntryEncoder  // used by run only
+	wake    chan struct{} // Wakes run. Its capacity is 1.
+	closing chan struct{} // Closed by Close.
+	ended   chan struct{} // Closed when run has returned.
+	encoder EntryEncoder  // Used only by run.
 
-	// mu guards the following fields. Nothing blocks under it. The backlog's lock may be
-	// taken under it.
+	// mu guards the following fields. Code that holds it must not block, but may take the lock of pending.
 	mu       sync.Mutex
 	leading  bool
-	term     termState   // the last one that it led in
-	draining bool        // Drain or Close was called: no more items are accepted
-	closed   bool        // Close was called
-	ticker   *time.Timer // wakes run when the state has something due
+	term     termState   // The last term in which this replica was the leader.
+	draining bool        // Drain or Close was called, so no more items are accepted.
+	closed   bool        // Close was called.
+	ticker   *time.Timer // Wakes run when the state has scheduled work.
 }
 
-// termState is what a proposer has done in a term.
+// termState is the state that a Proposer resets for each term.
 type termState struct {
 	number    uint64
-	opening   bool      // the first entry was not proposed yet
-	audited   uint64    // the last checkpoint whose audit was proposed
-	tickAfter time.Time // no tick before this
+	opening   bool      // The term's first entry has not been proposed yet.
+	audited   uint64    // The last checkpoint for which a VerifyStateHash was proposed.
+	tickAfter time.Time // No tick is proposed before this time.
 }
 
-// NewProposer returns a proposer that refuses everything until Start.
+// NewProposer returns a Proposer that rejects all items until Start is called.
 func NewProposer(cfg ProposerConfig) (*Proposer, error) {
 	if cfg.Raft == nil || cfg.FSM == nil {
 		return nil, errors.New("new proposer: Raft and FSM are required")
@@ -197,7 +198,7 @@ func stoppedTimer(f func()) *time.Timer {
 	return t
 }
 
-// Submit queues an item, and those with it. It does not block: an item that can't be queued is
+// Submit queues an item and the items in its BatchWith. It does not block. An item that cannot be queued is
 // completed before Submit returns.
 func (p *Proposer) Submit(it *Item) {
 	for _, no := range p.backlog.admit(it) {
@@ -205,10 +206,9 @@ func (p *Proposer) Submit(it *Item) {
 	}
 }
 
-// Start begins to propose. The caller must lead in term, and have applied a barrier of that
-// term. It proposes an entry at once, empty if need be, whose stamp tells every replica
-// this leader's log time. Start does nothing if called again for the same term, or after
-// Drain or Close.
+// Start begins to propose. The replica must be the leader in term, and must have applied a barrier of that term.
+// Start immediately proposes an entry, empty if necessary, whose stamp gives every replica this leader's log time.
+// It does nothing if it is called again for the same term, or after Drain or Close.
 func (p *Proposer) Start(term uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -218,16 +218,16 @@ func (p *Proposer) Start(term uint64) error {
 	if !p.clock.Lead() {
 		return ErrClockNotSet
 	}
-	p.leading, p.term = true, termState{number: term, opening: true}
+	p.leading = true
+	p.term = termState{number: term, opening: true}
 	p.backlog.accept()
 	p.wakeUp()
 	return nil
 }
 
-// Stop ends what Start began. Waiting items, and those submitted before the next Start, are
-// completed as NotApplied with the given reason, which is NotLeader,
-// NotReady (elected again, but the barrier is not applied) or Stopping. Entries in flight
-// continue. Stop may be called in any state.
+// Stop stops proposing. Queued items, and items that are submitted before the next Start, are completed as
+// NotApplied with the given reason. The reason is NotLeader, Stopping, or NotReady if the replica was elected again
+// and has not applied its barrier. Entries in flight continue. Stop may be called in any state.
 func (p *Proposer) Stop(why outcome.Reason) {
 	p.mu.Lock()
 	p.leading = false
@@ -242,9 +242,9 @@ func (p *Proposer) Stop(why outcome.Reason) {
 	p.backlog.finish(waiting, outcome.NotApplied, why)
 }
 
-// Drain refuses new items from now on as NotApplied for Stopping, and waits until all
-// earlier ones are completed and their Done has returned. If ctx ends first, it refuses
-// those that still wait for an entry too, and returns an error.
+// Drain rejects all further items as NotApplied with the reason Stopping. It waits until all earlier items are
+// completed and their Done has returned. If ctx ends first, it also rejects the items that are still queued, and
+// returns an error.
 func (p *Proposer) Drain(ctx context.Context) error {
 	p.mu.Lock()
 	p.draining = true
@@ -259,19 +259,22 @@ func (p *Proposer) Drain(ctx context.Context) error {
 	}
 }
 
-// Close ends the proposer. Waiting items are NotApplied and those in flight Unknown, both
-// for Stopping. It waits for run, which may be handing an entry to Raft, for EnqueueTimeout
-// at most. It does not wait for Raft's futures: one in the state machine when Raft shut
-// down may never end, and its await goroutine leaks.
+// Close shuts the proposer down. It completes queued items as NotApplied and items in flight as Unknown, both with
+// the reason Stopping.
+//
+// Close waits for run, which may be passing an entry to Raft for up to EnqueueTimeout. It does not wait for Raft's
+// futures. The future of an entry that was in the state machine when Raft shut down may never complete, and its
+// awaitEntry goroutine then leaks.
 func (p *Proposer) Close() {
 	p.mu.Lock()
 	first := !p.closed
-	p.closed, p.draining = true, true
+	p.closed = true
+	p.draining = true
 	p.mu.Unlock()
 	p.Stop(outcome.Stopping)
 	if first {
 		close(p.closing)
 	}
-	<-p.ended // every entry is encoded now
+	<-p.ended // After this, every started entry has been encoded.
 	p.backlog.abandon()
 }

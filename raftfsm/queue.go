@@ -10,16 +10,15 @@ import (
 	"stockade/raftfsm/outcome"
 )
 
-// flowCount is the number of flows among which reservations are distributed by their first
-// SKU: enough that few SKUs share one with a popular SKU. Each takes 32 bytes.
+// flowCount is the number of flows (sub-queues) among which reserve commands are distributed by their first SKU. It
+// is large enough that few SKUs share a flow with a popular SKU. Each flow takes 32 bytes.
 const flowCount = 1024
 
-// urgent is the flow of all commands except reservations. It goes first: confirmations,
-// cancellations and transfers free resources, and their number is limited by earlier
-// reservations.
+// urgentFlow is the flow of all commands except reserve commands. It has priority, because confirmations,
+// cancellations and transfers free resources, and earlier reservations limit their number.
 const urgent = -1
 
-// flowSeed keeps clients from choosing SKUs that share a flow with another one.
+// flowSeed is random, so that clients cannot choose SKUs that share a flow with a given SKU.
 var flowSeed = maphash.MakeSeed()
 
 func flowOf(sku allocator.SKU) int {
@@ -29,16 +28,15 @@ func flowOf(sku allocator.SKU) int {
 	return int(maphash.String(flowSeed, string(sku)) % flowCount)
 }
 
-// queue holds the items that wait for an entry. Urgent ones go first. Reservations are in
-// flows that take turns, so that high demand for one SKU does not delay others (stochastic
-// fairness queueing, McKenney 1990). Each flow is first in, first out. The backlog's lock
-// guards it.
+// fairQueue contains the items that wait for a log entry. Urgent items go first. Reserve commands are in flows that
+// are served round robin, so that high demand for one SKU does not delay other SKUs (stochastic fairness queueing,
+// McKenney 1990). Each flow is first in, first out. The lock of pendingSet guards the queue.
 type queue struct {
 	urgent fifo[*Item]
-	flows  []fifo[*Item] // allocated with the first item
-	turns  fifo[int]     // flows with items, in the order of their turns
+	flows  []fifo[*Item] // Allocated when the first reserve command arrives.
+	turns  fifo[int]     // The non-empty flows, in the order in which they are served.
 	n      int
-	bytes  int // of the commands
+	bytes  int // The total size of the queued commands.
 }
 
 func (q *queue) len() int { return q.n }
@@ -61,8 +59,8 @@ func (q *queue) push(it *Item) {
 	f.push(it)
 }
 
-// ahead is the most items that go before the next one of a flow: the urgent ones, and per
-// turn one of every other flow.
+// itemsAhead returns an upper bound for the number of items that would be served before an item that is added to a
+// flow now. Those are the urgent items, and one item of every other flow per round.
 func (q *queue) ahead(flow int) int {
 	if flow == urgent || q.flows == nil {
 		return q.urgent.len()
@@ -74,8 +72,8 @@ func (q *queue) ahead(flow int) int {
 	return q.urgent.len() + min(q.n-q.urgent.len(), (own+1)*flows-1)
 }
 
-// pop takes items for an entry within the limits, but at least one if there is any. Items
-// past their deadline are returned as late and don't count.
+// popBatch removes the items for one entry, up to the limits but at least one if any is ready. It also removes the
+// items past their deadline that it encounters, and returns them separately.
 func (q *queue) pop(l *Limits, now time.Time) (batch, late []*Item) {
 	size := 0
 	for q.n > 0 && len(batch) < l.MaxBatchCommands {
@@ -96,7 +94,7 @@ func (q *queue) pop(l *Limits, now time.Time) (batch, late []*Item) {
 	return batch, late
 }
 
-// first returns the next item. The queue must not be empty.
+// peek returns the next item without removing it. The queue must not be empty.
 func (q *queue) first() *Item {
 	if q.urgent.len() > 0 {
 		return q.urgent.first()
@@ -104,7 +102,7 @@ func (q *queue) first() *Item {
 	return q.flows[q.turns.first()].first()
 }
 
-// shift removes the next item. Its flow goes to the end of the turns.
+// pop removes and returns the next item. The item's flow moves to the end of the round.
 func (q *queue) shift() (it *Item) {
 	if q.urgent.len() > 0 {
 		it = q.urgent.shift()
@@ -120,8 +118,8 @@ func (q *queue) shift() (it *Item) {
 	return it
 }
 
-// expire removes the items past their deadline. earliest is the first deadline of the
-// others, zero if none has one.
+// removeExpired removes and returns the items that are past their deadline. It also returns the earliest deadline
+// of the remaining items, or zero if none has a deadline.
 func (q *queue) expire(now time.Time) (late []*Item, earliest time.Time) {
 	keep := func(it *Item) bool {
 		if it.late(now) {
@@ -141,7 +139,7 @@ func (q *queue) expire(now time.Time) (late []*Item, earliest time.Time) {
 	return late, earliest
 }
 
-// drain removes everything.
+// drain removes and returns all items.
 func (q *queue) drain() []*Item {
 	all := make([]*Item, 0, q.n)
 	for q.n > 0 {
@@ -151,12 +149,12 @@ func (q *queue) drain() []*Item {
 	return all
 }
 
-// late reports whether the item's deadline has passed.
+// isExpired reports whether the item's deadline has passed.
 func (it *Item) late(now time.Time) bool {
 	return !it.Deadline.IsZero() && !now.Before(it.Deadline)
 }
 
-// earlier returns the earlier of two deadlines; zero means none.
+// earlierDeadline returns the earlier of two deadlines. A zero time stands for no deadline.
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
@@ -164,13 +162,13 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// fifoKept is the largest array that an empty fifo keeps, so that flows that were long once
-// don't keep their memory.
+// maxIdleFIFOCap is the largest capacity that an empty fifo keeps, so that a flow that was once long releases its
+// memory.
 const fifoKept = 1024
 
 // fifo is a queue in a slice. It clears removed items for the garbage collector.
 type fifo[T any] struct {
-	items []T // from head on
+	items []T // The queued items start at index head.
 	head  int
 }
 
@@ -179,7 +177,7 @@ func (f *fifo[T]) len() int { return len(f.items) - f.head }
 func (f *fifo[T]) first() T { return f.items[f.head] }
 
 func (f *fifo[T]) push(v T) {
-	// Only if half of the array is free: otherwise it would be moved for each item.
+	// Compact only if more than half of the array is free. Otherwise every push could move all items.
 	if len(f.items) == cap(f.items) && f.head > len(f.items)/2 {
 		f.compact()
 	}
@@ -219,12 +217,12 @@ func (f *fifo[T]) compact() {
 	f.items, f.head = f.items[:n], 0
 }
 
-// previews lends the memory that reading a command takes.
+// previewPool provides reusable memory for decoding commands.
 var previews = sync.Pool{New: func() any { return new(ledger.Preview) }}
 
-// inspect finds out the item's flow, and whether its command may enter the log. An invalid one
-// would stop every replica that applies it, and so would an audit with a wrong hash: only
-// the leader itself makes audits.
+// inspect sets the item's flow, or marks the item as invalid if its command must not enter the log. A malformed
+// command would stop every replica that applies it. So would a VerifyStateHash with a wrong hash, and therefore
+// only the proposer itself may create that command.
 func (it *Item) inspect() {
 	preview := previews.Get().(*ledger.Preview)
 	defer previews.Put(preview)

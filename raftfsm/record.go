@@ -8,31 +8,34 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// Record is a small document in a shard's log beside the stock, for data that the cluster must
-// agree on, such as its nodes. This package does not interpret it.
+// MetaRecord is a small document that a shard replicates alongside its inventory. It contains data on which the
+// cluster must agree, such as the list of nodes. This package does not interpret the content.
 //
-// It is replaced as a whole, by an entry that names the revision it replaces. So one of two
-// concurrent changes is refused, and a repeated entry does nothing.
+// A log entry replaces the whole record, and only if the entry has the next revision. One of two concurrent changes
+// is therefore rejected, and a duplicate entry has no effect.
 type Record struct {
-	Revision uint64 // number of changes; 0: there is no record yet
+	Revision uint64 // The number of changes. Zero means that there is no record yet.
 	Content  string
 }
 
-// MaxRecordLen limits the content, which must fit one frame of a snapshot.
+// MaxMetaRecordLen limits the length of the content, which must fit into one snapshot frame.
 const MaxRecordLen = maxFrame - recordHeaderLen
 
-// An entry that changes the record. After the head:
+// metaRecordHeaderLen is the offset of the content in a log entry that changes the meta record. These fields follow
+// the entry's header:
 //
 //	6   revision   8 bytes, of the new record: one more than that of the one it replaces
 //	14  content
 const recordHeaderLen = 14
 
-// ErrRecordChanged is returned by SetRecord if the record was changed since it was read.
+// ErrMetaRecordChanged is returned by SetMetaRecord if the record has changed since the caller read it.
 var ErrRecordChanged = errors.New("the record was changed concurrently")
 
-// SetRecord replaces the record through the shard's leader, by an entry of the given format, and returns
-// when this is applied here. r.Revision must be one more than the revision it was derived from. After
-// an error of Raft the outcome may be unknown: read the record again.
+// SetMetaRecord replaces the meta record by proposing an entry in the given format to the shard's leader. It
+// returns after this node has applied the entry. The revision of r must be one more than the revision from which r
+// was derived.
+//
+// After a Raft error the outcome may be unknown, and the caller should read the record again.
 func SetRecord(leader Applier, f format.Version, r Record) error {
 	if len(r.Content) > MaxRecordLen {
 		return fmt.Errorf("a record of %d bytes is too long; the limit is %d", len(r.Content), MaxRecordLen)
@@ -53,19 +56,20 @@ func (r Record) encode(f format.Version) []byte {
 	return sealEntry(append(b, r.Content...))
 }
 
-// isRecord reports whether an entry is one that changes the record.
+// isMetaRecordEntry reports whether a log entry changes the meta record.
 func isRecord(entry []byte) bool { return len(entry) > 0 && entry[0] == kindRecord }
 
-// decodeRecord decodes an entry that checkEntry has verified.
+// decodeMetaRecord decodes an entry that checkEntry has verified.
 func decodeRecord(b []byte) (Record, error) {
 	if len(b) < recordHeaderLen {
-		return Record{}, fmt.Errorf("%w: %d bytes is shorter than the %d-byte header", ErrEntryDamaged, len(b), recordHeaderLen)
+		return Record{}, fmt.Errorf("%w: %d bytes is shorter than the %d-byte header",
+			ErrEntryDamaged, len(b), recordHeaderLen)
 	}
 	return Record{binary.LittleEndian.Uint64(b[entryHeadLen:]), string(b[recordHeaderLen:])}, nil
 }
 
-// applyRecord replaces the record if its revision is the expected one, and returns the current
-// record. The caller holds mu.
+// applyMetaRecord replaces the meta record if the entry has the next revision, and returns the current record. The
+// caller holds mu.
 func (f *FSM) applyRecord(entry []byte) (Record, error) {
 	r, err := decodeRecord(entry)
 	if err == nil && r.Revision == f.record.Revision+1 {
@@ -75,14 +79,14 @@ func (f *FSM) applyRecord(entry []byte) (Record, error) {
 	return f.record, err
 }
 
-// split tells the state what the record says of it. The caller holds mu.
+// syncActiveShards passes the number of active shards in the meta record to the ledger. The caller holds mu.
 func (f *FSM) split() {
 	if f.cfg.Selling != nil && f.record.Revision > 0 {
 		f.state.Split(f.cfg.Selling(f.record))
 	}
 }
 
-// Record is the shard's record.
+// MetaRecord returns the shard's current meta record.
 func (f *FSM) Record() Record {
 	f.mu.RLock()
 	defer f.mu.RUnlock()

@@ -14,68 +14,69 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// A shard takes over the state of a backup through its own log, so that its replicas agree on that
-// as they do on everything else. Raft.Restore does not promise it: a leader that dies in the middle
-// keeps a state that was never committed.
+// A shard restores a backup through its own log, so that its replicas agree on the restore as on any other change.
+// Raft.Restore does not guarantee that, because a leader that fails in the middle keeps a state that was never
+// committed.
 //
-// The entries of a restore, in their order. After the head:
+// Each step of a restore is one log entry. These fields follow the entry's header:
 //
 //	6   step       1 byte, see below
-//	7   restore    8 bytes, its number: entries of another one are refused
+//	7   backup ID  8 bytes; entries with another ID than that of the current restore are rejected
 //	15  part       4 bytes, the number of the part, from 0
-//	19  content    of a part; or, to load them, the time of the restore (8 bytes)
+//	19  content    the data of a part, or the time of the restore (8 bytes) for stepLoad
 const restoreHeaderLen = 19
 
 const (
-	// stepClose closes the shard: from here on it applies no commands. There must be nothing in it,
-	// or only what came by a restore that did not end. What the same restore has loaded stays.
+	// stepClose closes the shard, which then applies no commands. The shard must be empty, or contain only data
+	// from an unfinished restore. If the same backup has already been loaded, that state is kept.
 	stepClose = iota + 1
-	// stepPart brings a part of a compressed snapshot.
+	// stepPart carries one part of a compressed snapshot.
 	stepPart
-	// stepLoad puts the state of that snapshot in place.
+	// stepLoad replaces the shard's state with the snapshot from the received parts.
 	stepLoad
-	// stepOpen has the shard apply commands again.
+	// stepOpen reopens the shard, so that it applies commands again.
 	stepOpen
 )
 
 const (
-	// restorePart is small enough for the entries that a replica keeps in memory, and for a
-	// heartbeat to come between two.
+	// restorePartSize is the size of one part. It is small enough for a replica's in-memory cache of entries, and
+	// for heartbeats to be sent between parts.
 	restorePart = 64 << 10
-	// restoreWindow is how many parts are under way, so that they share syncs.
+	// maxPartsInFlight is the number of parts that are proposed at a time, so that they share fsyncs.
 	restoreWindow = 16
 )
 
-// Errors of a Restore.
+// Errors of a ShardRestore.
 var (
-	// ErrNotEmpty: there is stock in the shard, or a reservation.
+	// ErrShardNotEmpty means that the shard contains SKUs or records, which a restore would destroy.
 	ErrNotEmpty = errors.New("the shard is not empty")
-	// ErrRestoreReplaced: another restore has begun.
+	// ErrRestoreReplaced means that a restore of another backup has started in the shard.
 	ErrRestoreReplaced = errors.New("another restore has started")
-	// errClosed is the response to commands while the shard is being restored.
+	// errRestoring is the state machine's response to commands while the shard is being restored.
 	errClosed = errors.New("the shard is being restored")
 )
 
-// Restore brings a state into a shard through its leader. The methods are called in their order.
-// An error may leave the shard closed; then the restore can be repeated, or another one can begin.
+// ShardRestore restores a backup into one shard through that shard's leader. Call CloseShard, Load and OpenShard in
+// that order. An error may leave the shard closed. The caller can then repeat the restore or start another one.
 type Restore struct {
 	Leader Applier
-	Format format.Version   // of the entries
-	Number uint64           // of the backup; not 0
-	Now    allocator.Millis // log time: what happened until then is missing
+	Format format.Version // The format of the log entries.
+	Number uint64         // The ID from the backup's header. It must not be zero.
+	// The current log time. Changes between the backup and this time are lost.
+	Now allocator.Millis
 }
 
-// RestoreState is how far a restore is in a shard.
+// RestoreState describes the progress of a restore in one shard.
 type RestoreState struct {
-	Empty  bool   `json:"Empty"`  // there is no stock and no reservation
-	Number uint64 `json:"Number"` // of the restore that has closed the shard; 0: it is open
-	Loaded bool   `json:"Loaded"` // the state is that of the backup
+	Empty  bool   `json:"Empty"`  // The shard has no SKUs and no records.
+	Number uint64 `json:"Number"` // The backup that is being restored, or zero if the shard is open.
+	Loaded bool   `json:"Loaded"` // The shard has loaded the state from the backup.
 }
 
-// Close has the shard apply no more commands. It fails with ErrNotEmpty when something would be lost.
+// CloseShard stops the shard from applying commands. It returns ErrShardNotEmpty if a restore would destroy data.
 func (r Restore) Close() error { return r.do(stepClose) }
 
-// Load replaces the state by that of a snapshot as WriteCompressed writes it.
+// Load replaces the shard's state with a snapshot in the format of WriteCompressedSnapshot.
 func (r Restore) Load(snapshot io.Reader) error {
 	var under []raft.ApplyFuture
 	for part := uint32(0); ; part++ {
@@ -100,7 +101,7 @@ func (r Restore) Load(snapshot io.Reader) error {
 	}
 }
 
-// Open has the shard apply commands again.
+// OpenShard makes the shard apply commands again.
 func (r Restore) Open() error { return r.do(stepOpen) }
 
 func (r Restore) do(step byte) error { return stepDone(r.send(step, 0, nil)) }
@@ -114,7 +115,8 @@ func (r Restore) send(step byte, part uint32, content []byte) raft.ApplyFuture {
 	return r.Leader.Apply(sealEntry(b), DefaultLimits().EnqueueTimeout)
 }
 
-// stepDone waits until an entry has been applied. Errors of Raft may mean that nobody knows.
+// awaitStep waits until a restore entry has been applied, and returns the step's error. After a Raft error, the
+// outcome may be unknown.
 func stepDone(f raft.ApplyFuture) error {
 	if err := f.Error(); err != nil {
 		return err
@@ -126,24 +128,25 @@ func stepDone(f raft.ApplyFuture) error {
 	return answer.err
 }
 
-// stepAnswer is the response to an entry of a restore.
+// restoreStepResult is the state machine's response to a restore entry.
 type stepAnswer struct{ err error }
 
-// Restoring reports whether the shard is closed for a restore.
+// IsRestoring reports whether the shard is closed for a restore.
 func (f *FSM) Restoring() bool { return f.closed.Load() }
 
-// RestoreState tells how far a restore is.
+// RestoreState returns the progress of the shard's current restore.
 func (f *FSM) RestoreState() RestoreState {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return RestoreState{Empty: empty(f.state), Number: f.restoring.number, Loaded: f.restoring.loaded}
 }
 
-// applyRestore applies an entry of a restore that checkEntry has verified. An error means that it is
-// damaged all the same. The caller holds mu.
+// applyRestore applies a restore entry that checkEntry has verified. A rejected step is reported in the result. An
+// error means that the entry is malformed despite its valid checksum. The caller holds mu.
 func (f *FSM) applyRestore(b []byte) (stepAnswer, error) {
 	if len(b) < restoreHeaderLen {
-		return stepAnswer{}, fmt.Errorf("%w: %d bytes is shorter than the %d-byte header", ErrEntryDamaged, len(b), restoreHeaderLen)
+		return stepAnswer{}, fmt.Errorf("%w: %d bytes is shorter than the %d-byte header",
+			ErrEntryDamaged, len(b), restoreHeaderLen)
 	}
 	number, part := binary.LittleEndian.Uint64(b[7:]), binary.LittleEndian.Uint32(b[15:])
 	state, err := f.restoring.step(f.state, b[6], number, part, b[restoreHeaderLen:])
@@ -156,22 +159,22 @@ func (f *FSM) applyRestore(b []byte) (stepAnswer, error) {
 	return stepAnswer{err}, nil
 }
 
-// restoring is a restore under way. The zero value: there is none. Until it is loaded the state is
-// empty.
+// activeRestore is the state of a restore in progress. The zero value means that there is none. The ledger is empty
+// until the snapshot is loaded.
 type restoring struct {
 	number uint64
 	parts  [][]byte
 	loaded bool
 }
 
-// step does what an entry asks for, and returns the state that the shard has then.
+// applyStep performs one step of a restore, and returns the shard's resulting state.
 func (r *restoring) step(state *ledger.State, step byte, number uint64, part uint32, content []byte) (*ledger.State, error) {
 	if step == stepClose {
 		return r.begin(state, number)
 	}
 	switch {
 	case step == stepOpen && r.number == 0:
-		return state, nil // it is open already: whoever asked did not hear
+		return state, nil // The shard is already open, so this is a retry.
 	case r.number != number:
 		return nil, ErrRestoreReplaced
 	}
@@ -180,7 +183,8 @@ func (r *restoring) step(state *ledger.State, step byte, number uint64, part uin
 		if int(part) != len(r.parts) || r.loaded {
 			return nil, fmt.Errorf("restore part %d arrived out of order, after %d parts", part, len(r.parts))
 		}
-		r.parts = append(r.parts, bytes.Clone(content)) // Raft's own may share memory with much else
+		// Copy the content, because Raft's slice may keep a much larger buffer alive.
+		r.parts = append(r.parts, bytes.Clone(content))
 	case stepLoad:
 		if len(content) != 8 {
 			return nil, errors.New("the restore has no timestamp")
@@ -194,7 +198,8 @@ func (r *restoring) step(state *ledger.State, step byte, number uint64, part uin
 	return state, nil
 }
 
-// begin begins a restore with an empty state, or goes on with it.
+// begin starts a restore and returns an empty state. If the same backup is already loaded, it keeps that state
+// instead.
 func (r *restoring) begin(state *ledger.State, number uint64) (*ledger.State, error) {
 	switch {
 	case r.number == 0 && !empty(state):
@@ -206,7 +211,7 @@ func (r *restoring) begin(state *ledger.State, number uint64) (*ledger.State, er
 	return ledger.New(state.Config())
 }
 
-// load returns the state whose parts have come.
+// load decodes the received parts and returns the restored state.
 func (r *restoring) load(old *ledger.State, at allocator.Millis) (*ledger.State, error) {
 	parts := make([]io.Reader, len(r.parts))
 	for i, part := range r.parts {
@@ -225,7 +230,7 @@ func (r *restoring) load(old *ledger.State, at allocator.Millis) (*ledger.State,
 	return state, nil
 }
 
-// empty reports whether nothing would be lost with a state.
+// isEmpty reports whether a state has no SKUs and no records, so that replacing it loses nothing.
 func empty(state *ledger.State) bool {
 	stats := state.Stats()
 	return stats.SKUs == 0 && stats.Records == 0

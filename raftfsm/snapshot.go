@@ -14,8 +14,8 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// A snapshot is a header, frames with the allocator's own format inside, and an end frame. All
-// integers are little-endian.
+// A snapshot consists of a header, frames that contain the ledger's own encoding, and an end frame. All integers are
+// little-endian.
 //
 // Header:
 //
@@ -27,36 +27,36 @@ import (
 //	18  index       8 bytes, of the last entry that is included
 //	26  term        8 bytes, of that entry
 //	34  stamp       8 bytes, the highest stamp applied
-//	42  cluster id  1 byte length, then the id
+//	42  cluster ID  1 byte of length, then the ID
 //
-// The first 16 bytes have the same meaning in every format; entry.go says why.
+// The first 16 bytes have the same layout in every format, so that a corrupt header is not mistaken for a newer format.
 //
 // Frame:
 //
-//	0   kind        1 byte: 1 data, 2 end, 3 the record: its revision (8 bytes) and content,
-//	                4 the terms (since format 4), see Span
-//	1   length      4 bytes, of the payload, at most maxFrame
+//	0   kind        1 byte: 1 data, 2 end, 3 the meta record (an 8-byte revision and the content),
+//	                4 the log terms (since format 4, see TermSpan)
+//	1   length      4 bytes, of the payload, at most maxFramePayload
 //	5   checksum    4 bytes, CRC-32C of the frame's number (8 bytes, from 0),
 //	                kind, length and payload
 //	9   payload
 //
-// The number is not written: it makes a frame that is missing, doubled or out
-// of order fail its checksum. The record comes first, if there is one, then the terms. The end frame's payload is the
-// number of frames before it (8 bytes) and of bytes in them (8 bytes). Nothing follows it.
+// The frame's number is not written. It is part of the checksum, so that a missing, duplicated or reordered frame is
+// detected. The meta record comes first if there is one, followed by the terms. The end frame's payload is the number of
+// preceding frames (8 bytes) and of their payload bytes (8 bytes). Nothing follows the end frame.
 const (
 	snapshotMagic       = "STKDSNAP"
 	snapshotFixedLen    = 16
 	snapshotChecksumAt  = 12
 	snapshotClusterIDAt = 42
 
-	// maxHeader limits the header of any format, whose length must be used before its checksum can
-	// be verified.
+	// maxSnapshotHeaderLen limits the header in every format, because a reader must use the header's length before
+	// it can verify the checksum.
 	maxHeader = 512
 
-	// MaxClusterIDLen bounds the cluster id in a snapshot; a UUID takes 36 bytes.
+	// MaxClusterIDLen limits the length of the cluster ID in a snapshot. A UUID takes 36 bytes.
 	MaxClusterIDLen = 64
 
-	// maxFrame limits the memory for reading, and how much is read before damage is detected.
+	// maxFramePayload limits a reader's memory, and how much it reads before it detects corruption.
 	maxFrame       = 1 << 20
 	frameHeaderLen = 9
 	frameData      = 1
@@ -65,25 +65,24 @@ const (
 	frameTerms     = 4
 	endPayloadLen  = 16
 
-	// writeFrame is the payload of frames written: large enough for few writes, small enough to
-	// keep one in memory per replica.
+	// writtenFramePayload is the payload size of the data frames that this release writes. It is large enough to
+	// need few writes, and small enough to buffer one frame per replica.
 	writeFrame = 256 << 10
 )
 
-// ErrSnapshotDamaged: a snapshot is corrupt or incomplete. It is wrapped with the position and the
-// reason.
+// ErrSnapshotDamaged means that a snapshot is corrupt or incomplete. It is wrapped with the offset and the reason.
 var ErrSnapshotDamaged = errors.New("snapshot is corrupt")
 
 // SnapshotHeader identifies a snapshot.
 type SnapshotHeader struct {
 	Format    format.Version
-	ClusterID string // 1 to MaxClusterIDLen bytes
+	ClusterID string // From 1 to MaxClusterIDLen bytes.
 	Shard     allocator.ShardID
-	Index     uint64 // of the last entry included
-	Term      uint64 // of that entry
+	Index     uint64 // The index of the last log entry that the snapshot includes.
+	Term      uint64 // The term of that entry.
 	Stamp     allocator.Millis
-	Record    Record // not in the header itself, nor is what follows
-	Terms     Terms  // up to the last entry
+	Record    Record // Stored in a separate frame after the header.
+	Terms     Terms  // The terms up to Index, also stored in a separate frame.
 }
 
 // WriteSnapshot writes a snapshot of view and returns its size. It does not
@@ -116,14 +115,14 @@ func WriteSnapshot(w io.Writer, h SnapshotHeader, view *ledger.View) (int64, err
 	return int64(len(header)) + fw.written, nil
 }
 
-// ReadSnapshot reads a whole snapshot and restores its state. It returns a state only if every byte
-// and all invariants of the state are valid, and nothing follows the end. Its errors wrap
-// ErrSnapshotDamaged or format.ErrUnknown; others come from r.
+// ReadSnapshot reads a whole snapshot and returns its state. It succeeds only if all checksums and all invariants
+// of the state are valid, and no data follows the end. An error wraps ErrSnapshotDamaged, format.ErrUnknown, or an
+// error from r.
 func ReadSnapshot(r io.Reader) (SnapshotHeader, *ledger.State, error) {
 	return readSnapshot(r, format.Newest)
 }
 
-// readSnapshot is ReadSnapshot of a program that knows the formats up to newest.
+// readSnapshot implements ReadSnapshot for a release that knows the formats up to newest.
 func readSnapshot(r io.Reader, newest format.Version) (SnapshotHeader, *ledger.State, error) {
 	src := &source{r: r}
 	h, err := readHeader(src, newest)
@@ -133,7 +132,7 @@ func readSnapshot(r io.Reader, newest format.Version) (SnapshotHeader, *ledger.S
 	frames := &frameReader{src: src}
 	state, err := ledger.Restore(frames)
 	if frames.err != nil {
-		return SnapshotHeader{}, nil, frames.err // the cause of err
+		return SnapshotHeader{}, nil, frames.err // This is the cause of err.
 	}
 	if err != nil {
 		return SnapshotHeader{}, nil, fmt.Errorf("%w: at byte %d: restore state: %w", ErrSnapshotDamaged, src.offset, err)
@@ -142,14 +141,15 @@ func readSnapshot(r io.Reader, newest format.Version) (SnapshotHeader, *ledger.S
 		return SnapshotHeader{}, nil, err
 	}
 	if state.Now() != h.Stamp {
-		return SnapshotHeader{}, nil, fmt.Errorf("%w: the header has timestamp %d, but the state has %d", ErrSnapshotDamaged, h.Stamp, state.Now())
+		return SnapshotHeader{}, nil, fmt.Errorf("%w: the header has timestamp %d, but the state has %d",
+			ErrSnapshotDamaged, h.Stamp, state.Now())
 	}
 	h.Record, h.Terms = frames.record, frames.terms
 	return h, state, nil
 }
 
-// PeekSnapshot reads what comes before the state. The reader that it returns gives the whole snapshot,
-// also after an error.
+// PeekSnapshot reads a snapshot's header, including the meta record and the terms. The returned reader yields the
+// whole snapshot from its start, even after an error.
 func PeekSnapshot(r io.Reader) (SnapshotHeader, io.Reader, error) {
 	var read bytes.Buffer
 	src := &source{r: io.TeeReader(r, &read)}
@@ -162,8 +162,8 @@ func PeekSnapshot(r io.Reader) (SnapshotHeader, io.Reader, error) {
 	return h, io.MultiReader(&read, r), err
 }
 
-// VerifySnapshot reads a whole snapshot and verifies its checksums. Unlike ReadSnapshot it takes no
-// memory for a state, and does not look at what that has in it. Errors are those of ReadSnapshot.
+// VerifySnapshot reads a whole snapshot and verifies its checksums. Unlike ReadSnapshot, it does not decode the
+// state, so it needs little memory and checks no invariants. It returns the same kinds of errors as ReadSnapshot.
 func VerifySnapshot(r io.Reader) (SnapshotHeader, error) {
 	src := &source{r: r}
 	h, err := readHeader(src, format.Newest)
@@ -175,14 +175,15 @@ func VerifySnapshot(r io.Reader) (SnapshotHeader, error) {
 
 func encodeHeader(h SnapshotHeader) ([]byte, error) {
 	if h.ClusterID == "" || len(h.ClusterID) > MaxClusterIDLen {
-		return nil, fmt.Errorf("write snapshot header: cluster ID has %d bytes, must have 1 to %d", len(h.ClusterID), MaxClusterIDLen)
+		return nil, fmt.Errorf("write snapshot header: cluster ID has %d bytes, must have 1 to %d",
+			len(h.ClusterID), MaxClusterIDLen)
 	}
 	size := snapshotClusterIDAt + 1 + len(h.ClusterID)
 	b := make([]byte, 0, size)
 	b = append(b, snapshotMagic...)
 	b = binary.LittleEndian.AppendUint16(b, uint16(h.Format))
 	b = binary.LittleEndian.AppendUint16(b, uint16(size))
-	b = append(b, 0, 0, 0, 0) // the checksum
+	b = append(b, 0, 0, 0, 0) // The checksum is set below.
 	b = binary.LittleEndian.AppendUint16(b, uint16(h.Shard))
 	b = binary.LittleEndian.AppendUint64(b, h.Index)
 	b = binary.LittleEndian.AppendUint64(b, h.Term)
@@ -198,7 +199,7 @@ func headerChecksum(b []byte) uint32 {
 	return crc32.Update(sum, castagnoli, b[snapshotFixedLen:])
 }
 
-// readHeader reads and verifies the header.
+// readSnapshotHeader reads and verifies the header of a snapshot.
 func readHeader(src *source, newest format.Version) (SnapshotHeader, error) {
 	var buf [maxHeader]byte
 	fixed := buf[:snapshotFixedLen]
@@ -206,7 +207,8 @@ func readHeader(src *source, newest format.Version) (SnapshotHeader, error) {
 		return SnapshotHeader{}, err
 	}
 	if string(fixed[:len(snapshotMagic)]) != snapshotMagic {
-		return SnapshotHeader{}, fmt.Errorf("%w: at byte 0: found %q, expected %q", ErrSnapshotDamaged, fixed[:len(snapshotMagic)], snapshotMagic)
+		return SnapshotHeader{}, fmt.Errorf("%w: at byte 0: found %q, expected %q",
+			ErrSnapshotDamaged, fixed[:len(snapshotMagic)], snapshotMagic)
 	}
 	size := int(binary.LittleEndian.Uint16(fixed[10:]))
 	if size < snapshotFixedLen || size > maxHeader {
@@ -217,7 +219,8 @@ func readHeader(src *source, newest format.Version) (SnapshotHeader, error) {
 	}
 	b := buf[:size]
 	if want, got := binary.LittleEndian.Uint32(b[snapshotChecksumAt:]), headerChecksum(b); want != got {
-		return SnapshotHeader{}, fmt.Errorf("%w: at byte %d: header checksum is %08x, computed %08x", ErrSnapshotDamaged, snapshotChecksumAt, want, got)
+		return SnapshotHeader{}, fmt.Errorf("%w: at byte %d: header checksum is %08x, computed %08x",
+			ErrSnapshotDamaged, snapshotChecksumAt, want, got)
 	}
 	if err := snapshotFormat(b).Check(newest); err != nil {
 		return SnapshotHeader{}, err
@@ -225,19 +228,20 @@ func readHeader(src *source, newest format.Version) (SnapshotHeader, error) {
 	return decodeHeader(b)
 }
 
-// snapshotFormat is the format that a header names.
+// snapshotFormat returns the format number in an encoded snapshot header.
 func snapshotFormat(header []byte) format.Version {
 	return format.Version(min(binary.LittleEndian.Uint16(header[8:]), math.MaxUint8))
 }
 
-// decodeHeader decodes a header of a known format with a valid checksum.
+// decodeSnapshotHeader decodes a header whose format and checksum have been verified.
 func decodeHeader(b []byte) (SnapshotHeader, error) {
 	if len(b) <= snapshotClusterIDAt {
 		return SnapshotHeader{}, fmt.Errorf("%w: at byte 10: invalid header length %d", ErrSnapshotDamaged, len(b))
 	}
 	id := b[snapshotClusterIDAt+1:]
 	if n := int(b[snapshotClusterIDAt]); n != len(id) || n == 0 || n > MaxClusterIDLen {
-		return SnapshotHeader{}, fmt.Errorf("%w: at byte %d: cluster ID declares %d bytes, but the header has %d", ErrSnapshotDamaged, snapshotClusterIDAt, n, len(id))
+		return SnapshotHeader{}, fmt.Errorf("%w: at byte %d: cluster ID declares %d bytes, but the header has %d",
+			ErrSnapshotDamaged, snapshotClusterIDAt, n, len(id))
 	}
 	return SnapshotHeader{
 		Format:    snapshotFormat(b),

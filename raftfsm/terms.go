@@ -7,24 +7,24 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// maxTerms is how many terms are remembered. Each election makes one.
+// maxTerms is the number of terms that LogTerms retains. Each election adds one.
 const maxTerms = 4096
 
-// termsFormat is the first one whose snapshots have the terms.
+// firstFormatWithTerms is the first format whose snapshots contain the log terms.
 const termsFormat format.Version = 4
 
-// spanLen is a Span in a snapshot: three numbers of 8 bytes, in their order.
+// termSpanLen is the encoded length of a TermSpan: its three fields in order, with 8 bytes each.
 const spanLen = 24
 
-// Terms is in which term the entries of a log were written, as far back as it is known, oldest first. Two
-// logs that have an entry of the same term at the same index are equal up to there. So it shows whether a
-// snapshot continues what a replica has, also where neither log reaches back to.
+// LogTerms records in which Raft term each applied log entry was written, oldest first, for up to maxTerms terms.
+// Two logs that have the same term at the same index are identical up to that index. LogTerms therefore shows
+// whether a snapshot continues a replica's log, even where both logs have been compacted.
 type Terms []Span
 
-// Span is the first and the last entry of a term that a state machine got.
+// TermSpan contains the indexes of the first and the last entry of one term that the state machine has applied.
 type Span struct{ Term, First, Last uint64 }
 
-// add notes an entry.
+// add records an applied entry and returns the updated terms.
 func (t Terms) add(index, term uint64) Terms {
 	if n := len(t); n > 0 && t[n-1].Term == term {
 		t[n-1].Last = index
@@ -36,7 +36,7 @@ func (t Terms) add(index, term uint64) Terms {
 	return append(t, Span{term, index, index})
 }
 
-// At is the term of an entry; 0: it is not known.
+// TermAt returns the term of the entry at an index, or zero if that is unknown.
 func (t Terms) At(index uint64) uint64 {
 	for _, s := range slices.Backward(t) {
 		if s.First <= index && index <= s.Last {
@@ -46,8 +46,8 @@ func (t Terms) At(index uint64) uint64 {
 	return 0
 }
 
-// Parted gives an entry that the other log has of another term; 0: none is known. What two logs share is
-// shared from the beginning, so only the newest entry counts that both know.
+// DivergesAt returns an index at which the two logs have different terms, or zero if no such index is known. Two
+// logs can share only a prefix, so it is enough to compare the newest entry that both know.
 func (t Terms) Parted(other Terms) uint64 {
 	if len(other) == 0 {
 		return 0
@@ -79,7 +79,11 @@ func (t Terms) appendTo(b []byte) []byte {
 func decodeTerms(b []byte) Terms {
 	t := make(Terms, 0, len(b)/spanLen)
 	for ; len(b) >= spanLen; b = b[spanLen:] {
-		t = append(t, Span{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:]), binary.LittleEndian.Uint64(b[16:])})
+		t = append(t, Span{
+			Term:  binary.LittleEndian.Uint64(b),
+			First: binary.LittleEndian.Uint64(b[8:]),
+			Last:  binary.LittleEndian.Uint64(b[16:]),
+		})
 	}
 	return t
 }

@@ -1,5 +1,5 @@
-// Package events keeps what has changed in a shard lately, for readers who come back with the position
-// where they were.
+// Package events keeps the most recent events of a shard's replica in memory. A reader fetches them by position,
+// and can resume from the position where it stopped.
 package events
 
 import (
@@ -16,54 +16,54 @@ import (
 	"stockade/allocator"
 )
 
-// Position is where a reader of a shard's events is: the next event that it gets. It follows from the
-// log, so that it means the same on all replicas, and after their restarts. The zero Position is before
-// everything: there a reader first gets the present state.
+// Position identifies the next event that a reader of a shard's events will receive. It is derived from the Raft
+// log, so it has the same meaning on all replicas and after restarts. The zero Position precedes all events. A
+// reader that starts there first receives the current state.
 type Position struct {
-	Index  uint64 `json:"Index"`  // of the log entry
-	Number uint32 `json:"Number"` // of the event in the entry
+	Index  uint64 `json:"Index"`  // The index of the log entry.
+	Number uint32 `json:"Number"` // The number of the event within that entry, from zero.
 }
 
-// Now is where the next event will be.
+// EndOfLog is a special position that stands for the next event that will be emitted.
 var Now = Position{Index: math.MaxUint64}
 
-// Before reports whether p is earlier than o, so that a reader there gets more events.
+// Before reports whether p is earlier than o.
 func (p Position) Before(o Position) bool {
 	return p.Index < o.Index || p.Index == o.Index && p.Number < o.Number
 }
 
-// ErrGone: some events from the position on are not kept any more.
+// ErrNotRetained means that some events at or after the requested position have been evicted.
 var ErrGone = errors.New("the requested events are no longer retained")
 
-// chunkSize is about what one answer to a reader has, and how much is forgotten at once.
+// chunkSize is the unit in which events are evicted. It is also the approximate size of one response to a reader.
 const chunkSize = 64 << 10
 
-// FullPage is the size in bytes from which a result of Log.From may be followed by more events. A smaller result ends
-// with the newest event.
+// FullPageBytes is the size from which a result of Log.EntriesFrom may be followed by more events. A smaller result
+// ends with the newest event.
 const FullPage = 16 << 10
 
-// Log has the newest events of a replica. One goroutine calls Add and Reset, which do nothing to a nil
-// Log; readers may be many.
+// Log is a bounded buffer of a replica's most recent events. Only one goroutine may call Add and Reset, which do
+// nothing on a nil Log. Any number of goroutines may read concurrently.
 type Log struct {
-	chunks int // how many are kept
+	chunks int // The number of chunks to retain.
 
 	mu    sync.Mutex
-	first uint64 // the events of all entries from this one on are here
-	next  uint64 // the entry after the last one applied
+	first uint64 // The events of all entries from this index on are retained.
+	next  uint64 // The index after the last applied entry.
 	kept  []chunk
 }
 
-// chunk has the events of some entries, one after the other. It only grows, so that readers can have
-// what is in it without a copy.
+// chunk contains the encoded events of consecutive log entries. It is append-only, so that readers can use its
+// contents without copying them.
 type chunk struct {
-	first   uint64 // its first entry
+	first   uint64 // The index of the chunk's first entry.
 	entries []byte
 }
 
-// NewLog makes the log of a replica that has applied nothing. It keeps about size bytes.
+// NewLog returns the event log for a replica that has applied nothing. It retains about size bytes of events.
 func NewLog(size int) *Log { return &Log{chunks: max(2, size/chunkSize), first: 1, next: 1} }
 
-// Add notes that an entry was applied, and its encoded events, which it copies.
+// Add records that the entry at an index was applied, and stores a copy of its encoded events.
 func (l *Log) Add(index uint64, events []byte) {
 	if l == nil {
 		return
@@ -89,17 +89,19 @@ func (l *Log) Add(index uint64, events []byte) {
 	}
 }
 
-// forget takes the id of a buyer out of all events, so that who reads them later does not hear of him. The caller holds mu.
+// eraseBuyer removes a buyer ID from all retained events, so that later readers do not receive it. The caller holds
+// mu.
 func (l *Log) forget(buyer string) {
 	for i, c := range l.kept {
 		if !bytes.Contains(c.entries, []byte(buyer)) {
 			continue
 		}
-		entries := make([]byte, 0, cap(c.entries)) // readers may have the old ones
+		entries := make([]byte, 0, cap(c.entries)) // Readers may still be using the old slice.
 		for rest := c.entries; len(rest) > 0; {
 			end := entryHeader + binary.LittleEndian.Uint32(rest[12:])
 			start := len(entries) + entryHeader
-			entries = allocator.EventsWithout(append(entries, rest[:entryHeader]...), rest[entryHeader:end], buyer)
+			entries = append(entries, rest[:entryHeader]...)
+			entries = allocator.EventsWithout(entries, rest[entryHeader:end], buyer)
 			binary.LittleEndian.PutUint32(entries[start-4:], uint32(len(entries)-start))
 			rest = rest[end:]
 		}
@@ -107,19 +109,24 @@ func (l *Log) forget(buyer string) {
 	}
 }
 
-// Reset forgets all events, because the state was replaced by one that has the entries before next.
+// Reset discards all events. Call it when the state is replaced by one that includes all entries before the index
+// next.
 func (l *Log) Reset(next uint64) {
 	if l == nil {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.first, l.next, l.kept = next, next, nil
+	l.first = next
+	l.next = next
+	l.kept = nil
 }
 
-// From gives some events from a position on: entries for Read, which must not be changed, and the
-// position behind them. Without entries there are none yet. A position that this replica has not reached
-// stays as it is. If the events are no longer retained, it returns ErrGone and the oldest position that is.
+// EntriesFrom returns a page of encoded entries starting at a position, and the position after them. Pass the
+// entries to Decode, and do not modify them.
+//
+// The page is empty if there are no new events. A position that this replica has not reached is returned unchanged.
+// If the events have been evicted, EntriesFrom returns ErrNotRetained and the oldest retained position.
 func (l *Log) From(at Position) (entries []byte, next Position, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -146,18 +153,20 @@ func (l *Log) From(at Position) (entries []byte, next Position, err error) {
 	return entries, Position{Index: l.next}, nil
 }
 
-// Reached reports whether the replica has applied all entries before a position.
+// HasReached reports whether the replica has applied all entries before a position.
 func (l *Log) Reached(at Position) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return at == Now || at.Index <= l.next
 }
 
-// The events of an entry follow the position of the first of them (8 and 4 bytes) and their length
-// (4 bytes). All integers are little-endian.
+// entryHeaderLen is the length of the header that precedes the events of one log entry. The header contains the
+// position of the first event (8 and 4 bytes) and the length of the events (4 bytes). All integers are
+// little-endian.
 const entryHeader = 8 + 4 + 4
 
-// AppendEntry appends some events of an entry, the first of them at a position.
+// AppendEntry appends encoded events of one log entry to b, with a header. The argument at is the position of the
+// first event.
 func AppendEntry(b []byte, at Position, events []byte) []byte {
 	b = binary.LittleEndian.AppendUint64(b, at.Index)
 	b = binary.LittleEndian.AppendUint32(b, at.Number)
@@ -165,7 +174,7 @@ func AppendEntry(b []byte, at Position, events []byte) []byte {
 	return append(b, events...)
 }
 
-// skip leaves out the entries before one.
+// skipEntriesBefore returns the encoded entries without those whose index is lower than index.
 func skip(entries []byte, index uint64) []byte {
 	for len(entries) > 0 && binary.LittleEndian.Uint64(entries) < index {
 		entries = entries[entryHeader+binary.LittleEndian.Uint32(entries[12:]):]
@@ -173,7 +182,8 @@ func skip(entries []byte, index uint64) []byte {
 	return entries
 }
 
-// UnitChanges gives what has become of units in entries, and nothing else: see allocator.UnitChanges.
+// UnitChanges iterates over the unit changes in encoded entries, without decoding the events. See
+// allocator.UnitChanges.
 func UnitChanges(entries []byte) iter.Seq[allocator.UnitChange] {
 	return func(yield func(allocator.UnitChange) bool) {
 		for len(entries) >= entryHeader {
@@ -197,19 +207,24 @@ type Event struct {
 	allocator.Event
 }
 
-// Read gives the events in entries, from a position on. It ends after an error: then the bytes are
-// damaged.
+// Decode iterates over the events in encoded entries, starting at the position from. It skips events of unknown
+// kinds. The iteration ends after the first error, which means that the data is corrupt.
 func Read(entries []byte, from Position) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		for len(entries) > 0 {
-			if len(entries) < entryHeader || uint64(binary.LittleEndian.Uint32(entries[12:])) > uint64(len(entries)-entryHeader) {
+			if len(entries) < entryHeader ||
+				uint64(binary.LittleEndian.Uint32(entries[12:])) > uint64(len(entries)-entryHeader) {
 				yield(Event{}, fmt.Errorf("%w: an entry is too short", allocator.ErrEvent))
 				return
 			}
 			at := Position{binary.LittleEndian.Uint64(entries), binary.LittleEndian.Uint32(entries[8:])}
 			end := entryHeader + int(binary.LittleEndian.Uint32(entries[12:]))
 			for e, err := range allocator.DecodeEvents(entries[entryHeader:end]) {
-				if !at.Before(from) && (e.Kind != 0 || err != nil) && !yield(Event{at, e}, err) || err != nil {
+				wanted := !at.Before(from) && (e.Kind != 0 || err != nil)
+				if wanted && !yield(Event{at, e}, err) {
+					return
+				}
+				if err != nil {
 					return
 				}
 				at.Number++

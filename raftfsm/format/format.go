@@ -1,9 +1,9 @@
-// Package format numbers what nodes write to disk and send each other: log entries with their
-// commands, snapshots, backups, data directories, messages.
+// Package format defines the format version of everything that nodes write to disk and send to each other: log
+// entries and their commands, snapshots, backups, data directories and messages.
 //
-// One number stands for all of it. A cluster uses one format, and what is written names it. Each
-// program reads all formats up to the newest that it knows. So nodes of two versions work together:
-// the cluster changes to a newer format some time after all its nodes know it, and never back.
+// One number covers all of these. A cluster uses one format at a time, and all written data records its format.
+// Each release reads all formats up to the newest one that it knows, so nodes of two releases can work together.
+// The cluster switches to a newer format some time after all its nodes know that format, and never switches back.
 package format
 
 import (
@@ -14,41 +14,42 @@ import (
 // Version is the number of a format.
 type Version uint8
 
-// Newest is the newest format that this program knows.
+// Newest is the newest format that this release knows. The formats introduced the following:
 //
-//	1, 2  before the first release
-//	3     First
-//	4     receipts: what a reservation has sold outlives its record, until the time for returns is over;
-//	      the first log entry of a term has a kind of its own; outcome.MemoryFull;
-//	      SKUs that are not plain; shards without stock, and splits
-//	5     what was done is known for as long as units can be returned; facts say when they happened;
-//	      orders that lack units, and their turns; the first of a waiting list gathers units;
-//	      exchanges; limits that SKUs share; the longest hold; SKUs that begin paused;
-//	      all sales can be stopped
-//	6     the ledger has a rules version, and the rules that ledger/rules.go lists; shard 0 stores bulk jobs;
-//	      the cluster configuration stores idempotency keys and a version of the sales state
+//	1, 2  Never released.
+//	3     The first released format.
+//	4     Receipts, which outlive the record of a sale until its return window ends.
+//	      A separate entry kind for the start of a term. outcome.MemoryFull.
+//	      SKU names that are not plain. Inactive shards, and splits.
+//	5     Idempotency keys that are retained for the return window. Timestamps on stock movements.
+//	      Pre-orders, which are filled in order. Setting units aside for the first waitlist entry.
+//	      Exchanges. Limit groups. MaxHold. Creating a SKU as paused. Stopping all sales.
+//	6     The ledger's rules version, with the rules in ledger/rules.go. Bulk jobs in shard 0.
+//	      Idempotency keys and a version of the sales state in the cluster configuration.
 const Newest Version = 6
 
-// First is the first format that was released. Every program reads it, so it is for processes that don't
-// know which one their cluster uses.
+// FirstReleased is the oldest format that was released. Every release can read it, so a process uses it when it
+// does not know its cluster's format.
 const First Version = 3
 
-// What some formats began, for who must not use it earlier.
+// These constants name the formats that introduced features. Code must not use such a feature until the cluster
+// uses that format. See Newest for the features.
 const (
 	Receipts Version = 4
 	Facts    Version = 5
 	Rules    Version = 6
 )
 
-// ErrUnknown: what was read is intact, but this program does not know its format.
+// ErrUnknown means that data is intact, but that this release does not know its format.
 var ErrUnknown = errors.New("unknown format")
 
-// Check returns ErrUnknown with an explanation if a program that knows the formats up to newest can't
-// read v.
+// CheckReadable returns an error that wraps ErrUnknown if a release that knows the formats up to newest cannot read
+// format v.
 func (v Version) Check(newest Version) error {
 	switch {
 	case v > newest:
-		return fmt.Errorf("%w %d: the data was written by a newer version of Stockade, and this version reads formats up to %d; upgrade this node", ErrUnknown, v, newest)
+		return fmt.Errorf("%w %d: the data was written by a newer version of Stockade, "+
+			"and this version reads formats up to %d; upgrade this node", ErrUnknown, v, newest)
 	case v == 0:
 		return fmt.Errorf("%w 0", ErrUnknown)
 	}

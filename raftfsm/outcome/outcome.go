@@ -1,18 +1,17 @@
-// Package outcome says whether a command that was sent to a shard was applied,
-// and why not or why that is unknown. The values are part of the protocol
-// between nodes.
+// Package outcome describes whether a command that was sent to a shard was applied. If it was not applied, or if
+// that is unknown, a Reason explains why. The numeric values are part of the protocol between nodes.
 package outcome
 
-// Outcome is what is known about a command.
+// Outcome says whether a command was applied, was not applied, or may have been applied.
 type Outcome uint8
 
 const (
-	// Applied: the command is committed and applied, and has a result.
+	// Applied means that the command is committed and applied, and has a result.
 	Applied Outcome = iota + 1
-	// NotApplied: the command is not in the log, and this attempt will never put
-	// it there. It can safely be sent elsewhere.
+	// NotApplied means that this attempt has not taken effect and never will. The command can safely be sent
+	// elsewhere.
 	NotApplied
-	// Unknown: the command may be applied, now or later. It may only be retried
+	// Unknown means that the command may have been applied, or may be applied later. It may only be retried
 	// unchanged at the same shard.
 	Unknown
 )
@@ -21,42 +20,42 @@ const (
 type Reason uint8
 
 const (
-	// None: it was applied.
+	// None is the reason for an applied command.
 	None Reason = iota
-	// NotLeader: the node asked does not lead the shard.
+	// NotLeader means that the contacted node is not the shard's leader.
 	NotLeader
-	// NotReady: the new leader is still applying earlier entries.
+	// NotReady means that the newly elected leader is still applying earlier entries.
 	NotReady
-	// NoReplica: the node asked hosts no replica of the shard.
+	// NoReplica means that the contacted node has no replica of the shard.
 	NoReplica
-	// Overloaded: a queue is full, or Raft did not accept the entry in time.
+	// Overloaded means that a queue is full, or that Raft did not accept the entry in time.
 	Overloaded
-	// Deadline: the deadline passed before the command was proposed (NotApplied)
-	// or while it was being committed (Unknown).
+	// DeadlineExceeded means that the deadline passed before the command was proposed (NotApplied) or while it was
+	// being committed (Unknown).
 	Deadline
-	// Stopping: the node is shutting down.
+	// Stopping means that the node is shutting down.
 	Stopping
-	// LeadershipLost: the leader changed while the command was being committed.
+	// LeadershipLost means that the leader changed while the command was being committed.
 	LeadershipLost
-	// Store: the log could not be written, or Raft returned an error that this
-	// build does not know.
+	// StoreError means that the log could not be written, or that Raft returned an error that this release does not
+	// know.
 	Store
-	// Unreachable: the connection failed, before the request was sent
-	// (NotApplied) or after (Unknown).
+	// Unreachable means that the connection failed before the request was sent (NotApplied) or afterwards
+	// (Unknown).
 	Unreachable
-	// Invalid: the command could not be decoded. This is a bug, or another version.
+	// InvalidCommand means that the command could not be decoded, because of a bug or a different release.
 	Invalid
-	// StockUnreachable: a shard that may hold the missing units can't be
-	// asked, so neither a sale nor a refusal is possible.
+	// StockUnreachable means that a shard that may have the missing units is unreachable. The request can then be
+	// neither served nor rejected for insufficient stock.
 	StockUnreachable
-	// Restoring: the shard is closed until a backup is restored.
+	// Restoring means that the shard is closed until the restore of a backup finishes.
 	Restoring
-	// MemoryFull: a node that would keep the reservation has no room for it.
+	// MemoryFull means that a node that would store the reservation has reached its memory limit.
 	MemoryFull
-	// Moved: another shard decides this since the cluster was split.
+	// HomeShardChanged means that another shard processes the command since the cluster was split.
 	Moved
 
-	// Reasons is the number of reasons.
+	// ReasonCount is the number of reasons.
 	Reasons = int(iota)
 )
 
@@ -67,10 +66,10 @@ func (o Outcome) String() string {
 	return [...]string{Applied: "applied", NotApplied: "not-applied", Unknown: "unknown"}[o]
 }
 
-// Valid reports whether there is such an outcome.
+// Valid reports whether o is one of the defined outcomes.
 func (o Outcome) Valid() bool { return o >= Applied && o <= Unknown }
 
-// words has for each reason its name, and a sentence on why a shard can't be used.
+// reasonTexts contains the name of each reason, and a phrase that explains why a shard is unavailable.
 var words = [Reasons]struct{ name, phrase string }{
 	None:             {"none", "no reason was reported"},
 	NotLeader:        {"not-leader", "it has no known leader"},
@@ -89,10 +88,10 @@ var words = [Reasons]struct{ name, phrase string }{
 	Moved:            {"moved", "the cluster is activating all shards"},
 }
 
-// Valid reports whether there is such a reason.
+// Valid reports whether r is one of the defined reasons.
 func (r Reason) Valid() bool { return int(r) < Reasons }
 
-// String names the reason, for logs, metrics and answers.
+// String returns the name of the reason, for logs, metrics and responses.
 func (r Reason) String() string {
 	if !r.Valid() {
 		return "invalid"
@@ -100,7 +99,7 @@ func (r Reason) String() string {
 	return words[r].name
 }
 
-// Phrase says the reason in words that follow "because" or a colon.
+// Phrase returns an explanation of the reason that can follow "because" or a colon in a sentence about a shard.
 func (r Reason) Phrase() string {
 	if !r.Valid() {
 		return "it reported a reason that this version does not recognize"

@@ -1,3 +1,4 @@
-// Package container has what a replicated state is built from, and knows nothing of stock: an index and an array that the garbage collector
-// need not scan, hashes that are the same in all versions, and the stream of a snapshot.
+// Package container provides the data structures from which the replicated state is built: a hash index and a
+// copy-on-write array that the garbage collector need not scan, hash functions that are the same in all releases,
+// and the encoding of snapshot streams. It contains no inventory logic.
 package container

@@ -5,24 +5,24 @@ import (
 	"math/bits"
 )
 
-// Hashes for the indexes, the choice of an anchor, and the rolling hash. They
-// are part of the replicated behavior: a change would move the anchors of SKUs
-// and stop replicas of other versions.
+// These hash functions are used for the indexes, the choice of anchor shards, and the state hash. They are part of
+// the replicated behavior and must never change. A change would move the anchors of SKUs, and would stop replicas
+// of other releases with a state hash mismatch.
 
-// Odd constants with about as many one bits as zero bits.
+// The mixing constants. Each is odd and has about as many one bits as zero bits.
 const (
 	HashSeed   = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
 	HashFirst  = 0xbf58476d1ce4e5b9
 	HashSecond = 0x94d049bb133111eb
 )
 
-// Fold multiplies to 128 bits and combines the halves.
+// MultiplyFold computes the 128-bit product of a and b, and returns the XOR of its two halves.
 func Fold(a, b uint64) uint64 {
 	high, low := bits.Mul64(a, b)
 	return high ^ low
 }
 
-// HashBytes continues h over b, sixteen bytes at a time.
+// HashBytes mixes b into the hash h, sixteen bytes at a time, and returns the result.
 func HashBytes(h uint64, b []byte) uint64 {
 	h ^= uint64(len(b)) * HashSeed
 	for ; len(b) > 16; b = b[16:] {
@@ -32,7 +32,7 @@ func HashBytes(h uint64, b []byte) uint64 {
 	return Fold(Fold(low^HashFirst, high^h), HashSecond)
 }
 
-// lastWords reads up to sixteen bytes as two words.
+// lastWords packs the last bytes of the input, at most sixteen, into two 64-bit words.
 func lastWords(b []byte) (low, high uint64) {
 	switch n := len(b); {
 	case n >= 8:
@@ -45,13 +45,13 @@ func lastWords(b []byte) (low, high uint64) {
 	return 0, 0
 }
 
-// HashPair continues h over two words.
+// HashPair mixes a and b into the hash h, and returns the result.
 func HashPair(h, a, b uint64) uint64 {
 	return Fold(Fold(a^HashFirst, b^h)^HashSeed, HashSecond)
 }
 
-// HashKey is the key's hash for the key index. A key is a keyed hash already,
-// but all its bits should count.
+// HashKey returns the index hash of a 16-byte key. The key is already a keyed hash, but HashKey makes all of its
+// bits count.
 func HashKey[K ~[16]byte](k *K) uint64 {
 	return HashPair(HashSeed, binary.LittleEndian.Uint64((*k)[:8]), binary.LittleEndian.Uint64((*k)[8:]))
 }

@@ -1,54 +1,53 @@
 package container
 
-// Index maps hashes to numbers: records by key, buckets by name, pages by
-// number. It stores 32 bits of each hash and no keys, so callers compare the key
-// of each number that it returns.
+// Index maps 64-bit hashes to 32-bit values. The ledger uses it to find records by key, buckets by SKU, and pages
+// by number. It stores only 32 bits of each hash and no keys, so the caller must compare the key of each value that
+// a search returns.
 //
-// It uses extendible hashing: a directory of small open-addressing tables, each
-// of which is split when it is full. So an insertion moves at most segmentSlots
-// entries, however many there are. Tables are never merged: the next sale may
-// need them.
+// Index uses extendible hashing: a directory points to small open-addressing tables (segments), and a full segment
+// is split. An insertion therefore moves at most segmentSlots entries, regardless of the size of the index.
+// Segments are never merged, because the next flash sale may need them again.
 type Index struct {
-	directory []uint32 // segments by the top bits of a hash; 1<<depth entries
+	directory []uint32 // Maps the top bits of a hash to a segment. It has 1<<depth entries.
 	segments  []segment
 	depth     uint
 	count     int
-	slots     int // of all segments, for the estimate of memory
+	slots     int // The total slots in all segments, for the memory estimate.
 }
 
 const (
-	segmentFirst = 16   // slots of a new index
-	segmentSlots = 1024 // slots of a segment that is split when full: one entry's move costs at most 8 KiB
-	// lineSlots slots fill a cache line. The search for an entry starts at the
-	// beginning of a line, so that most searches read only one.
+	segmentFirst = 16 // The slots in the only segment of an empty index.
+	// A segment of this size is split instead of grown, so an insertion moves at most 8 KiB.
+	segmentSlots = 1024
+	// slotsPerCacheLine is the number of slots in one cache line. A search starts at the beginning of a cache line,
+	// so that most searches read only one.
 	lineSlots = 8
-	// directoryDepth limits the directory to a million segments, more than a
-	// shard's memory can fill. Segments that are full at that depth (equal
-	// hashes) grow.
+	// maxDirectoryDepth limits the directory to a million segments, which is more than a shard's memory can fill. A
+	// full segment at this depth, which needs many equal hashes, grows instead of being split.
 	directoryDepth = 20
 )
 
-// segment is one open-addressing table with linear probing. A slot holds the
-// upper 32 bits of the hash and the number plus one; 0 is empty.
+// segment is one open-addressing table with linear probing. A slot contains the upper 32 bits of the hash, followed
+// by the value plus one. An empty slot is zero.
 type segment struct {
-	slots []uint64 // a power of two
+	slots []uint64 // The length is a power of two.
 	count uint32
-	depth uint8 // how many top bits of a hash all entries share
+	depth uint8 // The number of top hash bits that all entries share.
 }
 
-// MaxIndexed is the largest number an index can hold.
+// MaxIndexValue is the largest value that an Index can store.
 const MaxIndexed = 1<<32 - 2
 
-// NewIndex makes an empty index.
+// NewIndex returns an empty index.
 func NewIndex() Index {
 	return Index{
 		directory: []uint32{0}, segments: []segment{{slots: make([]uint64, segmentFirst)}}, slots: segmentFirst,
 	}
 }
 
-// home is the slot where the search for an entry starts. It depends only on the
-// 32 bits of the hash in the slot, so that entries can be moved without their
-// keys. The directory uses the top bits of these, home the lowest.
+// startSlot returns the position at which the search for an entry starts. It depends only on the 32 hash bits that
+// are stored in the slot, so entries can be moved without knowing their keys. The directory uses the highest of
+// those bits, and startSlot uses the lowest.
 func (s *segment) home(slot uint64) uint64 {
 	return slot >> 32 * lineSlots & uint64(len(s.slots)-1)
 }
@@ -57,22 +56,21 @@ func (x *Index) segment(hash uint64) *segment {
 	return &x.segments[x.directory[hash>>1>>(63-x.depth)]]
 }
 
-// Probe iterates over the numbers that may belong to a hash, one cache line at a
-// time. The used slots of a line always come first: entries go to the first free
-// slot of a line, and removals close gaps.
+// Probe iterates over the values that may belong to a hash, one cache line at a time. The used slots of a cache
+// line always come first, because an insertion takes the first free slot and a removal closes its gap.
 type Probe struct {
 	segment *segment
 	hash    uint64
-	at      uint64 // the next slot to look at
+	at      uint64 // The next slot to examine.
 }
 
-// Probe begins a search.
+// Probe starts a search for the values with the given hash.
 func (x *Index) Probe(hash uint64) Probe {
 	s := x.segment(hash)
 	return Probe{segment: s, hash: hash, at: s.home(hash)}
 }
 
-// Next returns the next number, or false when there is none left.
+// Next returns the next candidate value. It returns false if there are no more.
 func (p *Probe) Next() (uint32, bool) {
 	slots := p.segment.slots
 	mask := uint64(len(slots) - 1)
@@ -98,18 +96,18 @@ func (p *Probe) Next() (uint32, bool) {
 	}
 }
 
-// noneIn reports whether no slot of a line has the tag. That is the usual case, so
-// checking all slots without a branch is faster than stopping early.
+// hasNoMatchIn reports whether no slot in a cache line matches the probe's hash. That is the common case, so
+// checking all slots without branching is faster than stopping early.
 func (p *Probe) noneIn(line *[lineSlots]uint64) bool {
 	var match uint64
 	tag := p.hash >> 32
 	for _, slot := range line {
-		match |= (slot>>32 ^ tag) - 1 // wraps around to a set top bit when they are equal
+		match |= (slot>>32 ^ tag) - 1 // The subtraction sets the top bit if the tags are equal.
 	}
 	return match>>63 == 0
 }
 
-// Insert adds a number that is not in the index yet.
+// Insert adds a value that is not in the index yet.
 func (x *Index) Insert(hash uint64, number uint32) {
 	p := x.Probe(hash)
 	for _, ok := p.Next(); ok; _, ok = p.Next() {
@@ -117,8 +115,8 @@ func (x *Index) Insert(hash uint64, number uint32) {
 	x.InsertAt(&p, number)
 }
 
-// InsertAt adds a number at the end of a probe. The index must not have changed
-// since the probe began.
+// InsertAt adds a value at the position where the probe p ended. The index must not have changed since the probe
+// started.
 func (x *Index) InsertAt(p *Probe, number uint32) {
 	s := p.segment
 	for s.full() {
@@ -130,11 +128,11 @@ func (x *Index) InsertAt(p *Probe, number uint32) {
 	x.count++
 }
 
-// full reports whether a segment is too full to be fast: seven slots of eight.
+// isFull reports whether at least seven eighths of the slots are used. Searches become slow beyond that.
 func (s *segment) full() bool { return int(s.count) >= len(s.slots)/8*7 }
 
-// put stores a slot in the first line from at on that has room. There must be
-// one.
+// put stores an entry in the first cache line with a free slot, starting at position at. The segment must have a
+// free slot.
 func (s *segment) put(at, slot uint64) {
 	mask := uint64(len(s.slots) - 1)
 	for at &= mask; s.slots[at+lineSlots-1] != 0; {
@@ -143,14 +141,14 @@ func (s *segment) put(at, slot uint64) {
 	line := (*[lineSlots]uint64)(s.slots[at:])
 	full := uint64(lineSlots)
 	for _, old := range line {
-		full -= (old&(1<<32-1) - 1) >> 63 // one less for each empty slot
+		full -= (old&(1<<32-1) - 1) >> 63 // Subtract one for each empty slot.
 	}
 	line[full%lineSlots] = slot
 	s.count++
 }
 
-// Remove removes a number and reports whether it was there. Later entries move
-// up, so that no tombstones are needed.
+// Remove removes a value and reports whether it was present. It shifts later entries back, so that the index needs
+// no tombstones.
 func (x *Index) Remove(hash uint64, number uint32) bool {
 	s := x.segment(hash)
 	mask := uint64(len(s.slots) - 1)
@@ -168,7 +166,7 @@ func (x *Index) Remove(hash uint64, number uint32) bool {
 	return true
 }
 
-// closeGap empties a slot and moves up entries that get nearer to their home.
+// closeGap empties a slot, and shifts back the following entries that thereby get closer to their start slot.
 func (s *segment) closeGap(gap uint64) {
 	mask := uint64(len(s.slots) - 1)
 	for at := (gap + 1) & mask; s.slots[at] != 0; at = (at + 1) & mask {
@@ -180,7 +178,7 @@ func (s *segment) closeGap(gap uint64) {
 	s.slots[gap] = 0
 }
 
-// makeRoom grows a full segment, or splits it.
+// makeRoom grows or splits a full segment.
 func (x *Index) makeRoom(s *segment, hash uint64) {
 	if len(s.slots) < segmentSlots || uint(s.depth) == directoryDepth {
 		x.slots += len(s.slots)
@@ -193,7 +191,7 @@ func (x *Index) makeRoom(s *segment, hash uint64) {
 	x.split(s, hash)
 }
 
-// refill inserts old entries into new slots.
+// rehash replaces the segment's table with slots, and inserts the entries from old.
 func (s *segment) refill(slots, old []uint64) {
 	s.slots, s.count = slots, 0
 	for _, slot := range old {
@@ -223,7 +221,7 @@ func (x *Index) split(s *segment, hash uint64) {
 	x.segments = append(x.segments, segment{slots: make([]uint64, segmentSlots), depth: depth})
 	x.slots += segmentSlots
 	lower := &x.segments[len(x.segments)-1]
-	halves := [2]*segment{lower, x.segment(hash)} // s may have moved
+	halves := [2]*segment{lower, x.segment(hash)} // The append may have moved s.
 	for _, slot := range old {
 		if slot != 0 {
 			half := halves[slot>>(64-depth)&1]
@@ -239,8 +237,8 @@ func (x *Index) split(s *segment, hash uint64) {
 	}
 }
 
-// Warm reads the slots at which the searches for some hashes start, and returns a sum of them. The segments are found first, so that
-// the reads of the slots overlap.
+// Prefetch loads the start slots of up to 64 hashes into the CPU cache. It looks up all segments first, so that the
+// memory reads of the slots overlap. The result only keeps the compiler from removing the reads.
 func (x *Index) Warm(hashes []uint64) (sum uint64) {
 	var segments [64]*segment
 	hashes = hashes[:min(len(hashes), len(segments))]
@@ -253,10 +251,10 @@ func (x *Index) Warm(hashes []uint64) (sum uint64) {
 	return sum
 }
 
-// Len is how many numbers the index has.
+// Len returns the number of values in the index.
 func (x *Index) Len() int { return x.count }
 
-// Bytes estimates the memory of the index.
+// MemoryBytes returns an estimate of the memory that the index uses.
 func (x *Index) Bytes() int64 {
 	return int64(x.slots)*8 + int64(len(x.directory))*4 + int64(len(x.segments))*32
 }

@@ -1,25 +1,25 @@
 package container
 
-// chunkItems is how many items are copied when one of them changes after a
-// freeze, which takes about a microsecond.
+// chunkItems is the number of items in a chunk. The first write to a chunk after a freeze copies the whole chunk,
+// which takes about a microsecond.
 const chunkItems = 64
 
-// chunk has no header, so that its size is a multiple of the item's and wastes
-// no memory.
+// chunk is the unit of copy-on-write. It has no header, so its size is a multiple of the item size and wastes no
+// memory.
 type chunk[T any] [chunkItems]T
 
-// Paged is a growing copy-on-write array. A freeze copies only the list of
-// chunks; each chunk is copied before it is next written.
+// PagedArray is a growable copy-on-write array. Freeze copies only the list of chunks. A chunk from an earlier
+// epoch is copied before it is written.
 type Paged[T any] struct {
 	chunks []*chunk[T]
-	epochs []uint64 // of each chunk: the epoch it was made in
+	epochs []uint64 // The epoch in which each chunk was allocated.
 	n      int
 }
 
-// Len is how many items there are.
+// Len returns the number of items.
 func (p *Paged[T]) Len() int { return p.n }
 
-// Cap is for how many there is memory.
+// Cap returns the number of items for which memory is allocated.
 func (p *Paged[T]) Cap() int { return len(p.chunks) * chunkItems }
 
 // At returns an item for reading. The pointer is valid until the array changes.
@@ -27,17 +27,18 @@ func (p *Paged[T]) At(i uint32) *T {
 	return &p.chunks[i/chunkItems][i%chunkItems]
 }
 
-// Edit returns an item for writing, in the current epoch.
+// Edit returns an item for writing. It first copies the item's chunk if that is from another epoch.
 func (p *Paged[T]) Edit(i uint32, epoch uint64) *T {
 	c := i / chunkItems
 	if p.epochs[c] != epoch {
 		fresh := *p.chunks[c]
-		p.chunks[c], p.epochs[c] = &fresh, epoch
+		p.chunks[c] = &fresh
+		p.epochs[c] = epoch
 	}
 	return &p.chunks[c][i%chunkItems]
 }
 
-// Grow appends a zero item and returns its number.
+// Grow appends a zero item and returns its index.
 func (p *Paged[T]) Grow(epoch uint64) uint32 {
 	if p.n == len(p.chunks)*chunkItems {
 		p.chunks = append(p.chunks, new(chunk[T]))

@@ -7,15 +7,15 @@ import (
 	"io"
 )
 
-// ErrSnapshot is wrapped with a reason when a snapshot is damaged, incomplete,
-// or of another version.
+// ErrInvalidSnapshot is wrapped with a reason when a snapshot is corrupt, is incomplete, or has an unsupported
+// version.
 var ErrSnapshot = errors.New("allocator: invalid snapshot")
 
-// snapshotBuffer is how many bytes are written or read at a time.
+// snapshotBufferSize is the number of bytes that are written or read at a time.
 const snapshotBuffer = 64 * 1024
 
-// Writer buffers its output. After the first error it discards
-// everything.
+// SnapshotWriter encodes a snapshot into a buffer and writes it to an io.Writer. After the first error, which it
+// stores in Err, it discards all output.
 type Writer struct {
 	Version uint64
 	w       io.Writer
@@ -24,19 +24,19 @@ type Writer struct {
 	Err     error
 }
 
-// NewWriter writes to w.
+// NewSnapshotWriter returns a SnapshotWriter that writes to w.
 func NewWriter(w io.Writer) *Writer {
 	return &Writer{w: w, Buf: make([]byte, 0, snapshotBuffer)}
 }
 
-// Room makes room for n more bytes in buf, at most snapshotBuffer.
+// EnsureRoom flushes the buffer if n more bytes would not fit. The value n must not exceed snapshotBufferSize.
 func (w *Writer) Room(n int) {
 	if len(w.Buf)+n > snapshotBuffer {
 		w.Flush()
 	}
 }
 
-// Flush writes what is buffered.
+// Flush writes the buffered bytes to the underlying writer.
 func (w *Writer) Flush() {
 	if w.Err == nil {
 		var n int
@@ -46,7 +46,7 @@ func (w *Writer) Flush() {
 	w.Buf = w.Buf[:0]
 }
 
-// Words appends up to a thousand numbers of eight bytes.
+// Uint64s appends up to a thousand little-endian 64-bit numbers.
 func (w *Writer) Words(values ...uint64) {
 	w.Room(8 * len(values))
 	for _, v := range values {
@@ -54,7 +54,7 @@ func (w *Writer) Words(values ...uint64) {
 	}
 }
 
-// Bytes appends bytes without their length.
+// Bytes appends b without a length prefix.
 func (w *Writer) Bytes(b []byte) {
 	for len(b) > 0 {
 		w.Room(1)
@@ -64,38 +64,37 @@ func (w *Writer) Bytes(b []byte) {
 	}
 }
 
-// Reader decodes buffered input. After the first error, which it keeps,
-// it returns zeros.
+// SnapshotReader decodes a snapshot from an io.Reader. After the first error, which it stores in Err, its methods
+// return zeros.
 type Reader struct {
 	Version uint64
 	r       io.Reader
 	buf     []byte
-	rest    []byte // of buf: read and not handed out
+	rest    []byte // The part of buf that has been read but not consumed.
 	Err     error
 	zero    [512]byte
 }
 
-// NewReader reads from r.
+// NewSnapshotReader returns a SnapshotReader that reads from r.
 func NewReader(r io.Reader) *Reader {
 	return &Reader{r: r, buf: make([]byte, snapshotBuffer)}
 }
 
-// Fail keeps the first error.
+// Fail sets Err to an error that wraps ErrInvalidSnapshot, unless Err is already set.
 func (r *Reader) Fail(format string, args ...any) {
 	if r.Err == nil {
 		r.Err = fmt.Errorf("%w: %s", ErrSnapshot, fmt.Sprintf(format, args...))
 	}
 }
 
-// Check fails unless ok holds.
+// Check calls Fail with the given reason unless ok is true.
 func (r *Reader) Check(ok bool, what string) {
 	if !ok {
 		r.Fail("%s", what)
 	}
 }
 
-// Take returns the next n bytes, at most the size of zero. They are valid until
-// the next call.
+// Take consumes and returns the next n bytes, at most 512. They are valid until the next read.
 func (r *Reader) Take(n int) []byte {
 	if len(r.rest) < n {
 		r.fill(n)
@@ -124,10 +123,11 @@ func (r *Reader) fill(n int) {
 	r.rest = r.buf[:have]
 }
 
-// U64 reads a word.
+// U64 reads a little-endian 64-bit number.
 func (r *Reader) U64() uint64 { return binary.LittleEndian.Uint64(r.Take(8)) }
 
-// UpTo reads a number that is at most limit.
+// U64AtMost reads a 64-bit number and fails if it exceeds limit. The error message uses name to describe the
+// number.
 func (r *Reader) UpTo(limit uint64, what string) uint64 {
 	v := r.U64()
 	if v > limit {
@@ -137,8 +137,8 @@ func (r *Reader) UpTo(limit uint64, what string) uint64 {
 	return v
 }
 
-// Bytes reads n bytes, one buffer at a time, so that a wrong length fails before
-// it takes much memory.
+// Bytes reads n bytes into new memory. It grows the result gradually, so that a corrupt length fails before it uses
+// much memory.
 func (r *Reader) Bytes(n int) []byte {
 	if n == 0 {
 		return nil
@@ -151,7 +151,7 @@ func (r *Reader) Bytes(n int) []byte {
 	return all
 }
 
-// End checks that no bytes follow.
+// ExpectEOF fails if any input remains.
 func (r *Reader) End() {
 	if r.Err != nil {
 		return
@@ -165,7 +165,7 @@ func (r *Reader) End() {
 	}
 }
 
-// Flag writes a word that is 0 or 1.
+// Flag writes a boolean as a 64-bit number that is 0 or 1.
 func (w *Writer) Flag(set bool) {
 	if set {
 		w.Words(1)
@@ -174,22 +174,22 @@ func (w *Writer) Flag(set bool) {
 	}
 }
 
-// Flag reads what Writer.Flag wrote.
+// Flag reads a boolean that SnapshotWriter.Flag wrote.
 func (r *Reader) Flag() bool { return r.UpTo(1, "flag") != 0 }
 
-// U8 reads a byte. It and those below read little-endian numbers of a fixed size.
+// U8 reads one byte.
 func (r *Reader) U8() uint8 { return r.Take(1)[0] }
 
-// U16 reads two bytes.
+// U16 reads a little-endian 16-bit number.
 func (r *Reader) U16() uint16 { return binary.LittleEndian.Uint16(r.Take(2)) }
 
-// U32 reads four bytes.
+// U32 reads a little-endian 32-bit number.
 func (r *Reader) U32() uint32 { return binary.LittleEndian.Uint32(r.Take(4)) }
 
-// Bytes16 reads a key or a buyer.
+// Bytes16 reads 16 bytes, such as a key or a buyer hash.
 func (r *Reader) Bytes16() [16]byte { return [16]byte(r.Take(16)) }
 
-// Bits reads n booleans that Writer.Bits wrote.
+// Bits reads a byte of n booleans that SnapshotWriter.Bits wrote. It fails if a higher bit is set.
 func (r *Reader) Bits(n int) byte {
 	v := r.U8()
 	r.Check(v>>n == 0, "unknown flag")

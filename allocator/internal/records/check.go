@@ -6,7 +6,8 @@ import (
 	"stockade/allocator"
 )
 
-// Check checks all redundant data: counts, indexes against their targets, queues against what is due.
+// CheckInvariants verifies all redundant data. It compares the counters and the indexes with the pages, and the
+// expiry and purge queues with the times that are due.
 func (t *Table) Check() error {
 	if err := t.checkRecords(); err != nil {
 		return err
@@ -17,9 +18,9 @@ func (t *Table) Check() error {
 	return t.checkQueues()
 }
 
-// checkRecords checks every page and its records.
+// checkRecords verifies every page and the table's record counters.
 func (t *Table) checkRecords() error {
-	count, live, pages := 0, 0, 0
+	var count, live, pages int
 	for slot, p := range t.pages {
 		if p == nil {
 			continue
@@ -34,7 +35,9 @@ func (t *Table) checkRecords() error {
 		if open != p.Open {
 			return fmt.Errorf("page %d: counted %d open reservations, expected %d", p.Number, open, p.Open)
 		}
-		count, live, pages = count+p.Count, live+open, pages+1
+		count += p.Count
+		live += open
+		pages++
 	}
 	if count != t.count || live != t.live || t.byKey.Len() != count+t.Receipts.keys() || t.byNumber.Len() != pages {
 		return fmt.Errorf("count mismatch: %d records (expected %d), %d open (expected %d), %d keys, %d pages (expected %d)",
@@ -43,7 +46,7 @@ func (t *Table) checkRecords() error {
 	return nil
 }
 
-// checkPage checks the records of a page.
+// checkPage verifies the records of a page, and returns the number of open reservations in it.
 func (t *Table) checkPage(slot uint32, p *Page) (open int, err error) {
 	lastEnded := allocator.Millis(0)
 	for i := range p.Count {
@@ -70,7 +73,7 @@ func (t *Table) checkPage(slot uint32, p *Page) (open int, err error) {
 	return open, nil
 }
 
-// checkReceipts checks the receipts.
+// checkReceipts verifies the order, the indexed keys and the counters of the receipt pages.
 func (t *Table) checkReceipts() error {
 	all := &t.Receipts
 	count, lines := 0, 0
@@ -84,7 +87,8 @@ func (t *Table) checkReceipts() error {
 				return fmt.Errorf("receipts for page %d: the key at position %d resolves to another position", p.Number, place)
 			}
 		}
-		count, lines = count+len(p.Receipts), lines+len(p.lines)
+		count += len(p.Receipts)
+		lines += len(p.lines)
 	}
 	if count != all.count || lines != all.lines {
 		return fmt.Errorf("count mismatch: %d receipts (expected %d), %d lines (expected %d)", count, all.count, lines, all.lines)
@@ -92,7 +96,7 @@ func (t *Table) checkReceipts() error {
 	return nil
 }
 
-// checkQueues checks that every page is queued for its next event only.
+// checkQueues verifies that every page is in the right queue, at the right time, and in no other queue.
 func (t *Table) checkQueues() error {
 	for slot, p := range t.pages {
 		expiry, release := t.expiry.of(uint32(slot)), t.release.of(uint32(slot))
@@ -122,7 +126,7 @@ func (t *Table) checkQueues() error {
 	return t.release.check()
 }
 
-// check checks the order of a heap and that every entry knows its place.
+// check verifies the heap order and the recorded position of every entry.
 func (h *pageHeap) check() error {
 	for i := range h.entries {
 		e := &h.entries[i]

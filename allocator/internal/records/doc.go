@@ -1,7 +1,11 @@
-// Package records keeps the reservations and keyed operations of a shard, and the receipts that remain of them: in pages, found by id
-// or key, and queued for their expiry and the end of their retention.
+// Package records stores a shard's reservations and idempotent operations, and the receipts that remain after they
+// are purged. Records are stored in pages, indexed by sequence number and by idempotency key, and scheduled for
+// expiry and for purging.
 //
-// It decides nothing, and knows SKUs and buyers' counters only by their numbers. The ledger reads and sets what a record says; where
-// its texts and further lines lie, the indexes and the queues are this package's. Only a page from Edit or Add may be written: others
-// may be shared with a frozen copy.
+// The package makes no business decisions, and refers to buckets and per-buyer counters only by number. The ledger
+// reads and sets the fields of a record. This package manages the storage of a record's texts and additional lines,
+// the indexes and the schedules.
+//
+// Only a page that was returned by Edit or Add may be modified. Any other page may be shared with a frozen copy of
+// the table.
 package records

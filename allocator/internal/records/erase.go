@@ -6,8 +6,9 @@ import (
 	"stockade/allocator"
 )
 
-// Erase takes a buyer out of the part of all pages that v names, and returns how many reservations and receipts were the buyer's. With
-// holds nothing is done: an open reservation is among them.
+// EraseBuyer removes a buyer from the pages in the part that cmd selects. It returns the number of reservations and
+// receipts that belonged to the buyer. If the buyer has an open reservation in those pages, it changes nothing and
+// returns true.
 func (t *Table) Erase(v *allocator.EraseBuyer) (erased allocator.Quantity, holds bool) {
 	slots, holds := t.pagesOf(v)
 	if holds {
@@ -20,11 +21,15 @@ func (t *Table) Erase(v *allocator.EraseBuyer) (erased allocator.Quantity, holds
 	return erased, false
 }
 
-// pagesOf lists the pages in which a buyer may be, and reports whether he holds anything there.
+// pagesWithBuyer returns the slots of the pages in the selected part that may contain the buyer. It returns true
+// instead if the buyer has an open reservation in one of them.
 func (t *Table) pagesOf(v *allocator.EraseBuyer) (slots []uint32, holds bool) {
 	inAnswers := allocator.KeptBuyer(v.BuyerID)
 	for slot, p := range t.pages {
-		if p == nil || p.Number%v.Parts != v.Part || !bytes.Contains(p.text, v.Buyer[:]) && !bytes.Contains(p.text, inAnswers) {
+		if p == nil || p.Number%v.Parts != v.Part {
+			continue
+		}
+		if !bytes.Contains(p.text, v.Buyer[:]) && !bytes.Contains(p.text, inAnswers) {
 			continue
 		}
 		slots = append(slots, uint32(slot))
@@ -37,8 +42,8 @@ func (t *Table) pagesOf(v *allocator.EraseBuyer) (slots []uint32, holds bool) {
 	return slots, false
 }
 
-// eraseFrom writes the texts of a page anew without a buyer, and without those that no record uses any more. It returns how
-// many reservations were the buyer's.
+// eraseFromPage rewrites the texts of a page without the buyer, and without the texts that no record uses. It
+// returns the number of reservations that belonged to the buyer.
 func (t *Table) eraseFrom(slot uint32, v *allocator.EraseBuyer) (erased allocator.Quantity) {
 	p := t.Edit(slot)
 	old := p.text
@@ -52,7 +57,8 @@ func (t *Table) eraseFrom(slot uint32, v *allocator.EraseBuyer) (erased allocato
 			r.TTL = uint32(len(text))
 		case r.Flags&FlagHasBuyer != 0 && allocator.Buyer(text[:len(allocator.Buyer{})]) == v.Buyer:
 			text = text[len(allocator.Buyer{})+int(r.buyer):]
-			r.buyer, r.Flags = 0, r.Flags&^FlagHasBuyer
+			r.buyer = 0
+			r.Flags &^= FlagHasBuyer
 			erased++
 		}
 		r.text = uint32(len(p.text))
@@ -62,7 +68,8 @@ func (t *Table) eraseFrom(slot uint32, v *allocator.EraseBuyer) (erased allocato
 	return erased
 }
 
-// eraseReceipts takes a buyer out of receipts. It returns how many receipts were his.
+// eraseFromReceipts removes a buyer from the receipts in the selected part, and returns the number of changed
+// receipts.
 func (t *Table) eraseReceipts(v *allocator.EraseBuyer) (erased allocator.Quantity) {
 	for at, p := range t.Receipts.Pages {
 		for i := 0; p.Number%v.Parts == v.Part && i < len(p.Receipts); i++ {

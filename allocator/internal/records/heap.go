@@ -2,19 +2,20 @@ package records
 
 import "stockade/allocator"
 
-// pageHeap orders pages by the time of their next event, then by page number,
-// which is the order of creation.
+// pageHeap is a min-heap of pages, ordered by the time at which each is due. Ties are broken by page number, which
+// is the order of creation.
 type pageHeap struct {
 	entries []pageEvent
-	places  []uint32 // by slot: index of its entry, plus one; 0: not in the heap
+	// positions maps a page's slot to the index of its entry plus one. Zero means that the page is not in the heap.
+	places []uint32
 }
 
-// pageEvent is a page's next event.
+// pageDeadline is the time at which a page is next due for an expiry or a purge.
 type pageEvent struct {
 	at     allocator.Millis
-	number uint64 // of the page
-	slot   uint32 // of the page
-	record uint32 // the record that expires
+	number uint64 // The page's number.
+	slot   uint32 // The page's slot.
+	record uint32 // The index of the record that expires.
 }
 
 func (e *pageEvent) before(o *pageEvent) bool {
@@ -28,7 +29,7 @@ func (h *pageHeap) top() *pageEvent {
 	return &h.entries[0]
 }
 
-// of returns the event of the page in a slot, or nil.
+// entryFor returns the entry of the page in a slot, or nil if the page is not in the heap.
 func (h *pageHeap) of(slot uint32) *pageEvent {
 	if int(slot) >= len(h.places) || h.places[slot] == 0 {
 		return nil
@@ -36,7 +37,7 @@ func (h *pageHeap) of(slot uint32) *pageEvent {
 	return &h.entries[h.places[slot]-1]
 }
 
-// set adds or replaces a page's event.
+// set adds or replaces the entry of a page.
 func (h *pageHeap) set(e pageEvent) {
 	for int(e.slot) >= len(h.places) {
 		h.places = append(h.places, 0)
@@ -54,7 +55,7 @@ func (h *pageHeap) set(e pageEvent) {
 	}
 }
 
-// remove removes a page's event, if there is one.
+// remove removes the entry of the page in a slot, if there is one.
 func (h *pageHeap) remove(slot uint32) {
 	if int(slot) >= len(h.places) || h.places[slot] == 0 {
 		return
@@ -72,7 +73,7 @@ func (h *pageHeap) remove(slot uint32) {
 	}
 }
 
-// up moves e from i towards the top.
+// siftUp moves e from position i towards the root until the heap is in order.
 func (h *pageHeap) up(i int, e pageEvent) {
 	for i > 0 {
 		parent := (i - 1) / 2
@@ -85,7 +86,7 @@ func (h *pageHeap) up(i int, e pageEvent) {
 	h.place(i, e)
 }
 
-// down moves e from i towards the bottom.
+// siftDown moves e from position i towards the leaves until the heap is in order.
 func (h *pageHeap) down(i int, e pageEvent) {
 	for {
 		child := 2*i + 1

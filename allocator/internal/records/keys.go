@@ -8,8 +8,8 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// Find finds what was done with a key: a record or, if its page was dropped, a receipt. If there is none, place is where to insert
-// it.
+// FindByKey looks up an idempotency key. The handle refers to a record, or to a receipt if the record's page has
+// been purged. If the key is unknown, the returned probe is the position to pass to Add.
 func (t *Table) Find(key *allocator.Key) (h Handle, place container.Probe, ok bool) {
 	p := t.byKey.Probe(container.HashKey(key))
 	for ref, ok := p.Next(); ok; ref, ok = p.Next() {
@@ -21,7 +21,7 @@ func (t *Table) Find(key *allocator.Key) (h Handle, place container.Probe, ok bo
 	return Handle{}, p, false
 }
 
-// keyAt is the key that the index has for a place.
+// keyAt returns the key of the record or receipt that a handle from the key index refers to.
 func (t *Table) keyAt(h Handle) *allocator.Key {
 	if p := t.pages[h.Slot]; p != nil {
 		return &p.Records[h.At].Key
@@ -29,7 +29,7 @@ func (t *Table) keyAt(h Handle) *allocator.Key {
 	return t.Receipts.keyAt(t.left[h.Slot], uint8(h.At))
 }
 
-// enterKeys adds the keys of receipts that were read.
+// indexReceiptKeys adds the keys of a receipt page from a snapshot to the key index.
 func (t *Table) enterKeys(p *ReceiptPage) {
 	if !p.keyed {
 		return
@@ -41,7 +41,7 @@ func (t *Table) enterKeys(p *ReceiptPage) {
 	}
 }
 
-// leads reports whether the index leads from a key to a place.
+// keyResolvesTo reports whether the key index maps key to the given handle.
 func (t *Table) leads(key *allocator.Key, to Handle) bool {
 	p := t.byKey.Probe(container.HashKey(key))
 	for ref, ok := p.Next(); ok; ref, ok = p.Next() {
@@ -52,7 +52,8 @@ func (t *Table) leads(key *allocator.Key, to Handle) bool {
 	return false
 }
 
-// DropReceipts removes a page of receipts with its keys: one that was spared, or the first one behind these.
+// PurgeReceiptPage removes the receipt page at an index, together with its keys. The page must be an overdue page
+// or the first page after the overdue ones. See ReceiptTable.OverduePages.
 func (t *Table) DropReceipts(at int) {
 	p := t.Receipts.Pages[at]
 	t.Receipts.drop(at)
@@ -69,10 +70,11 @@ func (t *Table) DropReceipts(at int) {
 	t.free = append(t.free, p.slot)
 }
 
-// SeqLeft is the sequence number of a record that was dropped, and whose key was found.
+// PurgedRecordSeq returns the sequence number of the purged record that a handle from FindByKey refers to.
 func (t *Table) SeqLeft(h Handle) uint64 { return (t.left[h.Slot]-1)*PerPage + uint64(h.At) + 1 }
 
-// DoneAt is what remains of such a record if it was a keyed operation; nil: it was a sale.
+// OperationReceiptAt returns the receipt of the purged operation that a handle refers to. It returns nil if the
+// handle refers to a sale.
 func (t *Table) DoneAt(h Handle) *Done {
 	page, _ := t.Receipts.Search(t.left[h.Slot] - 1)
 	if at, ok := t.Receipts.Pages[page].findDone(uint8(h.At)); ok {
@@ -81,8 +83,8 @@ func (t *Table) DoneAt(h Handle) *Done {
 	return nil
 }
 
-// Disown takes the key from the record of a change of a SKU that was deleted since, so that it can be used for
-// the next one of that name.
+// ReleaseKey detaches the idempotency key from the record of an operation on a SKU that has since been deleted. The
+// key can then be used again for a later SKU with the same name.
 func (t *Table) Disown(h Handle) {
 	p := t.Edit(h.Slot)
 	r := &p.Records[h.At]
@@ -90,11 +92,12 @@ func (t *Table) Disown(h Handle) {
 	t.byKey.Remove(container.HashKey(&r.Key), place)
 	r.Key = allocator.Key{}
 	binary.LittleEndian.PutUint64(r.Key[:], p.Seq(h.At))
-	binary.LittleEndian.PutUint64(r.Key[8:], ^uint64(0)) // no hash of a key looks like this
+	binary.LittleEndian.PutUint64(r.Key[8:], ^uint64(0)) // No real key hash has this form.
 	t.byKey.Insert(container.HashKey(&r.Key), place)
 }
 
-// DisownDone is Disown for what remains of a keyed operation.
+// ReleaseReceiptKey works like ReleaseKey for an operation whose record has been purged. It deletes the operation's
+// receipt.
 func (t *Table) DisownDone(h Handle) {
 	page, _ := t.Receipts.Search(t.left[h.Slot] - 1)
 	p := t.Receipts.Edit(page)

@@ -7,42 +7,47 @@ import (
 	"stockade/allocator"
 )
 
-// Move is what became of a sold line since: how much of it was shipped and returned; and how much of a line has
-// not come yet. Other lines have none, so that an ordinary sale costs no memory for it.
+// LineProgress tracks the shipped, returned and backordered units of one reservation line. A line without such units
+// has no LineProgress, so that an ordinary sale needs no memory for it.
 type Move struct {
-	Place    uint8  // of the reservation in its page
-	Line     uint8  // in the reservation
-	All      bool   // it has left with everything that was sold before some time; see shipSold
-	Order    uint8  // what sets its reservation apart, the same for all lines
-	At       uint32 // when some was shipped last: seconds after the page's base, rounded up; 0: never
-	Shipped  uint32 // in all
-	Returned uint32 // in all
-	Back     uint32 // the part of Returned that had been shipped
+	Place uint8 // The index of the reservation in its page.
+	Line  uint8 // The index of the line in the reservation.
+	All   bool  // An allocator.ShipSoldBefore command has shipped the line.
+	Order uint8 // The OrderFlag bits, which are the same for all lines of a reservation.
+	// LastShippedSeconds is the time of the latest shipment in seconds after the page's BaseTime, rounded up. It is zero if
+	// there was no shipment.
+	At       uint32
+	Shipped  uint32 // The total shipped units.
+	Returned uint32 // The total returned units.
+	Back     uint32 // The part of Returned that had been shipped.
 
-	Backordered uint32           // see ledger/backorder.go
-	Ready       allocator.Millis // with Order: since when it counts as sold, if that is later than its reservation; or NotYet
+	Backordered uint32 // The units that have not arrived yet.
+	// ReadyAt is the time from which the line counts as sold, if that is later than the confirmation. It is NotReady while
+	// a pre-order waits for units. It is set only together with OrderFlags.
+	Ready allocator.Millis
 }
 
-// The bits of Move.Order.
+// The bits of LineProgress.OrderFlags.
 const (
-	OrderAhead     = 1 << iota // it was sold while it lacked units; see ledger/preorder.go
-	OrderExchanged             // see ledger/exchange.go
+	OrderAhead     = 1 << iota // The reservation was confirmed with backordered units.
+	OrderExchanged             // Units of the reservation were exchanged.
 )
 
-// Waits reports whether it is a line of a pre-order that lacks units.
+// AwaitsUnits reports whether the line belongs to a pre-order that is still waiting for units.
 func (m Move) Waits() bool { return m.Ready == NotYet }
 
-// Moves are those of a page, by place and line.
+// ProgressList contains the LineProgress entries of a page, sorted by record index and line.
 type Moves []Move
 
-// Search returns the position of a line's move, or where it would be.
+// Search returns the position of a line's entry and whether it exists. If it does not, the position is where to
+// insert it.
 func (m Moves) Search(place uint8, line int) (at int, ok bool) {
 	return slices.BinarySearchFunc(m, Move{Place: place, Line: uint8(line)}, func(a, b Move) int {
 		return cmp.Or(cmp.Compare(a.Place, b.Place), cmp.Compare(a.Line, b.Line))
 	})
 }
 
-// Of returns the move of a line; zero if it has none.
+// Get returns the progress of a line, or the zero value if the line has no entry.
 func (m Moves) Of(place uint8, line int) Move {
 	if len(m) == 0 {
 		return Move{}
@@ -53,7 +58,8 @@ func (m Moves) Of(place uint8, line int) Move {
 	return Move{}
 }
 
-// Edit returns the move of a line for writing. It is valid until the next call.
+// Edit returns the progress of a line for writing, and inserts an entry if necessary. The pointer is valid until
+// the next call.
 func (m *Moves) Edit(place uint8, line int) *Move {
 	at, ok := m.Search(place, line)
 	if !ok {
@@ -62,7 +68,8 @@ func (m *Moves) Edit(place uint8, line int) *Move {
 	return &(*m)[at]
 }
 
-// LastShipped is when something of a reservation was shipped last, has come or was exchanged, or the time given if that is later.
+// ReturnWindowStart returns the time at which a reservation's return window starts. That is the latest of the time
+// sold, the last shipment, the arrival of the last backordered unit, and the last exchange.
 func (m Moves) LastShipped(place uint8, base, sold allocator.Millis) allocator.Millis {
 	at, _ := m.Search(place, 0)
 	for ; at < len(m) && m[at].Place == place; at++ {
@@ -74,13 +81,18 @@ func (m Moves) LastShipped(place uint8, base, sold allocator.Millis) allocator.M
 	return sold
 }
 
-// ReadyAt is when the last unit of a reservation has come that was sold ahead; 0: it was not, or some are still to come.
+// ReadyAt returns the time at which the last backordered unit of a pre-order arrived. It returns zero if the
+// reservation is not a pre-order or is still waiting for units.
 func (m Moves) ReadyAt(place uint8) (ready allocator.Millis) {
-	for at, _ := m.Search(place, 0); at < len(m) && m[at].Place == place && m[at].Order&OrderAhead != 0 && !m[at].Waits(); at++ {
+	at, _ := m.Search(place, 0)
+	for ; at < len(m) && m[at].Place == place; at++ {
+		if m[at].Order&OrderAhead == 0 || m[at].Waits() {
+			break
+		}
 		ready = max(ready, m[at].Ready)
 	}
 	return ready
 }
 
-// NotYet is Move.Ready of a pre-order that lacks units.
+// NotReady is the value of LineProgress.ReadyAt while a pre-order is waiting for units.
 const NotYet = allocator.MaxMoment + 1

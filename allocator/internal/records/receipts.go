@@ -8,80 +8,89 @@ import (
 	"stockade/allocator"
 )
 
-// A receipt is what remains of a confirmed reservation when its record is dropped: what it has sold, and
-// to whom. So it never gets more back than it bought, whatever the key of the request. A shard makes
-// them from the first KeepReceipts on, and keeps each until the time for returns is over:
+// A receipt remains of a confirmed reservation when its record is purged. It stores the sold units and the buyer. A
+// reservation can therefore never return more than it bought, whatever the idempotency key of the return. A shard
+// creates receipts from the first SetReturnWindow command on, and keeps each until its return window ends. For each
+// bucket, this invariant holds:
 //
-//	committed == forgotten + sold and not shipped by the records and receipts in memory
+//	committed == unshipped units of purged sales + unshipped units of the records and receipts in memory
 //
-// ledger/late.go has the sales from before.
+// Sales from before the first SetReturnWindow have no receipt. The ledger keeps only their totals.
 //
-// From BeginFacts on a receipt also has the key of its reservation, and keyed operations leave one too, so that what was done is
-// known for as long, and never counts twice. Such keys stay in the index of the records, at the place where the record was.
+// From format 5 on, a receipt also stores the idempotency key of its reservation, and idempotent operations leave a
+// receipt too. A retry is then recognized for the whole return window, and never takes effect twice. These keys stay in
+// the table's key index, with the handle of the purged record.
 
-// Receipt is one reservation's, without pointers.
+// Receipt is the compact form of a sale whose record has been purged. It contains no pointers.
 type Receipt struct {
-	Key     allocator.Key // zero: it was sold before BeginFacts
+	Key     allocator.Key // Zero if the receipt was created before format 5.
 	Buyer   allocator.Buyer
 	Body    allocator.Fingerprint
-	created uint32 // ms after the page's base
-	ended   uint32 // when it was sold: seconds after the page's base, rounded up
-	first   uint16 // its first line in the page's lines
-	// Revision is that of the record; 0: it was not changed, or is not known.
+	created uint32 // Milliseconds after the page's BaseTime.
+	// The time of the sale in seconds after the page's BaseTime, rounded up.
+	ended uint32
+	first uint16 // The index of the first line in the page's lines.
+	// Revision is the revision of the record. It is zero if the reservation was never changed or if the revision is
+	// unknown.
 	Revision uint16
 	Lines    uint8
-	Place    uint8 // of its record in the page
-	Part     bool  // only a part of what it held was sold
-	Away     bool  // as FlagAway
+	Place    uint8 // The index that the record had in its page.
+	Part     bool  // See FlagPartiallySold.
+	Away     bool  // See FlagBuyerOnOtherShard.
 }
 
-// Done is what remains of a keyed operation that has changed something.
+// OperationReceipt is the compact form of a successful idempotent operation whose record has been purged.
 type Done struct {
-	key    allocator.Key
-	Body   allocator.Fingerprint
-	Bucket uint32 // of the SKU that it changed, plus one; 0: it was about a reservation
-	place  uint8  // of its record in the page
+	key  allocator.Key
+	Body allocator.Fingerprint
+	// The changed SKU's bucket plus one, or zero for an operation on a reservation.
+	Bucket uint32
+	place  uint8 // The index that the record had in its page.
 	Kind   allocator.Kind
 }
 
-// ReceiptLine is one SKU of a receipt.
+// ReceiptLine contains the sold units of one SKU in a receipt.
 type ReceiptLine struct {
 	Bucket uint32
-	Units  uint32 // sold, and not returned
+	Units  uint32 // The units that were sold and not returned.
 }
 
-// ReceiptPage has the receipts of one page of records.
+// ReceiptPage contains the receipts that remain of one purged page of records.
 type ReceiptPage struct {
 	Number    uint64
 	epoch     uint64
 	Base      allocator.Millis
 	LastEnded allocator.Millis
-	Receipts  []Receipt // by place
+	Receipts  []Receipt // Sorted by record index.
 	lines     []ReceiptLine
 	Moves     Moves
-	done      []Done // by place
-	keyed     bool   // the index of the records has keys of it
-	slot      uint32 // where, if so; it may differ between replicas
+	done      []Done // Sorted by record index.
+	keyed     bool   // The table's key index contains keys of this page.
+	slot      uint32 // The page's slot, if hasKeys is set. It may differ between replicas.
 }
 
-// Receipts are all of a shard. Their pages are dropped in the order of their numbers, which is nearly
-// that of their sales.
+// ReceiptTable contains all receipts of a shard. Its pages are purged in the order of their numbers, which is close
+// to the order of their sales.
 type Receipts struct {
-	Pages []*ReceiptPage   // by number
-	Keep  allocator.Millis // how long sold units can be returned; 0: no receipts are made
-	From  uint64           // after this sequence number no sale is without a receipt
-	// Spared are so many of the first pages: their time was over, and they had pre-orders that lacked units.
+	Pages []*ReceiptPage   // Sorted by page number.
+	Keep  allocator.Millis // How long sold units can be returned. Zero disables receipts.
+	From  uint64           // Every sale with a higher sequence number gets a receipt.
+	// OverduePages is the number of pages at the start of Pages whose return window has ended. They are kept
+	// because they contained pre-orders that were waiting for units.
 	Spared int
-	over   uint64 // below this page, what has no receipt was sold too long ago; 0: nothing yet
-	// Settled is when the last of the units were sold that have neither a record nor a receipt, or later.
+	// purgedBelowPage is a page number. A sale in a lower page that has no receipt is past its return window. The
+	// value is zero until the first receipt page is purged.
+	over uint64
+	// PurgedSalesUntil is an upper bound for the time of all sales that have neither a record nor a receipt.
 	Settled allocator.Millis
 	epoch   uint64
 	count   int
 	lines   int
 	done    int
-	Moves   int // those of records too
+	// The number of LineProgress entries in both receipt pages and record pages.
+	Moves int
 
-	sales *salesIndex // shared with the Table; nil in a view
+	sales *salesIndex // Shared with the Table. It is nil in a frozen copy.
 }
 
 func (t *Receipts) freeze() Receipts {
@@ -91,36 +100,39 @@ func (t *Receipts) freeze() Receipts {
 	return frozen
 }
 
-// Search returns the place of a page, or where it would be.
+// Search returns the index in Pages of the page with a number, and whether it exists. If it does not, the index is
+// where to insert it.
 func (t *Receipts) Search(number uint64) (at int, ok bool) {
 	return slices.BinarySearchFunc(t.Pages, number, func(p *ReceiptPage, n uint64) int { return cmp.Compare(p.Number, n) })
 }
 
-// Find finds a receipt by the sequence number of its reservation.
+// Find returns the index of the page and of the receipt for a reservation's sequence number.
 func (t *Receipts) Find(seq uint64) (page, at int, ok bool) {
 	number, place := (seq-1)/PerPage, uint8((seq-1)%PerPage)
-	if page, ok = t.Search(number); !ok {
+	page, ok = t.Search(number)
+	if !ok {
 		return page, 0, false
 	}
 	at, ok = t.Pages[page].Search(place)
 	return page, at, ok
 }
 
-// Search finds the receipt of a record by its place.
+// Search returns the index in Receipts of the receipt for a record index, and whether it exists.
 func (p *ReceiptPage) Search(place uint8) (at int, ok bool) {
-	// Places are distinct and ascending, which leaves only a narrow range in a page with many sales.
+	// Record indexes are distinct and ascending, which leaves only a narrow range in a page with many sales.
 	first := max(0, int(place)-(PerPage-len(p.Receipts)))
 	candidates := p.Receipts[first:min(int(place)+1, len(p.Receipts))]
 	at, ok = slices.BinarySearchFunc(candidates, place, func(r Receipt, p uint8) int { return cmp.Compare(r.Place, p) })
 	return first + at, ok
 }
 
-// findDone finds what remains of a keyed operation.
+// findOperation returns the index in operations of the receipt for a record index, and whether it exists.
 func (p *ReceiptPage) findDone(place uint8) (at int, ok bool) {
 	return slices.BinarySearchFunc(p.done, place, func(d Done, p uint8) int { return cmp.Compare(d.place, p) })
 }
 
-// keyAt is the key of what has a receipt at a place; nil: there is none.
+// keyAt returns the idempotency key in the receipt for a record index. It returns nil if there is no such receipt,
+// or if the receipt has no key.
 func (p *ReceiptPage) keyAt(place uint8) *allocator.Key {
 	if at, ok := p.Search(place); ok && p.Receipts[at].Key != (allocator.Key{}) {
 		return &p.Receipts[at].Key
@@ -131,7 +143,7 @@ func (p *ReceiptPage) keyAt(place uint8) *allocator.Key {
 	return nil
 }
 
-// keys are those that the index of the records has, with their places.
+// keys iterates over the idempotency keys in the page, with their record indexes.
 func (p *ReceiptPage) keys() iter.Seq2[*allocator.Key, uint8] {
 	return func(yield func(*allocator.Key, uint8) bool) {
 		for i := range p.Receipts {
@@ -147,27 +159,29 @@ func (p *ReceiptPage) keys() iter.Seq2[*allocator.Key, uint8] {
 	}
 }
 
-// keyAt is keyAt of a page, by its number plus one.
+// keyAt returns the idempotency key in the receipt for a record index of a page, which must exist.
 func (t *Receipts) keyAt(left uint64, place uint8) *allocator.Key {
 	page, _ := t.Search(left - 1)
 	return t.Pages[page].keyAt(place)
 }
 
-// Has reports whether there is a receipt for the sequence number of a reservation.
+// Has reports whether there is a receipt for a reservation's sequence number.
 func (t *Receipts) Has(seq uint64) bool {
 	_, _, ok := t.Find(seq)
 	return ok
 }
 
-// Dropped reports whether the reservation with a sequence number, if it was sold, was sold too long ago.
+// IsPastReturnWindow reports whether the receipt for a sequence number, if there ever was one, has been purged
+// because its return window ended.
 func (t *Receipts) Dropped(seq uint64) bool {
 	return (seq-1)/PerPage < t.over && !t.Has(seq)
 }
 
-// add puts a page in its place.
+// add inserts a page in the order of page numbers.
 func (t *Receipts) add(p *ReceiptPage) {
 	at, _ := t.Search(p.Number)
-	if t.Pages = slices.Insert(t.Pages, at, p); at < t.Spared {
+	t.Pages = slices.Insert(t.Pages, at, p)
+	if at < t.Spared {
 		t.Spared++
 	}
 	t.count += len(p.Receipts)
@@ -176,27 +190,31 @@ func (t *Receipts) add(p *ReceiptPage) {
 	t.Moves += len(p.Moves)
 }
 
-// Edit returns a page for writing, in the current epoch.
+// Edit returns the page at an index for writing. It first copies the page if that is from an earlier epoch.
 func (t *Receipts) Edit(page int) *ReceiptPage {
 	p := t.Pages[page]
 	if p.epoch != t.epoch {
 		fresh := *p
 		fresh.epoch = t.epoch
-		fresh.Receipts, fresh.lines, fresh.Moves, fresh.done = slices.Clone(p.Receipts), slices.Clone(p.lines), slices.Clone(p.Moves), slices.Clone(p.done)
+		fresh.Receipts = slices.Clone(p.Receipts)
+		fresh.lines = slices.Clone(p.lines)
+		fresh.Moves = slices.Clone(p.Moves)
+		fresh.done = slices.Clone(p.done)
 		p = &fresh
 		t.Pages[page] = p
 	}
 	return p
 }
 
-// ReplaceLines gives a receipt other lines.
+// ReplaceLines replaces the lines of a receipt after an exchange. The number of lines must not decrease.
 func (t *Receipts) ReplaceLines(seq uint64, lines []Held) {
 	page, at, _ := t.Find(seq)
 	p := t.Edit(page)
 	r := &p.Receipts[at]
 	more := len(lines) - int(r.Lines)
 	p.lines = slices.Insert(p.lines, int(r.first), make([]ReceiptLine, more)...)
-	r.Lines, t.lines = uint8(len(lines)), t.lines+more
+	r.Lines = uint8(len(lines))
+	t.lines += more
 	for i, l := range lines {
 		p.LinesOf(r)[i] = ReceiptLine{l.Bucket, l.Units}
 		t.sales.add(l.Bucket, seq)
@@ -206,7 +224,8 @@ func (t *Receipts) ReplaceLines(seq uint64, lines []Held) {
 	}
 }
 
-// Due is when the next page may be dropped; false if there is none.
+// NextPurgeAt returns the time at which the first page that is not overdue may be purged. It returns false if there
+// is no such page.
 func (t *Receipts) Due() (allocator.Millis, bool) {
 	if len(t.Pages) == t.Spared {
 		return 0, false
@@ -214,15 +233,18 @@ func (t *Receipts) Due() (allocator.Millis, bool) {
 	return min(t.Pages[t.Spared].LastEnded+t.Keep+1, allocator.MaxMoment), true
 }
 
-// drop removes a page that was spared, or the first one behind these.
+// remove removes the page at an index, which must be an overdue page or the first page after the overdue ones.
 func (t *Receipts) drop(at int) {
 	p := t.Pages[at]
 	copy(t.Pages[1:], t.Pages[:at])
 	t.Pages[0] = nil
-	if t.Pages = t.Pages[1:]; at < t.Spared {
+	t.Pages = t.Pages[1:]
+	if at < t.Spared {
 		t.Spared--
 	}
-	t.over = max(t.over, p.Number+1, t.From/PerPage+1) // units of what is dropped are none of older sales
+	// Sales from before receipts were enabled become unreturnable too. Otherwise, a return of such a sale could take the
+	// units of the purged receipts.
+	t.over = max(t.over, p.Number+1, t.From/PerPage+1)
 	t.count -= len(p.Receipts)
 	t.lines -= len(p.lines)
 	t.done -= len(p.done)
@@ -230,7 +252,7 @@ func (t *Receipts) drop(at int) {
 	t.Settled = max(t.Settled, p.LastEnded)
 }
 
-// keys counts those that the index of the records has.
+// countKeys returns the number of idempotency keys in all receipts.
 func (t *Receipts) keys() (n int) {
 	for _, p := range t.Pages {
 		for i := range p.Receipts {
@@ -243,16 +265,23 @@ func (t *Receipts) keys() (n int) {
 	return n
 }
 
-// Count is how many sales have a receipt.
+// Count returns the number of sales that have a receipt.
 func (t *Receipts) Count() int { return t.count }
 
-// bytes estimates the memory of the receipts.
+// memoryBytes returns an estimate of the memory that the receipts use.
 func (t *Receipts) bytes() int64 {
-	const pageBytes, receiptBytes, lineBytes, doneBytes, moveBytes = 144 + 8, 56, 8, 32, 32
-	return int64(len(t.Pages))*pageBytes + int64(t.count)*receiptBytes + int64(t.lines)*lineBytes + int64(t.done)*doneBytes + int64(t.Moves)*moveBytes
+	const (
+		pageBytes    = 144 + 8
+		receiptBytes = 56
+		lineBytes    = 8
+		doneBytes    = 32
+		moveBytes    = 32
+	)
+	return int64(len(t.Pages))*pageBytes + int64(t.count)*receiptBytes + int64(t.lines)*lineBytes +
+		int64(t.done)*doneBytes + int64(t.Moves)*moveBytes
 }
 
-// Seq is the sequence number of a receipt's reservation.
+// Seq returns the sequence number of a receipt's reservation.
 func (p *ReceiptPage) Seq(r *Receipt) uint64 { return p.Number*PerPage + uint64(r.Place) + 1 }
 
 // LinesOf returns the lines of a receipt.
@@ -260,7 +289,8 @@ func (p *ReceiptPage) LinesOf(r *Receipt) []ReceiptLine {
 	return p.lines[r.first : int(r.first)+int(r.Lines)]
 }
 
-// CreatedAt is when a receipt's reservation was made; of sales before BeginFacts, when it was sold.
+// CreatedAt returns the time at which a receipt's reservation was created. A receipt from before format 5 does not
+// store that time, so CreatedAt returns the time of the sale instead.
 func (p *ReceiptPage) CreatedAt(r *Receipt) allocator.Millis {
 	if r.Key == (allocator.Key{}) {
 		return p.EndedAt(r)
@@ -268,20 +298,24 @@ func (p *ReceiptPage) CreatedAt(r *Receipt) allocator.Millis {
 	return p.Base + allocator.Millis(r.created)
 }
 
-// EndedAt is when a receipt's reservation was sold, up to a second late.
+// EndedAt returns the time at which a receipt's reservation was confirmed. The result may be up to one second too
+// late.
 func (p *ReceiptPage) EndedAt(r *Receipt) allocator.Millis {
 	return p.Base + allocator.Millis(r.ended)*1000
 }
 
-// leave makes the receipts of a page of records that is dropped; nil: it needs none.
+// addReceiptsFor creates the receipts for a page of records that is being purged. It returns nil if the page needs
+// no receipts. See Table.PurgePage for the other arguments.
 func (t *Receipts) leave(p *Page, keyed bool, shippedBefore func(bucket uint32) allocator.Millis) *ReceiptPage {
-	if t.Moves -= len(p.Moves); t.Keep == 0 {
+	t.Moves -= len(p.Moves)
+	if t.Keep == 0 {
 		return nil
 	}
-	sold, lines, others := 0, 0, 0
+	var sold, lines, others int
 	for i := range p.Count {
 		if r := &p.Records[i]; r.Sold() {
-			sold, lines = sold+1, lines+int(r.Lines)
+			sold++
+			lines += int(r.Lines)
 		} else if keyed && p.staysDone(r) {
 			others++
 		}
@@ -290,14 +324,21 @@ func (t *Receipts) leave(p *Page, keyed bool, shippedBefore func(bucket uint32) 
 		return nil
 	}
 	left := &ReceiptPage{
-		Number: p.Number, epoch: t.epoch, Base: p.Base, keyed: keyed,
-		Receipts: make([]Receipt, 0, sold), lines: make([]ReceiptLine, 0, lines), Moves: slices.Clone(p.Moves), done: make([]Done, 0, others),
+		Number:   p.Number,
+		epoch:    t.epoch,
+		Base:     p.Base,
+		keyed:    keyed,
+		Receipts: make([]Receipt, 0, sold),
+		lines:    make([]ReceiptLine, 0, lines),
+		Moves:    slices.Clone(p.Moves),
+		done:     make([]Done, 0, others),
 	}
 	for i := range p.Count {
 		if r := &p.Records[i]; r.Sold() {
 			left.addSale(p, i, shippedBefore)
 		} else if keyed && p.staysDone(r) {
-			left.done = append(left.done, Done{key: r.Key, Body: r.Body, Bucket: r.First.Bucket, place: uint8(i), Kind: r.Kind})
+			receipt := Done{key: r.Key, Body: r.Body, Bucket: r.First.Bucket, place: uint8(i), Kind: r.Kind}
+			left.done = append(left.done, receipt)
 			left.LastEnded = max(left.LastEnded, r.Ended)
 		}
 	}
@@ -305,21 +346,29 @@ func (t *Receipts) leave(p *Page, keyed bool, shippedBefore func(bucket uint32) 
 	return left
 }
 
-// staysDone reports whether a record is of a keyed operation that leaves a receipt. Changes of carts don't: a late one is refused
-// for its age. Nor do refusals.
+// needsOperationReceipt reports whether r is an idempotent operation that leaves a receipt. Rejected operations
+// leave none. Neither does a Change, because a late retry of it is rejected for the age of its key.
 func (p *Page) staysDone(r *Record) bool {
 	return r.Kind != allocator.KindReserve && r.Kind != allocator.KindChange && p.AnswerOf(r).OK()
 }
 
-// addSale makes the receipt of a sale.
+// addSale appends the receipt for the sold record at an index of the page from.
 func (p *ReceiptPage) addSale(from *Page, at int, shippedBefore func(bucket uint32) allocator.Millis) {
 	r := &from.Records[at]
 	e := Receipt{
-		Buyer: from.BuyerOf(r), ended: uint32((r.Ended - from.Base + 999) / 1000), first: uint16(len(p.lines)), Lines: r.Lines, Place: uint8(at),
+		Buyer: from.BuyerOf(r),
+		ended: uint32((r.Ended - from.Base + 999) / 1000),
+		first: uint16(len(p.lines)),
+		Lines: r.Lines,
+		Place: uint8(at),
 	}
 	if p.keyed {
-		e.Key, e.Body, e.created, e.Part = r.Key, r.Body, r.created, r.Flags&FlagPart != 0
-		e.Revision, e.Away = uint16(min(from.Revision(r), 1<<16-1)), r.Flags&FlagAway != 0
+		e.Key = r.Key
+		e.Body = r.Body
+		e.created = r.created
+		e.Part = r.Flags&FlagPart != 0
+		e.Revision = uint16(min(from.Revision(r), 1<<16-1))
+		e.Away = r.Flags&FlagAway != 0
 	}
 	p.Receipts = append(p.Receipts, e)
 	ended := p.EndedAt(&e)
@@ -327,8 +376,11 @@ func (p *ReceiptPage) addSale(from *Page, at int, shippedBefore func(bucket uint
 	for j := range int(r.Lines) {
 		l := from.Line(r, j)
 		p.lines = append(p.lines, ReceiptLine{l.Bucket, l.Units})
-		if before := shippedBefore(l.Bucket); ended >= before && r.Ended < before && from.Moves.Of(e.Place, j).Ready < before {
-			p.Moves.Edit(e.Place, j).All = true // a receipt is not as exact
+		// The receipt rounds the time of the sale up. If that moves the sale past the SKU's last bulk shipment, the line must
+		// be marked as shipped explicitly.
+		before := shippedBefore(l.Bucket)
+		if ended >= before && r.Ended < before && from.Moves.Of(e.Place, j).Ready < before {
+			p.Moves.Edit(e.Place, j).All = true
 		}
 	}
 }

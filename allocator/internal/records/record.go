@@ -7,61 +7,76 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// Record is one reservation or one finished keyed operation, with its key. It is
-// 64 bytes without pointers; variable-length data is in its page, and so is its
-// expiry, in a column.
+// Record stores one reservation or one completed idempotent operation, together with its idempotency key. It takes
+// 64 bytes and contains no pointers. Its page stores its variable-length data and its expiry time.
+//
+// The record of an operation reuses some fields for the stored result. See Table.StoreResult.
 type Record struct {
 	Key     allocator.Key
 	Body    allocator.Fingerprint
-	Ended   allocator.Millis // 0 while reserved
-	created uint32           // ms after the page's base
-	TTL     uint32           // ms, as first granted, for repeats of the first answer
-	text    uint32           // start of its texts in the page's text
-	First   Held             // the first line
-	more    uint16           // start of its further lines in the page's lines
+	Ended   allocator.Millis // Zero while the reservation is open.
+	created uint32           // Milliseconds after the page's BaseTime.
+	TTL     uint32           // The originally granted TTL in milliseconds, for replays.
+	text    uint32           // The offset of the record's texts in the page's text.
+	First   Held
+	more    uint16 // The index of the second line in the page's lines.
 	Lines   uint8
-	Status  allocator.Status // 0 for a keyed operation
-	buyer   uint8            // bytes of the buyer id
-	ref     uint8            // bytes of the reference
-	Kind    allocator.Kind   // the command that made it
+	Status  allocator.Status // Zero for an operation.
+	buyer   uint8            // The length of the buyer ID.
+	ref     uint8            // The length of the reference.
+	Kind    allocator.Kind   // The command that created the record.
 	Flags   uint8
 }
 
-// The flags of a reservation.
+// The bits of Record.Flags for a reservation.
 const (
-	FlagHasBuyer = 1 << iota // the text begins with the 16 bytes of the Buyer
-	FlagRefused              // a late Confirm was refused, and so are all later ones
-	FlagChanged              // behind its lines in the page stands one whose bucket is the revision
-	FlagAway                 // a change gave it another buyer, whose limits count at another shard
-	FlagChosen               // its request allowed other lines too
-	FlagWaited               // it began on a waiting list
-	FlagPart                 // only a part of what it held was sold
+	FlagHasBuyer = 1 << iota // The record's text starts with the 16-byte buyer hash.
+	// A late confirmation was rejected, so all further ones are rejected too.
+	FlagRefused
+	FlagChanged // An extra line follows the record's lines. Its Bucket is the revision.
+	FlagAway    // A change assigned a buyer whose limits another shard counts.
+	FlagChosen  // The request allowed alternative lines.
+	FlagWaited  // The reservation started as a waitlist entry.
+	FlagPart    // The confirmation sold only some of the reserved units.
 )
 
-// Held is one line of a reservation.
+// RecordLine is one line of a reservation.
 type Held struct {
-	Bucket   uint32
-	Units    uint32 // held or sold; after cancel or expiry: what was held
-	Purchase uint32 // the counter of the buyer's limit, plus one; 0: not counted
+	Bucket uint32
+	// The reserved or sold units. A cancellation or an expiry does not reset them.
+	Units uint32
+	// The number of the per-buyer counter plus one, or zero if there is none.
+	Purchase uint32
 }
 
-// reset makes an empty record. Fields are set one by one, here and wherever a
-// record is created: copying a struct just after its fields were written stalls
-// the processor.
+// reset zeroes the record. Fields are set one by one, here and wherever a record is created, because copying a
+// struct just after its fields were written stalls the CPU.
 func (r *Record) reset() {
-	r.Key, r.Body, r.Ended = allocator.Key{}, 0, 0
-	r.created, r.TTL, r.text = 0, 0, 0
-	r.First.Bucket, r.First.Units, r.First.Purchase = 0, 0, 0
-	r.more, r.Lines, r.Status, r.buyer, r.ref, r.Kind, r.Flags = 0, 0, 0, 0, 0, 0, 0
+	r.Key = allocator.Key{}
+	r.Body = 0
+	r.Ended = 0
+	r.created = 0
+	r.TTL = 0
+	r.text = 0
+	r.First.Bucket = 0
+	r.First.Units = 0
+	r.First.Purchase = 0
+	r.more = 0
+	r.Lines = 0
+	r.Status = 0
+	r.buyer = 0
+	r.ref = 0
+	r.Kind = 0
+	r.Flags = 0
 }
 
-// Sold reports whether the record is of a reservation that was sold.
+// IsSold reports whether the record is a confirmed reservation.
 func (r *Record) Sold() bool {
 	return r.Kind == allocator.KindReserve && r.Status == allocator.StatusConfirmed
 }
 
-// textLen is how many bytes of the page's text belong to the record. For a keyed
-// operation they are its answer, see Closed.
+// textLen returns how many bytes of the page's text belong to the record. For an operation, those bytes are the
+// payload of its stored result.
 func (r *Record) textLen() int {
 	if r.Kind != allocator.KindReserve {
 		return int(r.TTL)
@@ -73,30 +88,32 @@ func (r *Record) textLen() int {
 	return n
 }
 
-// PerPage is how many records share a page. A page is dropped as a whole,
-// after the retention of its last record.
+// RecordsPerPage is the capacity of a page. A page is purged as a whole, when the retention period of its last
+// record has ended.
 const PerPage = 256
 
-// endedBit marks finished records in the expiry column. It makes their values
-// larger than all open ones, so that the minimum is the next expiry.
+// endedBit marks ended records in Page.expires. It makes their values larger than those of all open records, so
+// that the minimum is the next expiry.
 const endedBit = 1 << 63
 
+// noExpiry fills the entries of Page.expires that have no record.
 const never = ^uint64(0)
 
-// Page holds records in order of creation. Its records, column, lines and text
-// are separate allocations without pointers.
+// Page stores records in the order of their creation. Its records, expiry times, lines and text are separate
+// allocations that contain no pointers.
 type Page struct {
-	Number    uint64 // of its first record, divided by PerPage
+	// The page contains the sequence numbers from Number*RecordsPerPage+1 on.
+	Number    uint64
 	epoch     uint64
-	Base      allocator.Millis // creation times are relative to this
+	Base      allocator.Millis // The records' creation times are relative to this time.
 	LastEnded allocator.Millis
-	Count     int // records in it
-	Open      int // reservations that are not finished
+	Count     int // The number of records.
+	Open      int // The number of open reservations.
 	Records   *[PerPage]Record
-	expires   *[PerPage]uint64 // Millis, with endedBit for finished records
+	expires   *[PerPage]uint64 // The log time of each expiry, with endedBit set for ended records.
 	lines     []Held
 	text      []byte
-	Moves     Moves // of what was sold
+	Moves     Moves
 }
 
 func newPage(number, epoch uint64, base allocator.Millis) *Page {
@@ -105,8 +122,8 @@ func newPage(number, epoch uint64, base allocator.Millis) *Page {
 	return p
 }
 
-// reset makes an empty page from one whose records, column and lines are in no
-// view. Its text may still be shared with a view (see copy).
+// reset empties a page for reuse. No frozen copy may share the page's records, expiry times or lines. The text is
+// not reused, because a frozen copy may still share it (see clone).
 func (p *Page) reset(number, epoch uint64, base allocator.Millis) {
 	*p = Page{Number: number, epoch: epoch, Base: base, Records: p.Records, expires: p.expires, lines: p.lines[:0]}
 	for i := range p.expires {
@@ -114,19 +131,20 @@ func (p *Page) reset(number, epoch uint64, base allocator.Millis) {
 	}
 }
 
-// copy makes a writable copy while the old page stays frozen. They share the
-// text, which is only appended to.
+// clone returns a writable copy of a frozen page. The two pages share their text, which is append-only.
 func (p *Page) copy(epoch uint64) *Page {
 	fresh := *p
 	fresh.epoch = epoch
-	fresh.Records, fresh.expires = new([PerPage]Record), new([PerPage]uint64)
-	*fresh.Records, *fresh.expires = *p.Records, *p.expires
+	fresh.Records = new([PerPage]Record)
+	fresh.expires = new([PerPage]uint64)
+	*fresh.Records = *p.Records
+	*fresh.expires = *p.expires
 	fresh.lines = append([]Held(nil), p.lines...)
 	fresh.Moves = slices.Clone(p.Moves)
 	return &fresh
 }
 
-// Line is the i-th of a reservation.
+// Line returns line i of a reservation.
 func (p *Page) Line(r *Record, i int) *Held {
 	if i == 0 {
 		return &r.First
@@ -139,12 +157,12 @@ func (p *Page) textOf(r *Record) []byte {
 	return p.text[r.text : int(r.text)+r.textLen()]
 }
 
-// AnswerOf returns the answer of a keyed operation.
+// StoredResultOf returns the stored result of an idempotent operation.
 func (p *Page) AnswerOf(r *Record) allocator.Kept {
 	return allocator.Kept{Code: r.ref, Flags: r.Flags, Parts: p.textOf(r)}
 }
 
-// BuyerOf returns the buyer of a reservation; zero: there was none.
+// BuyerOf returns the buyer hash of a reservation, or zero if it has no buyer.
 func (p *Page) BuyerOf(r *Record) (b allocator.Buyer) {
 	if r.Flags&FlagHasBuyer != 0 {
 		copy(b[:], p.text[r.text:])
@@ -152,14 +170,16 @@ func (p *Page) BuyerOf(r *Record) (b allocator.Buyer) {
 	return b
 }
 
-// TextsOf returns the buyer id and the reference of a reservation.
+// BuyerIDAndReference returns the buyer ID and the reference of a reservation. The strings share memory with the
+// page.
 func (p *Page) TextsOf(r *Record) (buyerID, reference string) {
 	text := container.Shared(p.textOf(r))
 	text = text[len(text)-int(r.buyer)-int(r.ref):]
 	return text[:r.buyer], text[r.buyer:]
 }
 
-// behind is how many of the page's lines belong to a record.
+// extraLineCount returns how many of the page's lines belong to the record, including the line that stores its
+// revision.
 func (r *Record) behind() int {
 	if r.Flags&FlagChanged != 0 {
 		return int(r.Lines)
@@ -167,7 +187,8 @@ func (r *Record) behind() int {
 	return int(r.Lines) - 1
 }
 
-// Revision is the number of a reservation that was changed, from 2 on; 0: it was not, or only since its sale.
+// Revision returns the revision of a changed reservation, which is at least 2. It returns zero if the reservation
+// was not changed before it was confirmed.
 func (p *Page) Revision(r *Record) uint64 {
 	if r.Flags&FlagChanged == 0 {
 		return 0
@@ -175,17 +196,17 @@ func (p *Page) Revision(r *Record) uint64 {
 	return uint64(p.lines[int(r.more)+int(r.Lines)-1].Bucket)
 }
 
-// Expires is when the reservation at a place expires, or would have.
+// Expires returns the time at which the reservation at an index expires, or would have expired if it had not ended.
 func (p *Page) Expires(at int) allocator.Millis { return allocator.Millis(p.expires[at] &^ endedBit) }
 
-// Seq is the sequence number of the record at a place.
+// Seq returns the sequence number of the record at index i.
 func (p *Page) Seq(i int) uint64 { return p.Number*PerPage + uint64(i) + 1 }
 
-// Created is when a record was made.
+// Created returns the time at which a record was created.
 func (p *Page) Created(r *Record) allocator.Millis { return p.Base + allocator.Millis(r.created) }
 
-// nextExpiry finds the open record that expires first, the oldest of several.
-// The time has endedBit set if none is open.
+// nextExpiry returns the expiry time and the index of the open record that expires first. On a tie it chooses the
+// oldest record. The time has endedBit set if no record is open.
 func (p *Page) nextExpiry() (moment uint64, at int) {
 	moment = p.expires[0]
 	for i := 1; i < PerPage; i++ {

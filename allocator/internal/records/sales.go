@@ -9,12 +9,12 @@ import (
 
 // The sales index lists the sales of each bucket, so that a command can visit them without reading the records of
 // other SKUs. It contains every sale that has unshipped units of the bucket. It may also contain sales that have been
-// shipped or dropped, and an exchanged sale may be in it several times.
+// shipped or purged, and an exchanged sale may be in it several times.
 //
 // The index is not part of the replicated state. A restore rebuilds it, so its stale entries differ between replicas
 // and must never affect a result.
 
-// trimsPerDroppedLine limits the index entries that are examined for each dropped line of a sale. Any value above one
+// trimsPerPurgedLine limits the index entries that are examined for each purged line of a sale. Any value above one
 // removes stale entries faster than they appear.
 const trimsPerDroppedLine = 8
 
@@ -22,8 +22,8 @@ const trimsPerDroppedLine = 8
 // one, which takes one byte for a SKU that sells often, and two or three bytes in a large catalog.
 type saleQueue struct {
 	deltas []byte
-	base   uint64 // the number to which the first difference is added
-	last   uint64 // the number that was pushed last
+	base   uint64 // The number to which the first difference is added.
+	last   uint64 // The number that was pushed last.
 }
 
 func (q *saleQueue) push(seq uint64) {
@@ -44,9 +44,9 @@ func (q *saleQueue) pop() uint64 {
 
 // salesIndex has a queue for each bucket.
 type salesIndex struct {
-	queues     container.Paged[saleQueue] // never frozen, so the epoch is always 0
-	deltaBytes int                        // the total length of all queues
-	visited    uint64                     // see SalesVisited
+	queues     container.Paged[saleQueue] // It is never frozen, so the epoch is always 0.
+	deltaBytes int                        // The total length of all queues.
+	visited    uint64                     // See Table.SalesVisited.
 }
 
 // queue returns the queue of a bucket.
@@ -64,7 +64,7 @@ func (x *salesIndex) add(bucket uint32, seq uint64) {
 	x.deltaBytes += len(q.deltas) - previousLen
 }
 
-// bytes estimates the memory of the index.
+// memoryBytes returns an estimate of the memory that the index uses.
 func (x *salesIndex) bytes() int64 {
 	const queueBytes = 40
 	return int64(x.queues.Cap())*queueBytes + int64(x.deltaBytes)
@@ -106,7 +106,7 @@ func (t *Table) rebuildSalesIndex() {
 	}
 }
 
-// trimSalesOf calls trimSales for each sold line of a page that was dropped without receipts.
+// trimSalesOf calls trimSales for each sold line of a page that was purged without receipts.
 func (t *Table) trimSalesOf(p *Page) {
 	for at := range p.Count {
 		r := &p.Records[at]
@@ -116,7 +116,7 @@ func (t *Table) trimSalesOf(p *Page) {
 	}
 }
 
-// trimSales removes dropped sales from the front of a bucket's queue. A sale in a page that is kept for a pre-order
+// trimSales removes purged sales from the front of a bucket's queue. A sale in a page that is kept for a pre-order
 // moves to the back, because it would otherwise block the queue for an unlimited time.
 func (t *Table) trimSales(bucket uint32) {
 	q := t.sales.queue(bucket)
@@ -143,13 +143,13 @@ func (t *Table) trimSales(bucket uint32) {
 
 // SoldLine is one line of a sold record or of a receipt.
 type SoldLine struct {
-	Units uint32           // sold and not returned
-	Sold  allocator.Millis // the time of the confirmation
+	Units uint32           // The units that were sold and not returned.
+	Sold  allocator.Millis // The time of the confirmation.
 	Move  Move
 }
 
 // SweepSales calls keep once for each indexed line of a bucket, and removes the line from the index if keep returns
-// false. It may remove a line without a call if the line was sold before the given time and has no Move.
+// false. It may remove a line without a call if the line was sold before the given time and has no LineProgress.
 //
 // Its cost depends only on the number of indexed sales of this bucket.
 func (t *Table) SweepSales(bucket uint32, before allocator.Millis, keep func(SoldLine) bool) {
@@ -186,7 +186,7 @@ func (t *Table) SweepSales(bucket uint32, before allocator.Millis, keep func(Sol
 // SalesVisited returns the number of index entries that SweepSales has visited. Tests use it to measure work.
 func (t *Table) SalesVisited() uint64 { return t.sales.visited }
 
-// salePage is a page of records or of receipts. Both pointers are nil if the page has been dropped.
+// salePage is a page of records or of receipts. Both pointers are nil if the page has been purged.
 type salePage struct {
 	records  *Page
 	receipts *ReceiptPage
@@ -205,7 +205,7 @@ func (p *salePage) seek(t *Table, number uint64) {
 	}
 }
 
-// soldWhollyBefore reports whether all sales of the page were confirmed before a time and have no Move.
+// soldWhollyBefore reports whether all sales of the page were confirmed before a time and have no LineProgress.
 func (p *salePage) soldWhollyBefore(before allocator.Millis) bool {
 	switch {
 	case p.records != nil:

@@ -7,10 +7,12 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// Read reads what Write wrote into an empty table. Lines may name so many buckets and counters of purchases.
+// ReadSnapshot reads the output of WriteSnapshot into an empty table. The arguments buckets and buyerCounters are
+// the numbers of those items in the state, and bound the references in each line. Errors are stored in the reader.
 func (t *Table) Read(from *container.Reader, buckets, purchases int) {
 	r := &reader{Reader: from, buckets: buckets, purchases: purchases}
-	if r.records(t); r.Version > 2 && r.Err == nil {
+	r.records(t)
+	if r.Version > 2 && r.Err == nil {
 		r.receipts(t)
 	}
 	if r.Err == nil {
@@ -18,6 +20,7 @@ func (t *Table) Read(from *container.Reader, buckets, purchases int) {
 	}
 }
 
+// tableReader decodes and validates the records and receipts in a snapshot.
 type reader struct {
 	*container.Reader
 	buckets, purchases int
@@ -33,7 +36,8 @@ func (r *reader) records(t *Table) {
 		}
 		ascending := len(t.pages) == 0 || p.Number > t.pages[len(t.pages)-1].Number
 		full := p.Number == last && p.Count == int(t.next%PerPage) || p.Number < last
-		if r.Check(ascending && full, "page out of order"); r.Err != nil {
+		r.Check(ascending && full, "page out of order")
+		if r.Err != nil {
 			return
 		}
 		r.enter(t, p)
@@ -47,7 +51,8 @@ func (r *reader) records(t *Table) {
 func (r *reader) receipts(all *Table) {
 	t := &all.Receipts
 	t.Keep = allocator.Millis(r.UpTo(uint64(allocator.MaxReturnsFor), "return window"))
-	t.From, t.over = r.UpTo(allocator.MaxSeq, "sequence number"), r.UpTo(allocator.MaxSeq, "page number")
+	t.From = r.UpTo(allocator.MaxSeq, "sequence number")
+	t.over = r.UpTo(allocator.MaxSeq, "page number")
 	t.Settled = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "sale time"))
 	r.Check(t.Keep > 0, "receipts without a return window")
 	for n := r.UpTo(maxSlots, "receipt page count"); n > 0 && r.Err == nil; n-- {
@@ -60,20 +65,26 @@ func (r *reader) receipts(all *Table) {
 	}
 }
 
-// receiptPage reads the receipts of one page.
+// readReceiptPage reads one page of receipts.
 func (r *reader) receiptPage(epoch uint64) *ReceiptPage {
 	p := &ReceiptPage{epoch: epoch, Number: r.UpTo(allocator.MaxSeq/PerPage, "page number")}
 	p.Base = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "page base"))
-	receipts, lines := int(r.UpTo(PerPage, "receipts per page")), int(r.UpTo(PerPage*allocator.MaxLines, "lines per page"))
-	p.Receipts, p.lines = make([]Receipt, 0, receipts), make([]ReceiptLine, 0, lines)
+	receipts := int(r.UpTo(PerPage, "receipts per page"))
+	lines := int(r.UpTo(PerPage*allocator.MaxLines, "lines per page"))
+	p.Receipts = make([]Receipt, 0, receipts)
+	p.lines = make([]ReceiptLine, 0, lines)
 	first := 0
 	for i := 0; i < receipts && r.Err == nil; i++ {
 		e := Receipt{Buyer: r.Bytes16(), ended: r.U32(), first: uint16(first), Lines: r.U8(), Place: r.U8()}
 		r.Check(e.Lines > 0 && e.Lines <= allocator.MaxLines && (i == 0 || e.Place > p.Receipts[i-1].Place), "bad receipt")
 		if r.Version > 3 {
-			e.Key, e.Body, e.created, e.Revision = r.Bytes16(), allocator.Fingerprint(r.U64()), r.U32(), r.U16()
+			e.Key = r.Bytes16()
+			e.Body = allocator.Fingerprint(r.U64())
+			e.created = r.U32()
+			e.Revision = r.U16()
 			bits := r.Bits(2)
-			e.Part, e.Away = bits&1 != 0, bits&2 != 0
+			e.Part = bits&1 != 0
+			e.Away = bits&2 != 0
 			p.keyed = p.keyed || e.Key != (allocator.Key{})
 		}
 		first += int(e.Lines)
@@ -93,7 +104,8 @@ func (r *reader) receiptPage(epoch uint64) *ReceiptPage {
 		return int(p.Receipts[at].Lines)
 	})
 	for i := range p.Receipts {
-		p.LastEnded = max(p.LastEnded, p.Moves.LastShipped(p.Receipts[i].Place, p.Base, p.EndedAt(&p.Receipts[i])))
+		receipt := &p.Receipts[i]
+		p.LastEnded = max(p.LastEnded, p.Moves.LastShipped(receipt.Place, p.Base, p.EndedAt(receipt)))
 	}
 	if r.Version > 3 {
 		r.done(p)
@@ -101,25 +113,40 @@ func (r *reader) receiptPage(epoch uint64) *ReceiptPage {
 	return p
 }
 
-// done reads what remains of the keyed operations of a page.
+// readOperationReceipts reads the receipts of the idempotent operations in a page.
 func (r *reader) done(p *ReceiptPage) {
 	p.LastEnded = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "page end time"))
 	for n := r.UpTo(PerPage, "keyed operations per page"); n > 0 && r.Err == nil; n-- {
-		d := Done{key: r.Bytes16(), Body: allocator.Fingerprint(r.U64()), Bucket: r.U32(), place: r.U8(), Kind: allocator.Kind(r.U8())}
+		d := Done{
+			key:    r.Bytes16(),
+			Body:   allocator.Fingerprint(r.U64()),
+			Bucket: r.U32(),
+			place:  r.U8(),
+			Kind:   allocator.Kind(r.U8()),
+		}
 		_, sold := p.Search(d.place)
 		ascending := len(p.done) == 0 || p.done[len(p.done)-1].place < d.place
 		r.Check(!sold && ascending && d.key != (allocator.Key{}) && int(d.Bucket) <= r.buckets, "bad keyed operation")
-		p.done, p.keyed = append(p.done, d), true
+		p.done = append(p.done, d)
+		p.keyed = true
 	}
 }
 
-// moves reads those of a page. lines tells how many lines the sale at a place has.
+// readProgress reads the ProgressList of a page. The function lineCount returns the number of lines of the
+// reservation at a record index.
 func (r *reader) moves(lines func(place uint8) int) (all Moves) {
 	for n := r.UpTo(PerPage*allocator.MaxLines, "moves per page"); n > 0 && r.Err == nil; n-- {
-		m, bits := Move{Place: r.U8(), Line: r.U8()}, r.Bits(3)
-		m.All, m.Order = bits&1 != 0, bits>>1
-		m.At, m.Shipped, m.Returned, m.Back, m.Backordered = r.U32(), r.U32(), r.U32(), r.U32(), r.U32()
-		if r.Check(r.Version > 3 || m.Order == 0, "bad move"); m.Order != 0 {
+		m := Move{Place: r.U8(), Line: r.U8()}
+		bits := r.Bits(3)
+		m.All = bits&1 != 0
+		m.Order = bits >> 1
+		m.At = r.U32()
+		m.Shipped = r.U32()
+		m.Returned = r.U32()
+		m.Back = r.U32()
+		m.Backordered = r.U32()
+		r.Check(r.Version > 3 || m.Order == 0, "bad move")
+		if m.Order != 0 {
 			m.Ready = allocator.Millis(r.U64())
 			r.Check(m.Ready >= 0 && m.Ready <= NotYet, "bad move")
 		}
@@ -130,7 +157,7 @@ func (r *reader) moves(lines func(place uint8) int) (all Moves) {
 	return all
 }
 
-// enter adds a page to the indexes and queues.
+// installPage adds a page to the table and to its indexes and queues.
 func (r *reader) enter(t *Table, p *Page) {
 	slot := t.addPage(p)
 	t.newest = slot
@@ -148,7 +175,7 @@ func (r *reader) enter(t *Table, p *Page) {
 	t.settlePage(slot)
 }
 
-// page reads one page.
+// readPage reads one page of records.
 func (r *reader) page(t *Table) *Page {
 	number := r.UpTo(allocator.MaxSeq/PerPage, "page number")
 	base := allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "page base"))
@@ -179,14 +206,26 @@ func (r *reader) page(t *Table) *Page {
 	return p
 }
 
-// record reads one record and its expiry.
+// readRecord reads one record and its expiry time.
 func (r *reader) record(p *Page, i int) {
 	rec := &p.Records[i]
-	b, le := (*[recordBytes]byte)(r.Take(recordBytes)), binary.LittleEndian // at once: there may be millions
-	rec.Key, rec.Body, rec.Ended = allocator.Key(b[:16]), allocator.Fingerprint(le.Uint64(b[16:])), allocator.Millis(le.Uint64(b[24:]))
-	rec.created, rec.TTL, rec.text = le.Uint32(b[32:]), le.Uint32(b[36:]), le.Uint32(b[40:])
-	rec.First, rec.more = heldOf(b[44:]), le.Uint16(b[56:])
-	rec.Lines, rec.Status, rec.buyer, rec.ref, rec.Kind, rec.Flags = b[58], allocator.Status(b[59]), b[60], b[61], allocator.Kind(b[62]), b[63]
+	// A snapshot can contain millions of records, so each is taken from the buffer in one call.
+	b := (*[recordBytes]byte)(r.Take(recordBytes))
+	le := binary.LittleEndian
+	rec.Key = allocator.Key(b[:16])
+	rec.Body = allocator.Fingerprint(le.Uint64(b[16:]))
+	rec.Ended = allocator.Millis(le.Uint64(b[24:]))
+	rec.created = le.Uint32(b[32:])
+	rec.TTL = le.Uint32(b[36:])
+	rec.text = le.Uint32(b[40:])
+	rec.First = heldOf(b[44:])
+	rec.more = le.Uint16(b[56:])
+	rec.Lines = b[58]
+	rec.Status = allocator.Status(b[59])
+	rec.buyer = b[60]
+	rec.ref = b[61]
+	rec.Kind = allocator.Kind(b[62])
+	rec.Flags = b[63]
 	p.expires[i] = le.Uint64(b[64:])
 	ended := rec.Ended >= 0 && rec.Ended <= allocator.MaxMoment && p.expires[i]&^endedBit <= uint64(allocator.MaxMoment)
 	r.Check(ended, "bad record")
@@ -201,7 +240,8 @@ func heldOf(b []byte) Held {
 	return Held{Bucket: le.Uint32(b), Units: le.Uint32(b[4:]), Purchase: le.Uint32(b[8:])}
 }
 
-// sound checks all references of a record.
+// isValidRecord reports whether the record has a valid kind and status, and whether all of its references are in
+// range.
 func (r *reader) sound(p *Page, rec *Record) bool {
 	if rec.Key == (allocator.Key{}) || int64(rec.text)+int64(rec.textLen()) > int64(len(p.text)) {
 		return false
@@ -214,8 +254,10 @@ func (r *reader) sound(p *Page, rec *Record) bool {
 	default:
 		return false
 	}
-	if rec.Status < allocator.StatusReserved || rec.Status > allocator.StatusWaiting || rec.Lines == 0 || rec.Lines > allocator.MaxLines ||
-		int(rec.more)+rec.behind() > len(p.lines) {
+	if rec.Status < allocator.StatusReserved || rec.Status > allocator.StatusWaiting {
+		return false
+	}
+	if rec.Lines == 0 || rec.Lines > allocator.MaxLines || int(rec.more)+rec.behind() > len(p.lines) {
 		return false
 	}
 	for i := range int(rec.Lines) {

@@ -7,17 +7,17 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// Sizes of the fixed parts in a snapshot.
+// The encoded sizes of the fixed-size items in a snapshot.
 const (
 	heldBytes    = 4 + 4 + 4
-	recordBytes  = 64 + 8 // with its expiry
+	recordBytes  = 64 + 8 // A record and its expiry time.
 	receiptBytes = 16 + 4 + 1 + 1
-	keyedBytes   = 16 + 8 + 4 + 2 + 1 // of a receipt, since version 4
+	keyedBytes   = 16 + 8 + 4 + 2 + 1 // The part of a receipt that snapshot version 4 introduced.
 	doneBytes    = 16 + 8 + 4 + 1 + 1
 	moveBytes    = 1 + 1 + 1 + 5*4
 )
 
-// Write writes the part of a snapshot that has the records and, since version 3, the receipts.
+// WriteSnapshot writes the table's part of a snapshot: the records and, from snapshot version 3 on, the receipts.
 func (t *Table) Write(w *container.Writer) {
 	w.Words(t.next, uint64(len(t.Numbers(0, allocator.MaxSeq))))
 	for _, p := range t.Sorted() {

@@ -9,52 +9,53 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// Table is every record of a shard: pages by slot, an index by key, and two
-// heaps of pages with their next event. Slots are places in memory and may
-// differ between replicas; only page numbers may affect a result.
+// Table stores all records of a shard. It consists of pages, an index by idempotency key, and two heaps that schedule
+// the pages. A page is stored in a slot. Slots may differ between replicas, so only page numbers may affect a result.
 //
-// A page with open reservations is in expiry, by the first that expires. A full
-// page with only finished records is in release. Entries in expiry may be too
-// early, because finding the exact time takes a walk over the page; the top one
-// is exact.
+// A page with open reservations is in expiryQueue, under its earliest expiry. A closed page whose records have all
+// ended is in purgeQueue. An entry in expiryQueue may be too early, because finding the exact time requires a scan of
+// the page. The top entry is always exact.
 type Table struct {
-	pages    []*Page  // by slot; nil: free, or dropped with keys that are still known
-	left     []uint64 // by slot: the number of the page whose receipts have such keys, plus one; 0: none
+	// pages is indexed by slot. An entry is nil if the slot is free, or if its page was purged and receipts keep its keys.
+	pages []*Page
+	// purgedPageNumbers is indexed by slot. An entry is the number plus one of the purged page whose keys still use the
+	// slot, or zero if there is no such page.
+	left     []uint64
 	free     []uint32
-	byNumber container.Index // of pages, to their slots
-	byKey    container.Index // to slot*PerPage + place in the page
+	byNumber container.Index // Maps a page number to its slot.
+	byKey    container.Index // Maps a key to slot*RecordsPerPage + record index.
 	expiry   pageHeap
 	release  pageHeap
-	keep     allocator.Millis // how long finished records stay
+	keep     allocator.Millis // How long ended records are kept.
 	epoch    uint64
-	next     uint64 // sequence number of the next record, minus one
-	newest   uint32 // slot of the page that is being filled, if there is one
+	next     uint64 // The highest sequence number that was used or skipped.
+	newest   uint32 // The slot of the page that is being filled, if there is one.
 	spare    []*Page
 	count    int
-	live     int // open reservations
+	live     int // The number of open reservations.
 	EndedBy  [allocator.StatusExpired + 1]uint64
-	Retaken  uint64 // sold after they had expired
+	Retaken  uint64 // The total of expired reservations that were confirmed.
 	text     int64
 	lines    int64
 
 	Receipts Receipts
-	sales    *salesIndex // shared with Receipts; nil in a view
+	sales    *salesIndex // Shared with Receipts. It is nil in a frozen copy.
 }
 
-// maxSpare limits the pages kept for reuse, to five megabytes. Pages are created
-// about as fast as they are dropped, so a few avoid new allocations.
+// maxSparePages limits the pages that are kept for reuse to about five megabytes. Pages are created about as fast
+// as they are purged, so a few spare pages avoid most allocations.
 const maxSpare = 256
 
-// Handle locates a record.
+// Handle locates a record by the slot of its page and its index in that page.
 type Handle struct {
 	Slot uint32
 	At   int
 }
 
-// maxSlots keeps slot*PerPage + place within what an index can hold.
+// maxSlots keeps slot*RecordsPerPage + record index within the values that an index can store.
 const maxSlots = container.MaxIndexed/PerPage - 1
 
-// NewTable makes a table that keeps finished records for some time.
+// NewTable returns an empty table that keeps ended records for the given retention period.
 func NewTable(keep allocator.Millis) Table {
 	sales := new(salesIndex)
 	return Table{
@@ -65,21 +66,30 @@ func NewTable(keep allocator.Millis) Table {
 
 // Freeze returns a read-only copy without indexes. The caller must start a new epoch.
 func (t *Table) Freeze() Table {
-	return Table{pages: slices.Clone(t.pages), next: t.next, EndedBy: t.EndedBy, Retaken: t.Retaken, Receipts: t.Receipts.freeze()}
+	return Table{
+		pages:    slices.Clone(t.pages),
+		next:     t.next,
+		EndedBy:  t.EndedBy,
+		Retaken:  t.Retaken,
+		Receipts: t.Receipts.freeze(),
+	}
 }
 
-// SetEpoch starts a new epoch: older pages are copied before they are written.
-func (t *Table) SetEpoch(epoch uint64) { t.epoch, t.Receipts.epoch = epoch, epoch }
+// SetEpoch starts a new epoch. Pages from earlier epochs are copied before they are written.
+func (t *Table) SetEpoch(epoch uint64) {
+	t.epoch = epoch
+	t.Receipts.epoch = epoch
+}
 
-// Last is the highest sequence number that was used or left out.
+// LastSeq returns the highest sequence number that was used or skipped.
 func (t *Table) Last() uint64 { return t.next }
 
-// Full reports whether the sequence numbers are used up, or four billion records are in memory.
+// IsFull reports whether the sequence numbers are used up, or four billion records are in memory.
 func (t *Table) Full() bool {
 	return t.next >= allocator.MaxSeq-PerPage || len(t.pages)-len(t.free) >= maxSlots
 }
 
-// All gives the pages with their slots, in an order that may differ between replicas.
+// AllPages iterates over the pages and their slots, in an order that may differ between replicas.
 func (t *Table) All() iter.Seq2[uint32, *Page] {
 	return func(yield func(uint32, *Page) bool) {
 		for slot, p := range t.pages {
@@ -90,7 +100,7 @@ func (t *Table) All() iter.Seq2[uint32, *Page] {
 	}
 }
 
-// Sorted is All in the order of the pages' numbers.
+// SortedPages iterates over the pages and their slots, in the order of the page numbers.
 func (t *Table) Sorted() iter.Seq2[uint32, *Page] {
 	return func(yield func(uint32, *Page) bool) {
 		slots := make([]uint32, 0, len(t.pages))
@@ -106,10 +116,11 @@ func (t *Table) Sorted() iter.Seq2[uint32, *Page] {
 	}
 }
 
-// Page is the one in a slot, for reading; nil: it was dropped, and a Handle of it leads to a receipt.
+// Page returns the page in a slot for reading. It returns nil if the page has been purged, in which case a Handle
+// with that slot refers to a receipt.
 func (t *Table) Page(slot uint32) *Page { return t.pages[slot] }
 
-// Numbers lists the pages from one number on and below another, in order.
+// PageNumbers returns the sorted numbers of the pages in the range from (inclusive) to to (exclusive).
 func (t *Table) Numbers(from, to uint64) []uint64 {
 	all := make([]uint64, 0, len(t.pages))
 	for _, p := range t.pages {
@@ -125,7 +136,8 @@ func hashPageNumber(number uint64) uint64 {
 	return container.Fold(number^container.HashFirst, container.HashSeed)
 }
 
-// ByID finds a record by its sequence number, which may be 0 for none.
+// FindBySeq returns the handle of the record with a sequence number. It returns false if there is no such record,
+// or if seq is zero.
 func (t *Table) ByID(seq uint64) (Handle, bool) {
 	if seq == 0 {
 		return Handle{}, false
@@ -138,7 +150,7 @@ func (t *Table) ByID(seq uint64) (Handle, bool) {
 	return Handle{slot, at}, true
 }
 
-// Forgot reports whether the record with a sequence number was dropped.
+// WasPurged reports whether a sequence number has been used or skipped, and its page is not in the table.
 func (t *Table) Forgot(seq uint64) bool {
 	if seq == 0 || seq > t.next {
 		return false
@@ -147,7 +159,7 @@ func (t *Table) Forgot(seq uint64) bool {
 	return !there
 }
 
-// SlotOf finds a page by its number.
+// SlotOf returns the slot of the page with a number. It returns false if there is no such page.
 func (t *Table) SlotOf(number uint64) (uint32, bool) {
 	p := t.byNumber.Probe(hashPageNumber(number))
 	for slot, ok := p.Next(); ok; slot, ok = p.Next() {
@@ -164,7 +176,7 @@ func (t *Table) At(h Handle) (*Page, *Record) {
 	return p, &p.Records[h.At]
 }
 
-// Edit returns a page for writing, in the current epoch.
+// Edit returns the page in a slot for writing. It first copies the page if that is from an earlier epoch.
 func (t *Table) Edit(slot uint32) *Page {
 	p := t.pages[slot]
 	if p.epoch != t.epoch {
@@ -174,16 +186,21 @@ func (t *Table) Edit(slot uint32) *Page {
 	return p
 }
 
-// Add allocates a record for a key that Find did not find, and returns it with
-// its page. The caller fills it in, then calls Opened or Closed.
-func (t *Table) Add(place *container.Probe, key *allocator.Key, body allocator.Fingerprint, now allocator.Millis) (Handle, *Page, *Record) {
+// Add allocates a record for a key that FindByKey did not find, and returns the record with its handle and page.
+// The caller must fill in the record, and then call OpenReservation or StoreResult.
+func (t *Table) Add(
+	place *container.Probe, key *allocator.Key, body allocator.Fingerprint, now allocator.Millis,
+) (Handle, *Page, *Record) {
 	slot := t.filling(now)
 	p := t.Edit(slot)
 	h := Handle{slot, p.Count}
 	r := &p.Records[h.At]
 	r.reset()
-	r.Key, r.Body, r.created = *key, body, uint32(now-p.Base)
-	r.text, r.more = uint32(len(p.text)), uint16(len(p.lines))
+	r.Key = *key
+	r.Body = body
+	r.created = uint32(now - p.Base)
+	r.text = uint32(len(p.text))
+	r.more = uint16(len(p.lines))
 	p.Count++
 	t.count++
 	t.next++
@@ -191,8 +208,8 @@ func (t *Table) Add(place *container.Probe, key *allocator.Key, body allocator.F
 	return h, p, r
 }
 
-// filling returns the slot of the page for the next record. It starts a new page
-// if the current one is too old for 32-bit creation times.
+// slotForNextRecord returns the slot of the page that takes the next record. It starts another page if the current
+// one is full or closed, or too old for 32-bit creation times.
 func (t *Table) filling(now allocator.Millis) uint32 {
 	if t.next%PerPage != 0 {
 		if now-t.pages[t.newest].Base <= 1<<32-1 {
@@ -204,25 +221,28 @@ func (t *Table) filling(now allocator.Millis) uint32 {
 	return t.newest
 }
 
-// After a restore, and with each new leader, a shard goes on with the page that it would have reached with
-// one in every skipEvery since skipSince, which is the year 2000. No shard makes 128,000 records a second
-// for long, so whatever was made before has lower numbers, also by a history that was lost since. The last
-// quarter of the numbers is never skipped: a clock that is wrong by decades must not use them up.
+// After a restore or an election, a shard skips ahead to the page number that it would have reached by starting one
+// page every skipMillisPerPage since skipEpoch, which is the year 2000. That rate is 128,000 records per second,
+// which no shard sustains. All earlier records therefore have lower numbers, including records in log entries that
+// were lost.
+//
+// The skip never reaches the last quarter of the numbers, so that a clock that is wrong by decades cannot use them
+// up.
 const (
 	skipEvery = allocator.Millis(2)
 	skipSince = allocator.Millis(946_684_800_000)
 	skipMost  = allocator.MaxSeq / PerPage / 4 * 3
 )
 
-// SkipUsed leaves out all numbers that may have been used until now.
+// SkipUsedSeqs skips all sequence numbers that may have been used before the given time.
 func (t *Table) SkipUsed(now allocator.Millis) {
 	if number := min(uint64(max(now-skipSince, 0)/skipEvery), skipMost); number > t.next/PerPage {
 		t.beginPage(number)
 	}
 }
 
-// CloseDue returns when the page that is being filled is one retention period old. It returns false if there is no
-// such page.
+// PageCloseTime returns the time at which the page that is being filled is one retention period old. It returns
+// false if there is no such page.
 func (t *Table) CloseDue() (allocator.Millis, bool) {
 	if t.next%PerPage == 0 {
 		return 0, false
@@ -230,15 +250,16 @@ func (t *Table) CloseDue() (allocator.Millis, bool) {
 	return t.pages[t.newest].Base + t.keep, true
 }
 
-// CloseOldPage stops filling a page once it is due. Only closed pages are dropped, and a quiet shard could otherwise
-// take weeks to fill one, keeping its buyer IDs and references all that time.
+// CloseOldPage stops filling the current page once PageCloseTime is reached. Only closed pages are purged, and a
+// quiet shard could otherwise take weeks to fill one, keeping its buyer IDs and references all that time.
 func (t *Table) CloseOldPage(now allocator.Millis) {
 	if due, ok := t.CloseDue(); ok && due <= now {
 		t.beginPage(t.next/PerPage + 1)
 	}
 }
 
-// beginPage has the next record begin a page. The one that is being filled stays as it is.
+// skipToPage makes the next record the first one in the page with the given number. It closes a partially filled
+// page.
 func (t *Table) beginPage(number uint64) {
 	partial := t.next%PerPage != 0
 	t.next = number * PerPage
@@ -259,7 +280,8 @@ func (t *Table) makePage(number uint64, now allocator.Millis) *Page {
 	return p
 }
 
-// addPage puts a page into a free slot.
+// addPage puts a page into a free slot and returns the slot. A nil page reserves a slot for the keys of a receipt
+// page.
 func (t *Table) addPage(p *Page) uint32 {
 	slot := uint32(len(t.pages))
 	if n := len(t.free); n > 0 {
@@ -267,7 +289,8 @@ func (t *Table) addPage(p *Page) uint32 {
 		t.free = t.free[:n-1]
 		t.pages[slot] = p
 	} else {
-		t.pages, t.left = append(t.pages, p), append(t.left, 0)
+		t.pages = append(t.pages, p)
+		t.left = append(t.left, 0)
 	}
 	if p != nil {
 		t.byNumber.Insert(hashPageNumber(p.Number), slot)
@@ -275,7 +298,7 @@ func (t *Table) addPage(p *Page) uint32 {
 	return slot
 }
 
-// write appends a text of the newest record to its page.
+// appendText appends bytes to the text of a page.
 func (t *Table) write(p *Page, text string) {
 	if len(text) == 0 {
 		return
@@ -284,9 +307,12 @@ func (t *Table) write(p *Page, text string) {
 	t.text += int64(len(text))
 }
 
-// WriteTexts gives a reservation its texts, at the end of the page's. A zero buyer is none.
+// WriteTexts appends a reservation's buyer hash, buyer ID and reference to the page's text. A zero buyer hash is
+// omitted.
 func (t *Table) WriteTexts(p *Page, r *Record, buyer *allocator.Buyer, buyerID, reference string) {
-	r.text, r.buyer, r.ref = uint32(len(p.text)), uint8(len(buyerID)), uint8(len(reference))
+	r.text = uint32(len(p.text))
+	r.buyer = uint8(len(buyerID))
+	r.ref = uint8(len(reference))
 	if *buyer != (allocator.Buyer{}) {
 		r.Flags |= FlagHasBuyer
 		t.write(p, string(buyer[:]))
@@ -295,23 +321,25 @@ func (t *Table) WriteTexts(p *Page, r *Record, buyer *allocator.Buyer, buyerID, 
 	t.write(p, reference)
 }
 
-// AddLine appends another line of the newest record to its page.
+// AddLine appends an additional line of the newest record to its page.
 func (t *Table) AddLine(p *Page, l Held) {
 	p.lines = append(p.lines, l)
 	t.lines++
 }
 
-// maxPageLines is the most that the records of a page use of its lines.
+// maxPageLines is the most lines that the records of one page can use at a time.
 const maxPageLines = PerPage * allocator.MaxLines
 
-// ReplaceLines gives a reservation other lines and a revision. If they need more room they get it at the end of the page's.
+// ReplaceLines sets the lines and the revision of a reservation. If the lines do not fit their current space, it
+// allocates space at the end of the page's lines. The number of lines must not decrease.
 func (t *Table) ReplaceLines(p *Page, r *Record, lines []Held, revision uint64) {
 	if r.Flags&FlagChanged == 0 || len(lines) > int(r.Lines) {
 		if len(p.lines) > 2*maxPageLines {
 			t.packLines(p)
 		}
 		r.Flags |= FlagChanged
-		r.Lines, r.more = uint8(len(lines)), uint16(len(p.lines))
+		r.Lines = uint8(len(lines))
+		r.more = uint16(len(p.lines))
 		p.lines = append(p.lines, make([]Held, len(lines))...)
 		t.lines += int64(len(lines))
 	}
@@ -324,7 +352,7 @@ func (t *Table) ReplaceLines(p *Page, r *Record, lines []Held, revision uint64) 
 	}
 }
 
-// packLines drops the lines of a page that no record uses any more.
+// compactLines removes the lines of a page that no record uses.
 func (t *Table) packLines(p *Page) {
 	packed := make([]Held, 0, maxPageLines)
 	for i := range p.Count {
@@ -337,7 +365,8 @@ func (t *Table) packLines(p *Page) {
 	p.lines = packed
 }
 
-// PackTexts drops the texts of a page that no record uses any more, if they are the greater part.
+// CompactTexts removes the texts of a page that no record uses. It does nothing unless the page's text is large and
+// at least half of it is unused.
 func (t *Table) PackTexts(p *Page) {
 	const little = 64 << 10
 	used := 0
@@ -361,14 +390,14 @@ func (t *Table) PackTexts(p *Page) {
 	p.text = packed
 }
 
-// trim frees unused memory behind the texts of a full page.
+// shrinkTextIfFull releases the spare capacity of a full page's text.
 func (t *Table) trim(p *Page) {
 	if p.Count == PerPage && cap(p.text)-len(p.text) > len(p.text)/16 {
 		p.text = append(make([]byte, 0, len(p.text)), p.text...)
 	}
 }
 
-// Opened completes a new reservation that expires at the given time.
+// OpenReservation completes the record of a reservation from Add, and schedules its expiry.
 func (t *Table) Opened(h Handle, p *Page, expires allocator.Millis) {
 	p.expires[h.At] = uint64(expires)
 	p.Open++
@@ -379,11 +408,14 @@ func (t *Table) Opened(h Handle, p *Page, expires allocator.Millis) {
 	}
 }
 
-// Closed completes the new record of a keyed operation, which is finished from the start. Its answer is in fields that it does not
-// need otherwise: ref for the code, TTL for the length of the parts.
+// StoreResult completes the record of an idempotent operation from Add, and marks it as ended. It stores the result
+// in fields that an operation does not otherwise need: referenceLen for the code, and TTL for the length of the
+// payload.
 func (t *Table) Closed(h Handle, answer allocator.Kept, now allocator.Millis) {
 	p, r := t.At(h)
-	r.Flags, r.ref, r.TTL = answer.Flags, answer.Code, uint32(len(answer.Parts))
+	r.Flags = answer.Flags
+	r.ref = answer.Code
+	r.TTL = uint32(len(answer.Parts))
 	t.write(p, container.Shared(answer.Parts))
 	p.expires[h.At] = uint64(now) | endedBit
 	r.Ended = now
@@ -397,7 +429,7 @@ func (t *Table) Extend(h Handle, expires allocator.Millis) {
 	t.settleTop()
 }
 
-// Expire sets the expiry of an open reservation, which may be earlier than before.
+// SetExpiry sets the expiry of an open reservation. Unlike Extend, it also accepts an earlier time.
 func (t *Table) Expire(h Handle, at allocator.Millis) {
 	p := t.Edit(h.Slot)
 	p.expires[h.At] = uint64(at)
@@ -407,7 +439,8 @@ func (t *Table) Expire(h Handle, at allocator.Millis) {
 	t.settleTop()
 }
 
-// Finish ends a reservation, or changes an ended one that is sold late.
+// EndReservation sets the final status of a reservation. It also accepts an expired reservation that is confirmed
+// or canceled afterwards.
 func (t *Table) Finish(h Handle, status allocator.Status, now allocator.Millis) {
 	p := t.Edit(h.Slot)
 	r := &p.Records[h.At]
@@ -416,7 +449,9 @@ func (t *Table) Finish(h Handle, status allocator.Status, now allocator.Millis) 
 		p.Open--
 		t.live--
 	}
-	r.Status, r.Ended, p.LastEnded = status, now, now
+	r.Status = status
+	r.Ended = now
+	p.LastEnded = now
 	t.EndedBy[status]++
 	if status == allocator.StatusConfirmed {
 		t.indexSale(p, h.At)
@@ -425,7 +460,8 @@ func (t *Table) Finish(h Handle, status allocator.Status, now allocator.Millis) 
 	t.settleTop()
 }
 
-// settlePage puts a page without open reservations into the right heap.
+// reschedulePage removes a page without open reservations from expiryQueue, and adds it to purgeQueue if it is
+// closed.
 func (t *Table) settlePage(slot uint32) {
 	p := t.pages[slot]
 	if p.Open > 0 {
@@ -437,11 +473,13 @@ func (t *Table) settlePage(slot uint32) {
 	}
 }
 
-// releaseAt is when a page of finished records may be dropped: when the retention of the last of them is over. Before BeginFacts a key
-// as old as that is refused for its age.
+// purgeTime returns the time at which a page of ended records may be purged, which is when the retention period of
+// its last record has ended. Before format 5, a key that is older than the retention period is rejected for its
+// age.
 func (t *Table) releaseAt(p *Page) allocator.Millis { return p.LastEnded + t.keep + 1 }
 
-// NextExpiry is the open reservation that expires first; false: there is none.
+// NextExpiry returns the open reservation that expires first, and its expiry time. It returns false if no
+// reservation is open.
 func (t *Table) NextExpiry() (h Handle, at allocator.Millis, ok bool) {
 	if e := t.expiry.top(); e != nil {
 		return Handle{e.slot, int(e.record)}, e.at, true
@@ -449,7 +487,8 @@ func (t *Table) NextExpiry() (h Handle, at allocator.Millis, ok bool) {
 	return h, 0, false
 }
 
-// NextRelease is the page whose retention is over first; false: there is none.
+// NextPurge returns the slot of the page whose retention period ends first, and that time. It returns false if no
+// page is scheduled for purging.
 func (t *Table) NextRelease() (slot uint32, at allocator.Millis, ok bool) {
 	if e := t.release.top(); e != nil {
 		return e.slot, e.at, true
@@ -457,7 +496,7 @@ func (t *Table) NextRelease() (slot uint32, at allocator.Millis, ok bool) {
 	return 0, 0, false
 }
 
-// settleTop makes the top entry of expiry exact.
+// fixFirstExpiry recomputes the top entry of expiryQueue until that entry is exact.
 func (t *Table) settleTop() {
 	for e := t.expiry.top(); e != nil; e = t.expiry.top() {
 		p := t.pages[e.slot]
@@ -469,8 +508,10 @@ func (t *Table) settleTop() {
 	}
 }
 
-// Drop removes a page and its keys, but for those of which it leaves a receipt. These have keys only if keyed is set. shippedBefore tells
-// of a bucket until when all that was sold has left.
+// PurgePage removes a page of records, and creates receipts for it if receipts are enabled. If keepKeys is set, the
+// receipts keep their idempotency keys in the index. All other keys of the page are removed.
+//
+// The function shippedBefore returns the time before which all sales of a bucket count as shipped.
 func (t *Table) Drop(slot uint32, keyed bool, shippedBefore func(bucket uint32) allocator.Millis) {
 	p := t.pages[slot]
 	receipts := t.Receipts.leave(p, keyed, shippedBefore)
@@ -483,7 +524,8 @@ func (t *Table) Drop(slot uint32, keyed bool, shippedBefore func(bucket uint32) 
 	t.release.remove(slot)
 	t.pages[slot] = nil
 	if receipts != nil && receipts.keyed {
-		t.left[slot], receipts.slot = p.Number+1, slot
+		t.left[slot] = p.Number + 1
+		receipts.slot = slot
 	} else {
 		t.free = append(t.free, slot)
 	}
@@ -494,19 +536,23 @@ func (t *Table) Drop(slot uint32, keyed bool, shippedBefore func(bucket uint32) 
 	t.text -= int64(len(p.text))
 	t.lines -= int64(len(p.lines))
 	if p.epoch == t.epoch && len(t.spare) < maxSpare {
-		t.spare = append(t.spare, p) // no view shares it
+		t.spare = append(t.spare, p) // No frozen copy shares the page.
 	}
 }
 
-// Pages is how many pages of records there are.
+// PageCount returns the number of pages of records.
 func (t *Table) Pages() int { return t.byNumber.Len() }
 
-// Count is how many records there are, and how many of them are open reservations.
+// Count returns the number of records, and how many of them are open reservations.
 func (t *Table) Count() (all, open int) { return t.count, t.live }
 
-// Bytes estimates the memory of records, receipts and their indexes.
+// MemoryBytes returns an estimate of the memory that records, receipts and their indexes use.
 func (t *Table) Bytes() int64 {
-	const pageBytes, lineBytes, eventBytes = PerPage*(64+8) + 168, 12, 24 + 4
+	const (
+		pageBytes  = PerPage*(64+8) + 168
+		lineBytes  = 12
+		eventBytes = 24 + 4
+	)
 	pages := int64(t.byNumber.Len())*(pageBytes+eventBytes) + t.lines*lineBytes + t.text
 	return pages + t.byKey.Bytes() + t.byNumber.Bytes() + t.Receipts.bytes() + t.sales.bytes()
 }

@@ -5,12 +5,12 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// WarmBatch is how many commands Warm handles at once: enough to keep the
-// processor's reads overlapping, few enough to stay in its cache.
+// PrefetchBatchSize is the number of commands that Prefetch handles at once. It is large enough for the CPU's
+// memory reads to overlap, and small enough for the data to stay in the cache.
 const WarmBatch = 64
 
-// Warm reads the index slots of the keys of up to WarmBatch encoded commands, and the records that they name. The sum of what it read
-// keeps the compiler from removing the reads.
+// Prefetch loads the key index slots and the records that up to PrefetchBatchSize encoded commands will need into
+// the CPU cache. The result only keeps the compiler from removing the reads.
 func (t *Table) Warm(cmds [][]byte) (sum uint64) {
 	var hashes [WarmBatch]uint64
 	var handles [WarmBatch]Handle

@@ -14,9 +14,9 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// Documents runs Fixtures for the JSON documents that nodes send to each other. Each field of D is one document.
-// Every JSON key that any format version has sent must still be accepted, and every field of a document must have
-// an explicit JSON name, so that renaming a Go field cannot change the wire format.
+// CheckDocuments runs RunFixtures for the JSON documents that nodes send to each other. Each field of D is one
+// document. Every JSON key that any format version has sent must still be accepted. Every field of a document must
+// have an explicit JSON name, so that renaming a Go field cannot change the wire format.
 func Documents[D any](t *testing.T, kind string) {
 	t.Helper()
 	for document := range reflect.TypeFor[D]().Fields() {

@@ -1,4 +1,4 @@
-// Package formattest has tests read what each format wrote, for as long as there is this program.
+// Package formattest helps tests to verify that the data written by every released format can still be read.
 package formattest
 
 import (
@@ -15,9 +15,9 @@ import (
 
 var update = flag.Bool("update", false, "write the files of the newest format that are missing in testdata")
 
-// Fixtures calls read with each file testdata/KIND-vN.bin; N is the format that wrote it. There must be
-// one of the newest format. With -update a missing one is written. One that exists is never changed: what
-// was released can't be.
+// RunFixtures calls read in a subtest for each file testdata/KIND-vN.bin, where N is the format that wrote the
+// file. The test fails if there is no file for the newest format. With the flag -update, that file is created from
+// the result of write. An existing file is never changed, because a released format cannot change.
 func Fixtures(t *testing.T, kind string, write func() []byte, read func(t *testing.T, written format.Version, b []byte)) {
 	t.Helper()
 	pattern := filepath.Join("testdata", kind+"-v%d.bin")
@@ -27,7 +27,7 @@ func Fixtures(t *testing.T, kind string, write func() []byte, read func(t *testi
 			t.Fatal(err)
 		}
 	} else if err != nil {
-		t.Errorf("there is no %s: go test with -update writes it", newest)
+		t.Errorf("the fixture %s is missing; run go test with -update to create it", newest)
 	}
 	files, err := filepath.Glob(strings.Replace(pattern, "%d", "*", 1))
 	if err != nil {
