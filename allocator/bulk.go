@@ -31,14 +31,14 @@ func (*AppendBulkEntry) Kind() Kind { return KindAppendBulkEntry }
 
 // AppendTo implements Command.
 func (c AppendBulkEntry) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
-func (c *AppendBulkEntry) fields(x *coder) {
+func (c *AppendBulkEntry) codeFields(x *coder) {
 	x.bytes(c.Job[:])
-	number(x, &c.Index, 0, 1<<32-1)
+	codeNumber(x, &c.Index, 0, 1<<32-1)
 	x.blob(&c.Entry, MaxBulkEntryLen, "bulk entry too long")
 	x.check(len(c.Entry) > 0, "empty bulk entry")
 }
@@ -75,16 +75,16 @@ func (*SealKey) Kind() Kind { return KindSealKey }
 
 // AppendTo implements Command.
 func (c SealKey) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
-func (c *SealKey) fields(x *coder) {
+func (c *SealKey) codeFields(x *coder) {
 	x.bytes(c.Key[:])
 	x.check(c.Key != Key{}, "missing idempotency key")
 	x.sku(&c.SKU)
-	number(x, &c.Since, 1, MaxMoment)
+	codeNumber(x, &c.Since, 1, MaxMoment)
 }
 
 // RequiredRules implements VersionedCommand.

@@ -16,18 +16,18 @@ const resultVersion = 1
 // The bits of an encoded result's flags byte. The first two are boolean fields. Each of the others announces an
 // optional part, which is present exactly when its value is not zero.
 const (
-	hasReplayed = 1 << iota
-	hasCreated
+	resultFlagReplayed = 1 << iota
+	resultFlagCreated
 	HasReservation
-	hasRefusal
-	hasShortages
-	hasVersion
-	hasGranted
-	hasThrough
+	resultFlagRejection
+	resultFlagShortages
+	resultFlagVersion
+	resultFlagGranted
+	resultFlagThrough
 )
 
 // resultHeaderLen is the encoded length of the version, the code, the flags and the log time.
-const resultHead = 1 + 1 + 1 + 8
+const resultHeaderLen = 1 + 1 + 1 + 8
 
 // AppendTo appends the encoded result to b. It does not validate the result, so DecodeResult rejects the output if
 // the result has too many lines or a text that is too long.
@@ -40,36 +40,36 @@ func AppendResult(b []byte, r *Result) []byte {
 	b = binary.LittleEndian.AppendUint64(b, uint64(r.At))
 	var flags byte
 	if r.Replayed {
-		flags |= hasReplayed
+		flags |= resultFlagReplayed
 	}
 	if r.Created {
-		flags |= hasCreated
+		flags |= resultFlagCreated
 	}
-	if r.Reservation.Status != 0 || !r.Reservation.empty() {
+	if r.Reservation.Status != 0 || !r.Reservation.isZero() {
 		flags |= HasReservation
 		b = r.Reservation.appendTo(b)
 	}
 	if r.SKU != "" || r.Limit|r.Requested|r.Available != 0 {
-		flags |= hasRefusal
+		flags |= resultFlagRejection
 		b = appendText(b, r.SKU)
 		b = appendQuantity(b, r.Limit)
 		b = appendQuantity(b, r.Requested)
 		b = appendQuantity(b, r.Available)
 	}
 	if len(r.Shortages) > 0 {
-		flags |= hasShortages
+		flags |= resultFlagShortages
 		b = appendShortages(b, r.Shortages)
 	}
 	if r.Version != 0 {
-		flags |= hasVersion
+		flags |= resultFlagVersion
 		b = binary.AppendUvarint(b, r.Version)
 	}
 	if r.Granted != 0 {
-		flags |= hasGranted
+		flags |= resultFlagGranted
 		b = appendQuantity(b, r.Granted)
 	}
 	if r.Through != 0 {
-		flags |= hasThrough
+		flags |= resultFlagThrough
 		b = binary.AppendUvarint(b, r.Through)
 	}
 	// All flag bits are in use, so the decoder detects the following parts by the bytes that remain.
@@ -85,10 +85,10 @@ func AppendResult(b []byte, r *Result) []byte {
 	return b
 }
 
-func appendShortages(b []byte, all []Shortage) []byte {
-	b = binary.AppendUvarint(b, uint64(len(all)))
-	for i := range all {
-		s := &all[i]
+func appendShortages(b []byte, shortages []Shortage) []byte {
+	b = binary.AppendUvarint(b, uint64(len(shortages)))
+	for i := range shortages {
+		s := &shortages[i]
 		b = appendText(b, s.SKU)
 		b = appendQuantity(b, s.Requested)
 		b = appendQuantity(b, s.Available)
@@ -99,25 +99,25 @@ func appendShortages(b []byte, all []Shortage) []byte {
 
 // statusHasProgress is a bit in an encoded reservation's status byte. It means that lists of shipped, returned and
 // backordered units follow the lines.
-const statusMoved = 0x80
+const statusHasProgress = 0x80
 
 // filledAtMarker takes the place of the number of backordered lines when Reservation.PreorderFilledAt follows instead.
 // A filled pre-order has no backordered lines, so a reservation never needs both.
-const noLines = 0x7f
+const filledAtMarker = 0x7f
 
 // statusHasRevision is a bit in an encoded reservation's status byte. It means that the reservation ends with a
 // revision.
-const hasRevision = 8
+const statusHasRevision = 8
 
 // appendTo appends the encoded reservation to b. Large numbers have a fixed size, which is faster to encode than a
 // varint and hardly longer. Status and CurrentStatus share one byte.
 func (r *Reservation) appendTo(b []byte) []byte {
 	statuses := byte(r.Status | r.StatusNow<<4)
 	if len(r.Shipped)+len(r.Returned)+len(r.Backordered) > 0 || r.Ready != 0 {
-		statuses |= statusMoved
+		statuses |= statusHasProgress
 	}
 	if r.Revision != 0 {
-		statuses |= hasRevision
+		statuses |= statusHasRevision
 	}
 	b = append(b, statuses)
 	b = binary.LittleEndian.AppendUint64(b, uint64(r.ID.Shard)<<48|r.ID.Seq&MaxSeq)
@@ -127,11 +127,11 @@ func (r *Reservation) appendTo(b []byte) []byte {
 	b = appendText(b, r.BuyerID)
 	b = appendText(b, r.Reference)
 	b = appendLines(b, r.Lines)
-	if statuses&statusMoved != 0 {
+	if statuses&statusHasProgress != 0 {
 		b = appendLines(b, r.Shipped)
 		b = appendLines(b, r.Returned)
 		if r.Ready != 0 {
-			b = appendMillis(append(b, noLines), r.Ready)
+			b = appendMillis(append(b, filledAtMarker), r.Ready)
 		} else {
 			b = appendLines(b, r.Backordered)
 		}
@@ -151,7 +151,7 @@ func appendLines(b []byte, lines []Line) []byte {
 	return b
 }
 
-func (r *Reservation) empty() bool {
+func (r *Reservation) isZero() bool {
 	return r.ID == ReservationID{} && r.Status == 0 && r.StatusNow == 0 &&
 		r.Created == 0 && r.Expires == 0 && r.Ended == 0 && r.Revision == 0 && r.Ready == 0 &&
 		len(r.Lines)+len(r.BuyerID)+len(r.Reference)+len(r.Shipped)+len(r.Returned)+len(r.Backordered) == 0
@@ -162,62 +162,62 @@ func (r *Reservation) empty() bool {
 //
 // An error wraps ErrMalformedResult and leaves r undefined.
 func DecodeResult(b []byte, r *Result) error {
-	c := cursor{b: b}
+	c := byteReader{buf: b}
 	*r = Result{}
 	c.check(c.u8() == resultVersion, "unknown version")
 	r.Code = decodeCode(c.u8())
 	c.check(r.Code < codeEnd, "unknown code")
 	flags := c.u8()
-	r.Replayed = flags&hasReplayed != 0
-	r.Created = flags&hasCreated != 0
+	r.Replayed = flags&resultFlagReplayed != 0
+	r.Created = flags&resultFlagCreated != 0
 	r.At = Millis(c.u64())
 	if flags&HasReservation != 0 {
-		c.reservation(&r.Reservation)
+		c.readReservation(&r.Reservation)
 	}
-	if flags&hasRefusal != 0 {
+	if flags&resultFlagRejection != 0 {
 		r.SKU = SKU(c.text(MaxSKULen, "SKU too long"))
 		r.Limit = Quantity(c.uvarint())
 		r.Requested = Quantity(c.uvarint())
 		r.Available = Quantity(c.uvarint())
 		c.check(r.SKU != "" || r.Limit != 0 || r.Requested != 0 || r.Available != 0, "empty rejection")
 	}
-	if flags&hasShortages != 0 {
-		r.Shortages = c.shortages()
+	if flags&resultFlagShortages != 0 {
+		r.Shortages = c.readShortages()
 	}
-	if flags&hasVersion != 0 {
-		r.Version = c.positive()
+	if flags&resultFlagVersion != 0 {
+		r.Version = c.nonzeroUvarint()
 	}
-	if flags&hasGranted != 0 {
-		r.Granted = Quantity(c.positive())
+	if flags&resultFlagGranted != 0 {
+		r.Granted = Quantity(c.nonzeroUvarint())
 	}
-	if flags&hasThrough != 0 {
-		r.Through = c.positive()
+	if flags&resultFlagThrough != 0 {
+		r.Through = c.nonzeroUvarint()
 	}
-	if c.at < len(b) && c.why == "" {
-		r.Stock = SKUStock{OnHand: Quantity(c.uvarint()), Booked: c.signed(), Short: Quantity(c.uvarint())}
-		if c.at < len(b) {
-			r.InternalChanges = c.positive()
+	if c.offset < len(b) && c.failure == "" {
+		r.Stock = SKUStock{OnHand: Quantity(c.uvarint()), Booked: c.signedQuantity(), Short: Quantity(c.uvarint())}
+		if c.offset < len(b) {
+			r.InternalChanges = c.nonzeroUvarint()
 		}
 		c.check(r.Stock != SKUStock{} || r.InternalChanges != 0, "empty part")
 	}
-	if why := c.done(); why != "" {
-		return fmt.Errorf("%w: %s", ErrResult, why)
+	if reason := c.finish(); reason != "" {
+		return fmt.Errorf("%w: %s", ErrResult, reason)
 	}
 	return nil
 }
 
 // nonzeroUvarint reads the value of an optional part. It fails on zero, because the encoder omits a part that is
 // zero.
-func (c *cursor) positive() uint64 {
+func (c *byteReader) nonzeroUvarint() uint64 {
 	v := c.uvarint()
 	c.check(v != 0, "empty part")
 	return v
 }
 
-func (c *cursor) reservation(r *Reservation) {
+func (c *byteReader) readReservation(r *Reservation) {
 	statuses := c.u8()
-	r.Status = Status(statuses & (hasRevision - 1))
-	r.StatusNow = Status(statuses &^ statusMoved >> 4)
+	r.Status = Status(statuses & (statusHasRevision - 1))
+	r.StatusNow = Status(statuses &^ statusHasProgress >> 4)
 	id := c.u64()
 	r.ID = ReservationID{Shard: ShardID(id >> 48), Seq: id & MaxSeq}
 	r.Created = Millis(c.u64())
@@ -225,42 +225,42 @@ func (c *cursor) reservation(r *Reservation) {
 	r.Ended = Millis(c.uvarint())
 	r.BuyerID = string(c.text(MaxBuyerLen, "buyer too long"))
 	r.Reference = string(c.text(MaxReferenceLen, "reference too long"))
-	r.Lines = c.shownLines()
-	if statuses&statusMoved != 0 {
-		r.Shipped = c.shownLines()
-		r.Returned = c.shownLines()
-		if c.at < len(c.b) && c.b[c.at] == noLines {
+	r.Lines = c.resultLines()
+	if statuses&statusHasProgress != 0 {
+		r.Shipped = c.resultLines()
+		r.Returned = c.resultLines()
+		if c.offset < len(c.buf) && c.buf[c.offset] == filledAtMarker {
 			c.u8()
-			r.Ready = Millis(c.positive())
+			r.Ready = Millis(c.nonzeroUvarint())
 		} else {
-			r.Backordered = c.shownLines()
+			r.Backordered = c.resultLines()
 		}
 		c.check(len(r.Shipped)+len(r.Returned)+len(r.Backordered) > 0 || r.Ready != 0, "empty part")
 	}
-	if statuses&hasRevision != 0 {
-		r.Revision = c.positive()
+	if statuses&statusHasRevision != 0 {
+		r.Revision = c.nonzeroUvarint()
 	}
-	c.check(!r.empty(), "empty reservation")
+	c.check(!r.isZero(), "empty reservation")
 }
 
 // resultLines reads a list of lines in a result. Unlike the lines of a command, these may have a quantity of zero.
-func (c *cursor) shownLines() (lines []Line) {
-	n := int(c.upTo(MaxLines, "too many lines"))
+func (c *byteReader) resultLines() (lines []Line) {
+	n := int(c.uvarintAtMost(MaxLines, "too many lines"))
 	if n > 0 {
 		lines = make([]Line, n)
 	}
-	for i := 0; i < n && c.why == ""; i++ {
+	for i := 0; i < n && c.failure == ""; i++ {
 		lines[i].SKU = SKU(c.text(MaxSKULen, "SKU too long"))
 		lines[i].Quantity = Quantity(c.uvarint())
 	}
 	return lines
 }
 
-func (c *cursor) shortages() []Shortage {
-	n := int(c.upTo(MaxLines, "too many shortages"))
+func (c *byteReader) readShortages() []Shortage {
+	n := int(c.uvarintAtMost(MaxLines, "too many shortages"))
 	c.check(n > 0, "empty part")
 	all := make([]Shortage, n)
-	for i := 0; i < n && c.why == ""; i++ {
+	for i := 0; i < n && c.failure == ""; i++ {
 		s := &all[i]
 		s.SKU = SKU(c.text(MaxSKULen, "SKU too long"))
 		s.Requested = Quantity(c.uvarint())
@@ -281,5 +281,5 @@ func ResultCode(encoded []byte) Code {
 
 // ResultHasShortages reports whether an encoded result has Shortages.
 func ResultHasShortages(encoded []byte) bool {
-	return len(encoded) >= 3 && encoded[0] == resultVersion && encoded[2]&hasShortages != 0
+	return len(encoded) >= 3 && encoded[0] == resultVersion && encoded[2]&resultFlagShortages != 0
 }

@@ -47,7 +47,7 @@ type Command interface {
 	AppendTo(b []byte) []byte
 	Kind() Kind
 	// codeFields encodes or decodes all fields of the command. See fields.go.
-	fields(x *coder)
+	codeFields(x *coder)
 }
 
 // Reserve reserves units of one or more SKUs atomically.

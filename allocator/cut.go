@@ -51,7 +51,7 @@ func (c Cut) Complete(shards int) bool {
 // IsConsistent reports whether the cut includes every unit that was in the cluster while the reports were
 // collected.
 func (c Cut) Consistent() bool {
-	return c.Complete(len(c)) && c.everyPair(func(_, _ int, p pairFlow) bool { return p.acked <= p.received })
+	return c.Complete(len(c)) && c.allPairs(func(_, _ int, p pairFlow) bool { return p.acked <= p.received })
 }
 
 // CanJustifyRejection reports whether a request for more than SellableUnits can be rejected for insufficient stock.
@@ -70,7 +70,7 @@ func (c Cut) Final() bool {
 // IsExact reports whether the cut counts every unit exactly once. Sums over a cut that is only consistent are upper
 // bounds.
 func (c Cut) Exact() bool {
-	return c.Complete(len(c)) && c.everyPair(func(_, _ int, p pairFlow) bool {
+	return c.Complete(len(c)) && c.allPairs(func(_, _ int, p pairFlow) bool {
 		return p.acked <= p.received && p.received <= p.sent
 	})
 }
@@ -81,19 +81,19 @@ type pairFlow struct{ sent, acked, received Quantity }
 
 // allPairs reports whether predicate is true for every sender and receiver that have ever transferred units of the
 // SKU.
-func (c Cut) everyPair(holds func(s, d int, p pairFlow) bool) bool {
+func (c Cut) allPairs(predicate func(s, d int, p pairFlow) bool) bool {
 	for s := range c {
 		for _, f := range c[s].Flows {
 			d := int(f.Peer)
 			if d >= len(c) {
 				continue
 			}
-			back := c[d].With(ShardID(s))
-			if f.Sent != 0 && !holds(s, d, pairFlow{f.Sent, f.Acked, back.Received}) {
+			reverse := c[d].With(ShardID(s))
+			if f.Sent != 0 && !predicate(s, d, pairFlow{f.Sent, f.Acked, reverse.Received}) {
 				return false
 			}
 			// In this case, the report of sender d is older than its first transfer to s.
-			if back.Sent == 0 && f.Received != 0 && !holds(d, s, pairFlow{received: f.Received}) {
+			if reverse.Sent == 0 && f.Received != 0 && !predicate(d, s, pairFlow{received: f.Received}) {
 				return false
 			}
 		}
@@ -151,7 +151,7 @@ func (c Cut) InTransit() (sum Quantity) {
 	if !c.Complete(len(c)) {
 		return 0
 	}
-	c.everyPair(func(_, _ int, p pairFlow) bool {
+	c.allPairs(func(_, _ int, p pairFlow) bool {
 		sum += p.inTransit()
 		return true
 	})
@@ -215,50 +215,50 @@ func (c Cut) Balance() Balance {
 	b := Balance{Exact: c.Exact(), OnHand: c.OnHand()}
 	for i := range c {
 		b.Stocked += c[i].Stocked()
-		b.addBucket(&c[i])
+		b.checkBucket(&c[i])
 	}
 	if b.Exact {
 		c.addPairs(&b)
 		if b.Stocked != b.OnHand {
-			b.problem("stock mismatch: stock received minus stock removed is %d units, but the shards account for %d",
+			b.addProblem("stock mismatch: stock received minus stock removed is %d units, but the shards account for %d",
 				b.Stocked, b.OnHand)
 		}
 	} else {
-		c.explain(&b)
+		c.explainInexact(&b)
 	}
 	b.Balanced = len(b.Problems) == 0
 	return b
 }
 
-func (b *Balance) problem(format string, args ...any) {
+func (b *Balance) addProblem(format string, args ...any) {
 	b.Problems = append(b.Problems, fmt.Sprintf(format, args...))
 }
 
 // checkBucket records a problem unless every unit that entered the bucket is still there, was shipped or was sent.
 // It also checks that the outbox contains exactly the unacknowledged units.
-func (b *Balance) addBucket(r *BucketReport) {
+func (b *Balance) checkBucket(r *BucketReport) {
 	in, out := r.Deposited+r.Adjusted, r.Held()+r.Gone
 	for _, f := range r.Flows {
 		in += f.Received
 		out += f.Sent
 		if int(f.Peer) >= r.Shards {
-			b.problem("shard %d has transfers with shard %d, which does not exist", r.Shard, f.Peer)
+			b.addProblem("shard %d has transfers with shard %d, which does not exist", r.Shard, f.Peer)
 		}
-		if box := r.outboxTo(f.Peer); f.Sent-f.Acked != box {
-			b.problem("shard %d: %d units sent to shard %d are unacknowledged, but the outbox contains %d",
-				r.Shard, f.Sent-f.Acked, f.Peer, box)
+		if inOutbox := r.outboxUnitsTo(f.Peer); f.Sent-f.Acked != inOutbox {
+			b.addProblem("shard %d: %d units sent to shard %d are unacknowledged, but the outbox contains %d",
+				r.Shard, f.Sent-f.Acked, f.Peer, inOutbox)
 		}
 	}
 	if in != out {
-		b.problem("shard %d: inflow is %d units, but current stock plus outflow is %d", r.Shard, in, out)
+		b.addProblem("shard %d: inflow is %d units, but current stock plus outflow is %d", r.Shard, in, out)
 	}
 	if min(r.Available, r.Reserved, r.Committed, r.Safety) < 0 {
-		b.problem("shard %d has a negative quantity: available %d, reserved %d, committed %d, safety stock %d",
+		b.addProblem("shard %d has a negative quantity: available %d, reserved %d, committed %d, safety stock %d",
 			r.Shard, r.Available, r.Reserved, r.Committed, r.Safety)
 	}
 }
 
-func (r *BucketReport) outboxTo(peer ShardID) (sum Quantity) {
+func (r *BucketReport) outboxUnitsTo(peer ShardID) (sum Quantity) {
 	for _, m := range r.Outbox {
 		if m.To == peer {
 			sum += m.Quantity
@@ -269,7 +269,7 @@ func (r *BucketReport) outboxTo(peer ShardID) (sum Quantity) {
 
 // addPairs adds the transfer totals of each pair of shards to b. The totals always match in an exact cut.
 func (c Cut) addPairs(b *Balance) {
-	c.everyPair(func(s, d int, p pairFlow) bool {
+	c.allPairs(func(s, d int, p pairFlow) bool {
 		b.Pairs = append(b.Pairs, PairBalance{
 			From: ShardID(s), To: ShardID(d), Sent: p.sent, InTransit: p.inTransit(), Received: p.received,
 		})
@@ -281,18 +281,18 @@ func (c Cut) addPairs(b *Balance) {
 }
 
 // explainInexact adds the reasons why the cut is not exact to the problems of b.
-func (c Cut) explain(b *Balance) {
+func (c Cut) explainInexact(b *Balance) {
 	if !c.Complete(len(c)) {
-		b.problem("expected exactly one report from each shard")
+		b.addProblem("expected exactly one report from each shard")
 		return
 	}
-	c.everyPair(func(s, d int, p pairFlow) bool {
+	c.allPairs(func(s, d int, p pairFlow) bool {
 		if p.acked > p.received {
-			b.problem("the report from shard %d is stale: it shows %d units received from shard %d, but the sender shows %d acknowledged",
+			b.addProblem("the report from shard %d is stale: it shows %d units received from shard %d, but the sender shows %d acknowledged",
 				d, p.received, s, p.acked)
 		}
 		if p.received > p.sent {
-			b.problem("the report from shard %d is stale: it shows %d units sent to shard %d, but the receiver shows %d",
+			b.addProblem("the report from shard %d is stale: it shows %d units sent to shard %d, but the receiver shows %d",
 				s, p.sent, d, p.received)
 		}
 		return true

@@ -73,7 +73,7 @@ const (
 	// EventExchanged means that units of a confirmed reservation were exchanged. Its Reservation may be a receipt.
 	EventExchanged
 
-	eventEnd
+	eventKindCount
 )
 
 // Event is a change of a reservation or of a SKU's stock or policy.
@@ -96,7 +96,7 @@ const (
 )
 
 // eventClasses must list every kind.
-var eventClasses = [eventEnd]eventClass{
+var eventClasses = [eventKindCount]eventClass{
 	EventReserved:     classReservation,
 	EventConfirmed:    classReservation,
 	EventCanceled:     classReservation,
@@ -131,7 +131,7 @@ var eventClasses = [eventEnd]eventClass{
 }
 
 func (k EventKind) class() eventClass {
-	if k >= eventEnd {
+	if k >= eventKindCount {
 		return 0
 	}
 	return eventClasses[k]
@@ -148,7 +148,7 @@ var ErrEvent = errors.New("allocator: malformed event")
 
 // eventHeaderLen is the length of an encoded event's header: the kind (1 byte) and the length of the body (4
 // bytes). The body is an encoded Result for a reservation event. AppendSKUEvent defines the body of a SKU event.
-const eventHeader = 1 + 4
+const eventHeaderLen = 1 + 4
 
 // AppendReservationEvent appends an event to b. The argument result is an encoded Result that contains the
 // reservation.
@@ -185,7 +185,7 @@ func AppendSKUEvent(b []byte, e *Event) []byte {
 	return b
 }
 
-func (c *cursor) skuEvent(e *Event) {
+func (c *byteReader) readSKUEvent(e *Event) {
 	e.At = Millis(c.u64())
 	e.SKU.Created = Millis(c.u64())
 	e.SKU.Updated = Millis(c.u64())
@@ -195,15 +195,15 @@ func (c *cursor) skuEvent(e *Event) {
 	e.SKU.SKU = SKU(c.sku())
 	e.Reference = string(c.text(MaxReferenceLen, "reference too long"))
 	e.SKU.Booked = e.SKU.OnHand
-	if c.at < len(c.b) {
-		e.SKU.Booked = c.signed()
+	if c.offset < len(c.buf) {
+		e.SKU.Booked = c.signedQuantity()
 		e.SKU.Short = Quantity(c.uvarint())
 		e.SKU.Policy.BackorderLimit = Quantity(c.uvarint())
 		e.SKU.Policy.LowAt = Quantity(c.uvarint())
 	}
-	if c.at < len(c.b) {
-		c.check(e.SKU.Policy.ReadNewer(c.b[c.at:]), "bad policy")
-		c.at = len(c.b)
+	if c.offset < len(c.buf) {
+		c.check(e.SKU.Policy.ReadNewer(c.buf[c.offset:]), "bad policy")
+		c.offset = len(c.buf)
 	}
 }
 
@@ -215,15 +215,15 @@ func DecodeEvents(b []byte) iter.Seq2[Event, error] {
 		for len(b) > 0 {
 			var e Event
 			n := uint32(0)
-			if len(b) >= eventHeader {
+			if len(b) >= eventHeaderLen {
 				n = binary.LittleEndian.Uint32(b[1:])
 			}
-			if len(b) < eventHeader || uint64(n) > uint64(len(b)-eventHeader) {
+			if len(b) < eventHeaderLen || uint64(n) > uint64(len(b)-eventHeaderLen) {
 				yield(e, fmt.Errorf("%w: too short", ErrEvent))
 				return
 			}
-			kind, body := EventKind(b[0]), b[eventHeader:eventHeader+n]
-			b = b[eventHeader+n:]
+			kind, body := EventKind(b[0]), b[eventHeaderLen:eventHeaderLen+n]
+			b = b[eventHeaderLen+n:]
 			if kind == unitChangesKind {
 				continue
 			}
@@ -237,13 +237,13 @@ func DecodeEvents(b []byte) iter.Seq2[Event, error] {
 
 func (e *Event) decode(kind EventKind, b []byte) error {
 	switch {
-	case kind == 0 || kind >= eventEnd: // A newer node emitted the event.
+	case kind == 0 || kind >= eventKindCount: // A newer node emitted the event.
 		return nil
 	case kind.OfSKU():
-		c := cursor{b: b}
-		c.skuEvent(e)
-		if why := c.done(); why != "" {
-			return fmt.Errorf("%w: %s", ErrEvent, why)
+		c := byteReader{buf: b}
+		c.readSKUEvent(e)
+		if reason := c.finish(); reason != "" {
+			return fmt.Errorf("%w: %s", ErrEvent, reason)
 		}
 	default:
 		var r Result
@@ -272,12 +272,12 @@ func ErasedBuyers(events []byte) iter.Seq[string] {
 // EventBuyerErased events keep the ID.
 func EventsWithout(b, events []byte, buyerID string) []byte {
 	for kind, event := range eachEvent(events) {
-		start := len(b) + eventHeader
+		start := len(b) + eventHeaderLen
 		b = append(b, byte(kind), 0, 0, 0, 0)
 		if kind == EventBuyerErased || kind.class() != classReservation {
 			b = append(b, event...)
 		} else {
-			b = withoutBuyer(append(b, event[:resultHead]...), event[resultHead:], buyerID)
+			b = appendWithoutBuyer(append(b, event[:resultHeaderLen]...), event[resultHeaderLen:], buyerID)
 		}
 		binary.LittleEndian.PutUint32(b[start-4:], uint32(len(b)-start))
 	}
@@ -287,9 +287,9 @@ func EventsWithout(b, events []byte, buyerID string) []byte {
 // eachEvent iterates over the kind and body of each encoded event. It stops at a truncated event.
 func eachEvent(b []byte) iter.Seq2[EventKind, []byte] {
 	return func(yield func(EventKind, []byte) bool) {
-		for len(b) >= eventHeader {
-			end := eventHeader + uint64(binary.LittleEndian.Uint32(b[1:]))
-			if end > uint64(len(b)) || !yield(EventKind(b[0]), b[eventHeader:end]) {
+		for len(b) >= eventHeaderLen {
+			end := eventHeaderLen + uint64(binary.LittleEndian.Uint32(b[1:]))
+			if end > uint64(len(b)) || !yield(EventKind(b[0]), b[eventHeaderLen:end]) {
 				return
 			}
 			b = b[end:]

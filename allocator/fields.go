@@ -7,42 +7,42 @@ import "slices"
 // hasTrailingPart). Any other change of the layout needs another Kind.
 
 // commandFactories has a function for each kind that returns a zeroed command of that kind.
-var commands = [...]func(old Command) Command{
-	KindReserve:         empty[Reserve],
-	KindConfirm:         empty[Confirm],
-	KindCancel:          empty[Cancel],
-	KindExtend:          empty[Extend],
-	KindReturn:          empty[Return],
-	KindPutSKU:          empty[PutSKU],
-	KindSetPaused:       empty[SetPaused],
-	KindRestock:         empty[Restock],
-	KindAdjust:          empty[Adjust],
-	KindTransferOut:     empty[TransferOut],
-	KindTransferIn:      empty[TransferIn],
-	KindTransferAck:     empty[TransferAck],
-	KindAudit:           empty[Audit],
-	KindCountBuyer:      empty[CountBuyer],
-	KindKeepReceipts:    empty[KeepReceipts],
-	KindShip:            empty[Ship],
-	KindShipSold:        empty[ShipSold],
-	KindCount:           empty[Count],
-	KindChange:          empty[Change],
-	KindDeleteSKU:       empty[DeleteSKU],
-	KindWait:            empty[Wait],
-	KindNoteSupply:      empty[NoteSupply],
-	KindEraseBuyer:      empty[EraseBuyer],
-	KindMoveStock:       empty[MoveStock],
-	KindBeginFacts:      empty[BeginFacts],
-	KindTurn:            empty[Turn],
-	KindExchange:        empty[Exchange],
-	KindSetSales:        empty[SetSales],
-	KindRaiseRules:      empty[RaiseRules],
-	KindAppendBulkEntry: empty[AppendBulkEntry],
-	KindSealKey:         empty[SealKey],
+var commandFactories = [...]func(old Command) Command{
+	KindReserve:         zeroCommand[Reserve],
+	KindConfirm:         zeroCommand[Confirm],
+	KindCancel:          zeroCommand[Cancel],
+	KindExtend:          zeroCommand[Extend],
+	KindReturn:          zeroCommand[Return],
+	KindPutSKU:          zeroCommand[PutSKU],
+	KindSetPaused:       zeroCommand[SetPaused],
+	KindRestock:         zeroCommand[Restock],
+	KindAdjust:          zeroCommand[Adjust],
+	KindTransferOut:     zeroCommand[TransferOut],
+	KindTransferIn:      zeroCommand[TransferIn],
+	KindTransferAck:     zeroCommand[TransferAck],
+	KindAudit:           zeroCommand[Audit],
+	KindCountBuyer:      zeroCommand[CountBuyer],
+	KindKeepReceipts:    zeroCommand[KeepReceipts],
+	KindShip:            zeroCommand[Ship],
+	KindShipSold:        zeroCommand[ShipSold],
+	KindCount:           zeroCommand[Count],
+	KindChange:          zeroCommand[Change],
+	KindDeleteSKU:       zeroCommand[DeleteSKU],
+	KindWait:            zeroCommand[Wait],
+	KindNoteSupply:      zeroCommand[NoteSupply],
+	KindEraseBuyer:      zeroCommand[EraseBuyer],
+	KindMoveStock:       zeroCommand[MoveStock],
+	KindBeginFacts:      zeroCommand[BeginFacts],
+	KindTurn:            zeroCommand[Turn],
+	KindExchange:        zeroCommand[Exchange],
+	KindSetSales:        zeroCommand[SetSales],
+	KindRaiseRules:      zeroCommand[RaiseRules],
+	KindAppendBulkEntry: zeroCommand[AppendBulkEntry],
+	KindSealKey:         zeroCommand[SealKey],
 }
 
 // zeroCommand returns a zeroed command of type T. It reuses the memory of old if old has that type.
-func empty[T any, C interface {
+func zeroCommand[T any, C interface {
 	*T
 	Command
 }](old Command) Command {
@@ -57,362 +57,362 @@ func empty[T any, C interface {
 // The bits of a Reserve's flags byte, which say which optional parts are present. Most requests use few of the
 // parts, and Reserve is the command whose size matters most.
 const (
-	reserveKeyTime = 1 << iota
-	reserveTTL
-	reserveBuyer
-	reserveBuyerID
-	reserveReference
-	reserveToken  // This flag has no payload.
-	reserveChoice // This flag has no payload.
-	reserveInStock
+	reserveFlagKeyTime = 1 << iota
+	reserveFlagTTL
+	reserveFlagBuyer
+	reserveFlagBuyerID
+	reserveFlagReference
+	reserveFlagPurchaseToken // This flag has no payload.
+	reserveFlagAlternatives  // This flag has no payload.
+	reserveFlagInStockMask
 )
 
-func (c *Reserve) fields(x *coder) {
-	x.key(&c.Key, &c.Body)
+func (c *Reserve) codeFields(x *coder) {
+	x.keyAndFingerprint(&c.Key, &c.Body)
 	x.check(c.Key != Key{}, "missing idempotency key")
-	has := x.has(c.KeyTime != 0, c.TTL != 0, c.Buyer != Buyer{}, c.BuyerID != "", c.Reference != "",
+	has := x.presenceBits(c.KeyTime != 0, c.TTL != 0, c.Buyer != Buyer{}, c.BuyerID != "", c.Reference != "",
 		c.Token, c.Choice, c.InStock != 0)
-	optional(x, has&reserveKeyTime, &c.KeyTime, MaxMoment)
-	optional(x, has&reserveTTL, &c.TTL, MaxTTL)
-	if has&reserveBuyer != 0 {
+	codeOptionalNumber(x, has&reserveFlagKeyTime, &c.KeyTime, MaxMoment)
+	codeOptionalNumber(x, has&reserveFlagTTL, &c.TTL, MaxTTL)
+	if has&reserveFlagBuyer != 0 {
 		x.buyer(&c.Buyer)
 	}
-	if has&reserveBuyerID != 0 {
+	if has&reserveFlagBuyerID != 0 {
 		x.text(&c.BuyerID, 1, MaxBuyerLen)
 	}
-	if has&reserveReference != 0 {
+	if has&reserveFlagReference != 0 {
 		x.text(&c.Reference, 1, MaxReferenceLen)
 	}
-	c.Token = has&reserveToken != 0
-	c.Choice = has&reserveChoice != 0
-	optional(x, has&reserveInStock, &c.InStock, 1<<MaxLines-1)
+	c.Token = has&reserveFlagPurchaseToken != 0
+	c.Choice = has&reserveFlagAlternatives != 0
+	codeOptionalNumber(x, has&reserveFlagInStockMask, &c.InStock, 1<<MaxLines-1)
 	x.lines(&c.Lines)
 	x.check(len(c.Lines) > 0, "no lines")
 	// A purchase token for several lines requires an extra byte. Routers before format 5 do not write it, so their
 	// command is rejected here instead of reaching a replica of their release, which could not apply it.
 	if c.Token && len(c.Lines) > 1 {
-		x.check(x.has(true) == 1, "purchase token used with multiple SKUs")
+		x.check(x.presenceBits(true) == 1, "purchase token used with multiple SKUs")
 	}
 }
 
-func (c *Wait) fields(x *coder) {
-	(*Reserve)(c).fields(x)
+func (c *Wait) codeFields(x *coder) {
+	(*Reserve)(c).codeFields(x)
 	x.check(len(c.Lines) == 1 && c.TTL != 0 && c.Buyer != Buyer{} && !c.Choice && c.InStock == 0, "incomplete")
-	x.when(&c.Behind)
+	x.trailingTime(&c.Behind)
 }
 
-func (c *Turn) fields(x *coder) { x.id(&c.ID) }
+func (c *Turn) codeFields(x *coder) { x.reservationID(&c.ID) }
 
-func (c *Confirm) fields(x *coder) {
-	x.id(&c.ID)
+func (c *Confirm) codeFields(x *coder) {
+	x.reservationID(&c.ID)
 	x.lines(&c.Lines)
-	if x.beforeLeft(c.IfMatch != 0) {
-		number(x, &c.IfMatch, 1, 1<<64-1)
+	if x.hasMarkedPart(c.IfMatch != 0) {
+		codeNumber(x, &c.IfMatch, 1, 1<<64-1)
 	}
-	x.left(&c.Left)
+	x.clusterAvailable(&c.Left)
 }
 
-func (c *Cancel) fields(x *coder) { x.id(&c.ID) }
+func (c *Cancel) codeFields(x *coder) { x.reservationID(&c.ID) }
 
-func (c *Extend) fields(x *coder) {
-	x.id(&c.ID)
-	number(x, &c.TTL, 1, MaxTTL)
+func (c *Extend) codeFields(x *coder) {
+	x.reservationID(&c.ID)
+	codeNumber(x, &c.TTL, 1, MaxTTL)
 }
 
 // The bits of a Change's flags byte, which say which optional parts are present.
 const (
-	changeKeyTime = 1 << iota
-	changeIfMatch
-	changeTTL
-	changeBuyer
-	changeReference
-	changeChoice // This flag has no payload.
-	changeInStock
+	changeFlagKeyTime = 1 << iota
+	changeFlagIfMatch
+	changeFlagTTL
+	changeFlagBuyer
+	changeFlagReference
+	changeFlagAlternatives // This flag has no payload.
+	changeFlagInStockMask
 )
 
-func (c *Change) fields(x *coder) {
-	x.key(&c.Key, &c.Body)
+func (c *Change) codeFields(x *coder) {
+	x.keyAndFingerprint(&c.Key, &c.Body)
 	x.check(c.Key != Key{}, "missing idempotency key")
-	x.id(&c.ID)
-	has := x.has(c.KeyTime != 0, c.IfMatch != 0, c.TTL != 0, c.Buyer != Buyer{},
+	x.reservationID(&c.ID)
+	has := x.presenceBits(c.KeyTime != 0, c.IfMatch != 0, c.TTL != 0, c.Buyer != Buyer{},
 		c.HasReference, c.Choice, c.InStock != 0)
-	optional(x, has&changeKeyTime, &c.KeyTime, MaxMoment)
-	optional(x, has&changeIfMatch, &c.IfMatch, 1<<64-1)
-	optional(x, has&changeTTL, &c.TTL, MaxTTL)
-	if has&changeBuyer != 0 {
+	codeOptionalNumber(x, has&changeFlagKeyTime, &c.KeyTime, MaxMoment)
+	codeOptionalNumber(x, has&changeFlagIfMatch, &c.IfMatch, 1<<64-1)
+	codeOptionalNumber(x, has&changeFlagTTL, &c.TTL, MaxTTL)
+	if has&changeFlagBuyer != 0 {
 		x.buyer(&c.Buyer)
 		x.text(&c.BuyerID, 1, MaxBuyerLen)
 	}
-	c.HasReference = has&changeReference != 0
+	c.HasReference = has&changeFlagReference != 0
 	if c.HasReference {
 		x.text(&c.Reference, 0, MaxReferenceLen)
 	}
-	c.Choice = has&changeChoice != 0
-	optional(x, has&changeInStock, &c.InStock, 1<<MaxLines-1)
+	c.Choice = has&changeFlagAlternatives != 0
+	codeOptionalNumber(x, has&changeFlagInStockMask, &c.InStock, 1<<MaxLines-1)
 	x.lines(&c.Lines)
-	x.left(&c.Left)
+	x.clusterAvailable(&c.Left)
 }
 
-func (c *Exchange) fields(x *coder) {
-	x.key(&c.Key, &c.Body)
+func (c *Exchange) codeFields(x *coder) {
+	x.keyAndFingerprint(&c.Key, &c.Body)
 	x.check(c.Key != Key{}, "missing idempotency key")
-	x.id(&c.ID)
-	number(x, &c.KeyTime, 0, MaxMoment)
-	x.flags(&c.Choice)
-	number(x, &c.InStock, 0, 1<<MaxLines-1)
+	x.reservationID(&c.ID)
+	codeNumber(x, &c.KeyTime, 0, MaxMoment)
+	x.boolFlags(&c.Choice)
+	codeNumber(x, &c.InStock, 0, 1<<MaxLines-1)
 	x.lines(&c.InsteadOf)
-	x.room, x.spare = x.spare, x.room // The second list must not overwrite the first.
+	x.lineBuf, x.secondLineBuf = x.secondLineBuf, x.lineBuf // The second list must not overwrite the first.
 	x.lines(&c.Lines)
 	x.check(len(c.Lines)+len(c.InsteadOf) > 0, "no lines")
 	for _, l := range c.Lines {
 		x.check(!slices.ContainsFunc(c.InsteadOf, func(o Line) bool { return o.SKU == l.SKU }), "SKU exchanged for itself")
 	}
-	x.left(&c.Left)
+	x.clusterAvailable(&c.Left)
 }
 
-func (c *Return) fields(x *coder) {
-	x.key(&c.Key, &c.Body)
-	x.id(&c.ID)
+func (c *Return) codeFields(x *coder) {
+	x.keyAndFingerprint(&c.Key, &c.Body)
+	x.reservationID(&c.ID)
 	x.lines(&c.Lines)
-	c.Late = x.more(c.Late)
+	c.Late = x.hasTrailingPart(c.Late)
 	if !c.Late {
 		return
 	}
-	number(x, &c.KeyTime, 0, MaxMoment)
+	codeNumber(x, &c.KeyTime, 0, MaxMoment)
 	x.bytes(c.Buyer[:])
-	if x.more(c.Unkeyed || c.From != FromEither || c.WriteOff || c.At != 0) {
-		has := x.has(c.Unkeyed, c.From == FromUnshipped, c.From == FromShipped, c.WriteOff, c.At != 0)
+	if x.hasTrailingPart(c.Unkeyed || c.From != FromEither || c.WriteOff || c.At != 0) {
+		has := x.presenceBits(c.Unkeyed, c.From == FromUnshipped, c.From == FromShipped, c.WriteOff, c.At != 0)
 		c.Unkeyed = has&1 != 0
 		c.From = ReturnFrom(has >> 1 & 3)
 		c.WriteOff = has&8 != 0
 		x.check(has != 0 && c.From <= FromShipped, "unknown flag")
-		optional(x, has&16, &c.At, MaxMoment)
+		codeOptionalNumber(x, has&16, &c.At, MaxMoment)
 	}
 }
 
-func (c *Ship) fields(x *coder) {
-	x.key(&c.Key, &c.Body)
-	x.id(&c.ID)
+func (c *Ship) codeFields(x *coder) {
+	x.keyAndFingerprint(&c.Key, &c.Body)
+	x.reservationID(&c.ID)
 	x.lines(&c.Lines)
-	number(x, &c.KeyTime, 0, MaxMoment)
-	x.when(&c.At)
+	codeNumber(x, &c.KeyTime, 0, MaxMoment)
+	x.trailingTime(&c.At)
 }
 
-func (c *ShipSold) fields(x *coder) {
+func (c *ShipSold) codeFields(x *coder) {
 	x.sku(&c.SKU)
-	number(x, &c.Before, 0, MaxMoment)
-	x.when(&c.At)
+	codeNumber(x, &c.Before, 0, MaxMoment)
+	x.trailingTime(&c.At)
 }
 
-func (c *PutSKU) fields(x *coder) {
-	x.key(&c.Key, &c.Body)
+func (c *PutSKU) codeFields(x *coder) {
+	x.keyAndFingerprint(&c.Key, &c.Body)
 	x.sku(&c.SKU)
 	x.policy(&c.Policy)
-	x.flags(&c.HasOnHand, &c.IfNoneMatch, &c.Paused)
-	number(x, &c.OnHand, 0, MaxQuantity)
+	x.boolFlags(&c.HasOnHand, &c.IfNoneMatch, &c.Paused)
+	codeNumber(x, &c.OnHand, 0, MaxQuantity)
 	x.check(c.HasOnHand || c.OnHand == 0, "quantity set without the on-hand flag")
 	hasNoStock := c.OnHand|c.Policy.SafetyStock|c.Policy.BackorderLimit == 0
 	x.check(!c.Policy.Composed || hasNoStock, "stock set on a SKU with components")
-	number(x, &c.IfMatch, 0, 1<<64-1)
+	codeNumber(x, &c.IfMatch, 0, 1<<64-1)
 	x.blob(&c.Metadata, MaxMetadataLen, "metadata too long")
-	x.left(&c.Left)
+	x.clusterAvailable(&c.Left)
 }
 
-func (c *SetPaused) fields(x *coder) {
+func (c *SetPaused) codeFields(x *coder) {
 	x.sku(&c.SKU)
-	x.flags(&c.Paused)
-	if x.more(c.IfMatch != 0) {
-		number(x, &c.IfMatch, 1, 1<<64-1)
-		x.word(&c.Job)
+	x.boolFlags(&c.Paused)
+	if x.hasTrailingPart(c.IfMatch != 0) {
+		codeNumber(x, &c.IfMatch, 1, 1<<64-1)
+		x.fixedUint64(&c.Job)
 	}
 }
 
-func (c *Restock) fields(x *coder) {
-	x.key(&c.Key, &c.Body)
+func (c *Restock) codeFields(x *coder) {
+	x.keyAndFingerprint(&c.Key, &c.Body)
 	x.sku(&c.SKU)
-	number(x, &c.Quantity, 1, MaxQuantity)
+	codeNumber(x, &c.Quantity, 1, MaxQuantity)
 	x.text(&c.Reference, 0, MaxReferenceLen)
-	if x.more(c.At|c.KeyTime != 0) {
-		number(x, &c.At, 0, MaxMoment)
-		x.when(&c.KeyTime)
+	if x.hasTrailingPart(c.At|c.KeyTime != 0) {
+		codeNumber(x, &c.At, 0, MaxMoment)
+		x.trailingTime(&c.KeyTime)
 		x.check(c.At|c.KeyTime != 0, "empty part")
 	}
 }
 
-func (c *Adjust) fields(x *coder) {
-	x.key(&c.Key, &c.Body)
+func (c *Adjust) codeFields(x *coder) {
+	x.keyAndFingerprint(&c.Key, &c.Body)
 	x.sku(&c.SKU)
-	x.difference(&c.Delta)
+	x.signedDelta(&c.Delta)
 	x.check(c.Delta != 0 && c.Delta >= -MaxQuantity && c.Delta <= MaxQuantity, "quantity out of range")
 	x.text(&c.Reason, 0, MaxReferenceLen)
-	if x.beforeLeft(c.At|c.KeyTime|c.UndoSince != 0) {
-		number(x, &c.At, 0, MaxMoment)
-		if x.beforeLeft(c.KeyTime|c.UndoSince != 0) {
-			number(x, &c.KeyTime, 0, MaxMoment)
-			number(x, &c.UndoSince, 0, MaxMoment)
+	if x.hasMarkedPart(c.At|c.KeyTime|c.UndoSince != 0) {
+		codeNumber(x, &c.At, 0, MaxMoment)
+		if x.hasMarkedPart(c.KeyTime|c.UndoSince != 0) {
+			codeNumber(x, &c.KeyTime, 0, MaxMoment)
+			codeNumber(x, &c.UndoSince, 0, MaxMoment)
 			x.check(c.KeyTime|c.UndoSince != 0, "empty part")
 		}
 		x.check(c.At|c.KeyTime|c.UndoSince != 0, "empty part")
 	}
-	x.left(&c.Left)
+	x.clusterAvailable(&c.Left)
 }
 
-func (c *Count) fields(x *coder) {
-	x.key(&c.Key, &c.Body)
+func (c *Count) codeFields(x *coder) {
+	x.keyAndFingerprint(&c.Key, &c.Body)
 	x.sku(&c.SKU)
-	number(x, &c.Counted, 0, MaxOnHand)
-	x.difference(&c.Booked)
+	codeNumber(x, &c.Counted, 0, MaxOnHand)
+	x.signedDelta(&c.Booked)
 	x.text(&c.Reason, 0, MaxReferenceLen)
-	number(x, &c.KeyTime, 0, MaxMoment)
-	dated := c.At != 0
-	x.flags(&c.Repeat, &dated)
-	if dated {
-		number(x, &c.At, 1, MaxMoment)
+	codeNumber(x, &c.KeyTime, 0, MaxMoment)
+	hasTime := c.At != 0
+	x.boolFlags(&c.Repeat, &hasTime)
+	if hasTime {
+		codeNumber(x, &c.At, 1, MaxMoment)
 	}
-	x.left(&c.Left)
+	x.clusterAvailable(&c.Left)
 }
 
-func (c *DeleteSKU) fields(x *coder) {
+func (c *DeleteSKU) codeFields(x *coder) {
 	x.sku(&c.SKU)
-	number(x, &c.IfMatch, 0, 1<<64-1)
+	codeNumber(x, &c.IfMatch, 0, 1<<64-1)
 }
 
-func (c *NoteSupply) fields(x *coder) {
+func (c *NoteSupply) codeFields(x *coder) {
 	x.sku(&c.SKU)
-	number(x, &c.Left, 0, 2*MaxOnHand)
+	codeNumber(x, &c.Left, 0, 2*MaxOnHand)
 }
 
-func (c *MoveStock) fields(x *coder) {
-	x.key(&c.Key, &c.Body)
+func (c *MoveStock) codeFields(x *coder) {
+	x.keyAndFingerprint(&c.Key, &c.Body)
 	x.sku(&c.SKU)
 	x.sku(&c.To)
 	x.check(c.SKU != c.To, "move to the same SKU")
 	x.policy(&c.Policy)
-	number(x, &c.Quantity, 1, MaxQuantity)
+	codeNumber(x, &c.Quantity, 1, MaxQuantity)
 	x.backAt(&c.BackAt)
 	hasKeyTime := c.KeyTime != 0
-	x.flags(&c.Back, &c.Repeat, &hasKeyTime)
+	x.boolFlags(&c.Back, &c.Repeat, &hasKeyTime)
 	if hasKeyTime {
-		number(x, &c.KeyTime, 1, MaxMoment)
+		codeNumber(x, &c.KeyTime, 1, MaxMoment)
 	}
-	x.left(&c.Left)
+	x.clusterAvailable(&c.Left)
 }
 
-func (c *TransferOut) fields(x *coder) {
+func (c *TransferOut) codeFields(x *coder) {
 	x.sku(&c.SKU)
-	number(x, &c.To, 0, MaxShards-1)
-	number(x, &c.Quantity, 0, MaxOnHand)
-	x.flags(&c.Open)
+	codeNumber(x, &c.To, 0, MaxShards-1)
+	codeNumber(x, &c.Quantity, 0, MaxOnHand)
+	x.boolFlags(&c.Open)
 }
 
-func (c *TransferIn) fields(x *coder) {
-	number(x, &c.From, 0, MaxShards-1)
-	number(x, &c.First, 1, MaxSeq)
+func (c *TransferIn) codeFields(x *coder) {
+	codeNumber(x, &c.From, 0, MaxShards-1)
+	codeNumber(x, &c.First, 1, MaxSeq)
 	n := len(c.Messages)
-	number(x, &n, 1, MaxMessages)
-	if !x.writes {
-		c.Messages = x.letters(n)
+	codeNumber(x, &n, 1, MaxMessages)
+	if !x.encoding {
+		c.Messages = x.allocMessages(n)
 	}
 	for i := range c.Messages {
-		c.Messages[i].fields(x)
+		c.Messages[i].codeFields(x)
 	}
 }
 
 // allocMessages returns n zeroed messages to decode into. It fails if the remaining input is too short for n
 // messages.
-func (x *coder) letters(n int) []Message {
-	const least = 5 // The minimum length of an encoded message.
-	if n > (len(x.b)-x.at)/least {
+func (x *coder) allocMessages(n int) []Message {
+	const minMessageLen = 5 // The minimum length of an encoded message.
+	if n > (len(x.buf)-x.offset)/minMessageLen {
 		x.fail("too short")
 		return nil
 	}
-	if n > cap(x.messages) {
-		x.messages = make([]Message, n)
+	if n > cap(x.messageBuf) {
+		x.messageBuf = make([]Message, n)
 	}
-	clear(x.messages[:n])
-	return x.messages[:n]
+	clear(x.messageBuf[:n])
+	return x.messageBuf[:n]
 }
 
-func (m *Message) fields(x *coder) {
-	number(x, &m.Kind, MessageUnits, messageEnd-1)
+func (m *Message) codeFields(x *coder) {
+	codeNumber(x, &m.Kind, MessageUnits, messageKindCount-1)
 	x.sku(&m.SKU)
 	switch m.Kind {
 	case MessageGone, MessageLeft, MessagePromised:
-		x.difference(&m.Quantity)
+		x.signedDelta(&m.Quantity)
 		x.check(m.Quantity != 0, "quantity out of range")
-		number(x, &m.Policy.Born, 0, MaxMoment)
+		codeNumber(x, &m.Policy.Born, 0, MaxMoment)
 		if m.Kind == MessageLeft {
-			number(x, &m.Ticket, 1, uint64(MaxMoment))
+			codeNumber(x, &m.Ticket, 1, uint64(MaxMoment))
 		}
 		return
 	case MessageWaits, MessageOffer, MessageOfferAhead, MessageHeldAhead, MessageSoldAhead, MessageCame:
-		number(x, &m.Quantity, 0, MaxQuantity)
-		number(x, &m.Ticket, 1, 1<<64-1)
+		codeNumber(x, &m.Quantity, 0, MaxQuantity)
+		codeNumber(x, &m.Ticket, 1, 1<<64-1)
 		x.check(m.Quantity > 0 || !m.Kind.Ahead(), "quantity out of range")
 		if m.Kind.Word() {
-			number(x, &m.Policy.Born, 0, MaxMoment)
+			codeNumber(x, &m.Policy.Born, 0, MaxMoment)
 			return
 		}
 	case MessageMoved:
-		number(x, &m.Quantity, 1, MaxOnHand)
+		codeNumber(x, &m.Quantity, 1, MaxOnHand)
 		x.sku(&m.From)
-		number(x, &m.Ticket, 0, uint64(MaxMoment))
+		codeNumber(x, &m.Ticket, 0, uint64(MaxMoment))
 		x.backAt(&m.BackAt)
 	case MessageReturned:
-		number(x, &m.Quantity, 1, MaxQuantity)
-		number(x, &m.Ticket, 1, uint64(MaxMoment))
+		codeNumber(x, &m.Quantity, 1, MaxQuantity)
+		codeNumber(x, &m.Ticket, 1, uint64(MaxMoment))
 	case MessagePolicy:
-		number(x, &m.Quantity, 0, 0)
+		codeNumber(x, &m.Quantity, 0, 0)
 	default:
-		number(x, &m.Quantity, 1, MaxOnHand)
+		codeNumber(x, &m.Quantity, 1, MaxOnHand)
 	}
 	x.policy(&m.Policy)
 }
 
-func (c *TransferAck) fields(x *coder) {
-	number(x, &c.To, 0, MaxShards-1)
-	number(x, &c.Through, 0, 1<<64-1)
+func (c *TransferAck) codeFields(x *coder) {
+	codeNumber(x, &c.To, 0, MaxShards-1)
+	codeNumber(x, &c.Through, 0, 1<<64-1)
 }
 
-func (c *Audit) fields(x *coder) {
-	number(x, &c.Applied, 0, 1<<64-1)
-	x.word(&c.Hash)
+func (c *Audit) codeFields(x *coder) {
+	codeNumber(x, &c.Applied, 0, 1<<64-1)
+	x.fixedUint64(&c.Hash)
 }
 
-func (c *CountBuyer) fields(x *coder) {
+func (c *CountBuyer) codeFields(x *coder) {
 	x.sku(&c.SKU)
 	x.buyer(&c.Buyer)
-	x.flags(&c.Reset)
-	if x.more(c.Group[0] != 0) {
-		x.group(&c.Group)
+	x.boolFlags(&c.Reset)
+	if x.hasTrailingPart(c.Group[0] != 0) {
+		x.limitGroup(&c.Group)
 		x.check(c.Group[0] != 0, "empty part")
 	}
 }
 
-func (c *EraseBuyer) fields(x *coder) {
+func (c *EraseBuyer) codeFields(x *coder) {
 	x.buyer(&c.Buyer)
 	x.text(&c.BuyerID, 1, MaxBuyerLen)
-	number(x, &c.Part, 0, MaxSeq)
-	number(x, &c.Parts, 0, MaxSeq)
+	codeNumber(x, &c.Part, 0, MaxSeq)
+	codeNumber(x, &c.Parts, 0, MaxSeq)
 	x.check(c.Part < max(c.Parts, 1), "no such part")
 }
 
-func (c *KeepReceipts) fields(x *coder) { number(x, &c.For, 1, MaxReturnsFor) }
+func (c *KeepReceipts) codeFields(x *coder) { codeNumber(x, &c.For, 1, MaxReturnsFor) }
 
-func (c *BeginFacts) fields(*coder) {}
+func (c *BeginFacts) codeFields(*coder) {}
 
-func (c *SetSales) fields(x *coder) { number(x, &c.Turn, 0, 1<<32-1) }
+func (c *SetSales) codeFields(x *coder) { codeNumber(x, &c.Turn, 0, 1<<32-1) }
 
 // The following methods encode or decode parts that several commands share.
 
-func (x *coder) key(k *Key, body *Fingerprint) {
+func (x *coder) keyAndFingerprint(k *Key, fingerprint *Fingerprint) {
 	x.bytes(k[:])
-	x.word((*uint64)(body))
+	x.fixedUint64((*uint64)(fingerprint))
 }
 
-func (x *coder) id(id *ReservationID) {
-	number(x, &id.Shard, 0, MaxShards-1)
-	number(x, &id.Seq, 1, MaxSeq)
+func (x *coder) reservationID(id *ReservationID) {
+	codeNumber(x, &id.Shard, 0, MaxShards-1)
+	codeNumber(x, &id.Seq, 1, MaxSeq)
 }
 
 func (x *coder) buyer(b *Buyer) {
@@ -421,120 +421,120 @@ func (x *coder) buyer(b *Buyer) {
 }
 
 // lines encodes or decodes a list of lines, which must be sorted by SKU.
-func (x *coder) lines(all *[]Line) {
-	if x.writes {
-		x.out = appendLines(x.out, *all)
+func (x *coder) lines(list *[]Line) {
+	if x.encoding {
+		x.out = appendLines(x.out, *list)
 		return
 	}
-	n := int(x.upTo(MaxLines, "too many lines"))
+	n := int(x.uvarintAtMost(MaxLines, "too many lines"))
 	if n == 0 {
 		return
 	}
-	if n > cap(x.room) {
-		x.room = make([]Line, n)
+	if n > cap(x.lineBuf) {
+		x.lineBuf = make([]Line, n)
 	}
-	lines := x.room[:n]
+	lines := x.lineBuf[:n]
 	for i := range lines {
 		l := &lines[i]
-		l.SKU = SKU(x.lend(x.cursor.sku()))
+		l.SKU = SKU(x.toString(x.byteReader.sku()))
 		l.Quantity = Quantity(x.uvarint())
 		x.check(l.Quantity >= 1 && l.Quantity <= MaxQuantity, "quantity out of range")
 		x.check(i == 0 || lines[i-1].SKU < l.SKU, "lines out of order")
 	}
-	*all = lines
+	*list = lines
 }
 
 // clusterAvailable encodes or decodes an optional ClusterAvailable at the end of a command.
-func (x *coder) left(l *Left) {
-	if x.more(l.SKU != "") {
+func (x *coder) clusterAvailable(l *Left) {
+	if x.hasTrailingPart(l.SKU != "") {
 		x.sku(&l.SKU)
-		number(x, &l.Units, 0, MaxOnHand)
+		codeNumber(x, &l.Units, 0, MaxOnHand)
 	}
 }
 
 // hasMarkedPart reports whether an optional part follows, in a command that can end with a ClusterAvailable. That
 // field must stay last, because leaders append it to the encoded command. A zero byte marks the optional part. The
 // marker is unambiguous, because a ClusterAvailable starts with the length of a SKU, which is never zero.
-func (x *coder) beforeLeft(there bool) bool {
+func (x *coder) hasMarkedPart(present bool) bool {
 	switch {
-	case x.writes && there:
+	case x.encoding && present:
 		x.out = append(x.out, 0)
-	case !x.writes && x.at < len(x.b) && x.b[x.at] == 0:
-		x.at++
+	case !x.encoding && x.offset < len(x.buf) && x.buf[x.offset] == 0:
+		x.offset++
 		return true
 	}
-	return there
+	return present
 }
 
 // trailingTime encodes or decodes an optional time at the end of a command. A time of zero is omitted.
-func (x *coder) when(v *Millis) {
-	if x.more(*v != 0) {
-		number(x, v, 1, MaxMoment)
+func (x *coder) trailingTime(v *Millis) {
+	if x.hasTrailingPart(*v != 0) {
+		codeNumber(x, v, 1, MaxMoment)
 	}
 }
 
 func (x *coder) backAt(at *Millis) {
-	number(x, at, 0, MaxBackAt)
+	codeNumber(x, at, 0, MaxBackAt)
 	x.check(*at%BackAtUnit == 0, "back_at out of range")
 }
 
 // blob encodes or decodes up to maxLen opaque bytes.
 func (x *coder) blob(b *[]byte, maxLen int, tooLong string) {
-	if x.writes {
+	if x.encoding {
 		x.out = appendText(x.out, *b)
 		return
 	}
-	*b = x.cursor.text(maxLen, tooLong)
-	if x.copies {
+	*b = x.byteReader.text(maxLen, tooLong)
+	if x.copyStrings {
 		*b = append([]byte(nil), *b...)
 	}
 }
 
 func (x *coder) policy(p *Policy) {
-	number(x, &p.Version, 0, 1<<64-1)
+	codeNumber(x, &p.Version, 0, 1<<64-1)
 	for _, q := range [...]*Quantity{&p.SafetyStock, &p.MaxPerReservation, &p.MaxPerBuyer} {
-		number(x, q, 0, MaxOnHand)
+		codeNumber(x, q, 0, MaxOnHand)
 	}
-	number(x, &p.DefaultTTL, 0, MaxTTL)
-	number(x, &p.MaxTTL, 0, MaxTTL)
-	number(x, &p.SaleStarts, 0, MaxMoment)
-	number(x, &p.SaleEnds, 0, MaxMoment)
+	codeNumber(x, &p.DefaultTTL, 0, MaxTTL)
+	codeNumber(x, &p.MaxTTL, 0, MaxTTL)
+	codeNumber(x, &p.SaleStarts, 0, MaxMoment)
+	codeNumber(x, &p.SaleEnds, 0, MaxMoment)
 	reject := p.LateConfirm == LateConfirmReject
-	born := p.Born != 0
-	ahead := p.BackorderLimit|p.LowAt != 0
-	newer := p.NeedsFacts()
-	x.flags(&reject, &p.Composed, &newer)
-	if newer {
-		x.newerPolicy(p)
+	hasIncarnation := p.Born != 0
+	hasBackorderOrLowAt := p.BackorderLimit|p.LowAt != 0
+	hasFormat5Fields := p.NeedsFacts()
+	x.boolFlags(&reject, &p.Composed, &hasFormat5Fields)
+	if hasFormat5Fields {
+		x.format5Policy(p)
 		x.check(p.NeedsFacts(), "empty part")
 	}
-	x.flags(&p.Paused, &p.Watch, &p.RequireToken, &p.Short, &p.BuyerRequired, &p.Deleted, &born, &ahead)
-	if reject && !x.writes {
+	x.boolFlags(&p.Paused, &p.Watch, &p.RequireToken, &p.Short, &p.BuyerRequired, &p.Deleted, &hasIncarnation, &hasBackorderOrLowAt)
+	if reject && !x.encoding {
 		p.LateConfirm = LateConfirmReject
 	}
-	if born {
-		number(x, &p.Born, 1, MaxMoment)
+	if hasIncarnation {
+		codeNumber(x, &p.Born, 1, MaxMoment)
 	}
-	if ahead {
-		number(x, &p.BackorderLimit, 0, MaxOnHand)
-		number(x, &p.LowAt, 0, MaxOnHand)
+	if hasBackorderOrLowAt {
+		codeNumber(x, &p.BackorderLimit, 0, MaxOnHand)
+		codeNumber(x, &p.LowAt, 0, MaxOnHand)
 		x.check(p.BackorderLimit|p.LowAt != 0, "empty part")
 	}
 }
 
 // format5Policy encodes or decodes the policy fields that format 5 introduced.
-func (x *coder) newerPolicy(p *Policy) {
-	number(x, &p.ExpectedAt, 0, MaxMoment)
-	number(x, &p.MaxHold, 0, MaxTTL)
-	x.group(&p.Group)
+func (x *coder) format5Policy(p *Policy) {
+	codeNumber(x, &p.ExpectedAt, 0, MaxMoment)
+	codeNumber(x, &p.MaxHold, 0, MaxTTL)
+	x.limitGroup(&p.Group)
 }
 
-func (x *coder) group(g *Group) {
-	if x.writes {
+func (x *coder) limitGroup(g *Group) {
+	if x.encoding {
 		x.out = appendText(x.out, g.name())
 		return
 	}
-	name := x.cursor.text(MaxGroupLen, "group name too long")
+	name := x.byteReader.text(MaxGroupLen, "group name too long")
 	x.check(!slices.Contains(name, 0), "malformed group name")
 	copy(g[:], name)
 }
@@ -543,7 +543,7 @@ func (x *coder) group(g *Group) {
 // not contain a ClusterAvailable yet. The field is always the last part of those commands. A zero value appends
 // nothing.
 func (l Left) AppendTo(command []byte) []byte {
-	x := coder{writes: true, out: command}
-	x.left(&l)
+	x := coder{encoding: true, out: command}
+	x.clusterAvailable(&l)
 	return x.out
 }

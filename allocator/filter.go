@@ -41,30 +41,30 @@ const (
 )
 
 // Matches reports whether text matches query. An empty query matches every text.
-func (s Spelling) Takes(text, wanted string) bool {
+func (s Spelling) Takes(text, query string) bool {
 	switch {
-	case wanted == "" || text == wanted:
+	case query == "" || text == query:
 		return true
 	case s == AnyPart:
-		words := wordsOf(wanted)
-		all := strings.Join(wordsOf(text), "")
-		isMissing := func(word string) bool { return !strings.Contains(all, word) }
+		words := normalizedWords(query)
+		joined := strings.Join(normalizedWords(text), "")
+		isMissing := func(word string) bool { return !strings.Contains(joined, word) }
 		return len(words) > 0 && !slices.ContainsFunc(words, isMissing)
 	}
 	return s == AnySpelling && text != "" &&
-		strings.EqualFold(strings.TrimPrefix(text, "#"), strings.TrimPrefix(wanted, "#"))
+		strings.EqualFold(strings.TrimPrefix(text, "#"), strings.TrimPrefix(query, "#"))
 }
 
 // accentFolder maps the common spellings of Western European letters to one form, so that Müller, Mueller and
 // Muller are equal.
-var withoutAccents = strings.NewReplacer(strings.Fields(
+var accentFolder = strings.NewReplacer(strings.Fields(
 	"ae a oe o ue u ä a ö o ü u ß ss á a à a â a ã a å a ç c é e è e ê e ë e í i î i ï i ñ n ó o ô o õ o ø o ú u û u",
 )...)
 
 // normalizedWords splits text at separators, after converting it to lower case and removing accents.
-func wordsOf(text string) []string {
+func normalizedWords(text string) []string {
 	isSeparator := func(r rune) bool { return strings.ContainsRune(" \u00a0#-–—_.,;:/@+", r) }
-	return strings.FieldsFunc(withoutAccents.Replace(strings.ToLower(text)), isSeparator)
+	return strings.FieldsFunc(accentFolder.Replace(strings.ToLower(text)), isSeparator)
 }
 
 // PreorderFilter selects pre-orders by their state.

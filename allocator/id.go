@@ -65,7 +65,7 @@ func (m IDMark) Format(id ReservationID) string {
 func (m IDMark) AppendFormat(b []byte, id ReservationID) []byte {
 	var text [len(idPrefix) + idChars]byte
 	copy(text[:], idPrefix)
-	raw := id.bytes(m)
+	raw := id.pack(m)
 	var acc, n uint
 	at := len(idPrefix)
 	for _, c := range raw {
@@ -111,7 +111,7 @@ func (m IDMark) unpack(raw [idBytes]byte) (ReservationID, error) {
 	for _, c := range raw[2:8] {
 		id.Seq = id.Seq<<8 | uint64(c)
 	}
-	if id.bytes(m) != raw {
+	if id.pack(m) != raw {
 		return ReservationID{}, ErrReservationIDCheck
 	}
 	if !id.valid() {
@@ -126,7 +126,7 @@ func (id ReservationID) valid() bool {
 
 // pack returns the binary form of the ID, including its checksum. The salt is XORed into the checksum, which does
 // not affect the errors that the checksum detects.
-func (id ReservationID) bytes(m IDMark) (raw [idBytes]byte) {
+func (id ReservationID) pack(m IDMark) (raw [idBytes]byte) {
 	raw[0], raw[1] = byte(id.Shard>>8), byte(id.Shard)
 	for i := range 6 {
 		raw[2+i] = byte(id.Seq >> (40 - 8*i))

@@ -114,8 +114,8 @@ func noOrderOrSchedule(t *testing.T, fset *token.FileSet, files []*ast.File) {
 			if n == nil {
 				return true
 			}
-			if why := forbidden(n, info); why != "" {
-				t.Errorf("%v: %s", fset.Position(n.Pos()), why)
+			if reason := forbidden(n, info); reason != "" {
+				t.Errorf("%v: %s", fset.Position(n.Pos()), reason)
 			}
 			return true
 		})

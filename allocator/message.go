@@ -50,11 +50,11 @@ const (
 	// MessageReturned is MessageUnits for shipped units that were returned. Its Ticket is the time of the return.
 	MessageReturned
 
-	messageEnd
+	messageKindCount
 )
 
 // Valid reports whether this release knows the kind. It accepts zero, which occurs in older snapshots.
-func (k MessageKind) Valid() bool { return k < messageEnd }
+func (k MessageKind) Valid() bool { return k < messageKindCount }
 
 // ConcernsBackorders reports whether messages of this kind concern units in the anchor's backorder total.
 func (k MessageKind) Ahead() bool {

@@ -26,8 +26,8 @@ func ReserveKey(cmd []byte) (key Key, ok bool) {
 // ReserveKeyIfAlternatives returns the idempotency key of an encoded Reserve that has HasAlternatives set.
 // Otherwise it returns false.
 func ChoiceKey(cmd []byte) (key Key, ok bool) {
-	const flags = 1 + 16 + 8 // The flags follow the kind, the key and the fingerprint.
-	if len(cmd) <= flags || cmd[flags]&reserveChoice == 0 {
+	const flagsOffset = 1 + 16 + 8 // The flags follow the kind, the key and the fingerprint.
+	if len(cmd) <= flagsOffset || cmd[flagsOffset]&reserveFlagAlternatives == 0 {
 		return key, false
 	}
 	return ReserveKey(cmd)
@@ -42,7 +42,7 @@ func AttemptKey(cmd []byte) (key Key, ok bool) {
 	}
 	if c, err := DecodeCommand(cmd); err == nil {
 		lines := appendLines(nil, c.(*Reserve).Lines)
-		binary.LittleEndian.PutUint64(key[:], container.HashBytes(keyNumber(key), lines))
+		binary.LittleEndian.PutUint64(key[:], container.HashBytes(keyPrefixUint64(key), lines))
 	}
 	return key, true
 }
@@ -50,8 +50,8 @@ func AttemptKey(cmd []byte) (key Key, ok bool) {
 // SameRequest reports whether two encoded Reserve commands have the same key and fingerprint, and are therefore
 // attempts of one request. Their lines may differ if the request has alternatives.
 func SameRequest(a, b []byte) bool {
-	const known = 1 + 16 + 8 // The kind, the key and the fingerprint.
-	return len(a) >= known && len(b) >= known && string(a[:known]) == string(b[:known])
+	const prefixLen = 1 + 16 + 8 // The kind, the key and the fingerprint.
+	return len(a) >= prefixLen && len(b) >= prefixLen && string(a[:prefixLen]) == string(b[:prefixLen])
 }
 
 // SplitCanChangeHome reports whether a split of the cluster can route the encoded command to another home shard.
@@ -63,19 +63,19 @@ func Moves(cmd []byte) bool {
 // KeyAndBuyerOf returns the key and the buyer that determine the home shard of an encoded Reserve, JoinWaitlist or
 // CountBuyerUnits. It returns false for other commands and for malformed input.
 func Origin(cmd []byte) (key Key, buyer Buyer, ok bool) {
-	c := cursor{b: cmd}
+	c := byteReader{buf: cmd}
 	switch Kind(c.u8()) {
 	case KindReserve, KindWait:
 		key = c.bytes16()
 		c.u64() // Skip the fingerprint.
 		flags := c.u8()
-		if flags&reserveKeyTime != 0 {
+		if flags&reserveFlagKeyTime != 0 {
 			c.uvarint()
 		}
-		if flags&reserveTTL != 0 {
+		if flags&reserveFlagTTL != 0 {
 			c.uvarint()
 		}
-		if flags&reserveBuyer != 0 {
+		if flags&reserveFlagBuyer != 0 {
 			buyer = c.bytes16()
 		}
 	case KindCountBuyer:
@@ -84,19 +84,19 @@ func Origin(cmd []byte) (key Key, buyer Buyer, ok bool) {
 	default:
 		return key, buyer, false
 	}
-	return key, buyer, c.why == ""
+	return key, buyer, c.failure == ""
 }
 
 // IdempotencyKeyOf returns a pointer to the key inside an encoded command, without validating the command. It
 // returns nil if the command has no key.
 func KeyOf(cmd []byte) *Key {
-	if len(cmd) <= len(Key{}) || !Kind(cmd[0]).keyed() {
+	if len(cmd) <= len(Key{}) || !Kind(cmd[0]).hasIdempotencyKey() {
 		return nil
 	}
 	return (*Key)(cmd[1:])
 }
 
-func (k Kind) keyed() bool {
+func (k Kind) hasIdempotencyKey() bool {
 	return k == KindReserve || k == KindReturn || k == KindShip || k == KindChange || k == KindExchange ||
 		k == KindCount || k == KindMoveStock || k == KindPutSKU || k == KindRestock || k == KindAdjust
 }
@@ -107,7 +107,7 @@ func SeqOf(cmd []byte) uint64 {
 	if k := CommandKind(cmd); k < KindConfirm || k > KindExtend {
 		return 0
 	}
-	c := cursor{b: cmd, at: 1}
+	c := byteReader{buf: cmd, offset: 1}
 	c.uvarint() // Skip the shard.
 	return c.uvarint()
 }

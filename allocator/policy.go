@@ -128,13 +128,13 @@ func (p *Policy) AppendFixed(b []byte) []byte {
 
 // ReadFixedFields decodes the output of AppendFixedFields into p, and reports whether it is valid.
 func (p *Policy) ReadFixed(b []byte) bool {
-	c := cursor{b: b}
+	c := byteReader{buf: b}
 	c.fixedPolicy(p)
-	return c.done() == ""
+	return c.finish() == ""
 }
 
 // fixedPolicy reads the output of Policy.AppendFixedFields.
-func (c *cursor) fixedPolicy(p *Policy) {
+func (c *byteReader) fixedPolicy(p *Policy) {
 	p.Version = c.u64()
 	p.SafetyStock = Quantity(c.u64())
 	p.MaxPerReservation = Quantity(c.u64())
@@ -163,14 +163,14 @@ func (c *cursor) fixedPolicy(p *Policy) {
 
 // AppendFormat5Fields appends the policy fields that format 5 introduced. AppendFixedFields omits those fields.
 func (p *Policy) AppendNewer(b []byte) []byte {
-	x := coder{writes: true, out: b}
-	x.newerPolicy(p)
+	x := coder{encoding: true, out: b}
+	x.format5Policy(p)
 	return x.out
 }
 
 // ReadFormat5Fields decodes the output of AppendFormat5Fields into p, and reports whether it is valid.
 func (p *Policy) ReadNewer(b []byte) bool {
-	x := coder{cursor: cursor{b: b}}
-	x.newerPolicy(p)
-	return x.done() == ""
+	x := coder{byteReader: byteReader{buf: b}}
+	x.format5Policy(p)
+	return x.finish() == ""
 }

@@ -24,12 +24,12 @@ func (*RaiseRules) Kind() Kind { return KindRaiseRules }
 
 // AppendTo implements Command.
 func (c RaiseRules) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
-func (c *RaiseRules) fields(x *coder) { number(x, &c.To, Rules6, NewestRules) }
+func (c *RaiseRules) codeFields(x *coder) { codeNumber(x, &c.To, Rules6, NewestRules) }
 
 // RequiredRules implements VersionedCommand.
 func (c *RaiseRules) RequiredRules() Rules { return c.To }

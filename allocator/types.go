@@ -53,7 +53,7 @@ const (
 
 // maxQuantityDelta bounds signed quantities. It is far above the stock that a SKU can have, and far below an
 // overflow.
-const maxChange = Quantity(1) << 50
+const maxQuantityDelta = Quantity(1) << 50
 
 // MaxLogTime is the highest log time, which is in the year 37,648. The sum of a time and a duration always fits an
 // int64.
@@ -75,15 +75,15 @@ func ValidSKU(s SKU) bool { return validSKU(s) }
 
 // IsPlainSKU reports whether s is also a valid SKU in format 3, which allows up to 64 ASCII letters, digits, dots,
 // underscores, colons and hyphens.
-func PlainSKU(s SKU) bool { return len(s) > 0 && len(s) <= maxPlainSKU && plain(s) }
+func PlainSKU(s SKU) bool { return len(s) > 0 && len(s) <= maxPlainSKULen && hasOnlyPlainBytes(s) }
 
-const maxPlainSKU = 64
+const maxPlainSKULen = 64
 
 func validSKU[T ~string | ~[]byte](s T) bool {
 	if len(s) == 0 || len(s) > MaxSKULen {
 		return false
 	}
-	if plain(s) {
+	if hasOnlyPlainBytes(s) {
 		return true
 	}
 	for _, r := range string(s) {
@@ -94,9 +94,9 @@ func validSKU[T ~string | ~[]byte](s T) bool {
 	return s[0] != ' ' && s[len(s)-1] != ' '
 }
 
-func plain[T ~string | ~[]byte](s T) bool {
+func hasOnlyPlainBytes[T ~string | ~[]byte](s T) bool {
 	for i := 0; i < len(s); i++ {
-		if !skuByte[s[i]] {
+		if !isPlainSKUByte[s[i]] {
 			return false
 		}
 	}
@@ -104,7 +104,7 @@ func plain[T ~string | ~[]byte](s T) bool {
 }
 
 // isPlainSKUByte is true for the bytes that a plain SKU may contain. Nearly all SKUs are plain.
-var skuByte = func() (t [256]bool) {
+var isPlainSKUByte = func() (t [256]bool) {
 	for _, c := range []byte("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._:-") {
 		t[c] = true
 	}

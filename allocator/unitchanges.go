@@ -81,11 +81,11 @@ func UnitChanges(events []byte) iter.Seq[UnitChange] {
 			if kind != unitChangesKind {
 				continue
 			}
-			c := cursor{b: record}
+			c := byteReader{buf: record}
 			at := Millis(c.u64())
-			for c.at < len(c.b) {
+			for c.offset < len(c.buf) {
 				change := c.unitChange(at)
-				if c.why == "" && !yield(change) {
+				if c.failure == "" && !yield(change) {
 					return
 				}
 			}
@@ -93,13 +93,13 @@ func UnitChanges(events []byte) iter.Seq[UnitChange] {
 	}
 }
 
-func (c *cursor) unitChange(at Millis) UnitChange {
+func (c *byteReader) unitChange(at Millis) UnitChange {
 	change := UnitChange{At: at, SKU: c.text(MaxSKULen, "SKU too long")}
 	quantities := change.quantities()
 	present := c.bits(len(quantities))
 	for i, quantity := range quantities {
 		if present&(1<<i) != 0 {
-			*quantity = c.signed()
+			*quantity = c.signedQuantity()
 		}
 	}
 	return change

@@ -8,7 +8,7 @@ import (
 )
 
 func TestEveryEventKindIsClassified(t *testing.T) {
-	for kind := EventReserved; kind < eventEnd; kind++ {
+	for kind := EventReserved; kind < eventKindCount; kind++ {
 		if kind.class() == 0 {
 			t.Errorf("event kind %d is missing from eventClasses; decide whether it changes the stock on hand", kind)
 		}

@@ -30,13 +30,13 @@ import (
 const (
 	backupMagic = "STKDBACK"
 
-	secretLen = 16 // The length of a SipHash key.
+	hashSecretLen = 16 // The length of a SipHash key.
 
 	// maxBackupHeaderLen is large enough for the transfer vectors of a thousand shards.
-	maxBackupHeader = 64 << 20
+	maxBackupHeaderLen = 64 << 20
 	// compressionWindow bounds the memory needed to read a backup. It barely affects the compression ratio, because
 	// records repeat at short distances.
-	backupWindow = 1 << 20
+	compressionWindow = 1 << 20
 )
 
 // ErrBackupDamaged means that the input is not a backup, is corrupt, or is truncated.
@@ -113,25 +113,25 @@ func NewBackupReader(r io.Reader) (*BackupReader, error) {
 	if _, err := io.ReadFull(r, magic); err != nil || string(magic) != backupMagic {
 		return nil, fmt.Errorf("%w: the file does not start with a backup header", ErrBackupDamaged)
 	}
-	b := &BackupReader{frames: &frameReader{src: &source{r: r, offset: int64(len(magic))}}}
-	header, err := io.ReadAll(io.LimitReader(b.Shard(), maxBackupHeader))
+	b := &BackupReader{frames: &frameReader{src: &offsetReader{r: r, offset: int64(len(magic))}}}
+	header, err := io.ReadAll(io.LimitReader(b.Shard(), maxBackupHeaderLen))
 	if err != nil {
-		return nil, damagedBackup(err)
+		return nil, wrapBackupError(err)
 	}
 	if err := json.Unmarshal(header, &b.Header); err != nil {
 		return nil, fmt.Errorf("%w: cannot read the header: %w", ErrBackupDamaged, err)
 	}
-	return b, b.Header.check()
+	return b, b.Header.validate()
 }
 
 // validate checks the header values that a reader relies on. Checksums prove only that the bytes are unchanged.
-func (h *BackupHeader) check() error {
+func (h *BackupHeader) validate() error {
 	n := len(h.Shards)
 	if err := h.Format.Check(format.Newest); err != nil {
 		return fmt.Errorf("cannot read the backup: %w", err)
 	}
 	bad := n == 0 || n > allocator.MaxShards || h.Number == 0 ||
-		len(h.HashSecret) != secretLen || h.InUse < 0 || h.InUse > n
+		len(h.HashSecret) != hashSecretLen || h.InUse < 0 || h.InUse > n
 	for _, s := range h.Shards {
 		bad = bad || len(s.Vector.Sent) != n || len(s.Vector.Acked) != n || len(s.Vector.Received) != n
 	}
@@ -147,14 +147,14 @@ func (b *BackupReader) Shard() io.Reader { return NewBlockReader(b.frames) }
 // Close checks that the backup is complete.
 func (b *BackupReader) Close() error {
 	if err := b.frames.expectEnd(); err != nil {
-		return damagedBackup(err)
+		return wrapBackupError(err)
 	}
 	return nil
 }
 
 // wrapBackupError wraps err with ErrBackupDamaged if it indicates corrupt or truncated data. It returns other
 // errors unchanged.
-func damagedBackup(err error) error {
+func wrapBackupError(err error) error {
 	if errors.Is(err, ErrSnapshotDamaged) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
 		return fmt.Errorf("%w: %w", ErrBackupDamaged, err)
 	}
@@ -171,40 +171,40 @@ type BackupTotals struct {
 // VerifyBackup reads a whole backup and verifies its checksums, the invariants of each shard, and that no transfer
 // between two shards has lost or duplicated units. It keeps only one shard in memory at a time. If visit is not
 // nil, it is called with the state of each shard.
-func VerifyBackup(r io.Reader, look func(*ledger.State)) (h BackupHeader, all BackupTotals, err error) {
+func VerifyBackup(r io.Reader, visit func(*ledger.State)) (h BackupHeader, totals BackupTotals, err error) {
 	b, err := NewBackupReader(r)
 	if err != nil {
-		return h, all, err
+		return h, totals, err
 	}
 	vectors := make([]allocator.Vector, len(b.Header.Shards))
 	for i, s := range b.Header.Shards {
 		vectors[i] = s.Vector
 	}
-	if behind := allocator.Behind(vectors); len(behind) > 0 {
-		return h, all, fmt.Errorf("%w: the shard states are inconsistent (shards %v are stale)", ErrBackupDamaged, behind)
+	if stale := allocator.Behind(vectors); len(stale) > 0 {
+		return h, totals, fmt.Errorf("%w: the shard states are inconsistent (shards %v are stale)", ErrBackupDamaged, stale)
 	}
-	books := newBooks(vectors)
+	sums := newTransferSums(vectors)
 	for i := range vectors {
 		header, state, err := ReadCompressed(b.Shard())
 		if err != nil {
-			return h, all, damagedBackup(fmt.Errorf("shard %d: %w", i, err))
+			return h, totals, wrapBackupError(fmt.Errorf("shard %d: %w", i, err))
 		}
 		c := state.Config()
 		isExpectedShard := int(header.Shard) == i && int(c.Shard) == i
 		matchesHeader := c.Shards == len(vectors) && c.InUse == b.Header.Used() && int64(c.Retention) == b.Header.RetentionMS
 		if !isExpectedShard || !matchesHeader {
-			return h, all, fmt.Errorf("%w: unexpected data in place of shard %d of %d", ErrBackupDamaged, i, len(vectors))
+			return h, totals, fmt.Errorf("%w: unexpected data in place of shard %d of %d", ErrBackupDamaged, i, len(vectors))
 		}
-		books.add(allocator.ShardID(i), state)
-		all.add(state)
-		if look != nil {
-			look(state)
+		sums.addShard(allocator.ShardID(i), state)
+		totals.add(state)
+		if visit != nil {
+			visit(state)
 		}
 	}
 	if err := b.Close(); err != nil {
-		return h, all, err
+		return h, totals, err
 	}
-	return b.Header, all, books.close()
+	return b.Header, totals, sums.verify()
 }
 
 func (t *BackupTotals) add(s *ledger.State) {
@@ -217,30 +217,30 @@ func (t *BackupTotals) add(s *ledger.State) {
 // transferSums compares the units that each shard has sent with the units that the other shards have received, for
 // all SKUs at once. Each unit adds the hash of its SKU to a sum. The sums therefore match only if they match for
 // every SKU, except for a collision with probability 2^-64. The memory does not depend on the number of SKUs.
-type books struct {
-	vectors []allocator.Vector
-	seed    maphash.Seed
-	open    map[[2]allocator.ShardID]uint64 // Sent minus received, for each sender and receiver.
+type transferSums struct {
+	vectors     []allocator.Vector
+	seed        maphash.Seed
+	differences map[[2]allocator.ShardID]uint64 // Sent minus received, for each sender and receiver.
 }
 
-func newBooks(vectors []allocator.Vector) *books {
-	return &books{vectors, maphash.MakeSeed(), make(map[[2]allocator.ShardID]uint64)}
+func newTransferSums(vectors []allocator.Vector) *transferSums {
+	return &transferSums{vectors, maphash.MakeSeed(), make(map[[2]allocator.ShardID]uint64)}
 }
 
-func (b *books) add(shard allocator.ShardID, s *ledger.State) {
-	taken := make([]uint64, len(b.vectors))
+func (b *transferSums) addShard(shard allocator.ShardID, s *ledger.State) {
+	accepted := make([]uint64, len(b.vectors))
 	for peer, v := range b.vectors {
-		taken[peer] = v.Received[shard]
+		accepted[peer] = v.Received[shard]
 	}
-	s.Exchanged(taken, func(sku allocator.SKU, peer allocator.ShardID, sent, received allocator.Quantity) {
+	s.Exchanged(accepted, func(sku allocator.SKU, peer allocator.ShardID, sent, received allocator.Quantity) {
 		unit := maphash.String(b.seed, string(sku))
-		b.open[[2]allocator.ShardID{shard, peer}] += unit * uint64(sent)
-		b.open[[2]allocator.ShardID{peer, shard}] -= unit * uint64(received)
+		b.differences[[2]allocator.ShardID{shard, peer}] += unit * uint64(sent)
+		b.differences[[2]allocator.ShardID{peer, shard}] -= unit * uint64(received)
 	})
 }
 
-func (b *books) close() error {
-	for pair, rest := range b.open {
+func (b *transferSums) verify() error {
+	for pair, rest := range b.differences {
 		if rest != 0 {
 			return fmt.Errorf("%w: shard %d has not received all units that shard %d sent", ErrBackupDamaged, pair[1], pair[0])
 		}
@@ -251,7 +251,7 @@ func (b *books) close() error {
 // WriteCompressedSnapshot writes a snapshot in the compressed form that backups contain. It starts no goroutine.
 func WriteCompressed(w io.Writer, h SnapshotHeader, view *ledger.View) error {
 	z, err := zstd.NewWriter(w,
-		zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(backupWindow))
+		zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(compressionWindow))
 	if err != nil {
 		return err
 	}
@@ -266,7 +266,7 @@ func WriteCompressed(w io.Writer, h SnapshotHeader, view *ledger.View) error {
 
 // ReadCompressedSnapshot reads the output of WriteCompressedSnapshot. See ReadSnapshot.
 func ReadCompressed(r io.Reader) (SnapshotHeader, *ledger.State, error) {
-	z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(backupWindow))
+	z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(compressionWindow))
 	if err != nil {
 		return SnapshotHeader{}, nil, err
 	}
@@ -290,16 +290,16 @@ func (b BlockWriter) Write(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil // A block of length 0 would end the stream.
 	}
-	if err := b.length(len(p)); err != nil {
+	if err := b.writeLength(len(p)); err != nil {
 		return 0, err
 	}
 	return b.w.Write(p)
 }
 
 // Close ends the stream. It does not close the underlying writer.
-func (b BlockWriter) Close() error { return b.length(0) }
+func (b BlockWriter) Close() error { return b.writeLength(0) }
 
-func (b BlockWriter) length(n int) error {
+func (b BlockWriter) writeLength(n int) error {
 	var length [4]byte
 	binary.LittleEndian.PutUint32(length[:], uint32(n))
 	_, err := b.w.Write(length[:])
@@ -309,9 +309,9 @@ func (b BlockWriter) length(n int) error {
 // BlockReader reads a stream from a BlockWriter. It returns io.EOF only at the end marker that BlockWriter.Close
 // wrote.
 type BlockReader struct {
-	r     io.Reader
-	left  uint32 // The unread bytes of the current block.
-	ended bool
+	r         io.Reader
+	remaining uint32 // The unread bytes of the current block.
+	ended     bool
 }
 
 // NewBlockReader returns a BlockReader that never reads from r beyond the end of the stream.
@@ -322,24 +322,24 @@ func (b *BlockReader) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	if b.left == 0 && !b.ended {
+	if b.remaining == 0 && !b.ended {
 		var length [4]byte
 		if _, err := io.ReadFull(b.r, length[:]); err != nil {
-			return 0, cut(err)
+			return 0, noEOF(err)
 		}
-		b.left = binary.LittleEndian.Uint32(length[:])
-		b.ended = b.left == 0
+		b.remaining = binary.LittleEndian.Uint32(length[:])
+		b.ended = b.remaining == 0
 	}
 	if b.ended {
 		return 0, io.EOF
 	}
-	n, err := b.r.Read(p[:min(len(p), int(b.left))])
-	b.left -= uint32(n)
-	return n, cut(err)
+	n, err := b.r.Read(p[:min(len(p), int(b.remaining))])
+	b.remaining -= uint32(n)
+	return n, noEOF(err)
 }
 
 // noEOF converts io.EOF to io.ErrUnexpectedEOF, because a complete stream ends with its own marker.
-func cut(err error) error {
+func noEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}

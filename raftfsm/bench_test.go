@@ -15,7 +15,7 @@ const benchBatch = 1024
 // checksum, decoding and results. ns/op is for one command.
 func BenchmarkFSMApply(b *testing.B) {
 	m := benchMachine(b)
-	m.awaited.Add(1)
+	m.awaitedEntries.Add(1)
 	b.ReportAllocs()
 	for done := 0; done < b.N; done += benchBatch {
 		b.StopTimer()

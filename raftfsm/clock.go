@@ -44,13 +44,13 @@ import (
 const (
 	// maxSlewPPM is how much faster than its monotonic clock a leader's log time may run, in parts per million.
 	// Ordinary quartz clocks are specified to 20–100 ppm.
-	maxSlew = 100
+	maxSlewPPM = 100
 	// followerDiscountPPM is how much slower than its monotonic clock a follower extrapolates log time, in parts
 	// per million. It covers the combined error of two clocks.
-	followerDiscount = 2 * maxSlew
+	followerDiscountPPM = 2 * maxSlewPPM
 	// minSlewInterval is the shortest interval for which a slew is computed. For shorter intervals, integer
 	// division would lose too much precision.
-	slewStep = time.Millisecond
+	minSlewInterval = time.Millisecond
 
 	million = 1_000_000
 )
@@ -58,8 +58,8 @@ const (
 // Wall clocks outside this range of years are ignored. A machine without a clock battery starts in 1970, and a jump
 // to a wrong future time would be permanent, because log time never goes back.
 const (
-	firstYear = 2000
-	lastYear  = 2200
+	minPlausibleYear = 2000
+	endPlausibleYear = 2200
 )
 
 // Clock reads the clocks of a machine. Implementations are safe for concurrent
@@ -88,12 +88,12 @@ type LogClock struct {
 
 	mu sync.Mutex
 	// A stamp was observed or a cold start happened, so baseLogTime is valid.
-	set     bool
-	warm    bool          // A cold start (rule 5) is no longer allowed.
-	leading bool          // Rules 3 and 4 apply instead of rule 2.
-	anchor  time.Duration // The log time since the Unix epoch at the moment baseMonotonic.
-	at      time.Duration // A reading of the monotonic clock.
-	last    allocator.Millis
+	initialized   bool
+	warm          bool          // A cold start (rule 5) is no longer allowed.
+	leading       bool          // Rules 3 and 4 apply instead of rule 2.
+	baseLogTime   time.Duration // The log time since the Unix epoch at the moment baseMonotonic.
+	baseMonotonic time.Duration // A reading of the monotonic clock.
+	lastStamp     allocator.Millis
 }
 
 // NewLogClock returns a log clock that has not observed any stamp.
@@ -114,7 +114,7 @@ func (c *LogClock) Observe(stamp allocator.Millis, live bool) {
 	if live {
 		c.warm = true
 	}
-	c.raise(time.Duration(stamp)*time.Millisecond, c.clock.Monotonic())
+	c.advanceTo(time.Duration(stamp)*time.Millisecond, c.clock.Monotonic())
 }
 
 // ColdStart lets the clock jump forward to wall, and reports whether it jumped. It has an effect at most once, and
@@ -129,7 +129,7 @@ func (c *LogClock) ColdStart(wall time.Time) bool {
 		return false
 	}
 	c.warm = true
-	return c.raise(time.Duration(wall.UnixMilli())*time.Millisecond, c.clock.Monotonic())
+	return c.advanceTo(time.Duration(wall.UnixMilli())*time.Millisecond, c.clock.Monotonic())
 }
 
 // Reading returns a lower bound of log time, and whether the clock is warm, which means that a cold start is ruled
@@ -137,7 +137,7 @@ func (c *LogClock) ColdStart(wall time.Time) bool {
 func (c *LogClock) Reading() (now allocator.Millis, warm bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return toMillis(c.read(c.clock.Monotonic())), c.warm
+	return toMillis(c.readAt(c.clock.Monotonic())), c.warm
 }
 
 // Stamp returns the timestamp for an entry that is proposed now. Only the leader may call it, after BecomeLeader.
@@ -145,21 +145,21 @@ func (c *LogClock) Stamp() allocator.Millis {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	at := c.clock.Monotonic()
-	if c.leading && at-c.at >= slewStep {
-		c.anchor, c.at = c.slewed(at), at
+	if c.leading && at-c.baseMonotonic >= minSlewInterval {
+		c.baseLogTime, c.baseMonotonic = c.slewedReadingAt(at), at
 	}
-	c.last = max(c.last, toMillis(c.read(at)))
-	return c.last
+	c.lastStamp = max(c.lastStamp, toMillis(c.readAt(at)))
+	return c.lastStamp
 }
 
 // Until returns how long it takes until log time reaches t. It returns zero if log time has reached t.
 func (c *LogClock) Until(t allocator.Millis) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.last >= t {
+	if c.lastStamp >= t {
 		return 0
 	}
-	return max(0, time.Duration(t)*time.Millisecond-c.read(c.clock.Monotonic()))
+	return max(0, time.Duration(t)*time.Millisecond-c.readAt(c.clock.Monotonic()))
 }
 
 // BecomeLeader makes the clock run at the leader's rate. It returns false and does nothing if the clock has neither
@@ -167,10 +167,10 @@ func (c *LogClock) Until(t allocator.Millis) time.Duration {
 func (c *LogClock) Lead() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.set && !c.leading {
-		c.rebase(true)
+	if c.initialized && !c.leading {
+		c.setLeading(true)
 	}
-	return c.set
+	return c.initialized
 }
 
 // BecomeFollower makes the clock run at a follower's rate again.
@@ -178,56 +178,56 @@ func (c *LogClock) Follow() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.leading {
-		c.rebase(false)
+		c.setLeading(false)
 	}
 }
 
 // setLeading switches between the leader's and the follower's rate without changing the current reading.
-func (c *LogClock) rebase(leading bool) {
+func (c *LogClock) setLeading(leading bool) {
 	at := c.clock.Monotonic()
-	c.anchor, c.at = c.read(at), at
+	c.baseLogTime, c.baseMonotonic = c.readAt(at), at
 	c.leading = leading
 }
 
 // advanceTo sets log time to t at the monotonic time at, if t is later than the current reading. It reports whether
 // it changed the clock.
-func (c *LogClock) raise(t, at time.Duration) bool {
-	if c.set && t <= c.read(at) {
+func (c *LogClock) advanceTo(t, at time.Duration) bool {
+	if c.initialized && t <= c.readAt(at) {
 		return false
 	}
-	c.set = true
-	c.anchor, c.at = t, at
+	c.initialized = true
+	c.baseLogTime, c.baseMonotonic = t, at
 	return true
 }
 
 // readAt extrapolates log time to the monotonic time at.
-func (c *LogClock) read(at time.Duration) time.Duration {
-	if !c.set {
+func (c *LogClock) readAt(at time.Duration) time.Duration {
+	if !c.initialized {
 		return 0
 	}
-	passed := at - c.at
+	passed := at - c.baseMonotonic
 	if !c.leading {
-		passed -= ppm(passed, followerDiscount)
+		passed -= ppm(passed, followerDiscountPPM)
 	}
-	return c.anchor + passed
+	return c.baseLogTime + passed
 }
 
 // slewedReadingAt returns the leader's log time at the monotonic time at, including the slew of rule 4.
-func (c *LogClock) slewed(at time.Duration) time.Duration {
-	now := c.read(at)
+func (c *LogClock) slewedReadingAt(at time.Duration) time.Duration {
+	now := c.readAt(at)
 	wall := c.clock.Wall()
 	if !Plausible(wall) {
 		return now
 	}
 	ahead := time.Duration(wall.UnixNano()) - now
-	return now + max(0, min(ahead, ppm(at-c.at, maxSlew)))
+	return now + max(0, min(ahead, ppm(at-c.baseMonotonic, maxSlewPPM)))
 }
 
 // IsPlausibleWallTime reports whether a wall clock seems to have been set, because its year is in the accepted
 // range.
 func Plausible(wall time.Time) bool {
 	year := wall.UTC().Year()
-	return year >= firstYear && year < lastYear
+	return year >= minPlausibleYear && year < endPlausibleYear
 }
 
 // ppm returns the given number of millionths of d. It does not overflow for durations of years, and its rounding

@@ -102,7 +102,7 @@ func TestClockJumpsToAndFroNeverMoveStampsBack(t *testing.T) {
 		last = now
 	}
 	passed := allocator.Millis(steps * 10)
-	if got := last - start; got < passed || got > passed+passed*maxSlew/million+1 {
+	if got := last - start; got < passed || got > passed+passed*maxSlewPPM/million+1 {
 		t.Fatalf("%d ms passed, stamps moved %d", passed, got)
 	}
 }
@@ -337,7 +337,7 @@ func (s *holds) propose() {
 			continue
 		}
 		s.ended++
-		wrong := h.ttl*(maxSlew+100)/million + time.Millisecond
+		wrong := h.ttl*(maxSlewPPM+100)/million + time.Millisecond
 		if lived := s.now - h.made; lived < h.ttl-wrong {
 			s.t.Fatalf("a hold of %v lived %v", h.ttl, lived)
 		}
@@ -357,10 +357,10 @@ func (s *holds) propose() {
 
 func TestPPMDoesNotOverflow(t *testing.T) {
 	year := 365 * 24 * time.Hour
-	if got, want := ppm(50*year, maxSlew), 50*year/10_000; got > want || want-got > time.Millisecond {
+	if got, want := ppm(50*year, maxSlewPPM), 50*year/10_000; got > want || want-got > time.Millisecond {
 		t.Fatalf("100 ppm of 50 years are %v, want %v", got, want)
 	}
-	if got := ppm(time.Second, maxSlew); got != 100*time.Microsecond {
+	if got := ppm(time.Second, maxSlewPPM); got != 100*time.Microsecond {
 		t.Fatalf("100 ppm of a second are %v", got)
 	}
 }

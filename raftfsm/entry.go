@@ -19,13 +19,13 @@ import (
 // The header has the same layout in every format. The checksum can therefore be verified before the format number is
 // used, so that a corrupt entry is not mistaken for an entry from a newer release.
 const (
-	kindCommands = 0xE5
-	kindOpening  = 0xE6 // Like kindCommands, but the first entry of a leader's term.
-	kindRecord   = 0xEC // See MetaRecord.
-	kindRestore  = 0xED // See ShardRestore.
+	kindCommands   = 0xE5
+	kindTermStart  = 0xE6 // Like kindCommands, but the first entry of a leader's term.
+	kindMetaRecord = 0xEC // See MetaRecord.
+	kindRestore    = 0xED // See ShardRestore.
 
-	entryChecksumAt = 2
-	entryHeadLen    = 6
+	entryChecksumOffset = 2
+	entryHeaderLen      = 6
 )
 
 // A commands entry is a batch of commands with one timestamp. These fields follow the header:
@@ -38,11 +38,11 @@ const (
 // IDs that an earlier leader may have issued. If a quorum of replicas was restored from old disk images, an earlier
 // leader has issued IDs that are missing from the log.
 const (
-	entryCountAt    = 14
-	entryCommandsAt = 18
-	entryPrefixLen  = 4 // The length prefix of one command.
+	entryCountOffset    = 14
+	entryCommandsOffset = 18
+	commandPrefixLen    = 4 // The length prefix of one command.
 
-	openingFormat format.Version = 4
+	firstFormatWithTermStart format.Version = 4
 )
 
 // ErrEntryDamaged means that a log entry is corrupt. A replica cannot continue after this error or after
@@ -62,15 +62,15 @@ type EntryEncoder struct {
 // Begin starts an entry, and discards an unfinished one.
 func (e *EntryEncoder) Begin(f format.Version, stamp allocator.Millis) {
 	e.count = 0
-	e.buf = appendHead(e.buf[:0], kindCommands, f)
+	e.buf = appendEntryHeader(e.buf[:0], kindCommands, f)
 	e.buf = binary.LittleEndian.AppendUint64(e.buf, uint64(stamp))
 	e.buf = append(e.buf, 0, 0, 0, 0) // Finish sets the count.
 }
 
 // markTermStart marks the entry as the first one of a term, if the entry's format supports that.
-func (e *EntryEncoder) opening() {
-	if format.Version(e.buf[1]) >= openingFormat {
-		e.buf[0] = kindOpening
+func (e *EntryEncoder) markTermStart() {
+	if format.Version(e.buf[1]) >= firstFormatWithTermStart {
+		e.buf[0] = kindTermStart
 	}
 }
 
@@ -85,28 +85,28 @@ func (e *EntryEncoder) Add(command []byte) {
 func (e *EntryEncoder) Finish() []byte {
 	entry := make([]byte, len(e.buf))
 	copy(entry, e.buf)
-	binary.LittleEndian.PutUint32(entry[entryCountAt:], e.count)
+	binary.LittleEndian.PutUint32(entry[entryCountOffset:], e.count)
 	return sealEntry(entry)
 }
 
 // appendEntryHeader appends an entry's header with an empty checksum, which sealEntry fills in.
-func appendHead(b []byte, kind byte, f format.Version) []byte {
+func appendEntryHeader(b []byte, kind byte, f format.Version) []byte {
 	return append(b, kind, byte(f), 0, 0, 0, 0)
 }
 
 // sealEntry writes the checksum into the header of a complete entry, and returns the entry.
 func sealEntry(b []byte) []byte {
-	binary.LittleEndian.PutUint32(b[entryChecksumAt:], entryChecksum(b))
+	binary.LittleEndian.PutUint32(b[entryChecksumOffset:], entryChecksum(b))
 	return b
 }
 
 // checkEntry verifies an entry's checksum and format. An error wraps ErrEntryDamaged, or format.ErrUnknown if the
 // entry's format is newer than newest.
 func checkEntry(b []byte, newest format.Version) error {
-	if len(b) < entryHeadLen {
-		return fmt.Errorf("%w: %d bytes is shorter than the %d-byte header", ErrEntryDamaged, len(b), entryHeadLen)
+	if len(b) < entryHeaderLen {
+		return fmt.Errorf("%w: %d bytes is shorter than the %d-byte header", ErrEntryDamaged, len(b), entryHeaderLen)
 	}
-	if want, got := binary.LittleEndian.Uint32(b[entryChecksumAt:]), entryChecksum(b); want != got {
+	if want, got := binary.LittleEndian.Uint32(b[entryChecksumOffset:]), entryChecksum(b); want != got {
 		return fmt.Errorf("%w: checksum is %08x, computed %08x", ErrEntryDamaged, want, got)
 	}
 	return format.Version(b[1]).Check(newest)
@@ -123,16 +123,16 @@ type Entry struct {
 // MetaRecord, and "unknown" otherwise.
 func EntryKind(data []byte) string {
 	switch {
-	case isCommands(data):
+	case isCommandsEntry(data):
 		return "commands"
-	case isRecord(data):
+	case isMetaRecordEntry(data):
 		return "record"
 	}
 	return "unknown"
 }
 
-func isCommands(entry []byte) bool {
-	return len(entry) > 0 && (entry[0] == kindCommands || entry[0] == kindOpening)
+func isCommandsEntry(entry []byte) bool {
+	return len(entry) > 0 && (entry[0] == kindCommands || entry[0] == kindTermStart)
 }
 
 // DecodeEntry decodes a commands entry. It verifies all of b first, so that a corrupt entry is never partially
@@ -146,14 +146,14 @@ func DecodeEntry(b []byte) (Entry, error) {
 
 // decodeCommands decodes an entry that checkEntry has verified.
 func decodeCommands(b []byte) (Entry, error) {
-	if !isCommands(b) || len(b) < entryCommandsAt {
+	if !isCommandsEntry(b) || len(b) < entryCommandsOffset {
 		return Entry{}, fmt.Errorf("%w: expected commands, found %d bytes of kind %#02x", ErrEntryDamaged, len(b), b[0])
 	}
 	e := Entry{
-		Stamp: allocator.Millis(binary.LittleEndian.Uint64(b[entryHeadLen:])),
-		rest:  b[entryCommandsAt:],
+		Stamp: allocator.Millis(binary.LittleEndian.Uint64(b[entryHeaderLen:])),
+		rest:  b[entryCommandsOffset:],
 	}
-	count := binary.LittleEndian.Uint32(b[entryCountAt:])
+	count := binary.LittleEndian.Uint32(b[entryCountOffset:])
 	if err := checkCommands(e.rest, count); err != nil {
 		return Entry{}, err
 	}
@@ -166,14 +166,14 @@ func (e *Entry) Next() ([]byte, bool) {
 	if len(e.rest) == 0 {
 		return nil, false
 	}
-	n := entryPrefixLen + int(binary.LittleEndian.Uint32(e.rest))
-	command := e.rest[entryPrefixLen:n:n]
+	n := commandPrefixLen + int(binary.LittleEndian.Uint32(e.rest))
+	command := e.rest[commandPrefixLen:n:n]
 	e.rest = e.rest[n:]
 	return command, true
 }
 
 // nextCommands appends the entry's next commands to a slice until the slice is at its capacity or the entry ends.
-func (e *Entry) chunk(commands [][]byte) [][]byte {
+func (e *Entry) nextCommands(commands [][]byte) [][]byte {
 	for len(commands) < cap(commands) {
 		command, ok := e.Next()
 		if !ok {
@@ -187,11 +187,11 @@ func (e *Entry) chunk(commands [][]byte) [][]byte {
 // checkCommands verifies that b contains exactly count commands of valid length, and nothing else.
 func checkCommands(b []byte, count uint32) error {
 	for i := range count {
-		if len(b) < entryPrefixLen {
+		if len(b) < commandPrefixLen {
 			return fmt.Errorf("%w: truncated before command %d of %d", ErrEntryDamaged, i, count)
 		}
 		n := binary.LittleEndian.Uint32(b)
-		b = b[entryPrefixLen:]
+		b = b[commandPrefixLen:]
 		if n == 0 || n > allocator.MaxCommandLen || int(n) > len(b) {
 			return fmt.Errorf("%w: command %d of %d declares %d bytes, but only %d remain",
 				ErrEntryDamaged, i, count, n, len(b))
@@ -206,6 +206,6 @@ func checkCommands(b []byte, count uint32) error {
 
 // entryChecksum computes the CRC-32C of all bytes of an entry except its checksum field.
 func entryChecksum(b []byte) uint32 {
-	sum := crc32.Update(0, castagnoli, b[:entryChecksumAt])
-	return crc32.Update(sum, castagnoli, b[entryHeadLen:])
+	sum := crc32.Update(0, castagnoli, b[:entryChecksumOffset])
+	return crc32.Update(sum, castagnoli, b[entryHeaderLen:])
 }

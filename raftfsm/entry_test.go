@@ -45,7 +45,7 @@ func decodeAll(t *testing.T, b []byte) (allocator.Millis, [][]byte) {
 func resealed(entry []byte, change func([]byte)) []byte {
 	b := bytes.Clone(entry)
 	change(b)
-	binary.LittleEndian.PutUint32(b[entryChecksumAt:], entryChecksum(b))
+	binary.LittleEndian.PutUint32(b[entryChecksumOffset:], entryChecksum(b))
 	return b
 }
 
@@ -117,12 +117,12 @@ func TestEntryDamageIsDetected(t *testing.T) {
 // Invalid data with a valid checksum, as a writer with a bug could make it.
 func TestEntryLengthsAreChecked(t *testing.T) {
 	good := encode(99, []byte("alpha"), []byte("beta"))
-	second := entryCommandsAt + entryPrefixLen + len("alpha")
+	second := entryCommandsOffset + commandPrefixLen + len("alpha")
 	put := binary.LittleEndian.PutUint32
 	for name, change := range map[string]func([]byte){
-		"one command fewer than counted": func(b []byte) { put(b[entryCountAt:], 3) },
-		"one command more than counted":  func(b []byte) { put(b[entryCountAt:], 1) },
-		"four billion commands":          func(b []byte) { put(b[entryCountAt:], 1<<32-1) },
+		"one command fewer than counted": func(b []byte) { put(b[entryCountOffset:], 3) },
+		"one command more than counted":  func(b []byte) { put(b[entryCountOffset:], 1) },
+		"four billion commands":          func(b []byte) { put(b[entryCountOffset:], 1<<32-1) },
 		"an empty command":               func(b []byte) { put(b[second:], 0) },
 		"a command beyond the end":       func(b []byte) { put(b[second:], 5) },
 		"a command of four billion":      func(b []byte) { put(b[second:], 1<<32-1) },
@@ -202,7 +202,7 @@ func FuzzDecodeEntry(f *testing.F) {
 	f.Add(encode(1), false)
 	f.Add(encode(1<<40, []byte("alpha"), []byte("beta")), true)
 	f.Fuzz(func(t *testing.T, b []byte, reseal bool) {
-		if reseal && len(b) >= entryCommandsAt {
+		if reseal && len(b) >= entryCommandsOffset {
 			b = resealed(b, func(b []byte) { b[0], b[1] = kindCommands, byte(format.Newest) })
 		}
 		var err error

@@ -10,15 +10,15 @@ import (
 
 // frameWriter writes data in checksummed frames.
 type frameWriter struct {
-	w       io.Writer
-	buf     []byte // The current frame: space for its header, followed by the payload.
-	frames  uint64
-	bytes   uint64
-	written int64
+	w            io.Writer
+	buf          []byte // The current frame: space for its header, followed by the payload.
+	frameCount   uint64
+	payloadBytes uint64
+	written      int64
 }
 
 func newFrameWriter(w io.Writer) *frameWriter {
-	return &frameWriter{w: w, buf: make([]byte, frameHeaderLen, frameHeaderLen+writeFrame)}
+	return &frameWriter{w: w, buf: make([]byte, frameHeaderLen, frameHeaderLen+writtenFramePayload)}
 }
 
 // Write implements io.Writer.
@@ -26,7 +26,7 @@ func (f *frameWriter) Write(p []byte) (int, error) {
 	total := len(p)
 	for len(p) > 0 {
 		if len(f.buf) == cap(f.buf) {
-			if err := f.flush(frameData); err != nil {
+			if err := f.flush(frameKindData); err != nil {
 				return total - len(p), err
 			}
 		}
@@ -38,28 +38,28 @@ func (f *frameWriter) Write(p []byte) (int, error) {
 }
 
 // writeMetaRecord writes a frame with the meta record, which must be the first frame.
-func (f *frameWriter) record(r Record) error {
+func (f *frameWriter) writeMetaRecord(r Record) error {
 	f.buf = binary.LittleEndian.AppendUint64(f.buf, r.Revision)
 	f.buf = append(f.buf, r.Content...)
-	return f.flush(frameRecord)
+	return f.flush(frameKindMetaRecord)
 }
 
 // writeTerms writes a frame with the log terms. Only the meta record may precede that frame.
-func (f *frameWriter) terms(t Terms) error {
+func (f *frameWriter) writeTerms(t Terms) error {
 	f.buf = t.appendTo(f.buf)
-	return f.flush(frameTerms)
+	return f.flush(frameKindTerms)
 }
 
 // finish writes the remaining data and the end frame.
 func (f *frameWriter) finish() error {
 	if len(f.buf) > frameHeaderLen {
-		if err := f.flush(frameData); err != nil {
+		if err := f.flush(frameKindData); err != nil {
 			return err
 		}
 	}
-	f.buf = binary.LittleEndian.AppendUint64(f.buf, f.frames)
-	f.buf = binary.LittleEndian.AppendUint64(f.buf, f.bytes)
-	return f.flush(frameEnd)
+	f.buf = binary.LittleEndian.AppendUint64(f.buf, f.frameCount)
+	f.buf = binary.LittleEndian.AppendUint64(f.buf, f.payloadBytes)
+	return f.flush(frameKindEnd)
 }
 
 // flush writes the current frame.
@@ -67,14 +67,14 @@ func (f *frameWriter) flush(kind byte) error {
 	payload := f.buf[frameHeaderLen:]
 	f.buf[0] = kind
 	binary.LittleEndian.PutUint32(f.buf[1:], uint32(len(payload)))
-	binary.LittleEndian.PutUint32(f.buf[5:], frameChecksum(f.frames, f.buf))
+	binary.LittleEndian.PutUint32(f.buf[5:], frameChecksum(f.frameCount, f.buf))
 	n, err := f.w.Write(f.buf)
 	f.written += int64(n)
 	if err != nil {
 		return fmt.Errorf("at byte %d: %w", f.written, err)
 	}
-	f.frames++
-	f.bytes += uint64(len(payload))
+	f.frameCount++
+	f.payloadBytes += uint64(len(payload))
 	f.buf = f.buf[:frameHeaderLen]
 	return nil
 }
@@ -89,21 +89,21 @@ func frameChecksum(number uint64, frame []byte) uint32 {
 }
 
 // offsetReader reads a snapshot and tracks the offset, for error messages.
-type source struct {
+type offsetReader struct {
 	r      io.Reader
 	offset int64
 }
 
 // readFull fills b. If the input ends early, it returns ErrSnapshotDamaged with a message that names the truncated
 // part.
-func (s *source) full(b []byte, what string) error {
+func (s *offsetReader) readFull(b []byte, part string) error {
 	n, err := io.ReadFull(s.r, b)
 	s.offset += int64(n)
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		return fmt.Errorf("%w: at byte %d: truncated %s", ErrSnapshotDamaged, s.offset, what)
+		return fmt.Errorf("%w: at byte %d: truncated %s", ErrSnapshotDamaged, s.offset, part)
 	}
 	return fmt.Errorf("read snapshot at byte %d: %w", s.offset, err)
 }
@@ -111,15 +111,15 @@ func (s *source) full(b []byte, what string) error {
 // frameReader reads the data that a frameWriter wrote, and verifies each frame before it returns the frame's data.
 // It returns io.EOF only after a valid end frame that is followed by nothing.
 type frameReader struct {
-	src     *source
-	buf     []byte // The current frame, including its header.
-	payload []byte // The unread part of the current frame.
-	frames  uint64
-	bytes   uint64
-	record  Record
-	terms   Terms
-	ended   bool  // The end frame was verified, and nothing follows it.
-	err     error // The first error, which all later reads return.
+	src          *offsetReader
+	buf          []byte // The current frame, including its header.
+	payload      []byte // The unread part of the current frame.
+	frameCount   uint64
+	payloadBytes uint64
+	metaRecord   Record
+	terms        Terms
+	ended        bool  // The end frame was verified, and nothing follows it.
+	err          error // The first error, which all later reads return.
 }
 
 // Read implements io.Reader.
@@ -149,68 +149,68 @@ func (f *frameReader) expectEnd() error {
 // fill reads the next frame if the current one has no data left.
 func (f *frameReader) fill() error {
 	for len(f.payload) == 0 && !f.ended && f.err == nil {
-		f.err = f.next()
+		f.err = f.readFrame()
 	}
 	return f.err
 }
 
 // readFrame reads, verifies and interprets the next frame.
-func (f *frameReader) next() error {
+func (f *frameReader) readFrame() error {
 	start := f.src.offset
-	if err := f.load(start); err != nil {
+	if err := f.loadFrame(start); err != nil {
 		return err
 	}
-	if want, got := binary.LittleEndian.Uint32(f.buf[5:]), frameChecksum(f.frames, f.buf); want != got {
+	if want, got := binary.LittleEndian.Uint32(f.buf[5:]), frameChecksum(f.frameCount, f.buf); want != got {
 		return fmt.Errorf("%w: at byte %d: checksum of frame %d is %08x, computed %08x",
-			ErrSnapshotDamaged, start, f.frames, want, got)
+			ErrSnapshotDamaged, start, f.frameCount, want, got)
 	}
 	payload := f.buf[frameHeaderLen:]
 	switch kind := f.buf[0]; {
-	case kind == frameData && len(payload) > 0:
+	case kind == frameKindData && len(payload) > 0:
 		f.payload = payload
-	case kind == frameRecord && f.frames == 0 && len(payload) >= 8:
-		f.record = Record{binary.LittleEndian.Uint64(payload), string(payload[8:])}
-	case kind == frameTerms && f.frames <= 1 && len(payload)%spanLen == 0:
+	case kind == frameKindMetaRecord && f.frameCount == 0 && len(payload) >= 8:
+		f.metaRecord = Record{binary.LittleEndian.Uint64(payload), string(payload[8:])}
+	case kind == frameKindTerms && f.frameCount <= 1 && len(payload)%termSpanLen == 0:
 		f.terms = decodeTerms(payload)
-	case kind == frameEnd && len(payload) == endPayloadLen:
-		return f.end(start, payload)
+	case kind == frameKindEnd && len(payload) == endPayloadLen:
+		return f.verifyEnd(start, payload)
 	default:
 		return fmt.Errorf("%w: at byte %d: unexpected frame of kind %d with %d bytes",
 			ErrSnapshotDamaged, start, kind, len(payload))
 	}
-	f.frames++
-	f.bytes += uint64(len(payload))
+	f.frameCount++
+	f.payloadBytes += uint64(len(payload))
 	return nil
 }
 
 // loadFrame reads the bytes of the next frame into buf. The offset start is used only in error messages.
-func (f *frameReader) load(start int64) error {
+func (f *frameReader) loadFrame(start int64) error {
 	if f.buf == nil {
-		f.buf = make([]byte, frameHeaderLen, frameHeaderLen+writeFrame)
+		f.buf = make([]byte, frameHeaderLen, frameHeaderLen+writtenFramePayload)
 	}
 	f.buf = f.buf[:frameHeaderLen]
-	if err := f.src.full(f.buf, "frame"); err != nil {
+	if err := f.src.readFull(f.buf, "frame"); err != nil {
 		return err
 	}
 	claimed := binary.LittleEndian.Uint32(f.buf[1:])
-	if claimed > maxFrame {
+	if claimed > maxFramePayload {
 		return fmt.Errorf("%w: at byte %d: frame %d declares %d bytes, but the limit is %d",
-			ErrSnapshotDamaged, start, f.frames, claimed, maxFrame)
+			ErrSnapshotDamaged, start, f.frameCount, claimed, maxFramePayload)
 	}
 	n := int(claimed)
 	if need := frameHeaderLen + n; need > cap(f.buf) {
 		f.buf = append(make([]byte, 0, need), f.buf...)
 	}
 	f.buf = f.buf[:frameHeaderLen+n]
-	return f.src.full(f.buf[frameHeaderLen:], "frame")
+	return f.src.readFull(f.buf[frameHeaderLen:], "frame")
 }
 
 // verifyEnd verifies the totals in the end frame, and that no data follows that frame.
-func (f *frameReader) end(start int64, payload []byte) error {
+func (f *frameReader) verifyEnd(start int64, payload []byte) error {
 	frames, bytes := binary.LittleEndian.Uint64(payload), binary.LittleEndian.Uint64(payload[8:])
-	if frames != f.frames || bytes != f.bytes {
+	if frames != f.frameCount || bytes != f.payloadBytes {
 		return fmt.Errorf("%w: at byte %d: the end frame declares %d frames and %d bytes, but found %d and %d",
-			ErrSnapshotDamaged, start, frames, bytes, f.frames, f.bytes)
+			ErrSnapshotDamaged, start, frames, bytes, f.frameCount, f.payloadBytes)
 	}
 	var one [1]byte
 	switch n, err := io.ReadFull(f.src.r, one[:]); {

@@ -29,12 +29,12 @@ func framed(t testing.TB, data []byte) []byte {
 
 // unframed reads frames up to their end.
 func unframed(r io.Reader) ([]byte, error) {
-	return io.ReadAll(&frameReader{src: &source{r: r}})
+	return io.ReadAll(&frameReader{src: &offsetReader{r: r}})
 }
 
 func TestFramesRoundTrip(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{1})
-	for _, size := range []int{0, 1, writeFrame - 1, writeFrame, writeFrame + 1, 3*writeFrame + 17} {
+	for _, size := range []int{0, 1, writtenFramePayload - 1, writtenFramePayload, writtenFramePayload + 1, 3*writtenFramePayload + 17} {
 		data := make([]byte, size)
 		_, _ = random.Read(data) // never fails
 		b := framed(t, data)
@@ -52,8 +52,8 @@ func TestFramesRoundTrip(t *testing.T) {
 }
 
 func TestFramesOutOfOrderAreDetected(t *testing.T) {
-	b := framed(t, make([]byte, 3*writeFrame))
-	const size = frameHeaderLen + writeFrame
+	b := framed(t, make([]byte, 3*writtenFramePayload))
+	const size = frameHeaderLen + writtenFramePayload
 	one, two, three, end := b[:size], b[size:2*size], b[2*size:3*size], b[3*size:]
 	for name, frames := range map[string][][]byte{
 		"exchanged":      {two, one, three, end},
@@ -89,11 +89,11 @@ func TestFramesAreChecked(t *testing.T) {
 	wrongFrames := bytes.Clone(end)
 	wrongFrames[0] = 1
 	for name, b := range map[string][]byte{
-		"an empty data frame":   sealedFrame(0, frameData, 0, nil),
+		"an empty data frame":   sealedFrame(0, frameKindData, 0, nil),
 		"an unknown kind":       sealedFrame(0, 3, 1, []byte{0}),
-		"a short end":           sealedFrame(0, frameEnd, 15, end[:15]),
-		"wrong total of bytes":  sealedFrame(0, frameEnd, endPayloadLen, wrongBytes),
-		"wrong total of frames": sealedFrame(0, frameEnd, endPayloadLen, wrongFrames),
+		"a short end":           sealedFrame(0, frameKindEnd, 15, end[:15]),
+		"wrong total of bytes":  sealedFrame(0, frameKindEnd, endPayloadLen, wrongBytes),
+		"wrong total of frames": sealedFrame(0, frameKindEnd, endPayloadLen, wrongFrames),
 	} {
 		if _, err := unframed(bytes.NewReader(b)); !errors.Is(err, ErrSnapshotDamaged) {
 			t.Errorf("%s: %v", name, err)
@@ -102,15 +102,15 @@ func TestFramesAreChecked(t *testing.T) {
 }
 
 func TestFrameLengthIsCheckedBeforeMemoryIsTaken(t *testing.T) {
-	r := &frameReader{src: &source{r: bytes.NewReader(sealedFrame(0, frameData, 1<<32-1, nil))}}
+	r := &frameReader{src: &offsetReader{r: bytes.NewReader(sealedFrame(0, frameKindData, 1<<32-1, nil))}}
 	if _, err := io.ReadAll(r); !errors.Is(err, ErrSnapshotDamaged) {
 		t.Fatal(err)
 	}
-	if cap(r.buf) > frameHeaderLen+writeFrame {
+	if cap(r.buf) > frameHeaderLen+writtenFramePayload {
 		t.Fatalf("took %d bytes for a frame that is too long", cap(r.buf))
 	}
-	full := sealedFrame(0, frameData, maxFrame, make([]byte, maxFrame))
-	if err := (&frameReader{src: &source{r: bytes.NewReader(full)}}).next(); err != nil {
+	full := sealedFrame(0, frameKindData, maxFramePayload, make([]byte, maxFramePayload))
+	if err := (&frameReader{src: &offsetReader{r: bytes.NewReader(full)}}).readFrame(); err != nil {
 		t.Fatalf("a frame of the largest size: %v", err)
 	}
 }
@@ -129,7 +129,7 @@ func TestFramesAreReadToTheirEnd(t *testing.T) {
 		"data left":        {good, 2, false},
 		"nothing was read": {good, 0, false},
 	} {
-		r := &frameReader{src: &source{r: bytes.NewReader(test.b)}}
+		r := &frameReader{src: &offsetReader{r: bytes.NewReader(test.b)}}
 		if _, err := io.ReadFull(r, make([]byte, test.read)); err != nil {
 			t.Fatal(err)
 		}
@@ -150,7 +150,7 @@ func TestFrameReaderPassesOnErrorsOfItsSource(t *testing.T) {
 func TestFrameWriterPassesOnErrorsOfItsTarget(t *testing.T) {
 	full := errors.New("no space left on device")
 	w := newFrameWriter(failAfter{full, new(int)})
-	_, err := w.Write(make([]byte, 3*writeFrame))
+	_, err := w.Write(make([]byte, 3*writtenFramePayload))
 	if !errors.Is(err, full) {
 		t.Fatal(err)
 	}

@@ -26,7 +26,7 @@ var (
 )
 
 // errLogDiverged means that a log entry's term contradicts the entries that the state has already applied.
-var errLogForeign = errors.New("log does not follow on from the state")
+var errLogDiverged = errors.New("log does not follow on from the state")
 
 // FSMConfig configures an FSM. It must not change afterwards.
 type FSMConfig struct {
@@ -62,31 +62,31 @@ type FSMConfig struct {
 // FSM wraps a shard's ledger as a raft.BatchingFSM. Raft calls Apply, ApplyBatch, Snapshot and Restore from one
 // goroutine. The other methods are safe for concurrent use.
 type FSM struct {
-	cfg     FSMConfig
-	awaited atomic.Int32 // The number of entries from this process whose results are awaited.
-	closed  atomic.Bool  // Mirrors restore, so that IsRestoring needs no lock.
+	cfg              FSMConfig
+	awaitedEntries   atomic.Int32 // The number of entries from this process whose results are awaited.
+	closedForRestore atomic.Bool  // Mirrors restore, so that IsRestoring needs no lock.
 
-	listing listing
+	sortedSKUs sortedSKUCache
 
 	// mu guards the following fields. Readers take a shared lock. Take mu before the clock's lock. Do not call
 	// OnApplied, OnMetaRecord or Fatal while holding it.
-	mu        sync.RWMutex
-	state     *ledger.State
-	record    Record
-	restoring restoring
-	index     uint64 // The index of the last applied command or configuration entry.
-	term      uint64
-	terms     Terms // The terms of the entries up to index.
-	failed    bool
-	scratch   []byte                   // A reusable buffer for results that no caller awaits.
-	chunk     [ledger.WarmBatch][]byte // A reusable buffer for commands of the current entry.
-	hint      int                      // The size of the last results that were returned to a caller.
+	mu               sync.RWMutex
+	state            *ledger.State
+	metaRecord       Record
+	restore          activeRestore
+	index            uint64 // The index of the last applied command or configuration entry.
+	term             uint64
+	terms            Terms // The terms of the entries up to index.
+	failed           bool
+	discardedResults []byte                   // A reusable buffer for results that no caller awaits.
+	commandBuf       [ledger.WarmBatch][]byte // A reusable buffer for commands of the current entry.
+	resultsSizeHint  int                      // The size of the last results that were returned to a caller.
 
-	published published
+	cached progressCache
 }
 
 // progressCache has its own lock, so that callers can read the Progress without waiting for a batch to be applied.
-type published struct {
+type progressCache struct {
 	mu       sync.Mutex
 	progress Progress
 }
@@ -140,9 +140,9 @@ type AppliedEntry struct {
 	Index uint64           // The entry's log index.
 	Stamp allocator.Millis // The log time after the entry's stamp was applied.
 
-	began   time.Time
-	results []byte
-	ends    []uint32 // The end offset of each result in results.
+	applyStart time.Time
+	results    []byte
+	ends       []uint32 // The end offset of each result in results.
 }
 
 // Len returns the number of results, which equals the number of commands in the entry.
@@ -171,11 +171,11 @@ func (f *FSM) Apply(log *raft.Log) any {
 //   - nil for an entry that is not a Raft command, or that was already applied.
 func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	responses := make([]any, len(logs))
-	if f.stopped() {
+	if f.hasFailed() {
 		return responses
 	}
 	start := time.Now()
-	recorded := false
+	sawMetaRecord := false
 	for i, log := range logs {
 		response, err := f.applyEntry(log)
 		if err != nil {
@@ -184,17 +184,17 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 			return responses
 		}
 		responses[i] = response
-		recorded = recorded || isRecord(log.Data)
+		sawMetaRecord = sawMetaRecord || isMetaRecordEntry(log.Data)
 	}
-	f.cfg.Metrics.apply.Observe(time.Since(start).Seconds())
-	f.publish()
-	if recorded {
-		f.tellRecord()
+	f.cfg.Metrics.applySeconds.Observe(time.Since(start).Seconds())
+	f.publishProgress()
+	if sawMetaRecord {
+		f.notifyMetaRecord()
 	}
 	return responses
 }
 
-func (f *FSM) tellRecord() {
+func (f *FSM) notifyMetaRecord() {
 	if f.cfg.OnRecord != nil {
 		f.cfg.OnRecord(f.Record())
 	}
@@ -205,13 +205,13 @@ func (f *FSM) tellRecord() {
 func (f *FSM) applyEntry(log *raft.Log) (response any, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	skip, err := f.position(log)
+	skip, err := f.isAlreadyApplied(log)
 	if skip || err != nil {
 		return nil, err
 	}
 	// Configuration entries advance the index too, because it shows how much of the log the replica has processed.
 	if log.Type == raft.LogCommand {
-		if response, err = f.applyCommand(log); err != nil {
+		if response, err = f.applyEntryData(log); err != nil {
 			return nil, err
 		}
 	}
@@ -224,18 +224,18 @@ func (f *FSM) applyEntry(log *raft.Log) (response any, err error) {
 
 // applyEntryData verifies the data of a Raft command entry and applies it according to its kind. The caller holds
 // mu.
-func (f *FSM) applyCommand(log *raft.Log) (response any, err error) {
+func (f *FSM) applyEntryData(log *raft.Log) (response any, err error) {
 	if err := checkEntry(log.Data, f.cfg.Newest); err != nil {
 		return nil, err
 	}
 	switch {
-	case log.Data[0] == kindRecord:
-		return f.applyRecord(log.Data)
+	case log.Data[0] == kindMetaRecord:
+		return f.applyMetaRecord(log.Data)
 	case log.Data[0] == kindRestore:
 		f.cfg.Events.Reset(log.Index) // A restore replaces the state.
 		return f.applyRestore(log.Data)
-	case f.restoring.number != 0:
-		return errClosed, nil
+	case f.restore.backupID != 0:
+		return errRestoring, nil
 	}
 	return f.applyCommands(log)
 }
@@ -243,10 +243,10 @@ func (f *FSM) applyCommand(log *raft.Log) (response any, err error) {
 // isAlreadyApplied reports whether the state already includes the entry, which happens when a snapshot is newer
 // than the start of the log. It returns an error if the entry's term contradicts the state. For example, an entry
 // with an old index and a later term belongs to a diverged log, and skipping it would lose acknowledged commands.
-func (f *FSM) position(log *raft.Log) (skip bool, err error) {
+func (f *FSM) isAlreadyApplied(log *raft.Log) (skip bool, err error) {
 	old := log.Index <= f.index
 	if old && log.Term > f.term || !old && log.Term < f.term {
-		return false, fmt.Errorf("%w: the state is at entry %d of term %d", errLogForeign, f.index, f.term)
+		return false, fmt.Errorf("%w: the state is at entry %d of term %d", errLogDiverged, f.index, f.term)
 	}
 	return old, nil
 }
@@ -262,17 +262,17 @@ func (f *FSM) applyCommands(log *raft.Log) (response any, err error) {
 	if err := f.state.Begin(entry.Stamp); err != nil {
 		return nil, fmt.Errorf("begin timestamp %d: %w", entry.Stamp, err)
 	}
-	if log.Data[0] == kindOpening {
+	if log.Data[0] == kindTermStart {
 		f.state.SkipUsedIDs()
 	}
 	// Raft discards the responses to entries that this process did not propose. While no caller waits, the results
 	// go to a reused buffer.
-	wanted := f.awaited.Load() > 0
-	results, ends := f.scratch[:0], []uint32(nil)
+	wanted := f.awaitedEntries.Load() > 0
+	results, ends := f.discardedResults[:0], []uint32(nil)
 	if wanted {
-		results, ends = make([]byte, 0, f.hint), make([]uint32, 0, entry.Count)
+		results, ends = make([]byte, 0, f.resultsSizeHint), make([]uint32, 0, entry.Count)
 	}
-	for commands := entry.chunk(f.chunk[:0]); len(commands) > 0; commands = entry.chunk(f.chunk[:0]) {
+	for commands := entry.nextCommands(f.commandBuf[:0]); len(commands) > 0; commands = entry.nextCommands(f.commandBuf[:0]) {
 		f.state.Warm(commands)
 		for _, command := range commands {
 			results, err = f.state.Apply(command, results)
@@ -290,15 +290,15 @@ func (f *FSM) applyCommands(log *raft.Log) (response any, err error) {
 	// The stamp is not live, because an entry may be applied hours after it was proposed.
 	f.cfg.Clock.Observe(entry.Stamp, false)
 	if !wanted {
-		f.scratch = results
+		f.discardedResults = results
 		return nil, nil
 	}
-	f.hint = len(results)
-	return &AppliedEntry{Index: log.Index, Stamp: f.state.Now(), began: began, results: results, ends: ends}, nil
+	f.resultsSizeHint = len(results)
+	return &AppliedEntry{Index: log.Index, Stamp: f.state.Now(), applyStart: began, results: results, ends: ends}, nil
 }
 
 // publishProgress updates the cached Progress and calls OnApplied.
-func (f *FSM) publish() {
+func (f *FSM) publishProgress() {
 	f.mu.RLock()
 	p := Progress{Index: f.index, Term: f.term, Now: f.state.Now()}
 	p.Commands = f.state.Applied()
@@ -311,9 +311,9 @@ func (f *FSM) publish() {
 	p.Rules = f.state.Rules()
 	f.mu.RUnlock()
 
-	f.published.mu.Lock()
-	f.published.progress = p
-	f.published.mu.Unlock()
+	f.cached.mu.Lock()
+	f.cached.progress = p
+	f.cached.mu.Unlock()
 	if f.cfg.OnApplied != nil {
 		f.cfg.OnApplied(p.Index)
 	}
@@ -327,7 +327,7 @@ func (f *FSM) fail(err error) {
 	f.cfg.Fatal(err)
 }
 
-func (f *FSM) stopped() bool {
+func (f *FSM) hasFailed() bool {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return f.failed
@@ -345,9 +345,9 @@ func (f *FSM) Read(read func(*ledger.State)) {
 // Progress returns the progress as of the last completed batch. It never waits for a batch that is being applied.
 // The state that a later Read sees is at least as recent.
 func (f *FSM) Progress() Progress {
-	f.published.mu.Lock()
-	defer f.published.mu.Unlock()
-	return f.published.progress
+	f.cached.mu.Lock()
+	defer f.cached.mu.Unlock()
+	return f.cached.progress
 }
 
 // Terms returns a copy of the terms of the applied entries.
@@ -360,22 +360,22 @@ func (f *FSM) Terms() Terms {
 // Freeze returns an immutable view of the state for long reads, and the matching snapshot header. It waits for the
 // entry that is being applied, and then takes microseconds.
 func (f *FSM) Freeze() (SnapshotHeader, *ledger.View) {
-	used := f.cfg.Format()
+	clusterFormat := f.cfg.Format()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.header(used), f.state.Freeze()
+	return f.snapshotHeader(clusterFormat), f.state.Freeze()
 }
 
 // snapshotHeader returns the header for a snapshot of the current state. The caller holds mu.
-func (f *FSM) header(used format.Version) SnapshotHeader {
+func (f *FSM) snapshotHeader(clusterFormat format.Version) SnapshotHeader {
 	return SnapshotHeader{
-		Format:    used,
+		Format:    clusterFormat,
 		ClusterID: f.cfg.ClusterID,
 		Shard:     f.cfg.Allocator.Shard,
 		Index:     f.index,
 		Term:      f.term,
 		Stamp:     f.state.Now(),
-		Record:    f.record,
+		Record:    f.metaRecord,
 		Terms:     slices.Clone(f.terms),
 	}
 }
@@ -383,46 +383,46 @@ func (f *FSM) header(used format.Version) SnapshotHeader {
 // Snapshot implements raft.FSM. It takes only microseconds, because Persist does the encoding. It fails while a
 // backup is being restored into the shard, so that the log keeps all entries of the restore.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
-	start, used := time.Now(), f.cfg.Format()
+	start, clusterFormat := time.Now(), f.cfg.Format()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
 	case f.failed:
 		return nil, fmt.Errorf("take snapshot: %w", ErrFailed)
-	case f.restoring.number != 0:
-		return nil, fmt.Errorf("take snapshot: %w", errClosed)
+	case f.restore.backupID != 0:
+		return nil, fmt.Errorf("take snapshot: %w", errRestoring)
 	}
-	s := &fsmSnapshot{metrics: f.cfg.Metrics, view: f.state.Freeze(), header: f.header(used)}
-	f.cfg.Metrics.freeze.Observe(time.Since(start).Seconds())
+	s := &fsmSnapshot{metrics: f.cfg.Metrics, view: f.state.Freeze(), header: f.snapshotHeader(clusterFormat)}
+	f.cfg.Metrics.freezeSeconds.Observe(time.Since(start).Seconds())
 	return s, nil
 }
 
 // Restore implements raft.FSM. It builds and verifies the new state before it replaces the old one, so an error
 // leaves the old state in place. Raft closes r.
 func (f *FSM) Restore(r io.ReadCloser) error {
-	err := f.restore(r)
+	err := f.restoreSnapshot(r)
 	if err != nil {
 		err = fmt.Errorf("shard %d: %w", f.cfg.Allocator.Shard, err)
 	}
 	return err
 }
 
-func (f *FSM) restore(r io.Reader) error {
+func (f *FSM) restoreSnapshot(r io.Reader) error {
 	header, state, err := readSnapshot(r, f.cfg.Newest)
 	if err != nil {
 		return err
 	}
-	if err := f.swap(header, state); err != nil {
+	if err := f.installState(header, state); err != nil {
 		return err
 	}
 	f.cfg.Clock.Observe(header.Stamp, false)
-	f.publish()
-	f.tellRecord()
+	f.publishProgress()
+	f.notifyMetaRecord()
 	return nil
 }
 
 // installState replaces the state with one from a snapshot, if the snapshot belongs to this shard.
-func (f *FSM) swap(h SnapshotHeader, state *ledger.State) error {
+func (f *FSM) installState(h SnapshotHeader, state *ledger.State) error {
 	if h.ClusterID != f.cfg.ClusterID {
 		return fmt.Errorf("%w: it belongs to cluster %q, but this node belongs to %q",
 			ErrSnapshotForeign, h.ClusterID, f.cfg.ClusterID)
@@ -439,16 +439,16 @@ func (f *FSM) swap(h SnapshotHeader, state *ledger.State) error {
 		return fmt.Errorf("%w: its settings are %+v, but this shard's are %+v", ErrSnapshotForeign, got, want)
 	}
 	f.state = state
-	f.record = h.Record
+	f.metaRecord = h.Record
 	f.index = h.Index
 	f.term = h.Term
 	f.terms = h.Terms
 	if len(f.terms) == 0 && h.Index > 0 {
 		f.terms = Terms{{h.Term, h.Index, h.Index}} // Snapshots before format 4 contain no terms.
 	}
-	f.split()
-	f.restoring = restoring{}
-	f.closed.Store(false)
+	f.syncActiveShards()
+	f.restore = activeRestore{}
+	f.closedForRestore.Store(false)
 	f.cfg.Events.Reset(h.Index + 1)
 	return nil
 }
@@ -470,7 +470,7 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := sink.Close(); err != nil {
 		return fmt.Errorf("close snapshot: %w", err)
 	}
-	s.metrics.snapshot.Observe(time.Since(start).Seconds())
+	s.metrics.snapshotSeconds.Observe(time.Since(start).Seconds())
 	return nil
 }
 

@@ -20,7 +20,7 @@ import (
 
 func TestFSMAppliesAndAnswersInOrder(t *testing.T) {
 	m := newMachine(t, nil)
-	m.awaited.Add(1)
+	m.awaitedEntries.Add(1)
 	stamp := millis(testEpoch)
 	responses := m.ApplyBatch([]*raft.Log{
 		command(1, 1, stamp, putSKU()),
@@ -69,10 +69,10 @@ func TestFSMKeepsResultsOnlyForThoseWhoWait(t *testing.T) {
 	if got := m.Apply(command(1, 1, 1, putSKU())); got != nil {
 		t.Errorf("nobody waits, and the response is %v", got)
 	}
-	m.awaited.Add(1)
+	m.awaitedEntries.Add(1)
 	first := m.Apply(command(2, 1, 1, reserve(1))).(*AppliedEntry)
 	saved := bytes.Clone(first.Result(0))
-	m.awaited.Add(-1)
+	m.awaitedEntries.Add(-1)
 	m.Apply(command(3, 1, 1, reserve(2), reserve(3)))
 	if !bytes.Equal(first.Result(0), saved) {
 		t.Error("a result changed after it was handed out")
@@ -115,13 +115,13 @@ func TestFSMStopsAtAnErrorForGood(t *testing.T) {
 		"a damaged entry":         {damaged, ErrEntryDamaged},
 		"an entry of tomorrow":    {newer, format.ErrUnknown},
 		"an unknown command":      {command(2, 1, 1, []byte{0xff}), allocator.ErrCommand},
-		"an entry of an old term": {command(2, 0, 1, reserve(1)), errLogForeign},
-		"another history":         {command(1, 2, 1, reserve(1)), errLogForeign},
+		"an entry of an old term": {command(2, 0, 1, reserve(1)), errLogDiverged},
+		"another history":         {command(1, 2, 1, reserve(1)), errLogDiverged},
 		"an audit that differs":   {command(2, 1, 1, audit), ledger.ErrAudit},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t, nil)
-			m.awaited.Add(1)
+			m.awaitedEntries.Add(1)
 			m.Apply(command(1, 1, 1, putSKU()))
 			responses := m.ApplyBatch([]*raft.Log{test.log, command(3, 2, 1, reserve(2))})
 			if len(responses) != 2 || responses[0] != nil || responses[1] != nil {

@@ -10,15 +10,15 @@ import (
 // Memory limits for reading frames: the largest length that a frame may claim, which is
 // read before its checksum is verified, a frame of the usual size, and copies while the
 // content grows.
-const framesPerByte, framesAlways = 8, maxFrame + 2*writeFrame
+const framesPerByte, framesAlways = 8, maxFramePayload + 2*writtenFramePayload
 
 // FuzzFrames reads arbitrary bytes as frames. Whatever is accepted must equal its own
 // encoding.
 func FuzzFrames(f *testing.F) {
-	for _, size := range []int{0, 10, writeFrame + 1} {
+	for _, size := range []int{0, 10, writtenFramePayload + 1} {
 		f.Add(framed(f, make([]byte, size)))
 	}
-	f.Add([]byte{frameData, 255, 255, 255, 255, 0, 0, 0, 0})
+	f.Add([]byte{frameKindData, 255, 255, 255, 255, 0, 0, 0, 0})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var content []byte
 		var err error

@@ -261,7 +261,7 @@ func (r *fakeRaft) lose(n int, err error) {
 	r.waiting = r.waiting[n:]
 }
 
-// inFlight is the number of entries that wait.
+// inFlightCount is the number of entries that wait.
 func (r *fakeRaft) inFlight() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

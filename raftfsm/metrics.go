@@ -12,15 +12,15 @@ import (
 
 // Metrics contains the Prometheus metrics of one replica. Each has the label "shard".
 type Metrics struct {
-	batchCommands prometheus.Histogram
-	batchBytes    prometheus.Counter
-	commit        prometheus.Histogram
-	apply         prometheus.Histogram
-	proposals     [outcome.Unknown + 1]prometheus.Counter
-	queueCommands prometheus.Gauge
-	inFlight      prometheus.Gauge
-	freeze        prometheus.Histogram
-	snapshot      prometheus.Histogram
+	batchCommands   prometheus.Histogram
+	batchBytes      prometheus.Counter
+	commitSeconds   prometheus.Histogram
+	applySeconds    prometheus.Histogram
+	proposals       [outcome.Unknown + 1]prometheus.Counter
+	queueCommands   prometheus.Gauge
+	inFlight        prometheus.Gauge
+	freezeSeconds   prometheus.Histogram
+	snapshotSeconds prometheus.Histogram
 }
 
 // NewMetrics creates the metrics of a shard's replica, and registers them unless r is nil. It panics if they are
@@ -31,29 +31,29 @@ func NewMetrics(r prometheus.Registerer, shard allocator.ShardID) *Metrics {
 		batchCommands: b.histogram("stockade_raft_batch_commands",
 			"Number of commands per proposed log entry.", []float64{8, 64}),
 		batchBytes: b.counter("stockade_raft_proposed_bytes_total", "Total size of proposed log entries, in bytes."),
-		commit: b.histogram("stockade_raft_commit_seconds",
+		commitSeconds: b.histogram("stockade_raft_commit_seconds",
 			"Time from proposing a log entry until this node applies the entry or the proposal fails.",
 			[]float64{.001, .002, .005, .01, .02, .05, .1, .25, 1}),
-		apply: b.histogram("stockade_raft_apply_seconds",
+		applySeconds: b.histogram("stockade_raft_apply_seconds",
 			"Time to apply a batch of committed log entries.", nil),
 		queueCommands: b.gauge("stockade_raft_queue_commands", "Commands queued for inclusion in a log entry."),
 		inFlight:      b.gauge("stockade_raft_inflight_entries", "Proposed log entries that are still waiting for a result."),
-		freeze: b.histogram("stockade_raft_snapshot_freeze_seconds",
+		freezeSeconds: b.histogram("stockade_raft_snapshot_freeze_seconds",
 			"Time for which a shard stops applying commands while it takes a snapshot.", nil),
-		snapshot: b.histogram("stockade_raft_snapshot_seconds",
+		snapshotSeconds: b.histogram("stockade_raft_snapshot_seconds",
 			"Time to write a snapshot.", nil),
 	}
-	b.proposals(m)
+	b.addProposalCounters(m)
 	if r != nil {
-		r.MustRegister(b.made...)
+		r.MustRegister(b.collectors...)
 	}
 	return m
 }
 
 // metricsBuilder creates metrics and collects them, so that they can be registered together.
 type metricsBuilder struct {
-	labels prometheus.Labels
-	made   []prometheus.Collector
+	labels     prometheus.Labels
+	collectors []prometheus.Collector
 }
 
 // histogram creates a native histogram. The classic buckets are only for alerts. Keep them few, because each adds a
@@ -63,31 +63,31 @@ func (b *metricsBuilder) histogram(name, help string, buckets []float64) prometh
 		Name: name, Help: help, Buckets: buckets, ConstLabels: b.labels,
 		NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 	})
-	b.made = append(b.made, h)
+	b.collectors = append(b.collectors, h)
 	return h
 }
 
 func (b *metricsBuilder) gauge(name, help string) prometheus.Gauge {
 	g := prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: b.labels})
-	b.made = append(b.made, g)
+	b.collectors = append(b.collectors, g)
 	return g
 }
 
 func (b *metricsBuilder) counter(name, help string) prometheus.Counter {
 	c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help, ConstLabels: b.labels})
-	b.made = append(b.made, c)
+	b.collectors = append(b.collectors, c)
 	return c
 }
 
 // addProposalCounters creates one counter for each outcome. The dispatcher counts the reasons per node, because
 // counting them per shard would create too many series.
-func (b *metricsBuilder) proposals(m *Metrics) {
+func (b *metricsBuilder) addProposalCounters(m *Metrics) {
 	vec := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name:        "stockade_raft_proposals_total",
 		Help:        "Commands submitted to Raft, by outcome. See stockade_dispatch_attempts_total for failure reasons.",
 		ConstLabels: b.labels,
 	}, []string{"outcome"})
-	b.made = append(b.made, vec)
+	b.collectors = append(b.collectors, vec)
 	for o := outcome.Applied; o <= outcome.Unknown; o++ {
 		m.proposals[o] = vec.WithLabelValues(o.String())
 	}

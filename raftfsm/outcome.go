@@ -13,7 +13,7 @@ import (
 var errNoResult = errors.New("state machine returned no result")
 
 // errorClass maps a Raft error to the outcome of the commands in the affected entry.
-type answer struct {
+type errorClass struct {
 	err     error
 	outcome outcome.Outcome
 	reason  outcome.Reason
@@ -41,7 +41,7 @@ type answer struct {
 //
 // Errors are compared with ==, not errors.Is: Raft returns them unwrapped, so a
 // wrapped one comes from a store.
-var answers = []answer{
+var errorClasses = []errorClass{
 	{nil, outcome.Applied, outcome.None},
 
 	{raft.ErrEnqueueTimeout, outcome.NotApplied, outcome.Overloaded},
@@ -67,15 +67,15 @@ var answers = []answer{
 	{raft.ErrPipelineReplicationNotSupported, outcome.Unknown, outcome.Store},
 
 	{errNoResult, outcome.Unknown, outcome.Stopping},
-	{errClosed, outcome.NotApplied, outcome.Restoring}, // Every replica skips the entry.
+	{errRestoring, outcome.NotApplied, outcome.Restoring}, // Every replica skips the entry.
 }
 
 // classify is the only place that turns a Raft error into an outcome. Errors
 // missing in the table are Unknown.
 func classify(err error) Completion {
-	for i := range answers {
-		if answers[i].err == err { //nolint:errorlint // The table's comment explains the use of ==.
-			return Completion{Outcome: answers[i].outcome, Reason: answers[i].reason}
+	for i := range errorClasses {
+		if errorClasses[i].err == err { //nolint:errorlint // The table's comment explains the use of ==.
+			return Completion{Outcome: errorClasses[i].outcome, Reason: errorClasses[i].reason}
 		}
 	}
 	return Completion{Outcome: outcome.Unknown, Reason: outcome.Store}

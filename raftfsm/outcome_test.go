@@ -52,9 +52,9 @@ func TestClassifyCallsFewErrorsNotApplied(t *testing.T) {
 		raft.ErrEnqueueTimeout:               true,
 		raft.ErrNotLeader:                    true,
 		raft.ErrLeadershipTransferInProgress: true,
-		errClosed:                            true,
+		errRestoring:                         true,
 	}
-	for _, a := range answers {
+	for _, a := range errorClasses {
 		if a.outcome == outcome.NotApplied && !safe[a.err] {
 			t.Errorf("%v is called not applied", a.err)
 		}

@@ -254,30 +254,30 @@ func TestHiccupRefusesNobody(t *testing.T) {
 
 // TestPace compares the measurement with a known pace, and covers cases without one.
 func TestPace(t *testing.T) {
-	var p pace
+	var p throughputEstimator
 	now := time.Now()
-	if p.wait(100) != 0 {
+	if p.estimateWait(100) != 0 {
 		t.Error("a pace before the first entry")
 	}
 	random := rand.New(rand.NewPCG(3, 4))
 	for range 200 { // 10,000 a second, in uneven steps
 		n := 1 + random.IntN(100)
 		now = now.Add(time.Duration(n) * 100 * time.Microsecond)
-		p.committed(n, true, now)
+		p.recordCommit(n, true, now)
 	}
-	if wait := p.wait(1000); wait < 95*time.Millisecond || wait > 105*time.Millisecond {
+	if wait := p.estimateWait(1000); wait < 95*time.Millisecond || wait > 105*time.Millisecond {
 		t.Errorf("1,000 commands are said to take %v", wait)
 	}
 	for range 100 { // now it is a tenth of that
 		now = now.Add(10 * time.Millisecond)
-		p.committed(10, true, now)
+		p.recordCommit(10, true, now)
 	}
-	if wait := p.wait(100); wait < 90*time.Millisecond || wait > 110*time.Millisecond {
+	if wait := p.estimateWait(100); wait < 90*time.Millisecond || wait > 110*time.Millisecond {
 		t.Errorf("after it became slower 100 commands are said to take %v", wait)
 	}
 	now = now.Add(time.Millisecond)
-	p.committed(1, false, now)
-	if wait := p.wait(100); wait != 0 {
+	p.recordCommit(1, false, now)
+	if wait := p.estimateWait(100); wait != 0 {
 		t.Errorf("with an empty queue 100 commands are said to take %v", wait)
 	}
 }

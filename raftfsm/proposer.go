@@ -28,8 +28,8 @@ type Item struct {
 	// reservations come first in the entry.
 	With []*Item
 
-	flow    int            // The item's flow in the queue. Submit sets it.
-	refused outcome.Reason // The reason why the item was not queued.
+	flow         int            // The item's flow in the queue. Submit sets it.
+	rejectReason outcome.Reason // The reason why the item was not queued.
 }
 
 // Completion is the outcome of an item.
@@ -104,11 +104,11 @@ func (l Limits) Validate() error {
 
 // tickRetryDelay is the pause after a failed entry, so that an idle leader does not spin while Raft rejects
 // entries.
-const tickRetry = 50 * time.Millisecond
+const tickRetryDelay = 50 * time.Millisecond
 
 // tickPollInterval is the longest time between two checks for scheduled work. A single long timer is not enough,
 // because Go's timers pause while the machine sleeps and log time does not.
-const tickCheck = time.Second
+const tickPollInterval = time.Second
 
 // ErrClockNotSet is returned by Start if LogClock.ColdStart must be called first.
 var ErrClockNotSet = errors.New("log clock is not set")
@@ -136,30 +136,30 @@ type Proposer struct {
 	fsm     *FSM
 	clock   *LogClock
 	metrics *Metrics
-	backlog *backlog
+	pending *pendingSet
 
-	returnsFor allocator.Millis
+	minReturnWindow allocator.Millis
 
 	wake    chan struct{} // Wakes run. Its capacity is 1.
 	closing chan struct{} // Closed by Close.
-	ended   chan struct{} // Closed when run has returned.
+	runDone chan struct{} // Closed when run has returned.
 	encoder EntryEncoder  // Used only by run.
 
 	// mu guards the following fields. Code that holds it must not block, but may take the lock of pending.
-	mu       sync.Mutex
-	leading  bool
-	term     termState   // The last term in which this replica was the leader.
-	draining bool        // Drain or Close was called, so no more items are accepted.
-	closed   bool        // Close was called.
-	ticker   *time.Timer // Wakes run when the state has scheduled work.
+	mu        sync.Mutex
+	leading   bool
+	term      termState   // The last term in which this replica was the leader.
+	draining  bool        // Drain or Close was called, so no more items are accepted.
+	closed    bool        // Close was called.
+	tickTimer *time.Timer // Wakes run when the state has scheduled work.
 }
 
 // termState is the state that a Proposer resets for each term.
 type termState struct {
-	number    uint64
-	opening   bool      // The term's first entry has not been proposed yet.
-	audited   uint64    // The last checkpoint for which a VerifyStateHash was proposed.
-	tickAfter time.Time // No tick is proposed before this time.
+	number             uint64
+	needsFirstEntry    bool      // The term's first entry has not been proposed yet.
+	verifiedCheckpoint uint64    // The last checkpoint for which a VerifyStateHash was proposed.
+	tickAfter          time.Time // No tick is proposed before this time.
 }
 
 // NewProposer returns a Proposer that rejects all items until Start is called.
@@ -179,14 +179,14 @@ func NewProposer(cfg ProposerConfig) (*Proposer, error) {
 		clock:   cfg.FSM.cfg.Clock,
 		metrics: cfg.FSM.cfg.Metrics,
 
-		returnsFor: cfg.ReturnsFor,
+		minReturnWindow: cfg.ReturnsFor,
 
 		wake:    make(chan struct{}, 1),
 		closing: make(chan struct{}),
-		ended:   make(chan struct{}),
+		runDone: make(chan struct{}),
 	}
-	p.backlog = newBacklog(cfg.Limits, p.metrics, p.wakeUp)
-	p.ticker = stoppedTimer(p.wakeUp)
+	p.pending = newPendingSet(cfg.Limits, p.metrics, p.wakeUp)
+	p.tickTimer = stoppedTimer(p.wakeUp)
 	go p.run()
 	return p, nil
 }
@@ -200,9 +200,9 @@ func stoppedTimer(f func()) *time.Timer {
 
 // Submit queues an item and the items in its BatchWith. It does not block. An item that cannot be queued is
 // completed before Submit returns.
-func (p *Proposer) Submit(it *Item) {
-	for _, no := range p.backlog.admit(it) {
-		p.backlog.callDone([]*Item{no}, outcome.NotApplied, no.refused)
+func (p *Proposer) Submit(item *Item) {
+	for _, rejected := range p.pending.admit(item) {
+		p.pending.callDone([]*Item{rejected}, outcome.NotApplied, rejected.rejectReason)
 	}
 }
 
@@ -219,8 +219,8 @@ func (p *Proposer) Start(term uint64) error {
 		return ErrClockNotSet
 	}
 	p.leading = true
-	p.term = termState{number: term, opening: true}
-	p.backlog.accept()
+	p.term = termState{number: term, needsFirstEntry: true}
+	p.pending.startAccepting()
 	p.wakeUp()
 	return nil
 }
@@ -228,18 +228,18 @@ func (p *Proposer) Start(term uint64) error {
 // Stop stops proposing. Queued items, and items that are submitted before the next Start, are completed as
 // NotApplied with the given reason. The reason is NotLeader, Stopping, or NotReady if the replica was elected again
 // and has not applied its barrier. Entries in flight continue. Stop may be called in any state.
-func (p *Proposer) Stop(why outcome.Reason) {
+func (p *Proposer) Stop(reason outcome.Reason) {
 	p.mu.Lock()
 	p.leading = false
-	p.ticker.Stop()
+	p.tickTimer.Stop()
 	p.clock.Follow()
-	refusing := why
+	rejectReason := reason
 	if p.draining {
-		refusing = outcome.Stopping
+		rejectReason = outcome.Stopping
 	}
-	waiting := p.backlog.stop(refusing)
+	waiting := p.pending.rejectAndDrain(rejectReason)
 	p.mu.Unlock()
-	p.backlog.finish(waiting, outcome.NotApplied, why)
+	p.pending.failItems(waiting, outcome.NotApplied, reason)
 }
 
 // Drain rejects all further items as NotApplied with the reason Stopping. It waits until all earlier items are
@@ -248,10 +248,10 @@ func (p *Proposer) Stop(why outcome.Reason) {
 func (p *Proposer) Drain(ctx context.Context) error {
 	p.mu.Lock()
 	p.draining = true
-	p.backlog.refuse(outcome.Stopping)
+	p.pending.startRejecting(outcome.Stopping)
 	p.mu.Unlock()
 	select {
-	case <-p.backlog.whenIdle():
+	case <-p.pending.whenIdle():
 		return nil
 	case <-ctx.Done():
 		p.Stop(outcome.Stopping)
@@ -275,6 +275,6 @@ func (p *Proposer) Close() {
 	if first {
 		close(p.closing)
 	}
-	<-p.ended // After this, every started entry has been encoded.
-	p.backlog.abandon()
+	<-p.runDone // After this, every started entry has been encoded.
+	p.pending.abandon()
 }

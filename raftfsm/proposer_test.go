@@ -91,7 +91,7 @@ func TestProposerKeepsEntriesWithinTheirLimits(t *testing.T) {
 	inRig(t, func(l *Limits) { l.MaxInFlight, l.MaxBatchBytes = 1, allocator.MaxCommandLen }, func(r *rig) {
 		r.submitAll(0, 1)
 		synctest.Wait()
-		fit := allocator.MaxCommandLen / (len(big) + entryPrefixLen)
+		fit := allocator.MaxCommandLen / (len(big) + commandPrefixLen)
 		for range 2*fit + 1 {
 			r.submit(big, 0)
 		}
@@ -287,7 +287,9 @@ func TestProposerKeepsSlotsOfAnEarlierTerm(t *testing.T) {
 // TestIDsOfALostHistory has two leaders go on from the same log, as when most replicas came back from old
 // copies of their disks. Else a customer could end a stranger's reservation.
 func TestIDsOfALostHistory(t *testing.T) {
-	newest := func(c *FSMConfig) { c.Format, c.Newest = func() format.Version { return openingFormat }, openingFormat }
+	newest := func(c *FSMConfig) {
+		c.Format, c.Newest = func() format.Version { return firstFormatWithTermStart }, firstFormatWithTermStart
+	}
 	given := make(map[allocator.ReservationID]bool)
 	for term := range uint64(2) {
 		inRigOf(t, newest, nil, func(r *rig) {

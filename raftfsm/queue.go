@@ -16,14 +16,14 @@ const flowCount = 1024
 
 // urgentFlow is the flow of all commands except reserve commands. It has priority, because confirmations,
 // cancellations and transfers free resources, and earlier reservations limit their number.
-const urgent = -1
+const urgentFlow = -1
 
 // flowSeed is random, so that clients cannot choose SKUs that share a flow with a given SKU.
 var flowSeed = maphash.MakeSeed()
 
 func flowOf(sku allocator.SKU) int {
 	if sku == "" {
-		return urgent
+		return urgentFlow
 	}
 	return int(maphash.String(flowSeed, string(sku)) % flowCount)
 }
@@ -31,131 +31,131 @@ func flowOf(sku allocator.SKU) int {
 // fairQueue contains the items that wait for a log entry. Urgent items go first. Reserve commands are in flows that
 // are served round robin, so that high demand for one SKU does not delay other SKUs (stochastic fairness queueing,
 // McKenney 1990). Each flow is first in, first out. The lock of pendingSet guards the queue.
-type queue struct {
-	urgent fifo[*Item]
-	flows  []fifo[*Item] // Allocated when the first reserve command arrives.
-	turns  fifo[int]     // The non-empty flows, in the order in which they are served.
-	n      int
-	bytes  int // The total size of the queued commands.
+type fairQueue struct {
+	urgent      fifo[*Item]
+	flows       []fifo[*Item] // Allocated when the first reserve command arrives.
+	activeFlows fifo[int]     // The non-empty flows, in the order in which they are served.
+	count       int
+	bytes       int // The total size of the queued commands.
 }
 
-func (q *queue) len() int { return q.n }
+func (q *fairQueue) len() int { return q.count }
 
 // push appends an item to its flow.
-func (q *queue) push(it *Item) {
-	q.n++
-	q.bytes += len(it.Command)
-	if it.flow == urgent {
-		q.urgent.push(it)
+func (q *fairQueue) push(item *Item) {
+	q.count++
+	q.bytes += len(item.Command)
+	if item.flow == urgentFlow {
+		q.urgent.push(item)
 		return
 	}
 	if q.flows == nil {
 		q.flows = make([]fifo[*Item], flowCount)
 	}
-	f := &q.flows[it.flow]
+	f := &q.flows[item.flow]
 	if f.len() == 0 {
-		q.turns.push(it.flow)
+		q.activeFlows.push(item.flow)
 	}
-	f.push(it)
+	f.push(item)
 }
 
 // itemsAhead returns an upper bound for the number of items that would be served before an item that is added to a
 // flow now. Those are the urgent items, and one item of every other flow per round.
-func (q *queue) ahead(flow int) int {
-	if flow == urgent || q.flows == nil {
+func (q *fairQueue) itemsAhead(flow int) int {
+	if flow == urgentFlow || q.flows == nil {
 		return q.urgent.len()
 	}
-	own, flows := q.flows[flow].len(), q.turns.len()
+	own, flows := q.flows[flow].len(), q.activeFlows.len()
 	if own == 0 {
 		flows++
 	}
-	return q.urgent.len() + min(q.n-q.urgent.len(), (own+1)*flows-1)
+	return q.urgent.len() + min(q.count-q.urgent.len(), (own+1)*flows-1)
 }
 
 // popBatch removes the items for one entry, up to the limits but at least one if any is ready. It also removes the
 // items past their deadline that it encounters, and returns them separately.
-func (q *queue) pop(l *Limits, now time.Time) (batch, late []*Item) {
+func (q *fairQueue) popBatch(l *Limits, now time.Time) (batch, expired []*Item) {
 	size := 0
-	for q.n > 0 && len(batch) < l.MaxBatchCommands {
-		it := q.first()
-		if it.late(now) {
-			late = append(late, q.shift())
+	for q.count > 0 && len(batch) < l.MaxBatchCommands {
+		item := q.peek()
+		if item.isExpired(now) {
+			expired = append(expired, q.pop())
 			continue
 		}
-		size += entryPrefixLen + len(it.Command)
+		size += commandPrefixLen + len(item.Command)
 		if size > l.MaxBatchBytes && len(batch) > 0 {
 			break
 		}
 		if batch == nil {
-			batch = make([]*Item, 0, min(q.n, l.MaxBatchCommands))
+			batch = make([]*Item, 0, min(q.count, l.MaxBatchCommands))
 		}
-		batch = append(batch, q.shift())
+		batch = append(batch, q.pop())
 	}
-	return batch, late
+	return batch, expired
 }
 
 // peek returns the next item without removing it. The queue must not be empty.
-func (q *queue) first() *Item {
+func (q *fairQueue) peek() *Item {
 	if q.urgent.len() > 0 {
-		return q.urgent.first()
+		return q.urgent.peek()
 	}
-	return q.flows[q.turns.first()].first()
+	return q.flows[q.activeFlows.peek()].peek()
 }
 
 // pop removes and returns the next item. The item's flow moves to the end of the round.
-func (q *queue) shift() (it *Item) {
+func (q *fairQueue) pop() (item *Item) {
 	if q.urgent.len() > 0 {
-		it = q.urgent.shift()
+		item = q.urgent.pop()
 	} else {
-		flow := q.turns.shift()
-		it = q.flows[flow].shift()
+		flow := q.activeFlows.pop()
+		item = q.flows[flow].pop()
 		if q.flows[flow].len() > 0 {
-			q.turns.push(flow)
+			q.activeFlows.push(flow)
 		}
 	}
-	q.n--
-	q.bytes -= len(it.Command)
-	return it
+	q.count--
+	q.bytes -= len(item.Command)
+	return item
 }
 
 // removeExpired removes and returns the items that are past their deadline. It also returns the earliest deadline
 // of the remaining items, or zero if none has a deadline.
-func (q *queue) expire(now time.Time) (late []*Item, earliest time.Time) {
-	keep := func(it *Item) bool {
-		if it.late(now) {
-			late = append(late, it)
-			q.n--
-			q.bytes -= len(it.Command)
+func (q *fairQueue) removeExpired(now time.Time) (expired []*Item, earliest time.Time) {
+	keep := func(item *Item) bool {
+		if item.isExpired(now) {
+			expired = append(expired, item)
+			q.count--
+			q.bytes -= len(item.Command)
 			return false
 		}
-		earliest = earlier(earliest, it.Deadline)
+		earliest = earlierDeadline(earliest, item.Deadline)
 		return true
 	}
 	q.urgent.filter(keep)
-	q.turns.filter(func(flow int) bool {
+	q.activeFlows.filter(func(flow int) bool {
 		q.flows[flow].filter(keep)
 		return q.flows[flow].len() > 0
 	})
-	return late, earliest
+	return expired, earliest
 }
 
 // drain removes and returns all items.
-func (q *queue) drain() []*Item {
-	all := make([]*Item, 0, q.n)
-	for q.n > 0 {
-		all = append(all, q.shift())
+func (q *fairQueue) drain() []*Item {
+	all := make([]*Item, 0, q.count)
+	for q.count > 0 {
+		all = append(all, q.pop())
 	}
-	*q = queue{}
+	*q = fairQueue{}
 	return all
 }
 
 // isExpired reports whether the item's deadline has passed.
-func (it *Item) late(now time.Time) bool {
-	return !it.Deadline.IsZero() && !now.Before(it.Deadline)
+func (item *Item) isExpired(now time.Time) bool {
+	return !item.Deadline.IsZero() && !now.Before(item.Deadline)
 }
 
 // earlierDeadline returns the earlier of two deadlines. A zero time stands for no deadline.
-func earlier(a, b time.Time) time.Time {
+func earlierDeadline(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
 	}
@@ -164,7 +164,7 @@ func earlier(a, b time.Time) time.Time {
 
 // maxIdleFIFOCap is the largest capacity that an empty fifo keeps, so that a flow that was once long releases its
 // memory.
-const fifoKept = 1024
+const maxIdleFIFOCap = 1024
 
 // fifo is a queue in a slice. It clears removed items for the garbage collector.
 type fifo[T any] struct {
@@ -174,7 +174,7 @@ type fifo[T any] struct {
 
 func (f *fifo[T]) len() int { return len(f.items) - f.head }
 
-func (f *fifo[T]) first() T { return f.items[f.head] }
+func (f *fifo[T]) peek() T { return f.items[f.head] }
 
 func (f *fifo[T]) push(v T) {
 	// Compact only if more than half of the array is free. Otherwise every push could move all items.
@@ -184,14 +184,14 @@ func (f *fifo[T]) push(v T) {
 	f.items = append(f.items, v)
 }
 
-func (f *fifo[T]) shift() T {
+func (f *fifo[T]) pop() T {
 	var none T
 	v := f.items[f.head]
 	f.items[f.head] = none
 	f.head++
 	if f.head == len(f.items) {
 		f.items, f.head = f.items[:0], 0
-		if cap(f.items) > fifoKept {
+		if cap(f.items) > maxIdleFIFOCap {
 			f.items = nil
 		}
 	}
@@ -218,18 +218,18 @@ func (f *fifo[T]) compact() {
 }
 
 // previewPool provides reusable memory for decoding commands.
-var previews = sync.Pool{New: func() any { return new(ledger.Preview) }}
+var previewPool = sync.Pool{New: func() any { return new(ledger.Preview) }}
 
 // inspect sets the item's flow, or marks the item as invalid if its command must not enter the log. A malformed
 // command would stop every replica that applies it. So would a VerifyStateHash with a wrong hash, and therefore
 // only the proposer itself may create that command.
-func (it *Item) inspect() {
-	preview := previews.Get().(*ledger.Preview)
-	defer previews.Put(preview)
-	sku, err := preview.Inspect(it.Command)
-	if err != nil || allocator.Kind(it.Command[0]) == allocator.KindAudit {
-		it.refused = outcome.Invalid
+func (item *Item) inspect() {
+	preview := previewPool.Get().(*ledger.Preview)
+	defer previewPool.Put(preview)
+	sku, err := preview.Inspect(item.Command)
+	if err != nil || allocator.Kind(item.Command[0]) == allocator.KindAudit {
+		item.rejectReason = outcome.Invalid
 		return
 	}
-	it.flow = flowOf(sku)
+	item.flow = flowOf(sku)
 }

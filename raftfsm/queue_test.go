@@ -16,7 +16,7 @@ func TestQueueAgainstAModel(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 6))
 	limits := Limits{MaxBatchCommands: 7, MaxBatchBytes: 60}
 	now := time.Now()
-	var q queue
+	var q fairQueue
 	var model modelQueue
 	for range 20_000 {
 		switch kind := random.IntN(20); {
@@ -30,14 +30,14 @@ func TestQueueAgainstAModel(t *testing.T) {
 		case kind < 16:
 			now = now.Add(time.Duration(random.IntN(50)) * time.Millisecond)
 			wantBatch, wantLate := model.pop(&limits, now)
-			batch, late := q.pop(&limits, now)
+			batch, late := q.popBatch(&limits, now)
 			if !slices.Equal(batch, wantBatch) || !slices.Equal(late, wantLate) {
 				t.Fatalf("popped %d and %d late, want %d and %d", len(batch), len(late), len(wantBatch), len(wantLate))
 			}
 		case kind < 19:
 			now = now.Add(time.Duration(random.IntN(50)) * time.Millisecond)
 			wantLate, wantEarliest := model.expire(now)
-			late, earliest := q.expire(now)
+			late, earliest := q.removeExpired(now)
 			if !slices.Equal(late, wantLate) || !earliest.Equal(wantEarliest) {
 				t.Fatalf("expired %d with %v next, want %d with %v", len(late), earliest, len(wantLate), wantEarliest)
 			}
@@ -50,8 +50,8 @@ func TestQueueAgainstAModel(t *testing.T) {
 		if q.len() != n || q.bytes != bytes {
 			t.Fatalf("the queue says %d items with %d bytes, it has %d with %d", q.len(), q.bytes, n, bytes)
 		}
-		for flow := urgent; flow < 4; flow++ {
-			if got, want := q.ahead(flow), model.ahead(flow); got != want {
+		for flow := urgentFlow; flow < 4; flow++ {
+			if got, want := q.itemsAhead(flow), model.ahead(flow); got != want {
 				t.Fatalf("%d are said to be ahead of the next item of flow %d, there are %d", got, flow, want)
 			}
 		}
@@ -65,7 +65,7 @@ type modelQueue struct {
 }
 
 func (m *modelQueue) push(it *Item) {
-	if it.flow == urgent {
+	if it.flow == urgentFlow {
 		m.urgent = append(m.urgent, it)
 		return
 	}
@@ -94,7 +94,7 @@ func (m *modelQueue) take() *Item {
 	list := m.next()
 	it := (*list)[0]
 	*list = (*list)[1:]
-	if it.flow != urgent {
+	if it.flow != urgentFlow {
 		rest := m.flows[0]
 		m.flows = m.flows[1:]
 		if len(rest) > 0 {
@@ -108,11 +108,11 @@ func (m *modelQueue) pop(l *Limits, now time.Time) (batch, late []*Item) {
 	size := 0
 	for m.next() != nil && len(batch) < l.MaxBatchCommands {
 		it := (*m.next())[0]
-		if it.late(now) {
+		if it.isExpired(now) {
 			late = append(late, m.take())
 			continue
 		}
-		if size += len(it.Command) + entryPrefixLen; size > l.MaxBatchBytes && len(batch) > 0 {
+		if size += len(it.Command) + commandPrefixLen; size > l.MaxBatchBytes && len(batch) > 0 {
 			break
 		}
 		batch = append(batch, m.take())
@@ -123,7 +123,7 @@ func (m *modelQueue) pop(l *Limits, now time.Time) (batch, late []*Item) {
 func (m *modelQueue) expire(now time.Time) (late []*Item, earliest time.Time) {
 	filter := func(list []*Item) (rest []*Item) {
 		for _, it := range list {
-			if it.late(now) {
+			if it.isExpired(now) {
 				late = append(late, it)
 				continue
 			}
@@ -164,7 +164,7 @@ func (m *modelQueue) sizes() (n, bytes int) {
 // ahead is the most items before the next one of a flow: one item of every other
 // flow in each turn until its own.
 func (m *modelQueue) ahead(flow int) int {
-	if flow == urgent {
+	if flow == urgentFlow {
 		return len(m.urgent)
 	}
 	n, _ := m.sizes()
@@ -185,15 +185,15 @@ func (m *modelQueue) ahead(flow int) int {
 func TestAheadIsABound(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 8))
 	for range 500 {
-		var q queue
+		var q fairQueue
 		for range random.IntN(60) {
 			q.push(&Item{flow: random.IntN(6) - 1})
 		}
 		mine := &Item{flow: random.IntN(6) - 1}
-		bound := q.ahead(mine.flow)
+		bound := q.itemsAhead(mine.flow)
 		q.push(mine)
 		before := 0
-		for q.shift() != mine {
+		for q.pop() != mine {
 			before++
 		}
 		if before > bound {
@@ -203,11 +203,11 @@ func TestAheadIsABound(t *testing.T) {
 }
 
 func TestQueueLetsGoOfWhatItGaveAway(t *testing.T) {
-	var q queue
+	var q fairQueue
 	for range 100 {
 		q.push(&Item{flow: 3})
 	}
-	q.pop(&Limits{MaxBatchCommands: 60, MaxBatchBytes: 1 << 20}, time.Now())
+	q.popBatch(&Limits{MaxBatchCommands: 60, MaxBatchBytes: 1 << 20}, time.Now())
 	q.push(&Item{flow: 3})
 	f := &q.flows[3]
 	for i, it := range f.items[:cap(f.items)] {
@@ -229,7 +229,7 @@ func TestFlows(t *testing.T) {
 	inspect := func(command []byte) (flow int, ok bool) {
 		it := Item{Command: command}
 		it.inspect()
-		return it.flow, it.refused == outcome.None
+		return it.flow, it.rejectReason == outcome.None
 	}
 	a, ok := inspect(reserveOf("a", "b"))
 	again, _ := inspect(reserveOf("a"))
@@ -239,7 +239,7 @@ func TestFlows(t *testing.T) {
 	for _, c := range []allocator.Command{
 		&allocator.Confirm{ID: allocator.ReservationID{Seq: 1}}, &allocator.Cancel{ID: allocator.ReservationID{Seq: 1}}, &allocator.TransferAck{To: 1, Through: 1},
 	} {
-		if flow, ok := inspect(c.AppendTo(nil)); !ok || flow != urgent {
+		if flow, ok := inspect(c.AppendTo(nil)); !ok || flow != urgentFlow {
 			t.Errorf("%T has flow %d, %v", c, flow, ok)
 		}
 	}

@@ -41,9 +41,9 @@ const (
 const (
 	// restorePartSize is the size of one part. It is small enough for a replica's in-memory cache of entries, and
 	// for heartbeats to be sent between parts.
-	restorePart = 64 << 10
+	restorePartSize = 64 << 10
 	// maxPartsInFlight is the number of parts that are proposed at a time, so that they share fsyncs.
-	restoreWindow = 16
+	maxPartsInFlight = 16
 )
 
 // Errors of a ShardRestore.
@@ -53,7 +53,7 @@ var (
 	// ErrRestoreReplaced means that a restore of another backup has started in the shard.
 	ErrRestoreReplaced = errors.New("another restore has started")
 	// errRestoring is the state machine's response to commands while the shard is being restored.
-	errClosed = errors.New("the shard is being restored")
+	errRestoring = errors.New("the shard is being restored")
 )
 
 // ShardRestore restores a backup into one shard through that shard's leader. Call CloseShard, Load and OpenShard in
@@ -74,26 +74,26 @@ type RestoreState struct {
 }
 
 // CloseShard stops the shard from applying commands. It returns ErrShardNotEmpty if a restore would destroy data.
-func (r Restore) Close() error { return r.do(stepClose) }
+func (r Restore) Close() error { return r.runStep(stepClose) }
 
 // Load replaces the shard's state with a snapshot in the format of WriteCompressedSnapshot.
 func (r Restore) Load(snapshot io.Reader) error {
-	var under []raft.ApplyFuture
+	var inFlight []raft.ApplyFuture
 	for part := uint32(0); ; part++ {
-		b := make([]byte, restorePart)
+		b := make([]byte, restorePartSize)
 		n, err := io.ReadFull(snapshot, b)
 		if n > 0 {
-			under = append(under, r.send(stepPart, part, b[:n]))
+			inFlight = append(inFlight, r.proposeStep(stepPart, part, b[:n]))
 		}
 		ended := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
-		for len(under) > 0 && (err != nil || len(under) == restoreWindow) {
-			if err := stepDone(under[0]); err != nil {
+		for len(inFlight) > 0 && (err != nil || len(inFlight) == maxPartsInFlight) {
+			if err := awaitStep(inFlight[0]); err != nil {
 				return err
 			}
-			under = under[1:]
+			inFlight = inFlight[1:]
 		}
 		if ended {
-			return stepDone(r.send(stepLoad, 0, binary.LittleEndian.AppendUint64(nil, uint64(r.Now))))
+			return awaitStep(r.proposeStep(stepLoad, 0, binary.LittleEndian.AppendUint64(nil, uint64(r.Now))))
 		}
 		if err != nil {
 			return fmt.Errorf("read the snapshot: %w", err)
@@ -102,12 +102,12 @@ func (r Restore) Load(snapshot io.Reader) error {
 }
 
 // OpenShard makes the shard apply commands again.
-func (r Restore) Open() error { return r.do(stepOpen) }
+func (r Restore) Open() error { return r.runStep(stepOpen) }
 
-func (r Restore) do(step byte) error { return stepDone(r.send(step, 0, nil)) }
+func (r Restore) runStep(step byte) error { return awaitStep(r.proposeStep(step, 0, nil)) }
 
-func (r Restore) send(step byte, part uint32, content []byte) raft.ApplyFuture {
-	b := appendHead(make([]byte, 0, restoreHeaderLen+len(content)), kindRestore, r.Format)
+func (r Restore) proposeStep(step byte, part uint32, content []byte) raft.ApplyFuture {
+	b := appendEntryHeader(make([]byte, 0, restoreHeaderLen+len(content)), kindRestore, r.Format)
 	b = append(b, step)
 	b = binary.LittleEndian.AppendUint64(b, r.Number)
 	b = binary.LittleEndian.AppendUint32(b, part)
@@ -117,65 +117,65 @@ func (r Restore) send(step byte, part uint32, content []byte) raft.ApplyFuture {
 
 // awaitStep waits until a restore entry has been applied, and returns the step's error. After a Raft error, the
 // outcome may be unknown.
-func stepDone(f raft.ApplyFuture) error {
+func awaitStep(f raft.ApplyFuture) error {
 	if err := f.Error(); err != nil {
 		return err
 	}
-	answer, ok := f.Response().(stepAnswer)
+	result, ok := f.Response().(restoreStepResult)
 	if !ok {
 		return errNoResult
 	}
-	return answer.err
+	return result.err
 }
 
 // restoreStepResult is the state machine's response to a restore entry.
-type stepAnswer struct{ err error }
+type restoreStepResult struct{ err error }
 
 // IsRestoring reports whether the shard is closed for a restore.
-func (f *FSM) Restoring() bool { return f.closed.Load() }
+func (f *FSM) Restoring() bool { return f.closedForRestore.Load() }
 
 // RestoreState returns the progress of the shard's current restore.
 func (f *FSM) RestoreState() RestoreState {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return RestoreState{Empty: empty(f.state), Number: f.restoring.number, Loaded: f.restoring.loaded}
+	return RestoreState{Empty: isEmpty(f.state), Number: f.restore.backupID, Loaded: f.restore.loaded}
 }
 
 // applyRestore applies a restore entry that checkEntry has verified. A rejected step is reported in the result. An
 // error means that the entry is malformed despite its valid checksum. The caller holds mu.
-func (f *FSM) applyRestore(b []byte) (stepAnswer, error) {
+func (f *FSM) applyRestore(b []byte) (restoreStepResult, error) {
 	if len(b) < restoreHeaderLen {
-		return stepAnswer{}, fmt.Errorf("%w: %d bytes is shorter than the %d-byte header",
+		return restoreStepResult{}, fmt.Errorf("%w: %d bytes is shorter than the %d-byte header",
 			ErrEntryDamaged, len(b), restoreHeaderLen)
 	}
-	number, part := binary.LittleEndian.Uint64(b[7:]), binary.LittleEndian.Uint32(b[15:])
-	state, err := f.restoring.step(f.state, b[6], number, part, b[restoreHeaderLen:])
+	backupID, part := binary.LittleEndian.Uint64(b[7:]), binary.LittleEndian.Uint32(b[15:])
+	state, err := f.restore.applyStep(f.state, b[6], backupID, part, b[restoreHeaderLen:])
 	if err == nil {
 		f.state = state
-		f.split()
+		f.syncActiveShards()
 		f.cfg.Clock.Observe(state.Now(), false)
 	}
-	f.closed.Store(f.restoring.number != 0)
-	return stepAnswer{err}, nil
+	f.closedForRestore.Store(f.restore.backupID != 0)
+	return restoreStepResult{err}, nil
 }
 
 // activeRestore is the state of a restore in progress. The zero value means that there is none. The ledger is empty
 // until the snapshot is loaded.
-type restoring struct {
-	number uint64
-	parts  [][]byte
-	loaded bool
+type activeRestore struct {
+	backupID uint64
+	parts    [][]byte
+	loaded   bool
 }
 
 // applyStep performs one step of a restore, and returns the shard's resulting state.
-func (r *restoring) step(state *ledger.State, step byte, number uint64, part uint32, content []byte) (*ledger.State, error) {
+func (r *activeRestore) applyStep(state *ledger.State, step byte, backupID uint64, part uint32, content []byte) (*ledger.State, error) {
 	if step == stepClose {
-		return r.begin(state, number)
+		return r.begin(state, backupID)
 	}
 	switch {
-	case step == stepOpen && r.number == 0:
+	case step == stepOpen && r.backupID == 0:
 		return state, nil // The shard is already open, so this is a retry.
-	case r.number != number:
+	case r.backupID != backupID:
 		return nil, ErrRestoreReplaced
 	}
 	switch step {
@@ -191,7 +191,7 @@ func (r *restoring) step(state *ledger.State, step byte, number uint64, part uin
 		}
 		return r.load(state, allocator.Millis(binary.LittleEndian.Uint64(content)))
 	case stepOpen:
-		*r = restoring{}
+		*r = activeRestore{}
 	default:
 		return nil, fmt.Errorf("unknown restore step %d", step)
 	}
@@ -200,19 +200,19 @@ func (r *restoring) step(state *ledger.State, step byte, number uint64, part uin
 
 // begin starts a restore and returns an empty state. If the same backup is already loaded, it keeps that state
 // instead.
-func (r *restoring) begin(state *ledger.State, number uint64) (*ledger.State, error) {
+func (r *activeRestore) begin(state *ledger.State, backupID uint64) (*ledger.State, error) {
 	switch {
-	case r.number == 0 && !empty(state):
+	case r.backupID == 0 && !isEmpty(state):
 		return nil, ErrNotEmpty
-	case r.number == number && r.loaded:
+	case r.backupID == backupID && r.loaded:
 		return state, nil
 	}
-	*r = restoring{number: number}
+	*r = activeRestore{backupID: backupID}
 	return ledger.New(state.Config())
 }
 
 // load decodes the received parts and returns the restored state.
-func (r *restoring) load(old *ledger.State, at allocator.Millis) (*ledger.State, error) {
+func (r *activeRestore) load(old *ledger.State, at allocator.Millis) (*ledger.State, error) {
 	parts := make([]io.Reader, len(r.parts))
 	for i, part := range r.parts {
 		parts[i] = bytes.NewReader(part)
@@ -231,7 +231,7 @@ func (r *restoring) load(old *ledger.State, at allocator.Millis) (*ledger.State,
 }
 
 // isEmpty reports whether a state has no SKUs and no records, so that replacing it loses nothing.
-func empty(state *ledger.State) bool {
+func isEmpty(state *ledger.State) bool {
 	stats := state.Stats()
 	return stats.SKUs == 0 && stats.Records == 0
 }

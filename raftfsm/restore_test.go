@@ -21,7 +21,7 @@ func backupOf(t *testing.T, m *machine) []byte {
 	header, view := m.Freeze()
 	var all, snapshot bytes.Buffer
 	b, err := NewBackupWriter(&all, BackupHeader{
-		Format: header.Format, Number: 7, HashSecret: make([]byte, secretLen), RetentionMS: int64(allocator.DefaultRetention),
+		Format: header.Format, Number: 7, HashSecret: make([]byte, hashSecretLen), RetentionMS: int64(allocator.DefaultRetention),
 		Shards: []BackupOfOne{{header.Stamp, view.Vector()}},
 	})
 	for _, step := range []func() error{

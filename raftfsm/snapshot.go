@@ -44,30 +44,30 @@ import (
 // detected. The meta record comes first if there is one, followed by the terms. The end frame's payload is the number of
 // preceding frames (8 bytes) and of their payload bytes (8 bytes). Nothing follows the end frame.
 const (
-	snapshotMagic       = "STKDSNAP"
-	snapshotFixedLen    = 16
-	snapshotChecksumAt  = 12
-	snapshotClusterIDAt = 42
+	snapshotMagic           = "STKDSNAP"
+	snapshotFixedLen        = 16
+	snapshotChecksumOffset  = 12
+	snapshotClusterIDOffset = 42
 
 	// maxSnapshotHeaderLen limits the header in every format, because a reader must use the header's length before
 	// it can verify the checksum.
-	maxHeader = 512
+	maxSnapshotHeaderLen = 512
 
 	// MaxClusterIDLen limits the length of the cluster ID in a snapshot. A UUID takes 36 bytes.
 	MaxClusterIDLen = 64
 
 	// maxFramePayload limits a reader's memory, and how much it reads before it detects corruption.
-	maxFrame       = 1 << 20
-	frameHeaderLen = 9
-	frameData      = 1
-	frameEnd       = 2
-	frameRecord    = 3
-	frameTerms     = 4
-	endPayloadLen  = 16
+	maxFramePayload     = 1 << 20
+	frameHeaderLen      = 9
+	frameKindData       = 1
+	frameKindEnd        = 2
+	frameKindMetaRecord = 3
+	frameKindTerms      = 4
+	endPayloadLen       = 16
 
 	// writtenFramePayload is the payload size of the data frames that this release writes. It is large enough to
 	// need few writes, and small enough to buffer one frame per replica.
-	writeFrame = 256 << 10
+	writtenFramePayload = 256 << 10
 )
 
 // ErrSnapshotDamaged means that a snapshot is corrupt or incomplete. It is wrapped with the offset and the reason.
@@ -88,7 +88,7 @@ type SnapshotHeader struct {
 // WriteSnapshot writes a snapshot of view and returns its size. It does not
 // close w.
 func WriteSnapshot(w io.Writer, h SnapshotHeader, view *ledger.View) (int64, error) {
-	header, err := encodeHeader(h)
+	header, err := encodeSnapshotHeader(h)
 	if err != nil {
 		return 0, err
 	}
@@ -97,12 +97,12 @@ func WriteSnapshot(w io.Writer, h SnapshotHeader, view *ledger.View) (int64, err
 	}
 	fw := newFrameWriter(w)
 	if h.Record.Revision > 0 {
-		if err := fw.record(h.Record); err != nil {
+		if err := fw.writeMetaRecord(h.Record); err != nil {
 			return 0, fmt.Errorf("write snapshot: %w", err)
 		}
 	}
-	if len(h.Terms) > 0 && h.Format >= termsFormat {
-		if err := fw.terms(h.Terms); err != nil {
+	if len(h.Terms) > 0 && h.Format >= firstFormatWithTerms {
+		if err := fw.writeTerms(h.Terms); err != nil {
 			return 0, fmt.Errorf("write snapshot: %w", err)
 		}
 	}
@@ -124,8 +124,8 @@ func ReadSnapshot(r io.Reader) (SnapshotHeader, *ledger.State, error) {
 
 // readSnapshot implements ReadSnapshot for a release that knows the formats up to newest.
 func readSnapshot(r io.Reader, newest format.Version) (SnapshotHeader, *ledger.State, error) {
-	src := &source{r: r}
-	h, err := readHeader(src, newest)
+	src := &offsetReader{r: r}
+	h, err := readSnapshotHeader(src, newest)
 	if err != nil {
 		return SnapshotHeader{}, nil, err
 	}
@@ -144,7 +144,7 @@ func readSnapshot(r io.Reader, newest format.Version) (SnapshotHeader, *ledger.S
 		return SnapshotHeader{}, nil, fmt.Errorf("%w: the header has timestamp %d, but the state has %d",
 			ErrSnapshotDamaged, h.Stamp, state.Now())
 	}
-	h.Record, h.Terms = frames.record, frames.terms
+	h.Record, h.Terms = frames.metaRecord, frames.terms
 	return h, state, nil
 }
 
@@ -152,12 +152,12 @@ func readSnapshot(r io.Reader, newest format.Version) (SnapshotHeader, *ledger.S
 // whole snapshot from its start, even after an error.
 func PeekSnapshot(r io.Reader) (SnapshotHeader, io.Reader, error) {
 	var read bytes.Buffer
-	src := &source{r: io.TeeReader(r, &read)}
-	h, err := readHeader(src, format.Newest)
+	src := &offsetReader{r: io.TeeReader(r, &read)}
+	h, err := readSnapshotHeader(src, format.Newest)
 	if err == nil {
 		frames := &frameReader{src: src}
 		err = frames.fill()
-		h.Record, h.Terms = frames.record, frames.terms
+		h.Record, h.Terms = frames.metaRecord, frames.terms
 	}
 	return h, io.MultiReader(&read, r), err
 }
@@ -165,20 +165,20 @@ func PeekSnapshot(r io.Reader) (SnapshotHeader, io.Reader, error) {
 // VerifySnapshot reads a whole snapshot and verifies its checksums. Unlike ReadSnapshot, it does not decode the
 // state, so it needs little memory and checks no invariants. It returns the same kinds of errors as ReadSnapshot.
 func VerifySnapshot(r io.Reader) (SnapshotHeader, error) {
-	src := &source{r: r}
-	h, err := readHeader(src, format.Newest)
+	src := &offsetReader{r: r}
+	h, err := readSnapshotHeader(src, format.Newest)
 	if err == nil {
 		_, err = io.Copy(io.Discard, &frameReader{src: src})
 	}
 	return h, err
 }
 
-func encodeHeader(h SnapshotHeader) ([]byte, error) {
+func encodeSnapshotHeader(h SnapshotHeader) ([]byte, error) {
 	if h.ClusterID == "" || len(h.ClusterID) > MaxClusterIDLen {
 		return nil, fmt.Errorf("write snapshot header: cluster ID has %d bytes, must have 1 to %d",
 			len(h.ClusterID), MaxClusterIDLen)
 	}
-	size := snapshotClusterIDAt + 1 + len(h.ClusterID)
+	size := snapshotClusterIDOffset + 1 + len(h.ClusterID)
 	b := make([]byte, 0, size)
 	b = append(b, snapshotMagic...)
 	b = binary.LittleEndian.AppendUint16(b, uint16(h.Format))
@@ -190,20 +190,20 @@ func encodeHeader(h SnapshotHeader) ([]byte, error) {
 	b = binary.LittleEndian.AppendUint64(b, uint64(h.Stamp))
 	b = append(b, byte(len(h.ClusterID)))
 	b = append(b, h.ClusterID...)
-	binary.LittleEndian.PutUint32(b[snapshotChecksumAt:], headerChecksum(b))
+	binary.LittleEndian.PutUint32(b[snapshotChecksumOffset:], headerChecksum(b))
 	return b, nil
 }
 
 func headerChecksum(b []byte) uint32 {
-	sum := crc32.Update(0, castagnoli, b[:snapshotChecksumAt])
+	sum := crc32.Update(0, castagnoli, b[:snapshotChecksumOffset])
 	return crc32.Update(sum, castagnoli, b[snapshotFixedLen:])
 }
 
 // readSnapshotHeader reads and verifies the header of a snapshot.
-func readHeader(src *source, newest format.Version) (SnapshotHeader, error) {
-	var buf [maxHeader]byte
+func readSnapshotHeader(src *offsetReader, newest format.Version) (SnapshotHeader, error) {
+	var buf [maxSnapshotHeaderLen]byte
 	fixed := buf[:snapshotFixedLen]
-	if err := src.full(fixed, "header"); err != nil {
+	if err := src.readFull(fixed, "header"); err != nil {
 		return SnapshotHeader{}, err
 	}
 	if string(fixed[:len(snapshotMagic)]) != snapshotMagic {
@@ -211,21 +211,21 @@ func readHeader(src *source, newest format.Version) (SnapshotHeader, error) {
 			ErrSnapshotDamaged, fixed[:len(snapshotMagic)], snapshotMagic)
 	}
 	size := int(binary.LittleEndian.Uint16(fixed[10:]))
-	if size < snapshotFixedLen || size > maxHeader {
+	if size < snapshotFixedLen || size > maxSnapshotHeaderLen {
 		return SnapshotHeader{}, fmt.Errorf("%w: at byte 10: invalid header length %d", ErrSnapshotDamaged, size)
 	}
-	if err := src.full(buf[snapshotFixedLen:size], "header"); err != nil {
+	if err := src.readFull(buf[snapshotFixedLen:size], "header"); err != nil {
 		return SnapshotHeader{}, err
 	}
 	b := buf[:size]
-	if want, got := binary.LittleEndian.Uint32(b[snapshotChecksumAt:]), headerChecksum(b); want != got {
+	if want, got := binary.LittleEndian.Uint32(b[snapshotChecksumOffset:]), headerChecksum(b); want != got {
 		return SnapshotHeader{}, fmt.Errorf("%w: at byte %d: header checksum is %08x, computed %08x",
-			ErrSnapshotDamaged, snapshotChecksumAt, want, got)
+			ErrSnapshotDamaged, snapshotChecksumOffset, want, got)
 	}
 	if err := snapshotFormat(b).Check(newest); err != nil {
 		return SnapshotHeader{}, err
 	}
-	return decodeHeader(b)
+	return decodeSnapshotHeader(b)
 }
 
 // snapshotFormat returns the format number in an encoded snapshot header.
@@ -234,14 +234,14 @@ func snapshotFormat(header []byte) format.Version {
 }
 
 // decodeSnapshotHeader decodes a header whose format and checksum have been verified.
-func decodeHeader(b []byte) (SnapshotHeader, error) {
-	if len(b) <= snapshotClusterIDAt {
+func decodeSnapshotHeader(b []byte) (SnapshotHeader, error) {
+	if len(b) <= snapshotClusterIDOffset {
 		return SnapshotHeader{}, fmt.Errorf("%w: at byte 10: invalid header length %d", ErrSnapshotDamaged, len(b))
 	}
-	id := b[snapshotClusterIDAt+1:]
-	if n := int(b[snapshotClusterIDAt]); n != len(id) || n == 0 || n > MaxClusterIDLen {
+	id := b[snapshotClusterIDOffset+1:]
+	if n := int(b[snapshotClusterIDOffset]); n != len(id) || n == 0 || n > MaxClusterIDLen {
 		return SnapshotHeader{}, fmt.Errorf("%w: at byte %d: cluster ID declares %d bytes, but the header has %d",
-			ErrSnapshotDamaged, snapshotClusterIDAt, n, len(id))
+			ErrSnapshotDamaged, snapshotClusterIDOffset, n, len(id))
 	}
 	return SnapshotHeader{
 		Format:    snapshotFormat(b),

@@ -73,7 +73,7 @@ func resealHeader(snapshot []byte, change func([]byte)) []byte {
 	b := bytes.Clone(snapshot)
 	change(b)
 	size := min(max(snapshotFixedLen, int(binary.LittleEndian.Uint16(b[10:]))), len(b))
-	binary.LittleEndian.PutUint32(b[snapshotChecksumAt:], headerChecksum(b[:size]))
+	binary.LittleEndian.PutUint32(b[snapshotChecksumOffset:], headerChecksum(b[:size]))
 	return b
 }
 
@@ -133,10 +133,10 @@ func TestSnapshotFormat(t *testing.T) {
 		t.Errorf("a newer format: %v", err)
 	}
 	// An unknown layout of the header is another format, not damage.
-	longer := append(bytes.Clone(good[:snapshotFixedLen]), make([]byte, maxHeader-snapshotFixedLen)...)
+	longer := append(bytes.Clone(good[:snapshotFixedLen]), make([]byte, maxSnapshotHeaderLen-snapshotFixedLen)...)
 	longer = resealHeader(longer, func(b []byte) {
 		b[8] = byte(format.Newest) + 1
-		binary.LittleEndian.PutUint16(b[10:], maxHeader)
+		binary.LittleEndian.PutUint16(b[10:], maxSnapshotHeaderLen)
 	})
 	if _, _, err := ReadSnapshot(bytes.NewReader(longer)); !errors.Is(err, format.ErrUnknown) {
 		t.Errorf("a newer format with a longer header: %v", err)
@@ -149,9 +149,9 @@ func TestSnapshotHeaderIsChecked(t *testing.T) {
 	for name, change := range map[string]func([]byte){
 		"shorter than its fixed part":   func(b []byte) { binary.LittleEndian.PutUint16(b[10:], snapshotFixedLen-1) },
 		"without its fields":            func(b []byte) { binary.LittleEndian.PutUint16(b[10:], snapshotFixedLen) },
-		"longer than any":               func(b []byte) { binary.LittleEndian.PutUint16(b[10:], maxHeader+1) },
-		"a cluster id that is too long": func(b []byte) { b[snapshotClusterIDAt]++ },
-		"a cluster id that is shorter":  func(b []byte) { b[snapshotClusterIDAt]-- },
+		"longer than any":               func(b []byte) { binary.LittleEndian.PutUint16(b[10:], maxSnapshotHeaderLen+1) },
+		"a cluster id that is too long": func(b []byte) { b[snapshotClusterIDOffset]++ },
+		"a cluster id that is shorter":  func(b []byte) { b[snapshotClusterIDOffset]-- },
 		"another stamp than the state":  func(b []byte) { b[34]++ },
 	} {
 		_, _, err := ReadSnapshot(bytes.NewReader(resealHeader(good, change)))
@@ -187,7 +187,7 @@ func TestSnapshotDataBehindTheState(t *testing.T) {
 func TestSnapshotFixtures(t *testing.T) {
 	const commands = 8
 	m := sold(t, commands-1)
-	m.record = Record{1, "a record"}
+	m.metaRecord = Record{1, "a record"}
 	m.state.Restored(millis(testEpoch))
 	formattest.Fixtures(t, "snapshot", func() []byte { return snapshotOf(t, m) }, func(t *testing.T, written format.Version, b []byte) {
 		header, state, err := ReadSnapshot(bytes.NewReader(b))
@@ -196,9 +196,9 @@ func TestSnapshotFixtures(t *testing.T) {
 		}
 		want := SnapshotHeader{Format: written, ClusterID: testCluster, Shard: 0, Index: commands, Term: 2, Stamp: millis(testEpoch) + (commands-2)*1000}
 		if written > 1 {
-			want.Record = m.record
+			want.Record = m.metaRecord
 		}
-		if written >= termsFormat {
+		if written >= firstFormatWithTerms {
 			want.Terms = m.Terms()
 		}
 		if !reflect.DeepEqual(header, want) {
@@ -262,7 +262,7 @@ func TestReceiptFixtures(t *testing.T) {
 // Memory limits for reading a snapshot: those of ledger.Restore, and the
 // largest length that a frame may claim, which is read before its checksum is
 // verified.
-const readPerByte, readAlways = 64, 1<<20 + maxFrame + writeFrame
+const readPerByte, readAlways = 64, 1<<20 + maxFramePayload + writtenFramePayload
 
 // Arbitrary input must not make the reader panic or use unlimited memory, even
 // with valid checksums.

@@ -11,10 +11,10 @@ import (
 const maxTerms = 4096
 
 // firstFormatWithTerms is the first format whose snapshots contain the log terms.
-const termsFormat format.Version = 4
+const firstFormatWithTerms format.Version = 4
 
 // termSpanLen is the encoded length of a TermSpan: its three fields in order, with 8 bytes each.
-const spanLen = 24
+const termSpanLen = 24
 
 // LogTerms records in which Raft term each applied log entry was written, oldest first, for up to maxTerms terms.
 // Two logs that have the same term at the same index are identical up to that index. LogTerms therefore shows
@@ -77,8 +77,8 @@ func (t Terms) appendTo(b []byte) []byte {
 }
 
 func decodeTerms(b []byte) Terms {
-	t := make(Terms, 0, len(b)/spanLen)
-	for ; len(b) >= spanLen; b = b[spanLen:] {
+	t := make(Terms, 0, len(b)/termSpanLen)
+	for ; len(b) >= termSpanLen; b = b[termSpanLen:] {
 		t = append(t, Span{
 			Term:  binary.LittleEndian.Uint64(b),
 			First: binary.LittleEndian.Uint64(b[8:]),

@@ -77,7 +77,7 @@ func TestTickAfterTheMachineSlept(t *testing.T) {
 		const hour = time.Hour
 		r.reserveAll(allocator.Millis(hour.Milliseconds()), 1)
 		clock.slept.Add(int64(8 * hour))
-		r.settle(tickCheck)
+		r.settle(tickPollInterval)
 		if r.reserved() != 0 {
 			t.Error("a hold of an hour is there after eight")
 		}
@@ -150,10 +150,10 @@ func TestTickThatFailsIsTriedAgain(t *testing.T) {
 	inRig(t, nil, func(r *rig) {
 		r.reserveAll(1000, 1)
 		r.raft.set(func(f *fakeRaft) { f.refuse = raft.ErrLeadershipTransferInProgress })
-		time.Sleep(time.Second + 10*tickRetry)
+		time.Sleep(time.Second + 10*tickRetryDelay)
 		r.want()
 		r.raft.set(func(f *fakeRaft) { f.refuse = nil })
-		time.Sleep(tickRetry)
+		time.Sleep(tickRetryDelay)
 		r.want(0)
 		r.commit(1)
 		if r.reserved() != 0 {
@@ -184,10 +184,10 @@ func TestTermIsOpenedWithAStamp(t *testing.T) {
 		r.start(1)
 		r.want()
 		r.raft.set(func(f *fakeRaft) { f.refuse = nil })
-		time.Sleep(tickRetry)
+		time.Sleep(tickRetryDelay)
 		r.want(2) // it is tried again, with the time for returns and the rules of facts
 		r.commit(1)
-		if now := r.machine.Progress().Now; now != millis(testEpoch)+allocator.Millis(tickRetry/time.Millisecond) {
+		if now := r.machine.Progress().Now; now != millis(testEpoch)+allocator.Millis(tickRetryDelay/time.Millisecond) {
 			t.Errorf("log time is %d", now)
 		}
 		r.stop()

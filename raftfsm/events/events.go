@@ -45,23 +45,25 @@ const FullPage = 16 << 10
 // Log is a bounded buffer of a replica's most recent events. Only one goroutine may call Add and Reset, which do
 // nothing on a nil Log. Any number of goroutines may read concurrently.
 type Log struct {
-	chunks int // The number of chunks to retain.
+	maxChunks int // The number of chunks to retain.
 
-	mu    sync.Mutex
-	first uint64 // The events of all entries from this index on are retained.
-	next  uint64 // The index after the last applied entry.
-	kept  []chunk
+	mu         sync.Mutex
+	firstIndex uint64 // The events of all entries from this index on are retained.
+	nextIndex  uint64 // The index after the last applied entry.
+	chunks     []chunk
 }
 
 // chunk contains the encoded events of consecutive log entries. It is append-only, so that readers can use its
 // contents without copying them.
 type chunk struct {
-	first   uint64 // The index of the chunk's first entry.
-	entries []byte
+	firstIndex uint64 // The index of the chunk's first entry.
+	entries    []byte
 }
 
 // NewLog returns the event log for a replica that has applied nothing. It retains about size bytes of events.
-func NewLog(size int) *Log { return &Log{chunks: max(2, size/chunkSize), first: 1, next: 1} }
+func NewLog(size int) *Log {
+	return &Log{maxChunks: max(2, size/chunkSize), firstIndex: 1, nextIndex: 1}
+}
 
 // Add records that the entry at an index was applied, and stores a copy of its encoded events.
 func (l *Log) Add(index uint64, events []byte) {
@@ -70,42 +72,42 @@ func (l *Log) Add(index uint64, events []byte) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.next = index + 1
+	l.nextIndex = index + 1
 	if len(events) == 0 {
 		return
 	}
-	size := entryHeader + len(events)
-	if n := len(l.kept); n == 0 || cap(l.kept[n-1].entries)-len(l.kept[n-1].entries) < size {
-		if n == l.chunks {
-			l.first = l.kept[1].first
-			l.kept = slices.Delete(l.kept, 0, 1)
+	size := entryHeaderLen + len(events)
+	if n := len(l.chunks); n == 0 || cap(l.chunks[n-1].entries)-len(l.chunks[n-1].entries) < size {
+		if n == l.maxChunks {
+			l.firstIndex = l.chunks[1].firstIndex
+			l.chunks = slices.Delete(l.chunks, 0, 1)
 		}
-		l.kept = append(l.kept, chunk{index, make([]byte, 0, max(size, chunkSize))})
+		l.chunks = append(l.chunks, chunk{index, make([]byte, 0, max(size, chunkSize))})
 	}
-	last := &l.kept[len(l.kept)-1]
+	last := &l.chunks[len(l.chunks)-1]
 	last.entries = AppendEntry(last.entries, Position{Index: index}, events)
 	for buyer := range allocator.ErasedBuyers(events) {
-		l.forget(buyer)
+		l.eraseBuyer(buyer)
 	}
 }
 
 // eraseBuyer removes a buyer ID from all retained events, so that later readers do not receive it. The caller holds
 // mu.
-func (l *Log) forget(buyer string) {
-	for i, c := range l.kept {
+func (l *Log) eraseBuyer(buyer string) {
+	for i, c := range l.chunks {
 		if !bytes.Contains(c.entries, []byte(buyer)) {
 			continue
 		}
 		entries := make([]byte, 0, cap(c.entries)) // Readers may still be using the old slice.
 		for rest := c.entries; len(rest) > 0; {
-			end := entryHeader + binary.LittleEndian.Uint32(rest[12:])
-			start := len(entries) + entryHeader
-			entries = append(entries, rest[:entryHeader]...)
-			entries = allocator.EventsWithout(entries, rest[entryHeader:end], buyer)
+			end := entryHeaderLen + binary.LittleEndian.Uint32(rest[12:])
+			start := len(entries) + entryHeaderLen
+			entries = append(entries, rest[:entryHeaderLen]...)
+			entries = allocator.EventsWithout(entries, rest[entryHeaderLen:end], buyer)
 			binary.LittleEndian.PutUint32(entries[start-4:], uint32(len(entries)-start))
 			rest = rest[end:]
 		}
-		l.kept[i].entries = entries
+		l.chunks[i].entries = entries
 	}
 }
 
@@ -117,9 +119,9 @@ func (l *Log) Reset(next uint64) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.first = next
-	l.next = next
-	l.kept = nil
+	l.firstIndex = next
+	l.nextIndex = next
+	l.chunks = nil
 }
 
 // EntriesFrom returns a page of encoded entries starting at a position, and the position after them. Pass the
@@ -132,38 +134,38 @@ func (l *Log) From(at Position) (entries []byte, next Position, err error) {
 	defer l.mu.Unlock()
 	switch {
 	case at == Now:
-		return nil, Position{Index: l.next}, nil
-	case at.Index < l.first:
-		return nil, Position{Index: l.first}, ErrGone
-	case at.Index >= l.next:
+		return nil, Position{Index: l.nextIndex}, nil
+	case at.Index < l.firstIndex:
+		return nil, Position{Index: l.firstIndex}, ErrGone
+	case at.Index >= l.nextIndex:
 		return nil, at, nil
 	}
-	later := sort.Search(len(l.kept), func(i int) bool { return l.kept[i].first > at.Index })
-	for i := max(0, later-1); i < len(l.kept); i++ {
+	later := sort.Search(len(l.chunks), func(i int) bool { return l.chunks[i].firstIndex > at.Index })
+	for i := max(0, later-1); i < len(l.chunks); i++ {
 		if len(entries) >= FullPage {
-			return entries, Position{Index: l.kept[i].first}, nil
+			return entries, Position{Index: l.chunks[i].firstIndex}, nil
 		}
-		more := skip(l.kept[i].entries, at.Index)
+		more := skipEntriesBefore(l.chunks[i].entries, at.Index)
 		if len(entries) == 0 {
 			entries = more
 		} else {
 			entries = slices.Concat(entries, more)
 		}
 	}
-	return entries, Position{Index: l.next}, nil
+	return entries, Position{Index: l.nextIndex}, nil
 }
 
 // HasReached reports whether the replica has applied all entries before a position.
 func (l *Log) Reached(at Position) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return at == Now || at.Index <= l.next
+	return at == Now || at.Index <= l.nextIndex
 }
 
 // entryHeaderLen is the length of the header that precedes the events of one log entry. The header contains the
 // position of the first event (8 and 4 bytes) and the length of the events (4 bytes). All integers are
 // little-endian.
-const entryHeader = 8 + 4 + 4
+const entryHeaderLen = 8 + 4 + 4
 
 // AppendEntry appends encoded events of one log entry to b, with a header. The argument at is the position of the
 // first event.
@@ -175,9 +177,9 @@ func AppendEntry(b []byte, at Position, events []byte) []byte {
 }
 
 // skipEntriesBefore returns the encoded entries without those whose index is lower than index.
-func skip(entries []byte, index uint64) []byte {
+func skipEntriesBefore(entries []byte, index uint64) []byte {
 	for len(entries) > 0 && binary.LittleEndian.Uint64(entries) < index {
-		entries = entries[entryHeader+binary.LittleEndian.Uint32(entries[12:]):]
+		entries = entries[entryHeaderLen+binary.LittleEndian.Uint32(entries[12:]):]
 	}
 	return entries
 }
@@ -186,12 +188,12 @@ func skip(entries []byte, index uint64) []byte {
 // allocator.UnitChanges.
 func UnitChanges(entries []byte) iter.Seq[allocator.UnitChange] {
 	return func(yield func(allocator.UnitChange) bool) {
-		for len(entries) >= entryHeader {
-			end := entryHeader + uint64(binary.LittleEndian.Uint32(entries[12:]))
+		for len(entries) >= entryHeaderLen {
+			end := entryHeaderLen + uint64(binary.LittleEndian.Uint32(entries[12:]))
 			if end > uint64(len(entries)) {
 				return
 			}
-			for m := range allocator.UnitChanges(entries[entryHeader:end]) {
+			for m := range allocator.UnitChanges(entries[entryHeaderLen:end]) {
 				if !yield(m) {
 					return
 				}
@@ -212,14 +214,14 @@ type Event struct {
 func Read(entries []byte, from Position) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		for len(entries) > 0 {
-			if len(entries) < entryHeader ||
-				uint64(binary.LittleEndian.Uint32(entries[12:])) > uint64(len(entries)-entryHeader) {
+			if len(entries) < entryHeaderLen ||
+				uint64(binary.LittleEndian.Uint32(entries[12:])) > uint64(len(entries)-entryHeaderLen) {
 				yield(Event{}, fmt.Errorf("%w: an entry is too short", allocator.ErrEvent))
 				return
 			}
 			at := Position{binary.LittleEndian.Uint64(entries), binary.LittleEndian.Uint32(entries[8:])}
-			end := entryHeader + int(binary.LittleEndian.Uint32(entries[12:]))
-			for e, err := range allocator.DecodeEvents(entries[entryHeader:end]) {
+			end := entryHeaderLen + int(binary.LittleEndian.Uint32(entries[12:]))
+			for e, err := range allocator.DecodeEvents(entries[entryHeaderLen:end]) {
 				wanted := !at.Before(from) && (e.Kind != 0 || err != nil)
 				if wanted && !yield(Event{at, e}, err) {
 					return

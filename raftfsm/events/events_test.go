@@ -85,15 +85,15 @@ func TestReadersGoOnWhereTheyWere(t *testing.T) {
 func TestOldEventsAreGone(t *testing.T) {
 	l := NewLog(2 * chunkSize)
 	last := uint64(0)
-	for len(l.kept) < 2 || l.first == 1 {
+	for len(l.chunks) < 2 || l.firstIndex == 1 {
 		last++
 		l.Add(last, entry(t, last, 99))
 	}
-	if _, _, err := l.From(Position{Index: l.first - 1}); !errors.Is(err, ErrGone) {
+	if _, _, err := l.From(Position{Index: l.firstIndex - 1}); !errors.Is(err, ErrGone) {
 		t.Errorf("before the first: %v", err)
 	}
-	if seen, _ := follow(t, l, Position{Index: l.first}); seen[0] != int(l.first)*100 || seen[len(seen)-1] != int(last)*100+98 {
-		t.Errorf("saw %d to %d of %d to %d", seen[0], seen[len(seen)-1], l.first, last)
+	if seen, _ := follow(t, l, Position{Index: l.firstIndex}); seen[0] != int(l.firstIndex)*100 || seen[len(seen)-1] != int(last)*100+98 {
+		t.Errorf("saw %d to %d of %d to %d", seen[0], seen[len(seen)-1], l.firstIndex, last)
 	}
 	l.Reset(last + 10)
 	if _, _, err := l.From(Position{Index: last + 1}); !errors.Is(err, ErrGone) {
@@ -149,7 +149,7 @@ func TestErasedBuyer(t *testing.T) {
 func TestShortPageEndsWithNewestEvent(t *testing.T) {
 	log := NewLog(16 * chunkSize)
 	content := entry(t, 1, 10)
-	for index := uint64(1); len(log.kept) < 3; index++ {
+	for index := uint64(1); len(log.chunks) < 3; index++ {
 		log.Add(index, content)
 		page, next, err := log.From(Position{Index: max(1, index-1)})
 		if err != nil || next.Index != index+1 {

@@ -70,7 +70,7 @@ func (o Outcome) String() string {
 func (o Outcome) Valid() bool { return o >= Applied && o <= Unknown }
 
 // reasonTexts contains the name of each reason, and a phrase that explains why a shard is unavailable.
-var words = [Reasons]struct{ name, phrase string }{
+var reasonTexts = [Reasons]struct{ name, phrase string }{
 	None:             {"none", "no reason was reported"},
 	NotLeader:        {"not-leader", "it has no known leader"},
 	NotReady:         {"not-ready", "its new leader is not ready yet"},
@@ -96,7 +96,7 @@ func (r Reason) String() string {
 	if !r.Valid() {
 		return "invalid"
 	}
-	return words[r].name
+	return reasonTexts[r].name
 }
 
 // Phrase returns an explanation of the reason that can follow "because" or a colon in a sentence about a shard.
@@ -104,5 +104,5 @@ func (r Reason) Phrase() string {
 	if !r.Valid() {
 		return "it reported a reason that this version does not recognize"
 	}
-	return words[r].phrase
+	return reasonTexts[r].phrase
 }

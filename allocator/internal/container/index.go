@@ -16,15 +16,15 @@ type Index struct {
 }
 
 const (
-	segmentFirst = 16 // The slots in the only segment of an empty index.
+	initialSegmentSlots = 16 // The slots in the only segment of an empty index.
 	// A segment of this size is split instead of grown, so an insertion moves at most 8 KiB.
 	segmentSlots = 1024
 	// slotsPerCacheLine is the number of slots in one cache line. A search starts at the beginning of a cache line,
 	// so that most searches read only one.
-	lineSlots = 8
+	slotsPerCacheLine = 8
 	// maxDirectoryDepth limits the directory to a million segments, which is more than a shard's memory can fill. A
 	// full segment at this depth, which needs many equal hashes, grows instead of being split.
-	directoryDepth = 20
+	maxDirectoryDepth = 20
 )
 
 // segment is one open-addressing table with linear probing. A slot contains the upper 32 bits of the hash, followed
@@ -41,33 +41,33 @@ const MaxIndexed = 1<<32 - 2
 // NewIndex returns an empty index.
 func NewIndex() Index {
 	return Index{
-		directory: []uint32{0}, segments: []segment{{slots: make([]uint64, segmentFirst)}}, slots: segmentFirst,
+		directory: []uint32{0}, segments: []segment{{slots: make([]uint64, initialSegmentSlots)}}, slots: initialSegmentSlots,
 	}
 }
 
 // startSlot returns the position at which the search for an entry starts. It depends only on the 32 hash bits that
 // are stored in the slot, so entries can be moved without knowing their keys. The directory uses the highest of
 // those bits, and startSlot uses the lowest.
-func (s *segment) home(slot uint64) uint64 {
-	return slot >> 32 * lineSlots & uint64(len(s.slots)-1)
+func (s *segment) startSlot(slot uint64) uint64 {
+	return slot >> 32 * slotsPerCacheLine & uint64(len(s.slots)-1)
 }
 
-func (x *Index) segment(hash uint64) *segment {
+func (x *Index) segmentFor(hash uint64) *segment {
 	return &x.segments[x.directory[hash>>1>>(63-x.depth)]]
 }
 
 // Probe iterates over the values that may belong to a hash, one cache line at a time. The used slots of a cache
 // line always come first, because an insertion takes the first free slot and a removal closes its gap.
 type Probe struct {
-	segment *segment
-	hash    uint64
-	at      uint64 // The next slot to examine.
+	segment  *segment
+	hash     uint64
+	nextSlot uint64 // The next slot to examine.
 }
 
 // Probe starts a search for the values with the given hash.
 func (x *Index) Probe(hash uint64) Probe {
-	s := x.segment(hash)
-	return Probe{segment: s, hash: hash, at: s.home(hash)}
+	s := x.segmentFor(hash)
+	return Probe{segment: s, hash: hash, nextSlot: s.startSlot(hash)}
 }
 
 // Next returns the next candidate value. It returns false if there are no more.
@@ -75,21 +75,21 @@ func (p *Probe) Next() (uint32, bool) {
 	slots := p.segment.slots
 	mask := uint64(len(slots) - 1)
 	for {
-		if p.at%lineSlots == 0 {
-			line := (*[lineSlots]uint64)(slots[p.at&mask:])
-			if p.noneIn(line) {
-				if line[lineSlots-1] == 0 {
+		if p.nextSlot%slotsPerCacheLine == 0 {
+			line := (*[slotsPerCacheLine]uint64)(slots[p.nextSlot&mask:])
+			if p.hasNoMatchIn(line) {
+				if line[slotsPerCacheLine-1] == 0 {
 					return 0, false
 				}
-				p.at += lineSlots
+				p.nextSlot += slotsPerCacheLine
 				continue
 			}
 		}
-		slot := slots[p.at&mask]
+		slot := slots[p.nextSlot&mask]
 		if slot == 0 {
 			return 0, false
 		}
-		p.at++
+		p.nextSlot++
 		if slot>>32 == p.hash>>32 {
 			return uint32(slot) - 1, true
 		}
@@ -98,7 +98,7 @@ func (p *Probe) Next() (uint32, bool) {
 
 // hasNoMatchIn reports whether no slot in a cache line matches the probe's hash. That is the common case, so
 // checking all slots without branching is faster than stopping early.
-func (p *Probe) noneIn(line *[lineSlots]uint64) bool {
+func (p *Probe) hasNoMatchIn(line *[slotsPerCacheLine]uint64) bool {
 	var match uint64
 	tag := p.hash >> 32
 	for _, slot := range line {
@@ -108,52 +108,52 @@ func (p *Probe) noneIn(line *[lineSlots]uint64) bool {
 }
 
 // Insert adds a value that is not in the index yet.
-func (x *Index) Insert(hash uint64, number uint32) {
+func (x *Index) Insert(hash uint64, value uint32) {
 	p := x.Probe(hash)
 	for _, ok := p.Next(); ok; _, ok = p.Next() {
 	}
-	x.InsertAt(&p, number)
+	x.InsertAt(&p, value)
 }
 
 // InsertAt adds a value at the position where the probe p ended. The index must not have changed since the probe
 // started.
-func (x *Index) InsertAt(p *Probe, number uint32) {
+func (x *Index) InsertAt(p *Probe, value uint32) {
 	s := p.segment
-	for s.full() {
+	for s.isFull() {
 		x.makeRoom(s, p.hash)
-		s = x.segment(p.hash)
-		p.at = s.home(p.hash)
+		s = x.segmentFor(p.hash)
+		p.nextSlot = s.startSlot(p.hash)
 	}
-	s.put(p.at&^(lineSlots-1), p.hash>>32<<32|uint64(number+1))
+	s.put(p.nextSlot&^(slotsPerCacheLine-1), p.hash>>32<<32|uint64(value+1))
 	x.count++
 }
 
 // isFull reports whether at least seven eighths of the slots are used. Searches become slow beyond that.
-func (s *segment) full() bool { return int(s.count) >= len(s.slots)/8*7 }
+func (s *segment) isFull() bool { return int(s.count) >= len(s.slots)/8*7 }
 
 // put stores an entry in the first cache line with a free slot, starting at position at. The segment must have a
 // free slot.
 func (s *segment) put(at, slot uint64) {
 	mask := uint64(len(s.slots) - 1)
-	for at &= mask; s.slots[at+lineSlots-1] != 0; {
-		at = (at + lineSlots) & mask
+	for at &= mask; s.slots[at+slotsPerCacheLine-1] != 0; {
+		at = (at + slotsPerCacheLine) & mask
 	}
-	line := (*[lineSlots]uint64)(s.slots[at:])
-	full := uint64(lineSlots)
+	line := (*[slotsPerCacheLine]uint64)(s.slots[at:])
+	used := uint64(slotsPerCacheLine)
 	for _, old := range line {
-		full -= (old&(1<<32-1) - 1) >> 63 // Subtract one for each empty slot.
+		used -= (old&(1<<32-1) - 1) >> 63 // Subtract one for each empty slot.
 	}
-	line[full%lineSlots] = slot
+	line[used%slotsPerCacheLine] = slot
 	s.count++
 }
 
 // Remove removes a value and reports whether it was present. It shifts later entries back, so that the index needs
 // no tombstones.
-func (x *Index) Remove(hash uint64, number uint32) bool {
-	s := x.segment(hash)
+func (x *Index) Remove(hash uint64, value uint32) bool {
+	s := x.segmentFor(hash)
 	mask := uint64(len(s.slots) - 1)
-	want := hash>>32<<32 | uint64(number+1)
-	at := s.home(want)
+	want := hash>>32<<32 | uint64(value+1)
+	at := s.startSlot(want)
 	for s.slots[at] != want {
 		if s.slots[at] == 0 {
 			return false
@@ -170,7 +170,7 @@ func (x *Index) Remove(hash uint64, number uint32) bool {
 func (s *segment) closeGap(gap uint64) {
 	mask := uint64(len(s.slots) - 1)
 	for at := (gap + 1) & mask; s.slots[at] != 0; at = (at + 1) & mask {
-		if away := (at - s.home(s.slots[at])) & mask; away >= (at-gap)&mask {
+		if distance := (at - s.startSlot(s.slots[at])) & mask; distance >= (at-gap)&mask {
 			s.slots[gap] = s.slots[at]
 			gap = at
 		}
@@ -180,9 +180,9 @@ func (s *segment) closeGap(gap uint64) {
 
 // makeRoom grows or splits a full segment.
 func (x *Index) makeRoom(s *segment, hash uint64) {
-	if len(s.slots) < segmentSlots || uint(s.depth) == directoryDepth {
+	if len(s.slots) < segmentSlots || uint(s.depth) == maxDirectoryDepth {
 		x.slots += len(s.slots)
-		s.refill(make([]uint64, 2*len(s.slots)), s.slots)
+		s.rehash(make([]uint64, 2*len(s.slots)), s.slots)
 		return
 	}
 	if uint(s.depth) == x.depth {
@@ -192,11 +192,11 @@ func (x *Index) makeRoom(s *segment, hash uint64) {
 }
 
 // rehash replaces the segment's table with slots, and inserts the entries from old.
-func (s *segment) refill(slots, old []uint64) {
+func (s *segment) rehash(slots, old []uint64) {
 	s.slots, s.count = slots, 0
 	for _, slot := range old {
 		if slot != 0 {
-			s.put(s.home(slot), slot)
+			s.put(s.startSlot(slot), slot)
 		}
 	}
 }
@@ -221,11 +221,11 @@ func (x *Index) split(s *segment, hash uint64) {
 	x.segments = append(x.segments, segment{slots: make([]uint64, segmentSlots), depth: depth})
 	x.slots += segmentSlots
 	lower := &x.segments[len(x.segments)-1]
-	halves := [2]*segment{lower, x.segment(hash)} // The append may have moved s.
+	halves := [2]*segment{lower, x.segmentFor(hash)} // The append may have moved s.
 	for _, slot := range old {
 		if slot != 0 {
 			half := halves[slot>>(64-depth)&1]
-			half.put(half.home(slot), slot)
+			half.put(half.startSlot(slot), slot)
 		}
 	}
 	// The directory entries of the old segment are adjacent. The first half of
@@ -243,10 +243,10 @@ func (x *Index) Warm(hashes []uint64) (sum uint64) {
 	var segments [64]*segment
 	hashes = hashes[:min(len(hashes), len(segments))]
 	for i, hash := range hashes {
-		segments[i] = x.segment(hash)
+		segments[i] = x.segmentFor(hash)
 	}
 	for i, hash := range hashes {
-		sum ^= segments[i].slots[segments[i].home(hash)]
+		sum ^= segments[i].slots[segments[i].startSlot(hash)]
 	}
 	return sum
 }

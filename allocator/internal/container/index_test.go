@@ -49,7 +49,7 @@ func (m *indexModel) check(t *testing.T) {
 		s := &m.x.segments[i]
 		total += int(s.count)
 		for at := 0; at < len(s.slots); at++ {
-			if at%lineSlots != 0 && s.slots[at] != 0 && s.slots[at-1] == 0 {
+			if at%slotsPerCacheLine != 0 && s.slots[at] != 0 && s.slots[at-1] == 0 {
 				t.Fatalf("segment %d: slot %d is full behind an empty one", i, at)
 			}
 		}

@@ -13,11 +13,11 @@ type chunk[T any] [chunkItems]T
 type Paged[T any] struct {
 	chunks []*chunk[T]
 	epochs []uint64 // The epoch in which each chunk was allocated.
-	n      int
+	length int
 }
 
 // Len returns the number of items.
-func (p *Paged[T]) Len() int { return p.n }
+func (p *Paged[T]) Len() int { return p.length }
 
 // Cap returns the number of items for which memory is allocated.
 func (p *Paged[T]) Cap() int { return len(p.chunks) * chunkItems }
@@ -40,15 +40,15 @@ func (p *Paged[T]) Edit(i uint32, epoch uint64) *T {
 
 // Grow appends a zero item and returns its index.
 func (p *Paged[T]) Grow(epoch uint64) uint32 {
-	if p.n == len(p.chunks)*chunkItems {
+	if p.length == len(p.chunks)*chunkItems {
 		p.chunks = append(p.chunks, new(chunk[T]))
 		p.epochs = append(p.epochs, epoch)
 	}
-	p.n++
-	return uint32(p.n - 1)
+	p.length++
+	return uint32(p.length - 1)
 }
 
 // Freeze returns a read-only copy. The caller must start a new epoch.
 func (p *Paged[T]) Freeze() Paged[T] {
-	return Paged[T]{chunks: append([]*chunk[T](nil), p.chunks...), n: p.n}
+	return Paged[T]{chunks: append([]*chunk[T](nil), p.chunks...), length: p.length}
 }

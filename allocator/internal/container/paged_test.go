@@ -24,7 +24,7 @@ func TestPagedFreeze(t *testing.T) {
 			t.Fatalf("frozen item %d is %d", i, *frozen.At(i))
 		}
 	}
-	if frozen.n != 200 {
-		t.Errorf("the frozen array has %d items", frozen.n)
+	if frozen.length != 200 {
+		t.Errorf("the frozen array has %d items", frozen.length)
 	}
 }

@@ -12,7 +12,7 @@ import (
 var ErrSnapshot = errors.New("allocator: invalid snapshot")
 
 // snapshotBufferSize is the number of bytes that are written or read at a time.
-const snapshotBuffer = 64 * 1024
+const snapshotBufferSize = 64 * 1024
 
 // SnapshotWriter encodes a snapshot into a buffer and writes it to an io.Writer. After the first error, which it
 // stores in Err, it discards all output.
@@ -26,12 +26,12 @@ type Writer struct {
 
 // NewSnapshotWriter returns a SnapshotWriter that writes to w.
 func NewWriter(w io.Writer) *Writer {
-	return &Writer{w: w, Buf: make([]byte, 0, snapshotBuffer)}
+	return &Writer{w: w, Buf: make([]byte, 0, snapshotBufferSize)}
 }
 
 // EnsureRoom flushes the buffer if n more bytes would not fit. The value n must not exceed snapshotBufferSize.
 func (w *Writer) Room(n int) {
-	if len(w.Buf)+n > snapshotBuffer {
+	if len(w.Buf)+n > snapshotBufferSize {
 		w.Flush()
 	}
 }
@@ -58,7 +58,7 @@ func (w *Writer) Words(values ...uint64) {
 func (w *Writer) Bytes(b []byte) {
 	for len(b) > 0 {
 		w.Room(1)
-		n := min(len(b), snapshotBuffer-len(w.Buf))
+		n := min(len(b), snapshotBufferSize-len(w.Buf))
 		w.Buf = append(w.Buf, b[:n]...)
 		b = b[n:]
 	}
@@ -70,14 +70,14 @@ type Reader struct {
 	Version uint64
 	r       io.Reader
 	buf     []byte
-	rest    []byte // The part of buf that has been read but not consumed.
+	unread  []byte // The part of buf that has been read but not consumed.
 	Err     error
 	zero    [512]byte
 }
 
 // NewSnapshotReader returns a SnapshotReader that reads from r.
 func NewReader(r io.Reader) *Reader {
-	return &Reader{r: r, buf: make([]byte, snapshotBuffer)}
+	return &Reader{r: r, buf: make([]byte, snapshotBufferSize)}
 }
 
 // Fail sets Err to an error that wraps ErrInvalidSnapshot, unless Err is already set.
@@ -88,28 +88,28 @@ func (r *Reader) Fail(format string, args ...any) {
 }
 
 // Check calls Fail with the given reason unless ok is true.
-func (r *Reader) Check(ok bool, what string) {
+func (r *Reader) Check(ok bool, reason string) {
 	if !ok {
-		r.Fail("%s", what)
+		r.Fail("%s", reason)
 	}
 }
 
 // Take consumes and returns the next n bytes, at most 512. They are valid until the next read.
 func (r *Reader) Take(n int) []byte {
-	if len(r.rest) < n {
+	if len(r.unread) < n {
 		r.fill(n)
 	}
 	if r.Err != nil {
 		return r.zero[:n]
 	}
-	b := r.rest[:n]
-	r.rest = r.rest[n:]
+	b := r.unread[:n]
+	r.unread = r.unread[n:]
 	return b
 }
 
 // fill reads until n bytes are buffered.
 func (r *Reader) fill(n int) {
-	have := copy(r.buf, r.rest)
+	have := copy(r.buf, r.unread)
 	if r.Err == nil {
 		got, err := io.ReadAtLeast(r.r, r.buf[have:], n-have)
 		have += got
@@ -120,7 +120,7 @@ func (r *Reader) fill(n int) {
 			r.Err = fmt.Errorf("allocator: read snapshot: %w", err)
 		}
 	}
-	r.rest = r.buf[:have]
+	r.unread = r.buf[:have]
 }
 
 // U64 reads a little-endian 64-bit number.
@@ -128,10 +128,10 @@ func (r *Reader) U64() uint64 { return binary.LittleEndian.Uint64(r.Take(8)) }
 
 // U64AtMost reads a 64-bit number and fails if it exceeds limit. The error message uses name to describe the
 // number.
-func (r *Reader) UpTo(limit uint64, what string) uint64 {
+func (r *Reader) UpTo(limit uint64, name string) uint64 {
 	v := r.U64()
 	if v > limit {
-		r.Fail("%s: %d exceeds the limit of %d", what, v, limit)
+		r.Fail("%s: %d exceeds the limit of %d", name, v, limit)
 		return 0
 	}
 	return v
@@ -143,7 +143,7 @@ func (r *Reader) Bytes(n int) []byte {
 	if n == 0 {
 		return nil
 	}
-	all := make([]byte, 0, min(n, snapshotBuffer))
+	all := make([]byte, 0, min(n, snapshotBufferSize))
 	for len(all) < n && r.Err == nil {
 		piece := r.Take(min(n-len(all), len(r.zero)))
 		all = append(all, piece...)
@@ -156,7 +156,7 @@ func (r *Reader) End() {
 	if r.Err != nil {
 		return
 	}
-	r.Check(len(r.rest) == 0, "trailing data")
+	r.Check(len(r.unread) == 0, "trailing data")
 	switch n, err := io.ReadFull(r.r, r.buf[:1]); {
 	case n > 0:
 		r.Fail("trailing data")

@@ -39,9 +39,9 @@ func (t *Table) checkRecords() error {
 		live += open
 		pages++
 	}
-	if count != t.count || live != t.live || t.byKey.Len() != count+t.Receipts.keys() || t.byNumber.Len() != pages {
+	if count != t.count || live != t.openCount || t.byKey.Len() != count+t.Receipts.countKeys() || t.byNumber.Len() != pages {
 		return fmt.Errorf("count mismatch: %d records (expected %d), %d open (expected %d), %d keys, %d pages (expected %d)",
-			count, t.count, live, t.live, t.byKey.Len(), pages, t.byNumber.Len())
+			count, t.count, live, t.openCount, t.byKey.Len(), pages, t.byNumber.Len())
 	}
 	return nil
 }
@@ -63,7 +63,7 @@ func (t *Table) checkPage(slot uint32, p *Page) (open int, err error) {
 		lastEnded = max(lastEnded, r.Ended)
 	}
 	for i := p.Count; i < PerPage; i++ {
-		if p.expires[i] != never {
+		if p.expires[i] != noExpiry {
 			return 0, fmt.Errorf("page %d: an expiry is set at position %d, which has no record", p.Number, i)
 		}
 	}
@@ -75,23 +75,23 @@ func (t *Table) checkPage(slot uint32, p *Page) (open int, err error) {
 
 // checkReceipts verifies the order, the indexed keys and the counters of the receipt pages.
 func (t *Table) checkReceipts() error {
-	all := &t.Receipts
+	receipts := &t.Receipts
 	count, lines := 0, 0
-	for i, p := range all.Pages {
-		_, recorded := t.SlotOf(p.Number)
-		if recorded || i > 0 && p.Number <= all.Pages[i-1].Number || all.Keep == 0 {
-			return fmt.Errorf("invalid receipts for page %d (page has records: %v)", p.Number, recorded)
+	for i, p := range receipts.Pages {
+		_, hasRecords := t.SlotOf(p.Number)
+		if hasRecords || i > 0 && p.Number <= receipts.Pages[i-1].Number || receipts.Keep == 0 {
+			return fmt.Errorf("invalid receipts for page %d (page has records: %v)", p.Number, hasRecords)
 		}
-		for key, place := range p.keys() {
-			if !t.leads(key, Handle{p.slot, int(place)}) {
-				return fmt.Errorf("receipts for page %d: the key at position %d resolves to another position", p.Number, place)
+		for key, recordIndex := range p.keys() {
+			if !t.keyResolvesTo(key, Handle{p.slot, int(recordIndex)}) {
+				return fmt.Errorf("receipts for page %d: the key at position %d resolves to another position", p.Number, recordIndex)
 			}
 		}
 		count += len(p.Receipts)
 		lines += len(p.lines)
 	}
-	if count != all.count || lines != all.lines {
-		return fmt.Errorf("count mismatch: %d receipts (expected %d), %d lines (expected %d)", count, all.count, lines, all.lines)
+	if count != receipts.count || lines != receipts.lineCount {
+		return fmt.Errorf("count mismatch: %d receipts (expected %d), %d lines (expected %d)", count, receipts.count, lines, receipts.lineCount)
 	}
 	return nil
 }
@@ -99,31 +99,31 @@ func (t *Table) checkReceipts() error {
 // checkQueues verifies that every page is in the right queue, at the right time, and in no other queue.
 func (t *Table) checkQueues() error {
 	for slot, p := range t.pages {
-		expiry, release := t.expiry.of(uint32(slot)), t.release.of(uint32(slot))
+		expiry, purge := t.expiryQueue.entryFor(uint32(slot)), t.purgeQueue.entryFor(uint32(slot))
 		if p == nil {
-			if expiry != nil || release != nil {
+			if expiry != nil || purge != nil {
 				return fmt.Errorf("free slot %d is still scheduled", slot)
 			}
 			continue
 		}
 		first, _ := p.nextExpiry()
-		sealed := p.Open == 0 && p.Number < t.next/PerPage
+		purgeable := p.Open == 0 && p.Number < t.lastSeq/PerPage
 		switch {
-		case (expiry != nil) != (p.Open > 0), (release != nil) != sealed:
+		case (expiry != nil) != (p.Open > 0), (purge != nil) != purgeable:
 			return fmt.Errorf("page %d with %d open reservations is in the wrong queue", p.Number, p.Open)
 		case expiry != nil && (expiry.number != p.Number || uint64(expiry.at) > first):
 			return fmt.Errorf("page %d: the next expiry is %d, but %d is scheduled", p.Number, first, expiry.at)
-		case release != nil && (release.number != p.Number || release.at != t.releaseAt(p)):
-			return fmt.Errorf("page %d: release is scheduled at %d, expected %d", p.Number, release.at, t.releaseAt(p))
+		case purge != nil && (purge.number != p.Number || purge.at != t.purgeTime(p)):
+			return fmt.Errorf("page %d: release is scheduled at %d, expected %d", p.Number, purge.at, t.purgeTime(p))
 		}
 	}
-	if e := t.expiry.top(); e != nil && t.pages[e.slot].expires[e.record] != uint64(e.at) {
+	if e := t.expiryQueue.top(); e != nil && t.pages[e.slot].expires[e.recordIndex] != uint64(e.at) {
 		return fmt.Errorf("the first scheduled expiry, %d, does not exist", e.at)
 	}
-	if err := t.expiry.check(); err != nil {
+	if err := t.expiryQueue.check(); err != nil {
 		return err
 	}
-	return t.release.check()
+	return t.purgeQueue.check()
 }
 
 // check verifies the heap order and the recorded position of every entry.
@@ -133,7 +133,7 @@ func (h *pageHeap) check() error {
 		if i > 0 && e.before(&h.entries[(i-1)/2]) {
 			return fmt.Errorf("page %d, due at %d, is queued behind a later page", e.number, e.at)
 		}
-		if int(e.slot) >= len(h.places) || h.places[e.slot] != uint32(i+1) {
+		if int(e.slot) >= len(h.positions) || h.positions[e.slot] != uint32(i+1) {
 			return fmt.Errorf("page %d is not at its recorded queue position", e.number)
 		}
 	}

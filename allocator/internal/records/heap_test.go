@@ -11,14 +11,14 @@ import (
 func TestHeapOrder(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	var h pageHeap
-	want := map[uint32]pageEvent{}
+	want := map[uint32]pageDeadline{}
 	for range 4_000 {
 		slot := uint32(rnd.IntN(200))
 		if rnd.IntN(4) == 0 {
 			h.remove(slot)
 			delete(want, slot)
 		} else {
-			e := pageEvent{at: allocator.Millis(rnd.IntN(50)), number: uint64(slot) ^ 0x55, slot: slot}
+			e := pageDeadline{at: allocator.Millis(rnd.IntN(50)), number: uint64(slot) ^ 0x55, slot: slot}
 			h.set(e)
 			want[slot] = e
 		}
@@ -30,19 +30,19 @@ func TestHeapOrder(t *testing.T) {
 }
 
 func TestHeapEntrySize(t *testing.T) {
-	if size := reflect.TypeFor[pageEvent]().Size(); size != 24 {
+	if size := reflect.TypeFor[pageDeadline]().Size(); size != 24 {
 		t.Errorf("an entry has %d bytes: change the estimate of memory with it", size)
 	}
 }
 
-func checkTop(t *testing.T, h *pageHeap, want map[uint32]pageEvent) {
+func checkTop(t *testing.T, h *pageHeap, want map[uint32]pageDeadline) {
 	t.Helper()
 	top := h.top()
 	if (top == nil) != (len(want) == 0) || len(h.entries) != len(want) {
 		t.Fatalf("top %v, %d entries, want %d", top, len(h.entries), len(want))
 	}
 	for slot, e := range want {
-		if got := h.of(slot); got == nil || *got != e {
+		if got := h.entryFor(slot); got == nil || *got != e {
 			t.Fatalf("slot %d: %v, want %v", slot, got, e)
 		}
 		if e.before(top) {

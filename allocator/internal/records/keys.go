@@ -10,7 +10,7 @@ import (
 
 // FindByKey looks up an idempotency key. The handle refers to a record, or to a receipt if the record's page has
 // been purged. If the key is unknown, the returned probe is the position to pass to Add.
-func (t *Table) Find(key *allocator.Key) (h Handle, place container.Probe, ok bool) {
+func (t *Table) Find(key *allocator.Key) (h Handle, insertAt container.Probe, ok bool) {
 	p := t.byKey.Probe(container.HashKey(key))
 	for ref, ok := p.Next(); ok; ref, ok = p.Next() {
 		h := Handle{ref / PerPage, int(ref % PerPage)}
@@ -26,23 +26,23 @@ func (t *Table) keyAt(h Handle) *allocator.Key {
 	if p := t.pages[h.Slot]; p != nil {
 		return &p.Records[h.At].Key
 	}
-	return t.Receipts.keyAt(t.left[h.Slot], uint8(h.At))
+	return t.Receipts.keyAt(t.purgedPageNumbers[h.Slot], uint8(h.At))
 }
 
 // indexReceiptKeys adds the keys of a receipt page from a snapshot to the key index.
-func (t *Table) enterKeys(p *ReceiptPage) {
-	if !p.keyed {
+func (t *Table) indexReceiptKeys(p *ReceiptPage) {
+	if !p.hasKeys {
 		return
 	}
 	p.slot = t.addPage(nil)
-	t.left[p.slot] = p.Number + 1
-	for key, place := range p.keys() {
-		t.byKey.Insert(container.HashKey(key), p.slot*PerPage+uint32(place))
+	t.purgedPageNumbers[p.slot] = p.Number + 1
+	for key, recordIndex := range p.keys() {
+		t.byKey.Insert(container.HashKey(key), p.slot*PerPage+uint32(recordIndex))
 	}
 }
 
 // keyResolvesTo reports whether the key index maps key to the given handle.
-func (t *Table) leads(key *allocator.Key, to Handle) bool {
+func (t *Table) keyResolvesTo(key *allocator.Key, to Handle) bool {
 	p := t.byKey.Probe(container.HashKey(key))
 	for ref, ok := p.Next(); ok; ref, ok = p.Next() {
 		if ref == to.Slot*PerPage+uint32(to.At) {
@@ -56,29 +56,31 @@ func (t *Table) leads(key *allocator.Key, to Handle) bool {
 // or the first page after the overdue ones. See ReceiptTable.OverduePages.
 func (t *Table) DropReceipts(at int) {
 	p := t.Receipts.Pages[at]
-	t.Receipts.drop(at)
+	t.Receipts.remove(at)
 	for _, line := range p.lines {
 		t.trimSales(line.Bucket)
 	}
-	if !p.keyed {
+	if !p.hasKeys {
 		return
 	}
-	for key, place := range p.keys() {
-		t.byKey.Remove(container.HashKey(key), p.slot*PerPage+uint32(place))
+	for key, recordIndex := range p.keys() {
+		t.byKey.Remove(container.HashKey(key), p.slot*PerPage+uint32(recordIndex))
 	}
-	t.left[p.slot] = 0
-	t.free = append(t.free, p.slot)
+	t.purgedPageNumbers[p.slot] = 0
+	t.freeSlots = append(t.freeSlots, p.slot)
 }
 
 // PurgedRecordSeq returns the sequence number of the purged record that a handle from FindByKey refers to.
-func (t *Table) SeqLeft(h Handle) uint64 { return (t.left[h.Slot]-1)*PerPage + uint64(h.At) + 1 }
+func (t *Table) SeqLeft(h Handle) uint64 {
+	return (t.purgedPageNumbers[h.Slot]-1)*PerPage + uint64(h.At) + 1
+}
 
 // OperationReceiptAt returns the receipt of the purged operation that a handle refers to. It returns nil if the
 // handle refers to a sale.
 func (t *Table) DoneAt(h Handle) *Done {
-	page, _ := t.Receipts.Search(t.left[h.Slot] - 1)
-	if at, ok := t.Receipts.Pages[page].findDone(uint8(h.At)); ok {
-		return &t.Receipts.Pages[page].done[at]
+	page, _ := t.Receipts.Search(t.purgedPageNumbers[h.Slot] - 1)
+	if at, ok := t.Receipts.Pages[page].findOperation(uint8(h.At)); ok {
+		return &t.Receipts.Pages[page].operations[at]
 	}
 	return nil
 }
@@ -88,21 +90,21 @@ func (t *Table) DoneAt(h Handle) *Done {
 func (t *Table) Disown(h Handle) {
 	p := t.Edit(h.Slot)
 	r := &p.Records[h.At]
-	place := h.Slot*PerPage + uint32(h.At)
-	t.byKey.Remove(container.HashKey(&r.Key), place)
+	ref := h.Slot*PerPage + uint32(h.At)
+	t.byKey.Remove(container.HashKey(&r.Key), ref)
 	r.Key = allocator.Key{}
 	binary.LittleEndian.PutUint64(r.Key[:], p.Seq(h.At))
 	binary.LittleEndian.PutUint64(r.Key[8:], ^uint64(0)) // No real key hash has this form.
-	t.byKey.Insert(container.HashKey(&r.Key), place)
+	t.byKey.Insert(container.HashKey(&r.Key), ref)
 }
 
 // ReleaseReceiptKey works like ReleaseKey for an operation whose record has been purged. It deletes the operation's
 // receipt.
 func (t *Table) DisownDone(h Handle) {
-	page, _ := t.Receipts.Search(t.left[h.Slot] - 1)
+	page, _ := t.Receipts.Search(t.purgedPageNumbers[h.Slot] - 1)
 	p := t.Receipts.Edit(page)
-	at, _ := p.findDone(uint8(h.At))
-	t.byKey.Remove(container.HashKey(&p.done[at].key), h.Slot*PerPage+uint32(h.At))
-	p.done = slices.Delete(p.done, at, at+1)
-	t.Receipts.done--
+	at, _ := p.findOperation(uint8(h.At))
+	t.byKey.Remove(container.HashKey(&p.operations[at].key), h.Slot*PerPage+uint32(h.At))
+	p.operations = slices.Delete(p.operations, at, at+1)
+	t.Receipts.operationCount--
 }

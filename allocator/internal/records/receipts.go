@@ -23,13 +23,13 @@ import (
 
 // Receipt is the compact form of a sale whose record has been purged. It contains no pointers.
 type Receipt struct {
-	Key     allocator.Key // Zero if the receipt was created before format 5.
-	Buyer   allocator.Buyer
-	Body    allocator.Fingerprint
-	created uint32 // Milliseconds after the page's BaseTime.
+	Key           allocator.Key // Zero if the receipt was created before format 5.
+	Buyer         allocator.Buyer
+	Body          allocator.Fingerprint
+	createdMillis uint32 // Milliseconds after the page's BaseTime.
 	// The time of the sale in seconds after the page's BaseTime, rounded up.
-	ended uint32
-	first uint16 // The index of the first line in the page's lines.
+	soldSeconds uint32
+	firstLine   uint16 // The index of the first line in the page's lines.
 	// Revision is the revision of the record. It is zero if the reservation was never changed or if the revision is
 	// unknown.
 	Revision uint16
@@ -44,9 +44,9 @@ type Done struct {
 	key  allocator.Key
 	Body allocator.Fingerprint
 	// The changed SKU's bucket plus one, or zero for an operation on a reservation.
-	Bucket uint32
-	place  uint8 // The index that the record had in its page.
-	Kind   allocator.Kind
+	Bucket      uint32
+	recordIndex uint8 // The index that the record had in its page.
+	Kind        allocator.Kind
 }
 
 // ReceiptLine contains the sold units of one SKU in a receipt.
@@ -57,16 +57,16 @@ type ReceiptLine struct {
 
 // ReceiptPage contains the receipts that remain of one purged page of records.
 type ReceiptPage struct {
-	Number    uint64
-	epoch     uint64
-	Base      allocator.Millis
-	LastEnded allocator.Millis
-	Receipts  []Receipt // Sorted by record index.
-	lines     []ReceiptLine
-	Moves     Moves
-	done      []Done // Sorted by record index.
-	keyed     bool   // The table's key index contains keys of this page.
-	slot      uint32 // The page's slot, if hasKeys is set. It may differ between replicas.
+	Number     uint64
+	epoch      uint64
+	Base       allocator.Millis
+	LastEnded  allocator.Millis
+	Receipts   []Receipt // Sorted by record index.
+	lines      []ReceiptLine
+	Moves      Moves
+	operations []Done // Sorted by record index.
+	hasKeys    bool   // The table's key index contains keys of this page.
+	slot       uint32 // The page's slot, if hasKeys is set. It may differ between replicas.
 }
 
 // ReceiptTable contains all receipts of a shard. Its pages are purged in the order of their numbers, which is close
@@ -80,13 +80,13 @@ type Receipts struct {
 	Spared int
 	// purgedBelowPage is a page number. A sale in a lower page that has no receipt is past its return window. The
 	// value is zero until the first receipt page is purged.
-	over uint64
+	purgedBelowPage uint64
 	// PurgedSalesUntil is an upper bound for the time of all sales that have neither a record nor a receipt.
-	Settled allocator.Millis
-	epoch   uint64
-	count   int
-	lines   int
-	done    int
+	Settled        allocator.Millis
+	epoch          uint64
+	count          int
+	lineCount      int
+	operationCount int
 	// The number of LineProgress entries in both receipt pages and record pages.
 	Moves int
 
@@ -108,37 +108,37 @@ func (t *Receipts) Search(number uint64) (at int, ok bool) {
 
 // Find returns the index of the page and of the receipt for a reservation's sequence number.
 func (t *Receipts) Find(seq uint64) (page, at int, ok bool) {
-	number, place := (seq-1)/PerPage, uint8((seq-1)%PerPage)
+	number, recordIndex := (seq-1)/PerPage, uint8((seq-1)%PerPage)
 	page, ok = t.Search(number)
 	if !ok {
 		return page, 0, false
 	}
-	at, ok = t.Pages[page].Search(place)
+	at, ok = t.Pages[page].Search(recordIndex)
 	return page, at, ok
 }
 
 // Search returns the index in Receipts of the receipt for a record index, and whether it exists.
-func (p *ReceiptPage) Search(place uint8) (at int, ok bool) {
+func (p *ReceiptPage) Search(recordIndex uint8) (at int, ok bool) {
 	// Record indexes are distinct and ascending, which leaves only a narrow range in a page with many sales.
-	first := max(0, int(place)-(PerPage-len(p.Receipts)))
-	candidates := p.Receipts[first:min(int(place)+1, len(p.Receipts))]
-	at, ok = slices.BinarySearchFunc(candidates, place, func(r Receipt, p uint8) int { return cmp.Compare(r.Place, p) })
+	first := max(0, int(recordIndex)-(PerPage-len(p.Receipts)))
+	candidates := p.Receipts[first:min(int(recordIndex)+1, len(p.Receipts))]
+	at, ok = slices.BinarySearchFunc(candidates, recordIndex, func(r Receipt, p uint8) int { return cmp.Compare(r.Place, p) })
 	return first + at, ok
 }
 
 // findOperation returns the index in operations of the receipt for a record index, and whether it exists.
-func (p *ReceiptPage) findDone(place uint8) (at int, ok bool) {
-	return slices.BinarySearchFunc(p.done, place, func(d Done, p uint8) int { return cmp.Compare(d.place, p) })
+func (p *ReceiptPage) findOperation(recordIndex uint8) (at int, ok bool) {
+	return slices.BinarySearchFunc(p.operations, recordIndex, func(d Done, p uint8) int { return cmp.Compare(d.recordIndex, p) })
 }
 
 // keyAt returns the idempotency key in the receipt for a record index. It returns nil if there is no such receipt,
 // or if the receipt has no key.
-func (p *ReceiptPage) keyAt(place uint8) *allocator.Key {
-	if at, ok := p.Search(place); ok && p.Receipts[at].Key != (allocator.Key{}) {
+func (p *ReceiptPage) keyAt(recordIndex uint8) *allocator.Key {
+	if at, ok := p.Search(recordIndex); ok && p.Receipts[at].Key != (allocator.Key{}) {
 		return &p.Receipts[at].Key
 	}
-	if at, ok := p.findDone(place); ok {
-		return &p.done[at].key
+	if at, ok := p.findOperation(recordIndex); ok {
+		return &p.operations[at].key
 	}
 	return nil
 }
@@ -151,8 +151,8 @@ func (p *ReceiptPage) keys() iter.Seq2[*allocator.Key, uint8] {
 				return
 			}
 		}
-		for i := range p.done {
-			if !yield(&p.done[i].key, p.done[i].place) {
+		for i := range p.operations {
+			if !yield(&p.operations[i].key, p.operations[i].recordIndex) {
 				return
 			}
 		}
@@ -160,9 +160,9 @@ func (p *ReceiptPage) keys() iter.Seq2[*allocator.Key, uint8] {
 }
 
 // keyAt returns the idempotency key in the receipt for a record index of a page, which must exist.
-func (t *Receipts) keyAt(left uint64, place uint8) *allocator.Key {
-	page, _ := t.Search(left - 1)
-	return t.Pages[page].keyAt(place)
+func (t *Receipts) keyAt(pageNumberPlusOne uint64, recordIndex uint8) *allocator.Key {
+	page, _ := t.Search(pageNumberPlusOne - 1)
+	return t.Pages[page].keyAt(recordIndex)
 }
 
 // Has reports whether there is a receipt for a reservation's sequence number.
@@ -174,7 +174,7 @@ func (t *Receipts) Has(seq uint64) bool {
 // IsPastReturnWindow reports whether the receipt for a sequence number, if there ever was one, has been purged
 // because its return window ended.
 func (t *Receipts) Dropped(seq uint64) bool {
-	return (seq-1)/PerPage < t.over && !t.Has(seq)
+	return (seq-1)/PerPage < t.purgedBelowPage && !t.Has(seq)
 }
 
 // add inserts a page in the order of page numbers.
@@ -185,8 +185,8 @@ func (t *Receipts) add(p *ReceiptPage) {
 		t.Spared++
 	}
 	t.count += len(p.Receipts)
-	t.lines += len(p.lines)
-	t.done += len(p.done)
+	t.lineCount += len(p.lines)
+	t.operationCount += len(p.operations)
 	t.Moves += len(p.Moves)
 }
 
@@ -199,7 +199,7 @@ func (t *Receipts) Edit(page int) *ReceiptPage {
 		fresh.Receipts = slices.Clone(p.Receipts)
 		fresh.lines = slices.Clone(p.lines)
 		fresh.Moves = slices.Clone(p.Moves)
-		fresh.done = slices.Clone(p.done)
+		fresh.operations = slices.Clone(p.operations)
 		p = &fresh
 		t.Pages[page] = p
 	}
@@ -211,16 +211,16 @@ func (t *Receipts) ReplaceLines(seq uint64, lines []Held) {
 	page, at, _ := t.Find(seq)
 	p := t.Edit(page)
 	r := &p.Receipts[at]
-	more := len(lines) - int(r.Lines)
-	p.lines = slices.Insert(p.lines, int(r.first), make([]ReceiptLine, more)...)
+	added := len(lines) - int(r.Lines)
+	p.lines = slices.Insert(p.lines, int(r.firstLine), make([]ReceiptLine, added)...)
 	r.Lines = uint8(len(lines))
-	t.lines += more
+	t.lineCount += added
 	for i, l := range lines {
 		p.LinesOf(r)[i] = ReceiptLine{l.Bucket, l.Units}
 		t.sales.add(l.Bucket, seq)
 	}
 	for i := at + 1; i < len(p.Receipts); i++ {
-		p.Receipts[i].first += uint16(more)
+		p.Receipts[i].firstLine += uint16(added)
 	}
 }
 
@@ -234,7 +234,7 @@ func (t *Receipts) Due() (allocator.Millis, bool) {
 }
 
 // remove removes the page at an index, which must be an overdue page or the first page after the overdue ones.
-func (t *Receipts) drop(at int) {
+func (t *Receipts) remove(at int) {
 	p := t.Pages[at]
 	copy(t.Pages[1:], t.Pages[:at])
 	t.Pages[0] = nil
@@ -244,23 +244,23 @@ func (t *Receipts) drop(at int) {
 	}
 	// Sales from before receipts were enabled become unreturnable too. Otherwise, a return of such a sale could take the
 	// units of the purged receipts.
-	t.over = max(t.over, p.Number+1, t.From/PerPage+1)
+	t.purgedBelowPage = max(t.purgedBelowPage, p.Number+1, t.From/PerPage+1)
 	t.count -= len(p.Receipts)
-	t.lines -= len(p.lines)
-	t.done -= len(p.done)
+	t.lineCount -= len(p.lines)
+	t.operationCount -= len(p.operations)
 	t.Moves -= len(p.Moves)
 	t.Settled = max(t.Settled, p.LastEnded)
 }
 
 // countKeys returns the number of idempotency keys in all receipts.
-func (t *Receipts) keys() (n int) {
+func (t *Receipts) countKeys() (n int) {
 	for _, p := range t.Pages {
 		for i := range p.Receipts {
 			if p.Receipts[i].Key != (allocator.Key{}) {
 				n++
 			}
 		}
-		n += len(p.done)
+		n += len(p.operations)
 	}
 	return n
 }
@@ -269,16 +269,16 @@ func (t *Receipts) keys() (n int) {
 func (t *Receipts) Count() int { return t.count }
 
 // memoryBytes returns an estimate of the memory that the receipts use.
-func (t *Receipts) bytes() int64 {
+func (t *Receipts) memoryBytes() int64 {
 	const (
-		pageBytes    = 144 + 8
-		receiptBytes = 56
-		lineBytes    = 8
-		doneBytes    = 32
-		moveBytes    = 32
+		pageBytes      = 144 + 8
+		receiptBytes   = 56
+		lineBytes      = 8
+		operationBytes = 32
+		progressBytes  = 32
 	)
-	return int64(len(t.Pages))*pageBytes + int64(t.count)*receiptBytes + int64(t.lines)*lineBytes +
-		int64(t.done)*doneBytes + int64(t.Moves)*moveBytes
+	return int64(len(t.Pages))*pageBytes + int64(t.count)*receiptBytes + int64(t.lineCount)*lineBytes +
+		int64(t.operationCount)*operationBytes + int64(t.Moves)*progressBytes
 }
 
 // Seq returns the sequence number of a receipt's reservation.
@@ -286,7 +286,7 @@ func (p *ReceiptPage) Seq(r *Receipt) uint64 { return p.Number*PerPage + uint64(
 
 // LinesOf returns the lines of a receipt.
 func (p *ReceiptPage) LinesOf(r *Receipt) []ReceiptLine {
-	return p.lines[r.first : int(r.first)+int(r.Lines)]
+	return p.lines[r.firstLine : int(r.firstLine)+int(r.Lines)]
 }
 
 // CreatedAt returns the time at which a receipt's reservation was created. A receipt from before format 5 does not
@@ -295,60 +295,60 @@ func (p *ReceiptPage) CreatedAt(r *Receipt) allocator.Millis {
 	if r.Key == (allocator.Key{}) {
 		return p.EndedAt(r)
 	}
-	return p.Base + allocator.Millis(r.created)
+	return p.Base + allocator.Millis(r.createdMillis)
 }
 
 // EndedAt returns the time at which a receipt's reservation was confirmed. The result may be up to one second too
 // late.
 func (p *ReceiptPage) EndedAt(r *Receipt) allocator.Millis {
-	return p.Base + allocator.Millis(r.ended)*1000
+	return p.Base + allocator.Millis(r.soldSeconds)*1000
 }
 
 // addReceiptsFor creates the receipts for a page of records that is being purged. It returns nil if the page needs
 // no receipts. See Table.PurgePage for the other arguments.
-func (t *Receipts) leave(p *Page, keyed bool, shippedBefore func(bucket uint32) allocator.Millis) *ReceiptPage {
+func (t *Receipts) addReceiptsFor(p *Page, keepKeys bool, shippedBefore func(bucket uint32) allocator.Millis) *ReceiptPage {
 	t.Moves -= len(p.Moves)
 	if t.Keep == 0 {
 		return nil
 	}
-	var sold, lines, others int
+	var sold, lines, operations int
 	for i := range p.Count {
 		if r := &p.Records[i]; r.Sold() {
 			sold++
 			lines += int(r.Lines)
-		} else if keyed && p.staysDone(r) {
-			others++
+		} else if keepKeys && p.needsOperationReceipt(r) {
+			operations++
 		}
 	}
-	if sold+others == 0 {
+	if sold+operations == 0 {
 		return nil
 	}
-	left := &ReceiptPage{
-		Number:   p.Number,
-		epoch:    t.epoch,
-		Base:     p.Base,
-		keyed:    keyed,
-		Receipts: make([]Receipt, 0, sold),
-		lines:    make([]ReceiptLine, 0, lines),
-		Moves:    slices.Clone(p.Moves),
-		done:     make([]Done, 0, others),
+	page := &ReceiptPage{
+		Number:     p.Number,
+		epoch:      t.epoch,
+		Base:       p.Base,
+		hasKeys:    keepKeys,
+		Receipts:   make([]Receipt, 0, sold),
+		lines:      make([]ReceiptLine, 0, lines),
+		Moves:      slices.Clone(p.Moves),
+		operations: make([]Done, 0, operations),
 	}
 	for i := range p.Count {
 		if r := &p.Records[i]; r.Sold() {
-			left.addSale(p, i, shippedBefore)
-		} else if keyed && p.staysDone(r) {
-			receipt := Done{key: r.Key, Body: r.Body, Bucket: r.First.Bucket, place: uint8(i), Kind: r.Kind}
-			left.done = append(left.done, receipt)
-			left.LastEnded = max(left.LastEnded, r.Ended)
+			page.addSale(p, i, shippedBefore)
+		} else if keepKeys && p.needsOperationReceipt(r) {
+			receipt := Done{key: r.Key, Body: r.Body, Bucket: r.First.Bucket, recordIndex: uint8(i), Kind: r.Kind}
+			page.operations = append(page.operations, receipt)
+			page.LastEnded = max(page.LastEnded, r.Ended)
 		}
 	}
-	t.add(left)
-	return left
+	t.add(page)
+	return page
 }
 
 // needsOperationReceipt reports whether r is an idempotent operation that leaves a receipt. Rejected operations
 // leave none. Neither does a Change, because a late retry of it is rejected for the age of its key.
-func (p *Page) staysDone(r *Record) bool {
+func (p *Page) needsOperationReceipt(r *Record) bool {
 	return r.Kind != allocator.KindReserve && r.Kind != allocator.KindChange && p.AnswerOf(r).OK()
 }
 
@@ -356,16 +356,16 @@ func (p *Page) staysDone(r *Record) bool {
 func (p *ReceiptPage) addSale(from *Page, at int, shippedBefore func(bucket uint32) allocator.Millis) {
 	r := &from.Records[at]
 	e := Receipt{
-		Buyer: from.BuyerOf(r),
-		ended: uint32((r.Ended - from.Base + 999) / 1000),
-		first: uint16(len(p.lines)),
-		Lines: r.Lines,
-		Place: uint8(at),
+		Buyer:       from.BuyerOf(r),
+		soldSeconds: uint32((r.Ended - from.Base + 999) / 1000),
+		firstLine:   uint16(len(p.lines)),
+		Lines:       r.Lines,
+		Place:       uint8(at),
 	}
-	if p.keyed {
+	if p.hasKeys {
 		e.Key = r.Key
 		e.Body = r.Body
-		e.created = r.created
+		e.createdMillis = r.createdMillis
 		e.Part = r.Flags&FlagPart != 0
 		e.Revision = uint16(min(from.Revision(r), 1<<16-1))
 		e.Away = r.Flags&FlagAway != 0

@@ -12,20 +12,20 @@ import (
 //
 // The record of an operation reuses some fields for the stored result. See Table.StoreResult.
 type Record struct {
-	Key     allocator.Key
-	Body    allocator.Fingerprint
-	Ended   allocator.Millis // Zero while the reservation is open.
-	created uint32           // Milliseconds after the page's BaseTime.
-	TTL     uint32           // The originally granted TTL in milliseconds, for replays.
-	text    uint32           // The offset of the record's texts in the page's text.
-	First   Held
-	more    uint16 // The index of the second line in the page's lines.
-	Lines   uint8
-	Status  allocator.Status // Zero for an operation.
-	buyer   uint8            // The length of the buyer ID.
-	ref     uint8            // The length of the reference.
-	Kind    allocator.Kind   // The command that created the record.
-	Flags   uint8
+	Key              allocator.Key
+	Body             allocator.Fingerprint
+	Ended            allocator.Millis // Zero while the reservation is open.
+	createdMillis    uint32           // Milliseconds after the page's BaseTime.
+	TTL              uint32           // The originally granted TTL in milliseconds, for replays.
+	textOffset       uint32           // The offset of the record's texts in the page's text.
+	First            Held
+	extraLinesOffset uint16 // The index of the second line in the page's lines.
+	Lines            uint8
+	Status           allocator.Status // Zero for an operation.
+	buyerIDLen       uint8            // The length of the buyer ID.
+	referenceLen     uint8            // The length of the reference.
+	Kind             allocator.Kind   // The command that created the record.
+	Flags            uint8
 }
 
 // The bits of Record.Flags for a reservation.
@@ -55,17 +55,17 @@ func (r *Record) reset() {
 	r.Key = allocator.Key{}
 	r.Body = 0
 	r.Ended = 0
-	r.created = 0
+	r.createdMillis = 0
 	r.TTL = 0
-	r.text = 0
+	r.textOffset = 0
 	r.First.Bucket = 0
 	r.First.Units = 0
 	r.First.Purchase = 0
-	r.more = 0
+	r.extraLinesOffset = 0
 	r.Lines = 0
 	r.Status = 0
-	r.buyer = 0
-	r.ref = 0
+	r.buyerIDLen = 0
+	r.referenceLen = 0
 	r.Kind = 0
 	r.Flags = 0
 }
@@ -81,7 +81,7 @@ func (r *Record) textLen() int {
 	if r.Kind != allocator.KindReserve {
 		return int(r.TTL)
 	}
-	n := int(r.buyer) + int(r.ref)
+	n := int(r.buyerIDLen) + int(r.referenceLen)
 	if r.Flags&FlagHasBuyer != 0 {
 		n += len(allocator.Buyer{})
 	}
@@ -97,7 +97,7 @@ const PerPage = 256
 const endedBit = 1 << 63
 
 // noExpiry fills the entries of Page.expires that have no record.
-const never = ^uint64(0)
+const noExpiry = ^uint64(0)
 
 // Page stores records in the order of their creation. Its records, expiry times, lines and text are separate
 // allocations that contain no pointers.
@@ -127,12 +127,12 @@ func newPage(number, epoch uint64, base allocator.Millis) *Page {
 func (p *Page) reset(number, epoch uint64, base allocator.Millis) {
 	*p = Page{Number: number, epoch: epoch, Base: base, Records: p.Records, expires: p.expires, lines: p.lines[:0]}
 	for i := range p.expires {
-		p.expires[i] = never
+		p.expires[i] = noExpiry
 	}
 }
 
 // clone returns a writable copy of a frozen page. The two pages share their text, which is append-only.
-func (p *Page) copy(epoch uint64) *Page {
+func (p *Page) clone(epoch uint64) *Page {
 	fresh := *p
 	fresh.epoch = epoch
 	fresh.Records = new([PerPage]Record)
@@ -149,23 +149,23 @@ func (p *Page) Line(r *Record, i int) *Held {
 	if i == 0 {
 		return &r.First
 	}
-	return &p.lines[int(r.more)+i-1]
+	return &p.lines[int(r.extraLinesOffset)+i-1]
 }
 
 // textOf returns all texts of a record.
 func (p *Page) textOf(r *Record) []byte {
-	return p.text[r.text : int(r.text)+r.textLen()]
+	return p.text[r.textOffset : int(r.textOffset)+r.textLen()]
 }
 
 // StoredResultOf returns the stored result of an idempotent operation.
 func (p *Page) AnswerOf(r *Record) allocator.Kept {
-	return allocator.Kept{Code: r.ref, Flags: r.Flags, Parts: p.textOf(r)}
+	return allocator.Kept{Code: r.referenceLen, Flags: r.Flags, Parts: p.textOf(r)}
 }
 
 // BuyerOf returns the buyer hash of a reservation, or zero if it has no buyer.
 func (p *Page) BuyerOf(r *Record) (b allocator.Buyer) {
 	if r.Flags&FlagHasBuyer != 0 {
-		copy(b[:], p.text[r.text:])
+		copy(b[:], p.text[r.textOffset:])
 	}
 	return b
 }
@@ -174,13 +174,13 @@ func (p *Page) BuyerOf(r *Record) (b allocator.Buyer) {
 // page.
 func (p *Page) TextsOf(r *Record) (buyerID, reference string) {
 	text := container.Shared(p.textOf(r))
-	text = text[len(text)-int(r.buyer)-int(r.ref):]
-	return text[:r.buyer], text[r.buyer:]
+	text = text[len(text)-int(r.buyerIDLen)-int(r.referenceLen):]
+	return text[:r.buyerIDLen], text[r.buyerIDLen:]
 }
 
 // extraLineCount returns how many of the page's lines belong to the record, including the line that stores its
 // revision.
-func (r *Record) behind() int {
+func (r *Record) extraLineCount() int {
 	if r.Flags&FlagChanged != 0 {
 		return int(r.Lines)
 	}
@@ -193,7 +193,7 @@ func (p *Page) Revision(r *Record) uint64 {
 	if r.Flags&FlagChanged == 0 {
 		return 0
 	}
-	return uint64(p.lines[int(r.more)+int(r.Lines)-1].Bucket)
+	return uint64(p.lines[int(r.extraLinesOffset)+int(r.Lines)-1].Bucket)
 }
 
 // Expires returns the time at which the reservation at an index expires, or would have expired if it had not ended.
@@ -203,16 +203,16 @@ func (p *Page) Expires(at int) allocator.Millis { return allocator.Millis(p.expi
 func (p *Page) Seq(i int) uint64 { return p.Number*PerPage + uint64(i) + 1 }
 
 // Created returns the time at which a record was created.
-func (p *Page) Created(r *Record) allocator.Millis { return p.Base + allocator.Millis(r.created) }
+func (p *Page) Created(r *Record) allocator.Millis { return p.Base + allocator.Millis(r.createdMillis) }
 
 // nextExpiry returns the expiry time and the index of the open record that expires first. On a tie it chooses the
 // oldest record. The time has endedBit set if no record is open.
-func (p *Page) nextExpiry() (moment uint64, at int) {
-	moment = p.expires[0]
+func (p *Page) nextExpiry() (expires uint64, at int) {
+	expires = p.expires[0]
 	for i := 1; i < PerPage; i++ {
-		if e := p.expires[i]; e < moment {
-			moment, at = e, i
+		if e := p.expires[i]; e < expires {
+			expires, at = e, i
 		}
 	}
-	return moment, at
+	return expires, at
 }

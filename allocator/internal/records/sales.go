@@ -16,7 +16,7 @@ import (
 
 // trimsPerPurgedLine limits the index entries that are examined for each purged line of a sale. Any value above one
 // removes stale entries faster than they appear.
-const trimsPerDroppedLine = 8
+const trimsPerPurgedLine = 8
 
 // saleQueue is a queue of sequence numbers. Each number is stored as a varint of its difference from the previous
 // one, which takes one byte for a SKU that sells often, and two or three bytes in a large catalog.
@@ -65,7 +65,7 @@ func (x *salesIndex) add(bucket uint32, seq uint64) {
 }
 
 // memoryBytes returns an estimate of the memory that the index uses.
-func (x *salesIndex) bytes() int64 {
+func (x *salesIndex) memoryBytes() int64 {
 	const queueBytes = 40
 	return int64(x.queues.Cap())*queueBytes + int64(x.deltaBytes)
 }
@@ -121,7 +121,7 @@ func (t *Table) trimSalesOf(p *Page) {
 func (t *Table) trimSales(bucket uint32) {
 	q := t.sales.queue(bucket)
 	previousLen := len(q.deltas)
-	for range trimsPerDroppedLine {
+	for range trimsPerPurgedLine {
 		if len(q.deltas) == 0 {
 			break
 		}
@@ -217,25 +217,25 @@ func (p *salePage) soldWhollyBefore(before allocator.Millis) bool {
 }
 
 // line returns the line of a bucket in the sale at a position of the page, which must exist.
-func (p *salePage) line(place uint8, bucket uint32) (SoldLine, bool) {
+func (p *salePage) line(recordIndex uint8, bucket uint32) (SoldLine, bool) {
 	if page := p.records; page != nil {
-		r := &page.Records[place]
+		r := &page.Records[recordIndex]
 		for i := range int(r.Lines) {
-			if held := page.Line(r, i); held.Bucket == bucket {
-				return SoldLine{Units: held.Units, Sold: r.Ended, Move: page.Moves.Of(place, i)}, true
+			if line := page.Line(r, i); line.Bucket == bucket {
+				return SoldLine{Units: line.Units, Sold: r.Ended, Move: page.Moves.Of(recordIndex, i)}, true
 			}
 		}
 		return SoldLine{}, false
 	}
 	page := p.receipts
-	at, found := page.Search(place)
+	at, found := page.Search(recordIndex)
 	if !found {
 		return SoldLine{}, false
 	}
 	r := &page.Receipts[at]
 	for i, line := range page.LinesOf(r) {
 		if line.Bucket == bucket {
-			return SoldLine{Units: line.Units, Sold: page.EndedAt(r), Move: page.Moves.Of(place, i)}, true
+			return SoldLine{Units: line.Units, Sold: page.EndedAt(r), Move: page.Moves.Of(recordIndex, i)}, true
 		}
 	}
 	return SoldLine{}, false

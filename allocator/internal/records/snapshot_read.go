@@ -9,11 +9,11 @@ import (
 
 // ReadSnapshot reads the output of WriteSnapshot into an empty table. The arguments buckets and buyerCounters are
 // the numbers of those items in the state, and bound the references in each line. Errors are stored in the reader.
-func (t *Table) Read(from *container.Reader, buckets, purchases int) {
-	r := &reader{Reader: from, buckets: buckets, purchases: purchases}
-	r.records(t)
+func (t *Table) Read(from *container.Reader, buckets, buyerCounters int) {
+	r := &tableReader{Reader: from, buckets: buckets, buyerCounters: buyerCounters}
+	r.readRecords(t)
 	if r.Version > 2 && r.Err == nil {
-		r.receipts(t)
+		r.readReceipts(t)
 	}
 	if r.Err == nil {
 		t.rebuildSalesIndex()
@@ -21,52 +21,52 @@ func (t *Table) Read(from *container.Reader, buckets, purchases int) {
 }
 
 // tableReader decodes and validates the records and receipts in a snapshot.
-type reader struct {
+type tableReader struct {
 	*container.Reader
-	buckets, purchases int
+	buckets, buyerCounters int
 }
 
-func (r *reader) records(t *Table) {
-	t.next = r.UpTo(allocator.MaxSeq, "sequence number")
-	last := t.next / PerPage
+func (r *tableReader) readRecords(t *Table) {
+	t.lastSeq = r.UpTo(allocator.MaxSeq, "sequence number")
+	last := t.lastSeq / PerPage
 	for n := r.UpTo(maxSlots, "pages"); n > 0 && r.Err == nil; n-- {
-		p := r.page(t)
+		p := r.readPage(t)
 		if r.Err != nil {
 			return
 		}
 		ascending := len(t.pages) == 0 || p.Number > t.pages[len(t.pages)-1].Number
-		full := p.Number == last && p.Count == int(t.next%PerPage) || p.Number < last
-		r.Check(ascending && full, "page out of order")
+		validCount := p.Number == last && p.Count == int(t.lastSeq%PerPage) || p.Number < last
+		r.Check(ascending && validCount, "page out of order")
 		if r.Err != nil {
 			return
 		}
-		r.enter(t, p)
+		r.installPage(t, p)
 	}
-	if _, ok := t.SlotOf(last); !ok && t.next%PerPage != 0 {
+	if _, ok := t.SlotOf(last); !ok && t.lastSeq%PerPage != 0 {
 		r.Fail("the last page is missing")
 	}
-	t.settleTop()
+	t.fixFirstExpiry()
 }
 
-func (r *reader) receipts(all *Table) {
-	t := &all.Receipts
+func (r *tableReader) readReceipts(table *Table) {
+	t := &table.Receipts
 	t.Keep = allocator.Millis(r.UpTo(uint64(allocator.MaxReturnsFor), "return window"))
 	t.From = r.UpTo(allocator.MaxSeq, "sequence number")
-	t.over = r.UpTo(allocator.MaxSeq, "page number")
+	t.purgedBelowPage = r.UpTo(allocator.MaxSeq, "page number")
 	t.Settled = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "sale time"))
 	r.Check(t.Keep > 0, "receipts without a return window")
 	for n := r.UpTo(maxSlots, "receipt page count"); n > 0 && r.Err == nil; n-- {
-		p := r.receiptPage(all.epoch)
+		p := r.readReceiptPage(table.epoch)
 		r.Check(len(t.Pages) == 0 || p.Number > t.Pages[len(t.Pages)-1].Number, "receipt page out of order")
 		if r.Err == nil {
 			t.add(p)
-			all.enterKeys(p)
+			table.indexReceiptKeys(p)
 		}
 	}
 }
 
 // readReceiptPage reads one page of receipts.
-func (r *reader) receiptPage(epoch uint64) *ReceiptPage {
+func (r *tableReader) readReceiptPage(epoch uint64) *ReceiptPage {
 	p := &ReceiptPage{epoch: epoch, Number: r.UpTo(allocator.MaxSeq/PerPage, "page number")}
 	p.Base = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "page base"))
 	receipts := int(r.UpTo(PerPage, "receipts per page"))
@@ -75,17 +75,17 @@ func (r *reader) receiptPage(epoch uint64) *ReceiptPage {
 	p.lines = make([]ReceiptLine, 0, lines)
 	first := 0
 	for i := 0; i < receipts && r.Err == nil; i++ {
-		e := Receipt{Buyer: r.Bytes16(), ended: r.U32(), first: uint16(first), Lines: r.U8(), Place: r.U8()}
+		e := Receipt{Buyer: r.Bytes16(), soldSeconds: r.U32(), firstLine: uint16(first), Lines: r.U8(), Place: r.U8()}
 		r.Check(e.Lines > 0 && e.Lines <= allocator.MaxLines && (i == 0 || e.Place > p.Receipts[i-1].Place), "bad receipt")
 		if r.Version > 3 {
 			e.Key = r.Bytes16()
 			e.Body = allocator.Fingerprint(r.U64())
-			e.created = r.U32()
+			e.createdMillis = r.U32()
 			e.Revision = r.U16()
 			bits := r.Bits(2)
 			e.Part = bits&1 != 0
 			e.Away = bits&2 != 0
-			p.keyed = p.keyed || e.Key != (allocator.Key{})
+			p.hasKeys = p.hasKeys || e.Key != (allocator.Key{})
 		}
 		first += int(e.Lines)
 		p.Receipts = append(p.Receipts, e)
@@ -96,8 +96,8 @@ func (r *reader) receiptPage(epoch uint64) *ReceiptPage {
 		r.Check(int(l>>32) < r.buckets, "bad receipt line")
 	}
 	r.Check(first == lines, "lines without a receipt")
-	p.Moves = r.moves(func(place uint8) int {
-		at, ok := p.Search(place)
+	p.Moves = r.readProgress(func(recordIndex uint8) int {
+		at, ok := p.Search(recordIndex)
 		if !ok {
 			return 0
 		}
@@ -108,33 +108,33 @@ func (r *reader) receiptPage(epoch uint64) *ReceiptPage {
 		p.LastEnded = max(p.LastEnded, p.Moves.LastShipped(receipt.Place, p.Base, p.EndedAt(receipt)))
 	}
 	if r.Version > 3 {
-		r.done(p)
+		r.readOperationReceipts(p)
 	}
 	return p
 }
 
 // readOperationReceipts reads the receipts of the idempotent operations in a page.
-func (r *reader) done(p *ReceiptPage) {
+func (r *tableReader) readOperationReceipts(p *ReceiptPage) {
 	p.LastEnded = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "page end time"))
 	for n := r.UpTo(PerPage, "keyed operations per page"); n > 0 && r.Err == nil; n-- {
 		d := Done{
-			key:    r.Bytes16(),
-			Body:   allocator.Fingerprint(r.U64()),
-			Bucket: r.U32(),
-			place:  r.U8(),
-			Kind:   allocator.Kind(r.U8()),
+			key:         r.Bytes16(),
+			Body:        allocator.Fingerprint(r.U64()),
+			Bucket:      r.U32(),
+			recordIndex: r.U8(),
+			Kind:        allocator.Kind(r.U8()),
 		}
-		_, sold := p.Search(d.place)
-		ascending := len(p.done) == 0 || p.done[len(p.done)-1].place < d.place
+		_, sold := p.Search(d.recordIndex)
+		ascending := len(p.operations) == 0 || p.operations[len(p.operations)-1].recordIndex < d.recordIndex
 		r.Check(!sold && ascending && d.key != (allocator.Key{}) && int(d.Bucket) <= r.buckets, "bad keyed operation")
-		p.done = append(p.done, d)
-		p.keyed = true
+		p.operations = append(p.operations, d)
+		p.hasKeys = true
 	}
 }
 
 // readProgress reads the ProgressList of a page. The function lineCount returns the number of lines of the
 // reservation at a record index.
-func (r *reader) moves(lines func(place uint8) int) (all Moves) {
+func (r *tableReader) readProgress(lineCount func(recordIndex uint8) int) (list Moves) {
 	for n := r.UpTo(PerPage*allocator.MaxLines, "moves per page"); n > 0 && r.Err == nil; n-- {
 		m := Move{Place: r.U8(), Line: r.U8()}
 		bits := r.Bits(3)
@@ -150,33 +150,33 @@ func (r *reader) moves(lines func(place uint8) int) (all Moves) {
 			m.Ready = allocator.Millis(r.U64())
 			r.Check(m.Ready >= 0 && m.Ready <= NotYet, "bad move")
 		}
-		at, twice := all.Search(m.Place, int(m.Line))
-		r.Check(!twice && at == len(all) && int(m.Line) < lines(m.Place) && m.Back <= m.Returned, "bad move")
-		all = append(all, m)
+		at, duplicate := list.Search(m.Place, int(m.Line))
+		r.Check(!duplicate && at == len(list) && int(m.Line) < lineCount(m.Place) && m.Back <= m.Returned, "bad move")
+		list = append(list, m)
 	}
-	return all
+	return list
 }
 
 // installPage adds a page to the table and to its indexes and queues.
-func (r *reader) enter(t *Table, p *Page) {
+func (r *tableReader) installPage(t *Table, p *Page) {
 	slot := t.addPage(p)
-	t.newest = slot
+	t.currentSlot = slot
 	t.count += p.Count
-	t.live += p.Open
-	t.text += int64(len(p.text))
-	t.lines += int64(len(p.lines))
+	t.openCount += p.Open
+	t.textBytes += int64(len(p.text))
+	t.lineCount += int64(len(p.lines))
 	for i := range p.Count {
 		t.byKey.Insert(container.HashKey(&p.Records[i].Key), slot*PerPage+uint32(i))
 	}
 	if p.Open > 0 {
-		moment, at := p.nextExpiry()
-		t.expiry.set(pageEvent{allocator.Millis(moment), p.Number, slot, uint32(at)})
+		expires, at := p.nextExpiry()
+		t.expiryQueue.set(pageDeadline{allocator.Millis(expires), p.Number, slot, uint32(at)})
 	}
-	t.settlePage(slot)
+	t.reschedulePage(slot)
 }
 
 // readPage reads one page of records.
-func (r *reader) page(t *Table) *Page {
+func (r *tableReader) readPage(t *Table) *Page {
 	number := r.UpTo(allocator.MaxSeq/PerPage, "page number")
 	base := allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "page base"))
 	p := newPage(number, t.epoch, base)
@@ -185,21 +185,21 @@ func (r *reader) page(t *Table) *Page {
 	text := int(r.UpTo(1<<32-1, "page text length"))
 	r.Check(p.Count > 0, "empty page")
 	for i := 0; i < p.Count && r.Err == nil; i++ {
-		r.record(p, i)
+		r.readRecord(p, i)
 	}
 	for i := 0; i < lines && r.Err == nil; i++ {
-		p.lines = append(p.lines, heldOf(r.Take(heldBytes)))
+		p.lines = append(p.lines, decodeRecordLine(r.Take(recordLineBytes)))
 	}
 	p.text = r.Bytes(text)
 	for i := 0; i < p.Count && r.Err == nil; i++ {
-		r.Check(r.sound(p, &p.Records[i]), "bad record")
+		r.Check(r.isValidRecord(p, &p.Records[i]), "bad record")
 	}
 	if r.Version > 2 && r.Err == nil {
-		p.Moves = r.moves(func(place uint8) int {
-			if int(place) >= p.Count || !p.Records[place].Sold() && p.Records[place].Status != allocator.StatusReserved {
+		p.Moves = r.readProgress(func(recordIndex uint8) int {
+			if int(recordIndex) >= p.Count || !p.Records[recordIndex].Sold() && p.Records[recordIndex].Status != allocator.StatusReserved {
 				return 0
 			}
-			return int(p.Records[place].Lines)
+			return int(p.Records[recordIndex].Lines)
 		})
 		t.Receipts.Moves += len(p.Moves)
 	}
@@ -207,7 +207,7 @@ func (r *reader) page(t *Table) *Page {
 }
 
 // readRecord reads one record and its expiry time.
-func (r *reader) record(p *Page, i int) {
+func (r *tableReader) readRecord(p *Page, i int) {
 	rec := &p.Records[i]
 	// A snapshot can contain millions of records, so each is taken from the buffer in one call.
 	b := (*[recordBytes]byte)(r.Take(recordBytes))
@@ -215,35 +215,35 @@ func (r *reader) record(p *Page, i int) {
 	rec.Key = allocator.Key(b[:16])
 	rec.Body = allocator.Fingerprint(le.Uint64(b[16:]))
 	rec.Ended = allocator.Millis(le.Uint64(b[24:]))
-	rec.created = le.Uint32(b[32:])
+	rec.createdMillis = le.Uint32(b[32:])
 	rec.TTL = le.Uint32(b[36:])
-	rec.text = le.Uint32(b[40:])
-	rec.First = heldOf(b[44:])
-	rec.more = le.Uint16(b[56:])
+	rec.textOffset = le.Uint32(b[40:])
+	rec.First = decodeRecordLine(b[44:])
+	rec.extraLinesOffset = le.Uint16(b[56:])
 	rec.Lines = b[58]
 	rec.Status = allocator.Status(b[59])
-	rec.buyer = b[60]
-	rec.ref = b[61]
+	rec.buyerIDLen = b[60]
+	rec.referenceLen = b[61]
 	rec.Kind = allocator.Kind(b[62])
 	rec.Flags = b[63]
 	p.expires[i] = le.Uint64(b[64:])
-	ended := rec.Ended >= 0 && rec.Ended <= allocator.MaxMoment && p.expires[i]&^endedBit <= uint64(allocator.MaxMoment)
-	r.Check(ended, "bad record")
+	validTimes := rec.Ended >= 0 && rec.Ended <= allocator.MaxMoment && p.expires[i]&^endedBit <= uint64(allocator.MaxMoment)
+	r.Check(validTimes, "bad record")
 	p.LastEnded = max(p.LastEnded, rec.Ended)
 	if rec.Status.Open() {
 		p.Open++
 	}
 }
 
-func heldOf(b []byte) Held {
+func decodeRecordLine(b []byte) Held {
 	le := binary.LittleEndian
 	return Held{Bucket: le.Uint32(b), Units: le.Uint32(b[4:]), Purchase: le.Uint32(b[8:])}
 }
 
 // isValidRecord reports whether the record has a valid kind and status, and whether all of its references are in
 // range.
-func (r *reader) sound(p *Page, rec *Record) bool {
-	if rec.Key == (allocator.Key{}) || int64(rec.text)+int64(rec.textLen()) > int64(len(p.text)) {
+func (r *tableReader) isValidRecord(p *Page, rec *Record) bool {
+	if rec.Key == (allocator.Key{}) || int64(rec.textOffset)+int64(rec.textLen()) > int64(len(p.text)) {
 		return false
 	}
 	switch rec.Kind {
@@ -257,12 +257,12 @@ func (r *reader) sound(p *Page, rec *Record) bool {
 	if rec.Status < allocator.StatusReserved || rec.Status > allocator.StatusWaiting {
 		return false
 	}
-	if rec.Lines == 0 || rec.Lines > allocator.MaxLines || int(rec.more)+rec.behind() > len(p.lines) {
+	if rec.Lines == 0 || rec.Lines > allocator.MaxLines || int(rec.extraLinesOffset)+rec.extraLineCount() > len(p.lines) {
 		return false
 	}
 	for i := range int(rec.Lines) {
 		l := p.Line(rec, i)
-		if int(l.Bucket) >= r.buckets || int(l.Purchase) > r.purchases {
+		if int(l.Bucket) >= r.buckets || int(l.Purchase) > r.buyerCounters {
 			return false
 		}
 	}

@@ -9,17 +9,17 @@ import (
 
 // The encoded sizes of the fixed-size items in a snapshot.
 const (
-	heldBytes    = 4 + 4 + 4
-	recordBytes  = 64 + 8 // A record and its expiry time.
-	receiptBytes = 16 + 4 + 1 + 1
-	keyedBytes   = 16 + 8 + 4 + 2 + 1 // The part of a receipt that snapshot version 4 introduced.
-	doneBytes    = 16 + 8 + 4 + 1 + 1
-	moveBytes    = 1 + 1 + 1 + 5*4
+	recordLineBytes       = 4 + 4 + 4
+	recordBytes           = 64 + 8 // A record and its expiry time.
+	receiptBytes          = 16 + 4 + 1 + 1
+	receiptKeyPartBytes   = 16 + 8 + 4 + 2 + 1 // The part of a receipt that snapshot version 4 introduced.
+	operationReceiptBytes = 16 + 8 + 4 + 1 + 1
+	lineProgressBytes     = 1 + 1 + 1 + 5*4
 )
 
 // WriteSnapshot writes the table's part of a snapshot: the records and, from snapshot version 3 on, the receipts.
 func (t *Table) Write(w *container.Writer) {
-	w.Words(t.next, uint64(len(t.Numbers(0, allocator.MaxSeq))))
+	w.Words(t.lastSeq, uint64(len(t.Numbers(0, allocator.MaxSeq))))
 	for _, p := range t.Sorted() {
 		w.Words(p.Number, uint64(p.Base), uint64(p.Count), uint64(len(p.lines)), uint64(len(p.text)))
 		for i := range p.Count {
@@ -27,7 +27,7 @@ func (t *Table) Write(w *container.Writer) {
 			w.Buf = p.Records[i].appendTo(w.Buf, p.expires[i])
 		}
 		for i := range p.lines {
-			w.Room(heldBytes)
+			w.Room(recordLineBytes)
 			w.Buf = p.lines[i].appendTo(w.Buf)
 		}
 		w.Bytes(p.text)
@@ -41,20 +41,20 @@ func (t *Table) Write(w *container.Writer) {
 }
 
 func (t *Receipts) writeTo(w *container.Writer) {
-	w.Words(uint64(t.Keep), t.From, t.over, uint64(t.Settled), uint64(len(t.Pages)))
+	w.Words(uint64(t.Keep), t.From, t.purgedBelowPage, uint64(t.Settled), uint64(len(t.Pages)))
 	for _, p := range t.Pages {
 		w.Words(p.Number, uint64(p.Base), uint64(len(p.Receipts)), uint64(len(p.lines)))
 		for i := range p.Receipts {
 			r := &p.Receipts[i]
 			w.Room(receiptBytes)
 			w.Buf = append(w.Buf, r.Buyer[:]...)
-			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, r.ended)
+			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, r.soldSeconds)
 			w.Buf = append(w.Buf, r.Lines, r.Place)
 			if w.Version > 3 {
-				w.Room(keyedBytes)
+				w.Room(receiptKeyPartBytes)
 				w.Buf = append(w.Buf, r.Key[:]...)
 				w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(r.Body))
-				w.Buf = binary.LittleEndian.AppendUint32(w.Buf, r.created)
+				w.Buf = binary.LittleEndian.AppendUint32(w.Buf, r.createdMillis)
 				w.Buf = binary.LittleEndian.AppendUint16(w.Buf, r.Revision)
 				w.Bits(r.Part, r.Away)
 			}
@@ -64,27 +64,27 @@ func (t *Receipts) writeTo(w *container.Writer) {
 		}
 		p.Moves.writeTo(w)
 		if w.Version > 3 {
-			p.writeDone(w)
+			p.writeOperationReceipts(w)
 		}
 	}
 }
 
-func (p *ReceiptPage) writeDone(w *container.Writer) {
-	w.Words(uint64(p.LastEnded), uint64(len(p.done)))
-	for i := range p.done {
-		d := &p.done[i]
-		w.Room(doneBytes)
+func (p *ReceiptPage) writeOperationReceipts(w *container.Writer) {
+	w.Words(uint64(p.LastEnded), uint64(len(p.operations)))
+	for i := range p.operations {
+		d := &p.operations[i]
+		w.Room(operationReceiptBytes)
 		w.Buf = append(w.Buf, d.key[:]...)
 		w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(d.Body))
 		w.Buf = binary.LittleEndian.AppendUint32(w.Buf, d.Bucket)
-		w.Buf = append(w.Buf, d.place, byte(d.Kind))
+		w.Buf = append(w.Buf, d.recordIndex, byte(d.Kind))
 	}
 }
 
 func (m Moves) writeTo(w *container.Writer) {
 	w.Words(uint64(len(m)))
 	for _, e := range m {
-		w.Room(moveBytes + 8)
+		w.Room(lineProgressBytes + 8)
 		w.Buf = append(w.Buf, e.Place, e.Line)
 		w.Bits(e.All, e.Order&OrderAhead != 0, e.Order&OrderExchanged != 0)
 		for _, v := range [...]uint32{e.At, e.Shipped, e.Returned, e.Back, e.Backordered} {
@@ -108,11 +108,11 @@ func (r *Record) appendTo(to []byte, expires uint64) []byte {
 	to = append(to, r.Key[:]...)
 	to = le.AppendUint64(to, uint64(r.Body))
 	to = le.AppendUint64(to, uint64(r.Ended))
-	to = le.AppendUint32(to, r.created)
+	to = le.AppendUint32(to, r.createdMillis)
 	to = le.AppendUint32(to, r.TTL)
-	to = le.AppendUint32(to, r.text)
+	to = le.AppendUint32(to, r.textOffset)
 	to = r.First.appendTo(to)
-	to = le.AppendUint16(to, r.more)
-	to = append(to, r.Lines, byte(r.Status), r.buyer, r.ref, byte(r.Kind), r.Flags)
+	to = le.AppendUint16(to, r.extraLinesOffset)
+	to = append(to, r.Lines, byte(r.Status), r.buyerIDLen, r.referenceLen, byte(r.Kind), r.Flags)
 	return le.AppendUint64(to, expires)
 }

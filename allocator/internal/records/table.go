@@ -20,23 +20,23 @@ type Table struct {
 	pages []*Page
 	// purgedPageNumbers is indexed by slot. An entry is the number plus one of the purged page whose keys still use the
 	// slot, or zero if there is no such page.
-	left     []uint64
-	free     []uint32
-	byNumber container.Index // Maps a page number to its slot.
-	byKey    container.Index // Maps a key to slot*RecordsPerPage + record index.
-	expiry   pageHeap
-	release  pageHeap
-	keep     allocator.Millis // How long ended records are kept.
-	epoch    uint64
-	next     uint64 // The highest sequence number that was used or skipped.
-	newest   uint32 // The slot of the page that is being filled, if there is one.
-	spare    []*Page
-	count    int
-	live     int // The number of open reservations.
-	EndedBy  [allocator.StatusExpired + 1]uint64
-	Retaken  uint64 // The total of expired reservations that were confirmed.
-	text     int64
-	lines    int64
+	purgedPageNumbers []uint64
+	freeSlots         []uint32
+	byNumber          container.Index // Maps a page number to its slot.
+	byKey             container.Index // Maps a key to slot*RecordsPerPage + record index.
+	expiryQueue       pageHeap
+	purgeQueue        pageHeap
+	retention         allocator.Millis // How long ended records are kept.
+	epoch             uint64
+	lastSeq           uint64 // The highest sequence number that was used or skipped.
+	currentSlot       uint32 // The slot of the page that is being filled, if there is one.
+	sparePages        []*Page
+	count             int
+	openCount         int // The number of open reservations.
+	EndedBy           [allocator.StatusExpired + 1]uint64
+	Retaken           uint64 // The total of expired reservations that were confirmed.
+	textBytes         int64
+	lineCount         int64
 
 	Receipts Receipts
 	sales    *salesIndex // Shared with Receipts. It is nil in a frozen copy.
@@ -44,7 +44,7 @@ type Table struct {
 
 // maxSparePages limits the pages that are kept for reuse to about five megabytes. Pages are created about as fast
 // as they are purged, so a few spare pages avoid most allocations.
-const maxSpare = 256
+const maxSparePages = 256
 
 // Handle locates a record by the slot of its page and its index in that page.
 type Handle struct {
@@ -56,10 +56,10 @@ type Handle struct {
 const maxSlots = container.MaxIndexed/PerPage - 1
 
 // NewTable returns an empty table that keeps ended records for the given retention period.
-func NewTable(keep allocator.Millis) Table {
+func NewTable(retention allocator.Millis) Table {
 	sales := new(salesIndex)
 	return Table{
-		byNumber: container.NewIndex(), byKey: container.NewIndex(), keep: keep,
+		byNumber: container.NewIndex(), byKey: container.NewIndex(), retention: retention,
 		Receipts: Receipts{sales: sales}, sales: sales,
 	}
 }
@@ -68,7 +68,7 @@ func NewTable(keep allocator.Millis) Table {
 func (t *Table) Freeze() Table {
 	return Table{
 		pages:    slices.Clone(t.pages),
-		next:     t.next,
+		lastSeq:  t.lastSeq,
 		EndedBy:  t.EndedBy,
 		Retaken:  t.Retaken,
 		Receipts: t.Receipts.freeze(),
@@ -82,11 +82,11 @@ func (t *Table) SetEpoch(epoch uint64) {
 }
 
 // LastSeq returns the highest sequence number that was used or skipped.
-func (t *Table) Last() uint64 { return t.next }
+func (t *Table) Last() uint64 { return t.lastSeq }
 
 // IsFull reports whether the sequence numbers are used up, or four billion records are in memory.
 func (t *Table) Full() bool {
-	return t.next >= allocator.MaxSeq-PerPage || len(t.pages)-len(t.free) >= maxSlots
+	return t.lastSeq >= allocator.MaxSeq-PerPage || len(t.pages)-len(t.freeSlots) >= maxSlots
 }
 
 // AllPages iterates over the pages and their slots, in an order that may differ between replicas.
@@ -152,11 +152,11 @@ func (t *Table) ByID(seq uint64) (Handle, bool) {
 
 // WasPurged reports whether a sequence number has been used or skipped, and its page is not in the table.
 func (t *Table) Forgot(seq uint64) bool {
-	if seq == 0 || seq > t.next {
+	if seq == 0 || seq > t.lastSeq {
 		return false
 	}
-	_, there := t.SlotOf((seq - 1) / PerPage)
-	return !there
+	_, exists := t.SlotOf((seq - 1) / PerPage)
+	return !exists
 }
 
 // SlotOf returns the slot of the page with a number. It returns false if there is no such page.
@@ -180,7 +180,7 @@ func (t *Table) At(h Handle) (*Page, *Record) {
 func (t *Table) Edit(slot uint32) *Page {
 	p := t.pages[slot]
 	if p.epoch != t.epoch {
-		p = p.copy(t.epoch)
+		p = p.clone(t.epoch)
 		t.pages[slot] = p
 	}
 	return p
@@ -189,36 +189,36 @@ func (t *Table) Edit(slot uint32) *Page {
 // Add allocates a record for a key that FindByKey did not find, and returns the record with its handle and page.
 // The caller must fill in the record, and then call OpenReservation or StoreResult.
 func (t *Table) Add(
-	place *container.Probe, key *allocator.Key, body allocator.Fingerprint, now allocator.Millis,
+	insertAt *container.Probe, key *allocator.Key, fingerprint allocator.Fingerprint, now allocator.Millis,
 ) (Handle, *Page, *Record) {
-	slot := t.filling(now)
+	slot := t.slotForNextRecord(now)
 	p := t.Edit(slot)
 	h := Handle{slot, p.Count}
 	r := &p.Records[h.At]
 	r.reset()
 	r.Key = *key
-	r.Body = body
-	r.created = uint32(now - p.Base)
-	r.text = uint32(len(p.text))
-	r.more = uint16(len(p.lines))
+	r.Body = fingerprint
+	r.createdMillis = uint32(now - p.Base)
+	r.textOffset = uint32(len(p.text))
+	r.extraLinesOffset = uint16(len(p.lines))
 	p.Count++
 	t.count++
-	t.next++
-	t.byKey.InsertAt(place, slot*PerPage+uint32(h.At))
+	t.lastSeq++
+	t.byKey.InsertAt(insertAt, slot*PerPage+uint32(h.At))
 	return h, p, r
 }
 
 // slotForNextRecord returns the slot of the page that takes the next record. It starts another page if the current
 // one is full or closed, or too old for 32-bit creation times.
-func (t *Table) filling(now allocator.Millis) uint32 {
-	if t.next%PerPage != 0 {
-		if now-t.pages[t.newest].Base <= 1<<32-1 {
-			return t.newest
+func (t *Table) slotForNextRecord(now allocator.Millis) uint32 {
+	if t.lastSeq%PerPage != 0 {
+		if now-t.pages[t.currentSlot].Base <= 1<<32-1 {
+			return t.currentSlot
 		}
-		t.beginPage(t.next/PerPage + 1)
+		t.skipToPage(t.lastSeq/PerPage + 1)
 	}
-	t.newest = t.addPage(t.makePage(t.next/PerPage, now))
-	return t.newest
+	t.currentSlot = t.addPage(t.makePage(t.lastSeq/PerPage, now))
+	return t.currentSlot
 }
 
 // After a restore or an election, a shard skips ahead to the page number that it would have reached by starting one
@@ -229,53 +229,53 @@ func (t *Table) filling(now allocator.Millis) uint32 {
 // The skip never reaches the last quarter of the numbers, so that a clock that is wrong by decades cannot use them
 // up.
 const (
-	skipEvery = allocator.Millis(2)
-	skipSince = allocator.Millis(946_684_800_000)
-	skipMost  = allocator.MaxSeq / PerPage / 4 * 3
+	skipMillisPerPage = allocator.Millis(2)
+	skipEpoch         = allocator.Millis(946_684_800_000)
+	maxSkipPage       = allocator.MaxSeq / PerPage / 4 * 3
 )
 
 // SkipUsedSeqs skips all sequence numbers that may have been used before the given time.
 func (t *Table) SkipUsed(now allocator.Millis) {
-	if number := min(uint64(max(now-skipSince, 0)/skipEvery), skipMost); number > t.next/PerPage {
-		t.beginPage(number)
+	if number := min(uint64(max(now-skipEpoch, 0)/skipMillisPerPage), maxSkipPage); number > t.lastSeq/PerPage {
+		t.skipToPage(number)
 	}
 }
 
 // PageCloseTime returns the time at which the page that is being filled is one retention period old. It returns
 // false if there is no such page.
 func (t *Table) CloseDue() (allocator.Millis, bool) {
-	if t.next%PerPage == 0 {
+	if t.lastSeq%PerPage == 0 {
 		return 0, false
 	}
-	return t.pages[t.newest].Base + t.keep, true
+	return t.pages[t.currentSlot].Base + t.retention, true
 }
 
 // CloseOldPage stops filling the current page once PageCloseTime is reached. Only closed pages are purged, and a
 // quiet shard could otherwise take weeks to fill one, keeping its buyer IDs and references all that time.
 func (t *Table) CloseOldPage(now allocator.Millis) {
 	if due, ok := t.CloseDue(); ok && due <= now {
-		t.beginPage(t.next/PerPage + 1)
+		t.skipToPage(t.lastSeq/PerPage + 1)
 	}
 }
 
 // skipToPage makes the next record the first one in the page with the given number. It closes a partially filled
 // page.
-func (t *Table) beginPage(number uint64) {
-	partial := t.next%PerPage != 0
-	t.next = number * PerPage
+func (t *Table) skipToPage(number uint64) {
+	partial := t.lastSeq%PerPage != 0
+	t.lastSeq = number * PerPage
 	if partial {
-		t.settlePage(t.newest)
+		t.reschedulePage(t.currentSlot)
 	}
 }
 
 // makePage returns an empty page, reusing a spare one if possible.
 func (t *Table) makePage(number uint64, now allocator.Millis) *Page {
-	n := len(t.spare)
+	n := len(t.sparePages)
 	if n == 0 {
 		return newPage(number, t.epoch, now)
 	}
-	p := t.spare[n-1]
-	t.spare = t.spare[:n-1]
+	p := t.sparePages[n-1]
+	t.sparePages = t.sparePages[:n-1]
 	p.reset(number, t.epoch, now)
 	return p
 }
@@ -284,13 +284,13 @@ func (t *Table) makePage(number uint64, now allocator.Millis) *Page {
 // page.
 func (t *Table) addPage(p *Page) uint32 {
 	slot := uint32(len(t.pages))
-	if n := len(t.free); n > 0 {
-		slot = t.free[n-1]
-		t.free = t.free[:n-1]
+	if n := len(t.freeSlots); n > 0 {
+		slot = t.freeSlots[n-1]
+		t.freeSlots = t.freeSlots[:n-1]
 		t.pages[slot] = p
 	} else {
 		t.pages = append(t.pages, p)
-		t.left = append(t.left, 0)
+		t.purgedPageNumbers = append(t.purgedPageNumbers, 0)
 	}
 	if p != nil {
 		t.byNumber.Insert(hashPageNumber(p.Number), slot)
@@ -299,32 +299,32 @@ func (t *Table) addPage(p *Page) uint32 {
 }
 
 // appendText appends bytes to the text of a page.
-func (t *Table) write(p *Page, text string) {
+func (t *Table) appendText(p *Page, text string) {
 	if len(text) == 0 {
 		return
 	}
 	p.text = append(p.text, text...)
-	t.text += int64(len(text))
+	t.textBytes += int64(len(text))
 }
 
 // WriteTexts appends a reservation's buyer hash, buyer ID and reference to the page's text. A zero buyer hash is
 // omitted.
 func (t *Table) WriteTexts(p *Page, r *Record, buyer *allocator.Buyer, buyerID, reference string) {
-	r.text = uint32(len(p.text))
-	r.buyer = uint8(len(buyerID))
-	r.ref = uint8(len(reference))
+	r.textOffset = uint32(len(p.text))
+	r.buyerIDLen = uint8(len(buyerID))
+	r.referenceLen = uint8(len(reference))
 	if *buyer != (allocator.Buyer{}) {
 		r.Flags |= FlagHasBuyer
-		t.write(p, string(buyer[:]))
+		t.appendText(p, string(buyer[:]))
 	}
-	t.write(p, buyerID)
-	t.write(p, reference)
+	t.appendText(p, buyerID)
+	t.appendText(p, reference)
 }
 
 // AddLine appends an additional line of the newest record to its page.
 func (t *Table) AddLine(p *Page, l Held) {
 	p.lines = append(p.lines, l)
-	t.lines++
+	t.lineCount++
 }
 
 // maxPageLines is the most lines that the records of one page can use at a time.
@@ -335,42 +335,42 @@ const maxPageLines = PerPage * allocator.MaxLines
 func (t *Table) ReplaceLines(p *Page, r *Record, lines []Held, revision uint64) {
 	if r.Flags&FlagChanged == 0 || len(lines) > int(r.Lines) {
 		if len(p.lines) > 2*maxPageLines {
-			t.packLines(p)
+			t.compactLines(p)
 		}
 		r.Flags |= FlagChanged
 		r.Lines = uint8(len(lines))
-		r.more = uint16(len(p.lines))
+		r.extraLinesOffset = uint16(len(p.lines))
 		p.lines = append(p.lines, make([]Held, len(lines))...)
-		t.lines += int64(len(lines))
+		t.lineCount += int64(len(lines))
 	}
 	for i, l := range lines {
 		*p.Line(r, i) = l
 	}
-	p.lines[int(r.more)+len(lines)-1].Bucket = uint32(revision)
+	p.lines[int(r.extraLinesOffset)+len(lines)-1].Bucket = uint32(revision)
 	if r.Sold() {
 		t.indexExchange(p, r)
 	}
 }
 
 // compactLines removes the lines of a page that no record uses.
-func (t *Table) packLines(p *Page) {
+func (t *Table) compactLines(p *Page) {
 	packed := make([]Held, 0, maxPageLines)
 	for i := range p.Count {
 		r := &p.Records[i]
-		used := p.lines[r.more:][:max(0, r.behind())]
-		r.more = uint16(len(packed))
+		used := p.lines[r.extraLinesOffset:][:max(0, r.extraLineCount())]
+		r.extraLinesOffset = uint16(len(packed))
 		packed = append(packed, used...)
 	}
-	t.lines += int64(len(packed) - len(p.lines))
+	t.lineCount += int64(len(packed) - len(p.lines))
 	p.lines = packed
 }
 
 // CompactTexts removes the texts of a page that no record uses. It does nothing unless the page's text is large and
 // at least half of it is unused.
 func (t *Table) PackTexts(p *Page) {
-	const little = 64 << 10
+	const minTextLen = 64 << 10
 	used := 0
-	if len(p.text) < little {
+	if len(p.text) < minTextLen {
 		return
 	}
 	for i := range p.Count {
@@ -383,15 +383,15 @@ func (t *Table) PackTexts(p *Page) {
 	for i := range p.Count {
 		r := &p.Records[i]
 		text := p.textOf(r)
-		r.text = uint32(len(packed))
+		r.textOffset = uint32(len(packed))
 		packed = append(packed, text...)
 	}
-	t.text += int64(len(packed) - len(p.text))
+	t.textBytes += int64(len(packed) - len(p.text))
 	p.text = packed
 }
 
 // shrinkTextIfFull releases the spare capacity of a full page's text.
-func (t *Table) trim(p *Page) {
+func (t *Table) shrinkTextIfFull(p *Page) {
 	if p.Count == PerPage && cap(p.text)-len(p.text) > len(p.text)/16 {
 		p.text = append(make([]byte, 0, len(p.text)), p.text...)
 	}
@@ -401,42 +401,42 @@ func (t *Table) trim(p *Page) {
 func (t *Table) Opened(h Handle, p *Page, expires allocator.Millis) {
 	p.expires[h.At] = uint64(expires)
 	p.Open++
-	t.live++
-	t.trim(p)
-	if e := t.expiry.of(h.Slot); e == nil || expires < e.at {
-		t.expiry.set(pageEvent{expires, p.Number, h.Slot, uint32(h.At)})
+	t.openCount++
+	t.shrinkTextIfFull(p)
+	if e := t.expiryQueue.entryFor(h.Slot); e == nil || expires < e.at {
+		t.expiryQueue.set(pageDeadline{expires, p.Number, h.Slot, uint32(h.At)})
 	}
 }
 
 // StoreResult completes the record of an idempotent operation from Add, and marks it as ended. It stores the result
 // in fields that an operation does not otherwise need: referenceLen for the code, and TTL for the length of the
 // payload.
-func (t *Table) Closed(h Handle, answer allocator.Kept, now allocator.Millis) {
+func (t *Table) Closed(h Handle, result allocator.Kept, now allocator.Millis) {
 	p, r := t.At(h)
-	r.Flags = answer.Flags
-	r.ref = answer.Code
-	r.TTL = uint32(len(answer.Parts))
-	t.write(p, container.Shared(answer.Parts))
+	r.Flags = result.Flags
+	r.referenceLen = result.Code
+	r.TTL = uint32(len(result.Parts))
+	t.appendText(p, container.Shared(result.Parts))
 	p.expires[h.At] = uint64(now) | endedBit
 	r.Ended = now
 	p.LastEnded = now
-	t.settlePage(h.Slot)
+	t.reschedulePage(h.Slot)
 }
 
 // Extend moves the expiry of an open reservation to a later time.
 func (t *Table) Extend(h Handle, expires allocator.Millis) {
 	t.Edit(h.Slot).expires[h.At] = uint64(expires)
-	t.settleTop()
+	t.fixFirstExpiry()
 }
 
 // SetExpiry sets the expiry of an open reservation. Unlike Extend, it also accepts an earlier time.
 func (t *Table) Expire(h Handle, at allocator.Millis) {
 	p := t.Edit(h.Slot)
 	p.expires[h.At] = uint64(at)
-	if e := t.expiry.of(h.Slot); at < e.at || at == e.at && h.At < int(e.record) {
-		t.expiry.set(pageEvent{at, p.Number, h.Slot, uint32(h.At)})
+	if e := t.expiryQueue.entryFor(h.Slot); at < e.at || at == e.at && h.At < int(e.recordIndex) {
+		t.expiryQueue.set(pageDeadline{at, p.Number, h.Slot, uint32(h.At)})
 	}
-	t.settleTop()
+	t.fixFirstExpiry()
 }
 
 // EndReservation sets the final status of a reservation. It also accepts an expired reservation that is confirmed
@@ -447,7 +447,7 @@ func (t *Table) Finish(h Handle, status allocator.Status, now allocator.Millis) 
 	if r.Status.Open() {
 		p.expires[h.At] |= endedBit
 		p.Open--
-		t.live--
+		t.openCount--
 	}
 	r.Status = status
 	r.Ended = now
@@ -456,33 +456,33 @@ func (t *Table) Finish(h Handle, status allocator.Status, now allocator.Millis) 
 	if status == allocator.StatusConfirmed {
 		t.indexSale(p, h.At)
 	}
-	t.settlePage(h.Slot)
-	t.settleTop()
+	t.reschedulePage(h.Slot)
+	t.fixFirstExpiry()
 }
 
 // reschedulePage removes a page without open reservations from expiryQueue, and adds it to purgeQueue if it is
 // closed.
-func (t *Table) settlePage(slot uint32) {
+func (t *Table) reschedulePage(slot uint32) {
 	p := t.pages[slot]
 	if p.Open > 0 {
 		return
 	}
-	t.expiry.remove(slot)
-	if p.Number < t.next/PerPage {
-		t.release.set(pageEvent{at: t.releaseAt(p), number: p.Number, slot: slot})
+	t.expiryQueue.remove(slot)
+	if p.Number < t.lastSeq/PerPage {
+		t.purgeQueue.set(pageDeadline{at: t.purgeTime(p), number: p.Number, slot: slot})
 	}
 }
 
 // purgeTime returns the time at which a page of ended records may be purged, which is when the retention period of
 // its last record has ended. Before format 5, a key that is older than the retention period is rejected for its
 // age.
-func (t *Table) releaseAt(p *Page) allocator.Millis { return p.LastEnded + t.keep + 1 }
+func (t *Table) purgeTime(p *Page) allocator.Millis { return p.LastEnded + t.retention + 1 }
 
 // NextExpiry returns the open reservation that expires first, and its expiry time. It returns false if no
 // reservation is open.
 func (t *Table) NextExpiry() (h Handle, at allocator.Millis, ok bool) {
-	if e := t.expiry.top(); e != nil {
-		return Handle{e.slot, int(e.record)}, e.at, true
+	if e := t.expiryQueue.top(); e != nil {
+		return Handle{e.slot, int(e.recordIndex)}, e.at, true
 	}
 	return h, 0, false
 }
@@ -490,21 +490,21 @@ func (t *Table) NextExpiry() (h Handle, at allocator.Millis, ok bool) {
 // NextPurge returns the slot of the page whose retention period ends first, and that time. It returns false if no
 // page is scheduled for purging.
 func (t *Table) NextRelease() (slot uint32, at allocator.Millis, ok bool) {
-	if e := t.release.top(); e != nil {
+	if e := t.purgeQueue.top(); e != nil {
 		return e.slot, e.at, true
 	}
 	return 0, 0, false
 }
 
 // fixFirstExpiry recomputes the top entry of expiryQueue until that entry is exact.
-func (t *Table) settleTop() {
-	for e := t.expiry.top(); e != nil; e = t.expiry.top() {
+func (t *Table) fixFirstExpiry() {
+	for e := t.expiryQueue.top(); e != nil; e = t.expiryQueue.top() {
 		p := t.pages[e.slot]
-		if p.expires[e.record] == uint64(e.at) {
+		if p.expires[e.recordIndex] == uint64(e.at) {
 			return
 		}
-		moment, at := p.nextExpiry()
-		t.expiry.set(pageEvent{allocator.Millis(moment), e.number, e.slot, uint32(at)})
+		expires, at := p.nextExpiry()
+		t.expiryQueue.set(pageDeadline{allocator.Millis(expires), e.number, e.slot, uint32(at)})
 	}
 }
 
@@ -512,31 +512,31 @@ func (t *Table) settleTop() {
 // receipts keep their idempotency keys in the index. All other keys of the page are removed.
 //
 // The function shippedBefore returns the time before which all sales of a bucket count as shipped.
-func (t *Table) Drop(slot uint32, keyed bool, shippedBefore func(bucket uint32) allocator.Millis) {
+func (t *Table) Drop(slot uint32, keepKeys bool, shippedBefore func(bucket uint32) allocator.Millis) {
 	p := t.pages[slot]
-	receipts := t.Receipts.leave(p, keyed, shippedBefore)
+	receipts := t.Receipts.addReceiptsFor(p, keepKeys, shippedBefore)
 	for i := range p.Count {
 		if receipts == nil || receipts.keyAt(uint8(i)) == nil {
 			t.byKey.Remove(container.HashKey(&p.Records[i].Key), slot*PerPage+uint32(i))
 		}
 	}
 	t.byNumber.Remove(hashPageNumber(p.Number), slot)
-	t.release.remove(slot)
+	t.purgeQueue.remove(slot)
 	t.pages[slot] = nil
-	if receipts != nil && receipts.keyed {
-		t.left[slot] = p.Number + 1
+	if receipts != nil && receipts.hasKeys {
+		t.purgedPageNumbers[slot] = p.Number + 1
 		receipts.slot = slot
 	} else {
-		t.free = append(t.free, slot)
+		t.freeSlots = append(t.freeSlots, slot)
 	}
 	if receipts == nil {
 		t.trimSalesOf(p)
 	}
 	t.count -= p.Count
-	t.text -= int64(len(p.text))
-	t.lines -= int64(len(p.lines))
-	if p.epoch == t.epoch && len(t.spare) < maxSpare {
-		t.spare = append(t.spare, p) // No frozen copy shares the page.
+	t.textBytes -= int64(len(p.text))
+	t.lineCount -= int64(len(p.lines))
+	if p.epoch == t.epoch && len(t.sparePages) < maxSparePages {
+		t.sparePages = append(t.sparePages, p) // No frozen copy shares the page.
 	}
 }
 
@@ -544,7 +544,7 @@ func (t *Table) Drop(slot uint32, keyed bool, shippedBefore func(bucket uint32) 
 func (t *Table) Pages() int { return t.byNumber.Len() }
 
 // Count returns the number of records, and how many of them are open reservations.
-func (t *Table) Count() (all, open int) { return t.count, t.live }
+func (t *Table) Count() (all, open int) { return t.count, t.openCount }
 
 // MemoryBytes returns an estimate of the memory that records, receipts and their indexes use.
 func (t *Table) Bytes() int64 {
@@ -553,6 +553,6 @@ func (t *Table) Bytes() int64 {
 		lineBytes  = 12
 		eventBytes = 24 + 4
 	)
-	pages := int64(t.byNumber.Len())*(pageBytes+eventBytes) + t.lines*lineBytes + t.text
-	return pages + t.byKey.Bytes() + t.byNumber.Bytes() + t.Receipts.bytes() + t.sales.bytes()
+	pages := int64(t.byNumber.Len())*(pageBytes+eventBytes) + t.lineCount*lineBytes + t.textBytes
+	return pages + t.byKey.Bytes() + t.byNumber.Bytes() + t.Receipts.memoryBytes() + t.sales.memoryBytes()
 }

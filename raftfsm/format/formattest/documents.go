@@ -24,7 +24,7 @@ func Documents[D any](t *testing.T, kind string) {
 	}
 	write := func() []byte {
 		var d D
-		fill(reflect.ValueOf(&d).Elem())
+		fillNonzero(reflect.ValueOf(&d).Elem())
 		b, err := json.Marshal(d, jsonv1.FormatDurationAsNano(true))
 		if err != nil {
 			t.Fatal(err)
@@ -62,8 +62,8 @@ func requireJSONNames(t *testing.T, typ reflect.Type) {
 	}
 }
 
-// fill sets every exported field in v to a nonzero value.
-func fill(v reflect.Value) {
+// fillNonzero sets every exported field in v to a nonzero value.
+func fillNonzero(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Struct:
 		if v.Type() == reflect.TypeFor[time.Time]() {
@@ -72,27 +72,27 @@ func fill(v reflect.Value) {
 		}
 		for i := range v.NumField() {
 			if v.Type().Field(i).IsExported() {
-				fill(v.Field(i))
+				fillNonzero(v.Field(i))
 			}
 		}
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		fill(v.Elem())
+		fillNonzero(v.Elem())
 	case reflect.Slice:
 		if v.Type() == reflect.TypeFor[stdjson.RawMessage]() {
 			v.SetBytes([]byte(`"x"`))
 			return
 		}
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
-		fill(v.Index(0))
+		fillNonzero(v.Index(0))
 	case reflect.Map:
 		key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
-		fill(key)
-		fill(value)
+		fillNonzero(key)
+		fillNonzero(value)
 		v.Set(reflect.MakeMap(v.Type()))
 		v.SetMapIndex(key, value)
 	case reflect.Array:
-		fill(v.Index(0))
+		fillNonzero(v.Index(0))
 	case reflect.String:
 		v.SetString("x")
 	case reflect.Bool:

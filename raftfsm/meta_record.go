@@ -19,14 +19,14 @@ type Record struct {
 }
 
 // MaxMetaRecordLen limits the length of the content, which must fit into one snapshot frame.
-const MaxRecordLen = maxFrame - recordHeaderLen
+const MaxRecordLen = maxFramePayload - metaRecordHeaderLen
 
 // metaRecordHeaderLen is the offset of the content in a log entry that changes the meta record. These fields follow
 // the entry's header:
 //
 //	6   revision   8 bytes, of the new record: one more than that of the one it replaces
 //	14  content
-const recordHeaderLen = 14
+const metaRecordHeaderLen = 14
 
 // ErrMetaRecordChanged is returned by SetMetaRecord if the record has changed since the caller read it.
 var ErrRecordChanged = errors.New("the record was changed concurrently")
@@ -44,45 +44,45 @@ func SetRecord(leader Applier, f format.Version, r Record) error {
 	if err := future.Error(); err != nil {
 		return err
 	}
-	if now, ok := future.Response().(Record); !ok || now != r {
+	if current, ok := future.Response().(Record); !ok || current != r {
 		return ErrRecordChanged
 	}
 	return nil
 }
 
 func (r Record) encode(f format.Version) []byte {
-	b := appendHead(make([]byte, 0, recordHeaderLen+len(r.Content)), kindRecord, f)
+	b := appendEntryHeader(make([]byte, 0, metaRecordHeaderLen+len(r.Content)), kindMetaRecord, f)
 	b = binary.LittleEndian.AppendUint64(b, r.Revision)
 	return sealEntry(append(b, r.Content...))
 }
 
 // isMetaRecordEntry reports whether a log entry changes the meta record.
-func isRecord(entry []byte) bool { return len(entry) > 0 && entry[0] == kindRecord }
+func isMetaRecordEntry(entry []byte) bool { return len(entry) > 0 && entry[0] == kindMetaRecord }
 
 // decodeMetaRecord decodes an entry that checkEntry has verified.
-func decodeRecord(b []byte) (Record, error) {
-	if len(b) < recordHeaderLen {
+func decodeMetaRecord(b []byte) (Record, error) {
+	if len(b) < metaRecordHeaderLen {
 		return Record{}, fmt.Errorf("%w: %d bytes is shorter than the %d-byte header",
-			ErrEntryDamaged, len(b), recordHeaderLen)
+			ErrEntryDamaged, len(b), metaRecordHeaderLen)
 	}
-	return Record{binary.LittleEndian.Uint64(b[entryHeadLen:]), string(b[recordHeaderLen:])}, nil
+	return Record{binary.LittleEndian.Uint64(b[entryHeaderLen:]), string(b[metaRecordHeaderLen:])}, nil
 }
 
 // applyMetaRecord replaces the meta record if the entry has the next revision, and returns the current record. The
 // caller holds mu.
-func (f *FSM) applyRecord(entry []byte) (Record, error) {
-	r, err := decodeRecord(entry)
-	if err == nil && r.Revision == f.record.Revision+1 {
-		f.record = r
-		f.split()
+func (f *FSM) applyMetaRecord(entry []byte) (Record, error) {
+	r, err := decodeMetaRecord(entry)
+	if err == nil && r.Revision == f.metaRecord.Revision+1 {
+		f.metaRecord = r
+		f.syncActiveShards()
 	}
-	return f.record, err
+	return f.metaRecord, err
 }
 
 // syncActiveShards passes the number of active shards in the meta record to the ledger. The caller holds mu.
-func (f *FSM) split() {
-	if f.cfg.Selling != nil && f.record.Revision > 0 {
-		f.state.Split(f.cfg.Selling(f.record))
+func (f *FSM) syncActiveShards() {
+	if f.cfg.Selling != nil && f.metaRecord.Revision > 0 {
+		f.state.Split(f.cfg.Selling(f.metaRecord))
 	}
 }
 
@@ -90,5 +90,5 @@ func (f *FSM) split() {
 func (f *FSM) Record() Record {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return f.record
+	return f.metaRecord
 }

@@ -10,22 +10,22 @@ import "slices"
 //     lost.
 //
 // A message that was sent but not accepted is in the sender's outbox, and is delivered later.
-func Behind(all []Vector) (behind []ShardID) {
-	for shard := range all {
-		for peer := range all {
-			if all[peer].ahead(peer, &all[shard], shard) {
-				behind = append(behind, ShardID(shard))
+func Behind(vectors []Vector) (stale []ShardID) {
+	for shard := range vectors {
+		for peer := range vectors {
+			if vectors[peer].isAheadOf(peer, &vectors[shard], shard) {
+				stale = append(stale, ShardID(shard))
 				break
 			}
 		}
 	}
-	return behind
+	return stale
 }
 
 // isAheadOf reports whether v, the vector of shard self, includes a message or an acknowledgement that is missing
 // from other, the vector of shard peer.
-func (v *Vector) ahead(self int, of *Vector, peer int) bool {
-	return v.Received[peer] > of.Sent[self] || v.Acked[peer] > of.Received[self]
+func (v *Vector) isAheadOf(self int, other *Vector, peer int) bool {
+	return v.Received[peer] > other.Sent[self] || v.Acked[peer] > other.Received[self]
 }
 
 // Equal reports whether two vectors are the same.
@@ -36,20 +36,20 @@ func (v *Vector) Equal(w *Vector) bool {
 // NewestConsistentStates chooses one state per shard so that no shard is stale (see StaleShards), and prefers the
 // newest states. For each shard, candidates lists the vectors of its states, oldest first. The result contains the
 // index of the chosen state for each shard. It returns false if no combination is consistent.
-func Newest(had [][]Vector) (chosen []int, ok bool) {
-	for shard := range had {
-		chosen = append(chosen, len(had[shard])-1)
+func Newest(candidates [][]Vector) (chosen []int, ok bool) {
+	for shard := range candidates {
+		chosen = append(chosen, len(candidates[shard])-1)
 	}
-	for again := true; again; {
-		again = false
-		for shard := range had {
-			for peer := range had {
-				for had[peer][chosen[peer]].ahead(peer, &had[shard][chosen[shard]], shard) {
+	for changed := true; changed; {
+		changed = false
+		for shard := range candidates {
+			for peer := range candidates {
+				for candidates[peer][chosen[peer]].isAheadOf(peer, &candidates[shard][chosen[shard]], shard) {
 					if chosen[peer] == 0 {
 						return nil, false
 					}
 					chosen[peer]--
-					again = true
+					changed = true
 				}
 			}
 		}

@@ -41,18 +41,18 @@ type Moves []Move
 
 // Search returns the position of a line's entry and whether it exists. If it does not, the position is where to
 // insert it.
-func (m Moves) Search(place uint8, line int) (at int, ok bool) {
-	return slices.BinarySearchFunc(m, Move{Place: place, Line: uint8(line)}, func(a, b Move) int {
+func (m Moves) Search(recordIndex uint8, line int) (at int, ok bool) {
+	return slices.BinarySearchFunc(m, Move{Place: recordIndex, Line: uint8(line)}, func(a, b Move) int {
 		return cmp.Or(cmp.Compare(a.Place, b.Place), cmp.Compare(a.Line, b.Line))
 	})
 }
 
 // Get returns the progress of a line, or the zero value if the line has no entry.
-func (m Moves) Of(place uint8, line int) Move {
+func (m Moves) Of(recordIndex uint8, line int) Move {
 	if len(m) == 0 {
 		return Move{}
 	}
-	if at, ok := m.Search(place, line); ok {
+	if at, ok := m.Search(recordIndex, line); ok {
 		return m[at]
 	}
 	return Move{}
@@ -60,19 +60,19 @@ func (m Moves) Of(place uint8, line int) Move {
 
 // Edit returns the progress of a line for writing, and inserts an entry if necessary. The pointer is valid until
 // the next call.
-func (m *Moves) Edit(place uint8, line int) *Move {
-	at, ok := m.Search(place, line)
+func (m *Moves) Edit(recordIndex uint8, line int) *Move {
+	at, ok := m.Search(recordIndex, line)
 	if !ok {
-		*m = slices.Insert(*m, at, Move{Place: place, Line: uint8(line)})
+		*m = slices.Insert(*m, at, Move{Place: recordIndex, Line: uint8(line)})
 	}
 	return &(*m)[at]
 }
 
 // ReturnWindowStart returns the time at which a reservation's return window starts. That is the latest of the time
 // sold, the last shipment, the arrival of the last backordered unit, and the last exchange.
-func (m Moves) LastShipped(place uint8, base, sold allocator.Millis) allocator.Millis {
-	at, _ := m.Search(place, 0)
-	for ; at < len(m) && m[at].Place == place; at++ {
+func (m Moves) LastShipped(recordIndex uint8, base, sold allocator.Millis) allocator.Millis {
+	at, _ := m.Search(recordIndex, 0)
+	for ; at < len(m) && m[at].Place == recordIndex; at++ {
 		sold = max(sold, base+allocator.Millis(m[at].At)*1000)
 		if !m[at].Waits() {
 			sold = max(sold, m[at].Ready)
@@ -83,9 +83,9 @@ func (m Moves) LastShipped(place uint8, base, sold allocator.Millis) allocator.M
 
 // ReadyAt returns the time at which the last backordered unit of a pre-order arrived. It returns zero if the
 // reservation is not a pre-order or is still waiting for units.
-func (m Moves) ReadyAt(place uint8) (ready allocator.Millis) {
-	at, _ := m.Search(place, 0)
-	for ; at < len(m) && m[at].Place == place; at++ {
+func (m Moves) ReadyAt(recordIndex uint8) (ready allocator.Millis) {
+	at, _ := m.Search(recordIndex, 0)
+	for ; at < len(m) && m[at].Place == recordIndex; at++ {
 		if m[at].Order&OrderAhead == 0 || m[at].Waits() {
 			break
 		}

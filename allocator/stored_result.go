@@ -11,7 +11,7 @@ type Kept struct {
 
 // NewStoredResult returns the parts of an encoded Result that are stored for replay. The value shares memory with
 // encoded.
-func Keep(encoded []byte) Kept { return Kept{encoded[1], encoded[2], encoded[resultHead:]} }
+func Keep(encoded []byte) Kept { return Kept{encoded[1], encoded[2], encoded[resultHeaderLen:]} }
 
 // Valid reports whether this release knows the result's code.
 func (k Kept) Valid() bool { return decodeCode(k.Code) < codeEnd }
@@ -21,7 +21,7 @@ func (k Kept) OK() bool { return decodeCode(k.Code) == CodeOK }
 
 // AppendReplayed appends the stored result to b as an encoded Result, with Replayed set and the given log time.
 func (k Kept) AppendReplayed(b []byte, at Millis) []byte {
-	b = append(b, resultVersion, k.Code, k.Flags|hasReplayed)
+	b = append(b, resultVersion, k.Code, k.Flags|resultFlagReplayed)
 	b = binary.LittleEndian.AppendUint64(b, uint64(at))
 	return append(b, k.Parts...)
 }
@@ -32,22 +32,22 @@ func KeptBuyer(id string) []byte { return appendText(nil, id) }
 // WithoutBuyer returns the result with the given buyer ID removed from its reservation.
 func (k Kept) Without(buyerID string) Kept {
 	if k.Flags&HasReservation != 0 {
-		k.Parts = withoutBuyer(nil, k.Parts, buyerID)
+		k.Parts = appendWithoutBuyer(nil, k.Parts, buyerID)
 	}
 	return k
 }
 
 // appendWithoutBuyer appends an encoded reservation to b. If the reservation has the given buyer ID, the copy has
 // an empty one.
-func withoutBuyer(b, encoded []byte, id string) []byte {
-	c := cursor{b: encoded}
+func appendWithoutBuyer(b, encoded []byte, id string) []byte {
+	c := byteReader{buf: encoded}
 	c.next(1 + 8 + 8 + 8) // Skip the status byte, ID, Created and Expires.
 	c.uvarint()           // Skip Ended.
-	before := c.at
+	buyerOffset := c.offset
 	if string(c.text(MaxBuyerLen, "buyer too long")) != id {
 		return append(b, encoded...)
 	}
-	b = append(b, encoded[:before]...)
+	b = append(b, encoded[:buyerOffset]...)
 	b = append(b, 0) // The length of an empty buyer ID.
-	return append(b, encoded[c.at:]...)
+	return append(b, encoded[c.offset:]...)
 }

@@ -36,116 +36,116 @@ func appendBits(b []byte, bits ...bool) []byte {
 
 // byteReader decodes values from a byte slice. After the first failure it returns zeros and keeps the reason, so
 // that a decoder needs to check for errors only once, at the end.
-type cursor struct {
-	b   []byte
-	at  int    // The offset of the next unread byte.
-	why string // The reason for the first failure, or empty if there is none.
+type byteReader struct {
+	buf     []byte
+	offset  int    // The offset of the next unread byte.
+	failure string // The reason for the first failure, or empty if there is none.
 }
 
-func (c *cursor) fail(why string) {
-	if c.why == "" {
-		c.why = why
+func (c *byteReader) fail(reason string) {
+	if c.failure == "" {
+		c.failure = reason
 	}
-	c.b = nil
-	c.at = 0
+	c.buf = nil
+	c.offset = 0
 }
 
 // check records a failure with the given reason unless ok is true.
-func (c *cursor) check(ok bool, why string) {
+func (c *byteReader) check(ok bool, reason string) {
 	if !ok {
-		c.fail(why)
+		c.fail(reason)
 	}
 }
 
 // finish returns the reason for the first failure, or an empty string on success. Unread bytes count as a failure.
-func (c *cursor) done() string {
-	if c.why == "" && c.at != len(c.b) {
-		c.why = "trailing bytes"
+func (c *byteReader) finish() string {
+	if c.failure == "" && c.offset != len(c.buf) {
+		c.failure = "trailing bytes"
 	}
-	return c.why
+	return c.failure
 }
 
-var noBytes [16]byte
+var zeroBytes [16]byte
 
 // next returns the next n bytes. The maximum for n is 16.
-func (c *cursor) next(n int) []byte {
-	if len(c.b)-c.at < n {
+func (c *byteReader) next(n int) []byte {
+	if len(c.buf)-c.offset < n {
 		c.fail("too short")
-		return noBytes[:n]
+		return zeroBytes[:n]
 	}
-	c.at += n
-	return c.b[c.at-n : c.at]
+	c.offset += n
+	return c.buf[c.offset-n : c.offset]
 }
 
-func (c *cursor) u8() byte {
-	if c.at >= len(c.b) {
+func (c *byteReader) u8() byte {
+	if c.offset >= len(c.buf) {
 		c.fail("too short")
 		return 0
 	}
-	c.at++
-	return c.b[c.at-1]
+	c.offset++
+	return c.buf[c.offset-1]
 }
 
-func (c *cursor) u64() uint64 { return binary.LittleEndian.Uint64(c.next(8)) }
+func (c *byteReader) u64() uint64 { return binary.LittleEndian.Uint64(c.next(8)) }
 
-func (c *cursor) bytes16() [16]byte { return [16]byte(c.next(16)) }
+func (c *byteReader) bytes16() [16]byte { return [16]byte(c.next(16)) }
 
-func (c *cursor) uvarint() uint64 {
-	if c.at < len(c.b) && c.b[c.at] < 0x80 {
-		c.at++
-		return uint64(c.b[c.at-1])
+func (c *byteReader) uvarint() uint64 {
+	if c.offset < len(c.buf) && c.buf[c.offset] < 0x80 {
+		c.offset++
+		return uint64(c.buf[c.offset-1])
 	}
 	return c.longUvarint()
 }
 
 // longUvarint reads a multi-byte varint and rejects encodings that are not minimal.
-func (c *cursor) longUvarint() uint64 {
-	v, n := binary.Uvarint(c.b[c.at:])
-	if n <= 0 || c.b[c.at+n-1] == 0 {
+func (c *byteReader) longUvarint() uint64 {
+	v, n := binary.Uvarint(c.buf[c.offset:])
+	if n <= 0 || c.buf[c.offset+n-1] == 0 {
 		c.fail("bad number")
 		return 0
 	}
-	c.at += n
+	c.offset += n
 	return v
 }
 
 // uvarintAtMost reads a varint, and fails with the given reason if it exceeds limit.
-func (c *cursor) upTo(limit uint64, why string) uint64 {
+func (c *byteReader) uvarintAtMost(limit uint64, reason string) uint64 {
 	v := c.uvarint()
 	if v > limit {
-		c.fail(why)
+		c.fail(reason)
 		return 0
 	}
 	return v
 }
 
 // signedQuantity reads a zigzag-encoded quantity that may be negative.
-func (c *cursor) signed() Quantity {
+func (c *byteReader) signedQuantity() Quantity {
 	u := c.uvarint()
 	d := Quantity(u>>1) ^ -Quantity(u&1)
-	c.check(d >= -maxChange && d <= maxChange, "quantity out of range")
+	c.check(d >= -maxQuantityDelta && d <= maxQuantityDelta, "quantity out of range")
 	return d
 }
 
 // text reads a length-prefixed text of at most limit bytes. The result shares memory with the input.
-func (c *cursor) text(limit int, why string) []byte {
-	n := int(c.upTo(uint64(limit), why))
-	if n > len(c.b)-c.at {
+func (c *byteReader) text(limit int, reason string) []byte {
+	n := int(c.uvarintAtMost(uint64(limit), reason))
+	if n > len(c.buf)-c.offset {
 		c.fail("too short")
 		return nil
 	}
-	c.at += n
-	return c.b[c.at-n : c.at : c.at]
+	c.offset += n
+	return c.buf[c.offset-n : c.offset : c.offset]
 }
 
 // sku reads and validates a SKU. The result shares memory with the input. A fast path handles the common one-byte
 // length prefix.
-func (c *cursor) sku() []byte {
+func (c *byteReader) sku() []byte {
 	var v []byte
-	if c.at < len(c.b) && c.b[c.at] < 0x80 && int(c.b[c.at]) < len(c.b)-c.at {
-		n := int(c.b[c.at])
-		v = c.b[c.at+1 : c.at+1+n : c.at+1+n]
-		c.at += 1 + n
+	if c.offset < len(c.buf) && c.buf[c.offset] < 0x80 && int(c.buf[c.offset]) < len(c.buf)-c.offset {
+		n := int(c.buf[c.offset])
+		v = c.buf[c.offset+1 : c.offset+1+n : c.offset+1+n]
+		c.offset += 1 + n
 	} else {
 		v = c.text(MaxSKULen, "malformed SKU")
 	}
@@ -157,7 +157,7 @@ func (c *cursor) sku() []byte {
 }
 
 // bits reads n booleans written by appendBits.
-func (c *cursor) bits(n int) byte {
+func (c *byteReader) bits(n int) byte {
 	v := c.u8()
 	c.check(v>>n == 0, "unknown flag")
 	return v

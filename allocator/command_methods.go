@@ -2,7 +2,7 @@ package allocator
 
 // kindNames contains the name of each kind. The command "stockade inspect" prints these names, so they must not change
 // when a Go type is renamed.
-var kindNames = [len(commands)]string{
+var kindNames = [len(commandFactories)]string{
 	KindReserve:         "Reserve",
 	KindConfirm:         "Confirm",
 	KindCancel:          "Cancel",
@@ -50,8 +50,8 @@ func (*Reserve) Kind() Kind { return KindReserve }
 
 // AppendTo implements Command.
 func (c Reserve) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -60,8 +60,8 @@ func (*Wait) Kind() Kind { return KindWait }
 
 // AppendTo implements Command.
 func (c Wait) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -70,8 +70,8 @@ func (*Confirm) Kind() Kind { return KindConfirm }
 
 // AppendTo implements Command.
 func (c Confirm) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -80,8 +80,8 @@ func (*Cancel) Kind() Kind { return KindCancel }
 
 // AppendTo implements Command.
 func (c Cancel) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -90,8 +90,8 @@ func (*Extend) Kind() Kind { return KindExtend }
 
 // AppendTo implements Command.
 func (c Extend) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -100,8 +100,8 @@ func (*Change) Kind() Kind { return KindChange }
 
 // AppendTo implements Command.
 func (c Change) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -110,8 +110,8 @@ func (*Return) Kind() Kind { return KindReturn }
 
 // AppendTo implements Command.
 func (c Return) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -120,8 +120,8 @@ func (*PutSKU) Kind() Kind { return KindPutSKU }
 
 // AppendTo implements Command.
 func (c PutSKU) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -130,8 +130,8 @@ func (*SetPaused) Kind() Kind { return KindSetPaused }
 
 // AppendTo implements Command.
 func (c SetPaused) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -140,8 +140,8 @@ func (*Restock) Kind() Kind { return KindRestock }
 
 // AppendTo implements Command.
 func (c Restock) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -150,8 +150,8 @@ func (*Adjust) Kind() Kind { return KindAdjust }
 
 // AppendTo implements Command.
 func (c Adjust) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -160,8 +160,8 @@ func (*TransferOut) Kind() Kind { return KindTransferOut }
 
 // AppendTo implements Command.
 func (c TransferOut) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -170,8 +170,8 @@ func (*TransferIn) Kind() Kind { return KindTransferIn }
 
 // AppendTo implements Command.
 func (c TransferIn) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -180,8 +180,8 @@ func (*TransferAck) Kind() Kind { return KindTransferAck }
 
 // AppendTo implements Command.
 func (c TransferAck) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -190,8 +190,8 @@ func (*Audit) Kind() Kind { return KindAudit }
 
 // AppendTo implements Command.
 func (c Audit) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -200,8 +200,8 @@ func (*CountBuyer) Kind() Kind { return KindCountBuyer }
 
 // AppendTo implements Command.
 func (c CountBuyer) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -210,8 +210,8 @@ func (*EraseBuyer) Kind() Kind { return KindEraseBuyer }
 
 // AppendTo implements Command.
 func (c EraseBuyer) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -220,8 +220,8 @@ func (*KeepReceipts) Kind() Kind { return KindKeepReceipts }
 
 // AppendTo implements Command.
 func (c KeepReceipts) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -230,8 +230,8 @@ func (*Ship) Kind() Kind { return KindShip }
 
 // AppendTo implements Command.
 func (c Ship) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -240,8 +240,8 @@ func (*ShipSold) Kind() Kind { return KindShipSold }
 
 // AppendTo implements Command.
 func (c ShipSold) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -250,8 +250,8 @@ func (*Count) Kind() Kind { return KindCount }
 
 // AppendTo implements Command.
 func (c Count) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -260,8 +260,8 @@ func (*DeleteSKU) Kind() Kind { return KindDeleteSKU }
 
 // AppendTo implements Command.
 func (c DeleteSKU) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -270,8 +270,8 @@ func (*NoteSupply) Kind() Kind { return KindNoteSupply }
 
 // AppendTo implements Command.
 func (c NoteSupply) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -280,8 +280,8 @@ func (*MoveStock) Kind() Kind { return KindMoveStock }
 
 // AppendTo implements Command.
 func (c MoveStock) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -290,8 +290,8 @@ func (*BeginFacts) Kind() Kind { return KindBeginFacts }
 
 // AppendTo implements Command.
 func (c BeginFacts) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -300,8 +300,8 @@ func (*Turn) Kind() Kind { return KindTurn }
 
 // AppendTo implements Command.
 func (c Turn) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -310,8 +310,8 @@ func (*Exchange) Kind() Kind { return KindExchange }
 
 // AppendTo implements Command.
 func (c Exchange) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }
 
@@ -320,7 +320,7 @@ func (*SetSales) Kind() Kind { return KindSetSales }
 
 // AppendTo implements Command.
 func (c SetSales) AppendTo(b []byte) []byte {
-	x := start(b, c.Kind())
-	c.fields(&x)
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
 	return x.out
 }

@@ -14,18 +14,18 @@ const WarmBatch = 64
 func (t *Table) Warm(cmds [][]byte) (sum uint64) {
 	var hashes [WarmBatch]uint64
 	var handles [WarmBatch]Handle
-	keys, named := 0, 0
+	keys, found := 0, 0
 	for _, cmd := range cmds[:min(len(cmds), WarmBatch)] {
 		if key := allocator.KeyOf(cmd); key != nil {
 			hashes[keys] = container.HashKey(key)
 			keys++
 		} else if h, ok := t.ByID(allocator.SeqOf(cmd)); ok {
-			handles[named] = h
-			named++
+			handles[found] = h
+			found++
 		}
 	}
 	sum = t.byKey.Warm(hashes[:keys])
-	for _, h := range handles[:named] {
+	for _, h := range handles[:found] {
 		p, r := t.At(h)
 		sum ^= uint64(r.Status) ^ p.expires[h.At]
 	}

@@ -9,10 +9,10 @@ import (
 
 // sortedSKUCache caches the sorted SKU names of a state. It is filled by the first ListSKUs call, and rebuilt after
 // the state is replaced.
-type listing struct {
+type sortedSKUCache struct {
 	// Take mu before FSM.mu, so that views update names in the order of their creation.
 	mu    sync.Mutex
-	of    weak.Pointer[ledger.State]
+	state weak.Pointer[ledger.State]
 	names ledger.Names
 }
 
@@ -22,20 +22,20 @@ type listing struct {
 // freezing the state, whose cost grows with the number of SKUs. Otherwise read gets a frozen view, so that neither
 // sorting nor a long read delays the application of entries.
 func (f *FSM) List(brief bool, read func(*ledger.View, ledger.Names)) {
-	if !brief || !f.listBriefly(read) {
-		read(f.sorted())
+	if !brief || !f.tryListLive(read) {
+		read(f.freezeWithNames())
 	}
 }
 
 // tryListLive calls read on the live state and returns true, if the cached names are current.
-func (f *FSM) listBriefly(read func(*ledger.View, ledger.Names)) bool {
-	f.listing.mu.Lock()
-	of, names := f.listing.of, f.listing.names
-	f.listing.mu.Unlock()
+func (f *FSM) tryListLive(read func(*ledger.View, ledger.Names)) bool {
+	f.sortedSKUs.mu.Lock()
+	state, names := f.sortedSKUs.state, f.sortedSKUs.names
+	f.sortedSKUs.mu.Unlock()
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	view, known := f.state.Peek(names)
-	known = known && of.Value() == f.state
+	known = known && state.Value() == f.state
 	if known {
 		read(view, names)
 	}
@@ -43,15 +43,15 @@ func (f *FSM) listBriefly(read func(*ledger.View, ledger.Names)) bool {
 }
 
 // freezeWithNames returns a frozen view of the state, and brings the cached names up to date with that view.
-func (f *FSM) sorted() (*ledger.View, ledger.Names) {
-	l := &f.listing
+func (f *FSM) freezeWithNames() (*ledger.View, ledger.Names) {
+	l := &f.sortedSKUs
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f.mu.Lock()
-	view, of := f.state.Freeze(), weak.Make(f.state)
+	view, state := f.state.Freeze(), weak.Make(f.state)
 	f.mu.Unlock()
-	if of != l.of {
-		l.of, l.names = of, ledger.Names{}
+	if state != l.state {
+		l.state, l.names = state, ledger.Names{}
 	}
 	l.names = l.names.Of(view)
 	return view, l.names

@@ -20,14 +20,14 @@ func Home(key Key, buyer Buyer, shards int) ShardID {
 	if buyer != (Buyer{}) {
 		key = Key(buyer)
 	}
-	return ShardID(keyNumber(key) % uint64(shards))
+	return ShardID(keyPrefixUint64(key) % uint64(shards))
 }
 
 // KeyForShard modifies a random key so that HomeShard maps it to home.
 func KeyAt(key Key, home ShardID, shards int) Key {
-	n := keyNumber(key) >> 1 // The shift prevents an overflow in the next line.
+	n := keyPrefixUint64(key) >> 1 // The shift prevents an overflow in the next line.
 	binary.LittleEndian.PutUint64(key[:], n-n%uint64(shards)+uint64(home))
 	return key
 }
 
-func keyNumber(key Key) uint64 { return binary.LittleEndian.Uint64(key[:]) }
+func keyPrefixUint64(key Key) uint64 { return binary.LittleEndian.Uint64(key[:]) }
