@@ -14,25 +14,26 @@ func TestReservationIDText(t *testing.T) {
 	for _, id := range sampleIDs {
 		text := id.String()
 		if len(text) != 18 || !strings.HasPrefix(text, "r-") || text != strings.ToLower(text) {
-			t.Errorf("%v is written %q", [2]any{id.Shard, id.Seq}, text)
+			t.Errorf("ID %v is formatted as %q, want r- and 16 lower-case characters", [2]any{id.Shard, id.Seq}, text)
 		}
 		for _, spelled := range []string{text, strings.ToUpper(text)} {
 			if back, err := IDMark(0).Parse(spelled); err != nil || back != id {
-				t.Errorf("Parse(%q) = %v, %v", spelled, back, err)
+				t.Errorf("Parse(%q) = %v, %v, want %v and no error", spelled, back, err, id)
 			}
 		}
 	}
 }
 
-// TestReservationIDTypos: no wrong character or swap of neighbors may pass as
-// another id.
+// TestReservationIDTypos checks that a wrong character or a swap of adjacent characters never yields another valid
+// ID.
 func TestReservationIDTypos(t *testing.T) {
 	for _, id := range sampleIDs {
 		text := []byte(id.String())
 		for at := len(idPrefix); at < len(text); at++ {
 			for _, c := range []byte(idAlphabet) {
 				wrong := append([]byte(nil), text...)
-				if wrong[at] = c; c != text[at] {
+				wrong[at] = c
+				if c != text[at] {
 					expectMistyped(t, string(wrong))
 				}
 			}
@@ -48,7 +49,7 @@ func TestReservationIDTypos(t *testing.T) {
 func expectMistyped(t *testing.T, text string) {
 	t.Helper()
 	if id, err := IDMark(0).Parse(text); !errors.Is(err, ErrReservationIDCheck) {
-		t.Errorf("Parse(%q) = %v, %v", text, id, err)
+		t.Errorf("Parse(%q) = %v, %v, want ErrReservationIDCheck", text, id, err)
 	}
 }
 
@@ -59,13 +60,12 @@ func TestReservationIDForm(t *testing.T) {
 		good[:5] + "é" + good[7:], ReservationID{}.String(), ReservationID{MaxShards, 1}.String(),
 	} {
 		if id, err := IDMark(0).Parse(text); !errors.Is(err, ErrReservationIDForm) {
-			t.Errorf("Parse(%q) = %v, %v", text, id, err)
+			t.Errorf("Parse(%q) = %v, %v, want ErrReservationIDForm", text, id, err)
 		}
 	}
 }
 
-// TestIDMark reads ids with other marks than they were written with. Typing
-// errors are detected with every mark.
+// TestIDSalt checks that an ID can be parsed only with the salt that it was formatted with.
 func TestIDMark(t *testing.T) {
 	marks := []IDMark{0, 1, 0x8000, 0xbeef, 0xffff}
 	for _, id := range sampleIDs {
@@ -73,8 +73,10 @@ func TestIDMark(t *testing.T) {
 			text := written.Format(id)
 			for _, read := range marks {
 				back, err := read.Parse(text)
-				if same := written == read; same != (err == nil) || same && back != id || !same && !errors.Is(err, ErrReservationIDCheck) {
-					t.Errorf("%v with mark %x, read with %x: %v, %v", [2]any{id.Shard, id.Seq}, written, read, back, err)
+				same := written == read
+				if same != (err == nil) || same && back != id || !same && !errors.Is(err, ErrReservationIDCheck) {
+					t.Errorf("ID %v formatted with salt %x and parsed with salt %x gave %v, %v, want success only for equal salts",
+						[2]any{id.Shard, id.Seq}, written, read, back, err)
 				}
 			}
 		}

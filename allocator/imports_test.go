@@ -1,7 +1,7 @@
 package allocator_test
 
-// Determinism as a build rule: allowed imports, and constructs that could make
-// replicas differ or that need a clock or scheduler.
+// These tests enforce that the state machine is deterministic. They restrict its imports, and forbid language
+// constructs that could make replicas differ or that depend on the scheduler.
 
 import (
 	"fmt"
@@ -19,10 +19,10 @@ import (
 	"testing"
 )
 
-// pure has the imports that the state machine may use: no clock, randomness,
-// operating system or goroutines. "maps" is missing because its iterators have
-// no order, "hash/maphash" because its seed differs between processes. "unsafe" is for store.Shared alone: without it each
-// command would cost memory for its texts.
+// allowedImports lists the packages that the state machine may import. None of them provides a clock, randomness,
+// operating system access or goroutines. The package "maps" is excluded because its iterators have no order, and
+// "hash/maphash" because its seed differs between processes. The package "unsafe" is allowed only for
+// container.UnsafeString, without which each command would allocate memory for its texts.
 var pure = map[string]bool{
 	"bufio": true, "bytes": true, "cmp": true, "encoding/binary": true, "errors": true, "fmt": true,
 	"hash": true, "hash/crc32": true, "hash/crc64": true, "hash/fnv": true, "io": true, "iter": true,
@@ -32,11 +32,11 @@ var pure = map[string]bool{
 
 const root = "stockade/allocator"
 
-// each runs a test for this package and for all below it, without their tests.
+// forEachPackage runs a subtest on the non-test files of this package and of each package below it.
 func each(t *testing.T, test func(t *testing.T, fset *token.FileSet, files []*ast.File)) {
 	paths := strings.Fields(goList(t, "./..."))
 	if len(paths) < 2 {
-		t.Fatalf("only the packages %v found", paths)
+		t.Fatalf("go list found only %v, want this package and its subpackages", paths)
 	}
 	for _, path := range paths {
 		t.Run(path, func(t *testing.T) {
@@ -89,10 +89,10 @@ func importsArePure(t *testing.T, fset *token.FileSet, files []*ast.File) {
 	for _, f := range files {
 		for _, imp := range f.Imports {
 			if path, err := strconv.Unquote(imp.Path.Value); err != nil || !pure[path] && path != root && !strings.HasPrefix(path, root+"/") {
-				t.Errorf("%v imports %s, which is not on the list of pure packages", fset.Position(imp.Pos()), imp.Path.Value)
+				t.Errorf("%v imports %s, which is not in allowedImports", fset.Position(imp.Pos()), imp.Path.Value)
 			}
 			if imp.Name != nil {
-				t.Errorf("%v renames %s", fset.Position(imp.Pos()), imp.Path.Value)
+				t.Errorf("%v imports %s under another name, want a plain import", fset.Position(imp.Pos()), imp.Path.Value)
 			}
 		}
 	}
@@ -115,14 +115,14 @@ func noOrderOrSchedule(t *testing.T, fset *token.FileSet, files []*ast.File) {
 				return true
 			}
 			if reason := forbidden(n, info); reason != "" {
-				t.Errorf("%v: %s", fset.Position(n.Pos()), reason)
+				t.Errorf("%v: forbidden construct: %s", fset.Position(n.Pos()), reason)
 			}
 			return true
 		})
 	}
 }
 
-// forbidden describes what is wrong with a node, if anything.
+// forbiddenReason returns why a syntax node is forbidden in the state machine, or an empty string if it is allowed.
 func forbidden(n ast.Node, info *types.Info) string {
 	switch n := n.(type) {
 	case *ast.RangeStmt:
@@ -137,11 +137,11 @@ func forbidden(n ast.Node, info *types.Info) string {
 		return "a channel in the state machine"
 	case *ast.Comment:
 		if strings.HasPrefix(n.Text, "//go:linkname") {
-			return "go:linkname reaches around the import list"
+			return "go:linkname bypasses the list of allowed imports"
 		}
 	case *ast.FuncDecl:
 		if n.Name.Name == "init" && n.Recv == nil {
-			return "an init function: hidden order"
+			return "an init function depends on the order of initialization"
 		}
 	}
 	return ""

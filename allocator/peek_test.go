@@ -6,14 +6,28 @@ func TestPeekResults(t *testing.T) {
 	short := Result{Code: CodeInsufficientStock, SKU: "a", Shortages: []Shortage{{SKU: "a", Requested: 2}}}.AppendTo(nil)
 	plain := Result{Code: CodeKeyReused, At: 5}.AppendTo(nil)
 	if ResultCode(short) != CodeInsufficientStock || !ResultHasShortages(short) {
-		t.Errorf("%v, %v", ResultCode(short), ResultHasShortages(short))
+		t.Errorf("got code %v and shortages %v, want insufficient-stock and true", ResultCode(short), ResultHasShortages(short))
 	}
 	if ResultCode(plain) != CodeKeyReused || ResultHasShortages(plain) {
-		t.Errorf("%v, %v", ResultCode(plain), ResultHasShortages(plain))
+		t.Errorf("got code %v and shortages %v, want idempotency-key-reused and false", ResultCode(plain), ResultHasShortages(plain))
 	}
 	for _, none := range [][]byte{nil, {}, {1}, {1, 2}, {9, 0, 0xff, 0}, {1, 200, 0}} {
 		if ResultCode(none).String() != "invalid" || ResultHasShortages(none) {
-			t.Errorf("%x: %v, %v", none, ResultCode(none), ResultHasShortages(none))
+			t.Errorf("malformed result %x has code %v and shortages %v, want invalid and false", none, ResultCode(none), ResultHasShortages(none))
 		}
+	}
+}
+
+func TestEveryCommandKindHasAName(t *testing.T) {
+	seen := make(map[string]bool)
+	for i, factory := range commandFactories {
+		if factory == nil {
+			continue
+		}
+		name := Kind(i).Name()
+		if name == "" || seen[name] {
+			t.Errorf("kind %d has the name %q, want a unique entry in kindNames", i, name)
+		}
+		seen[name] = true
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// benchBatch is the number of commands in an entry of the benchmarks.
+// benchBatchSize is the number of commands per entry in the benchmarks.
 const benchBatch = 1024
 
-// BenchmarkFSMApply measures applying entries of 1,024 reservations, with
-// checksum, decoding and results. ns/op is for one command.
+// BenchmarkFSMApply measures applying entries of 1,024 reserve commands, including the checksum, decoding and
+// results. One operation is one command.
 func BenchmarkFSMApply(b *testing.B) {
 	m := benchMachine(b)
 	m.awaitedEntries.Add(1)
@@ -29,8 +29,8 @@ func BenchmarkFSMApply(b *testing.B) {
 	}
 }
 
-// BenchmarkProposer measures a command's processor time in the proposer and the
-// state machine, without disk and network, with 256 commands in flight.
+// BenchmarkProposer measures the CPU time per command in the proposer and the state machine, without disk or
+// network, with 256 commands in flight.
 func BenchmarkProposer(b *testing.B) {
 	m := benchMachine(b)
 	m.cfg.Clock.ColdStart(testEpoch)
@@ -54,12 +54,15 @@ func BenchmarkProposer(b *testing.B) {
 	open.Add(b.N)
 	for i := range commands {
 		slots <- struct{}{}
-		p.Submit(&Item{Command: commands[i], Done: func(Completion) { <-slots; open.Done() }})
+		p.Submit(&Item{Command: commands[i], Done: func(Completion) {
+			<-slots
+			open.Done()
+		}})
 	}
 	open.Wait()
 }
 
-// benchMachine is a state machine with a SKU to sell.
+// newBenchFSM returns a state machine that has one SKU in stock.
 func benchMachine(b *testing.B) *FSM {
 	b.Helper()
 	clock := NewLogClock(SystemClock{})
@@ -74,8 +77,7 @@ func benchMachine(b *testing.B) *FSM {
 	return f
 }
 
-// BenchmarkEntryEncode measures building entries of 1,024 commands; ns/op is
-// for one command.
+// BenchmarkEntryEncode measures building entries of 1,024 commands. One operation is one command.
 func BenchmarkEntryEncode(b *testing.B) {
 	var e EntryEncoder
 	c := reserve(1)

@@ -12,8 +12,7 @@ import (
 
 var testEpoch = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// fakeClock is a machine whose monotonic clock drifts by parts per million, and
-// whose wall clock can be set.
+// fakeClock simulates a machine whose monotonic clock drifts by driftPPM, and whose wall clock can be set.
 type fakeClock struct {
 	mono  time.Duration
 	wall  time.Time
@@ -25,26 +24,26 @@ func newFakeClock() *fakeClock { return &fakeClock{mono: 42 * time.Hour, wall: t
 func (c *fakeClock) Monotonic() time.Duration { return c.mono }
 func (c *fakeClock) Wall() time.Time          { return c.wall }
 
-// pass advances true time. The wall clock drifts with the monotonic one.
+// advance lets d of true time pass. The wall clock drifts with the monotonic clock.
 func (c *fakeClock) pass(d time.Duration) {
 	d += d * time.Duration(c.drift) / million
 	c.mono += d
 	c.wall = c.wall.Add(d)
 }
 
-// set changes only the wall clock.
+// shiftWall moves only the wall clock.
 func (c *fakeClock) set(by time.Duration) { c.wall = c.wall.Add(by) }
 
-// millis is a wall time as a stamp.
+// millis converts a wall time to log time.
 func millis(t time.Time) allocator.Millis { return allocator.Millis(t.UnixMilli()) }
 
-// leader returns a clock that cold-started at testEpoch and leads.
+// newLeaderClock returns a leader's clock that did a cold start at testEpoch.
 func leader(t *testing.T) (*LogClock, *fakeClock) {
 	t.Helper()
 	machine := newFakeClock()
 	c := NewLogClock(machine)
 	if !c.ColdStart(machine.wall) || !c.Lead() {
-		t.Fatal("a fresh clock did not start")
+		t.Fatal("ColdStart or BecomeLeader returned false for a new clock, want true")
 	}
 	return c, machine
 }
@@ -55,7 +54,7 @@ func TestClockLeaderRunsWithTheMonotonicClock(t *testing.T) {
 		before := c.Stamp()
 		machine.pass(time.Second)
 		if got := c.Stamp() - before; got != 1000 {
-			t.Fatalf("a second made %d ms", got)
+			t.Fatalf("the stamp advanced by %d ms in one second, want 1000", got)
 		}
 	}
 }
@@ -65,7 +64,7 @@ func TestClockIgnoresJumpsOfTheWallClock(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		jump time.Duration
-		slew allocator.Millis // what an hour may add: 100 ppm, or nothing
+		slew allocator.Millis // The milliseconds that slewing adds in an hour, at up to 100 ppm.
 	}{
 		{"a day ahead", day, 360},
 		{"a day back", -day, 0},
@@ -77,11 +76,11 @@ func TestClockIgnoresJumpsOfTheWallClock(t *testing.T) {
 			before := c.Stamp()
 			machine.set(test.jump)
 			if got := c.Stamp(); got != before {
-				t.Fatalf("the jump alone moved the stamp by %d ms", got-before)
+				t.Fatalf("the jump alone moved the stamp by %d ms, want 0", got-before)
 			}
 			machine.pass(time.Hour)
 			if got, want := c.Stamp()-before, 3_600_000+test.slew; got != want {
-				t.Fatalf("an hour after the jump: %d ms, want %d", got, want)
+				t.Fatalf("the stamp advanced by %d ms in the hour after the jump, want %d", got, want)
 			}
 		})
 	}
@@ -103,13 +102,13 @@ func TestClockJumpsToAndFroNeverMoveStampsBack(t *testing.T) {
 	}
 	passed := allocator.Millis(steps * 10)
 	if got := last - start; got < passed || got > passed+passed*maxSlewPPM/million+1 {
-		t.Fatalf("%d ms passed, stamps moved %d", passed, got)
+		t.Fatalf("stamps advanced by %d ms, want %d ms plus at most the slew", got, passed)
 	}
 }
 
 func TestClockSlewStopsAtTheWall(t *testing.T) {
 	c, machine := leader(t)
-	machine.set(50 * time.Millisecond) // takes 500 s at 100 ppm
+	machine.set(50 * time.Millisecond) // Catching up takes 500 s at 100 ppm.
 	for range 1000 {
 		machine.pass(time.Second)
 		if stamp, wall := c.Stamp(), millis(machine.wall); stamp > wall {
@@ -117,7 +116,7 @@ func TestClockSlewStopsAtTheWall(t *testing.T) {
 		}
 	}
 	if stamp, wall := c.Stamp(), millis(machine.wall); stamp != wall {
-		t.Fatalf("after 1,000 s the stamp is %d ms behind the wall clock", wall-stamp)
+		t.Fatalf("after 1,000 s the stamp is %d ms behind the wall clock, want 0", wall-stamp)
 	}
 }
 
@@ -125,15 +124,15 @@ func TestClockSlewsAlsoWhenAskedOften(t *testing.T) {
 	c, machine := leader(t)
 	machine.set(time.Hour)
 	before := c.Stamp()
-	const step = 9 * time.Microsecond // less than a nanosecond of slew
+	const step = 9 * time.Microsecond // The slew for one step is less than a nanosecond.
 	for range int(10 * time.Second / step) {
 		machine.pass(step)
 		c.Stamp()
 	}
-	// 100 ppm of 10 s are 1 ms; rounding down may hide it for one step.
+	// The slew in 10 s is 1 ms. Rounding down may hide it for one step.
 	machine.pass(time.Millisecond)
 	if got := c.Stamp() - before; got < 10_001 || got > 10_002 {
-		t.Fatalf("10.001 s made %d ms, want one more by slewing", got)
+		t.Fatalf("the stamp advanced by %d ms in 10.001 s, want 10001 to 10002", got)
 	}
 }
 
@@ -145,13 +144,13 @@ func TestClockColdStart(t *testing.T) {
 		setup func(*LogClock)
 		wall  time.Time
 		jumps bool
-		want  allocator.Millis // the stamp afterwards
+		want  allocator.Millis // The stamp after the cold start.
 	}{
 		{"an empty state", func(*LogClock) {}, testEpoch, true, millis(testEpoch)},
 		{"a replayed log", func(c *LogClock) { c.Observe(old, false) }, testEpoch, true, millis(testEpoch)},
 		{"a wall clock that was never set", func(c *LogClock) { c.Observe(old, false) }, time.Unix(0, 0), false, old},
 		{"a wall clock in the far future", func(c *LogClock) { c.Observe(old, false) }, testEpoch.AddDate(40_000, 0, 0), false, old},
-		{"a live leader was heard", func(c *LogClock) { c.Observe(old, true) }, testEpoch, false, old},
+		{"a live reading was observed", func(c *LogClock) { c.Observe(old, true) }, testEpoch, false, old},
 		{"live, then replayed", func(c *LogClock) { c.Observe(old, true); c.Observe(old+1, false) }, testEpoch, false, old + 1},
 		{"the wall is behind the state", func(c *LogClock) { c.Observe(millis(testEpoch), false) }, testEpoch.Add(-night), false, millis(testEpoch)},
 		{"a second time", func(c *LogClock) { c.ColdStart(testEpoch.Add(-night)) }, testEpoch, false, old},
@@ -161,14 +160,14 @@ func TestClockColdStart(t *testing.T) {
 			c := NewLogClock(newFakeClock())
 			test.setup(c)
 			if got := c.ColdStart(test.wall); got != test.jumps {
-				t.Errorf("jumped: %v, want %v", got, test.jumps)
+				t.Errorf("ColdStart returned %v, want %v", got, test.jumps)
 			}
 			c.Lead()
 			if got := c.Stamp(); got != test.want {
 				t.Errorf("stamp is %d, want %d", got, test.want)
 			}
 			if _, warm := c.Reading(); warm != Plausible(test.wall) {
-				t.Errorf("another cold start is ruled out: %v", warm)
+				t.Errorf("Reading reports warm as %v, want %v", warm, !warm)
 			}
 		})
 	}
@@ -176,14 +175,14 @@ func TestClockColdStart(t *testing.T) {
 
 func TestClockNeedsSomethingToStartFrom(t *testing.T) {
 	c := NewLogClock(newFakeClock())
-	c.Observe(0, false)           // an empty state
-	c.ColdStart(time.Unix(10, 0)) // a machine without a battery
+	c.Observe(0, false)           // The stamp of an empty state.
+	c.ColdStart(time.Unix(10, 0)) // The wall clock of a machine without a battery.
 	if c.Lead() {
-		t.Fatal("a clock without any stamp leads")
+		t.Fatal("BecomeLeader returned true for a clock without a stamp, want false")
 	}
 	c.Observe(1, false)
 	if !c.Lead() {
-		t.Fatal("a clock with a stamp does not lead")
+		t.Fatal("BecomeLeader returned false for a clock with a stamp, want true")
 	}
 }
 
@@ -194,7 +193,7 @@ func TestClockDoesNotSlewToAWallThatIsNotSet(t *testing.T) {
 		machine.wall = wall
 		machine.pass(time.Hour)
 		if got := c.Stamp() - before; got != 3_600_000 {
-			t.Errorf("under the wall clock %v an hour made %d ms", wall, got)
+			t.Errorf("with the wall clock at %v, the stamp advanced by %d ms in an hour, want 3600000", wall, got)
 		}
 	}
 }
@@ -203,20 +202,20 @@ func TestClockUntil(t *testing.T) {
 	c, machine := leader(t)
 	due := c.Stamp() + 1500
 	if got := c.Until(due); got != 1500*time.Millisecond {
-		t.Fatalf("until: %v", got)
+		t.Fatalf("Until returned %v, want 1.5s", got)
 	}
 	machine.pass(c.Until(due) - 1)
 	if c.Until(due) == 0 || c.Stamp() >= due {
-		t.Fatal("a nanosecond early is taken for the time")
+		t.Fatal("the clock reached the due time one nanosecond early")
 	}
 	machine.pass(1)
 	if c.Until(due) != 0 || c.Stamp() != due {
-		t.Fatal("the time is not reached when it is")
+		t.Fatal("the clock did not reach the due time after the duration that Until returned")
 	}
 }
 
-// After a month without an entry, a follower with a fast clock must not be ahead
-// of a leader with a slow one, or a failover would cut holds short.
+// TestClockFollowerStaysBehindTheLeader checks that, after a month without an entry, a follower with a fast clock
+// is not ahead of a leader with a slow clock. Otherwise a failover would shorten reservations.
 func TestClockFollowerStaysBehindTheLeader(t *testing.T) {
 	leads, leadMachine := leader(t)
 	leadMachine.drift = -100
@@ -229,13 +228,13 @@ func TestClockFollowerStaysBehindTheLeader(t *testing.T) {
 		followMachine.pass(time.Hour)
 		reading, _ := follows.Reading()
 		if now, _ := leads.Reading(); reading > now {
-			t.Fatalf("the follower reads %d, the leader %d", reading, now)
+			t.Fatalf("the follower reads %d, want at most the leader's %d", reading, now)
 		}
 	}
 	before, _ := follows.Reading()
 	follows.Lead()
 	if got := follows.Stamp(); got != before {
-		t.Fatalf("taking over moved the reading by %d ms", got-before)
+		t.Fatalf("BecomeLeader moved the reading by %d ms, want 0", got-before)
 	}
 }
 
@@ -245,45 +244,45 @@ func TestClockFollowKeepsTheReading(t *testing.T) {
 	stamp := c.Stamp()
 	c.Follow()
 	if got, _ := c.Reading(); got != stamp {
-		t.Fatalf("the reading jumped from %d to %d", stamp, got)
+		t.Fatalf("BecomeFollower changed the reading from %d to %d, want no change", stamp, got)
 	}
 	machine.pass(time.Hour)
 	if got, _ := c.Reading(); got != stamp+3_600_000-720 {
-		t.Fatalf("an hour of following made %d ms, want 200 ppm less than an hour", got-stamp)
+		t.Fatalf("a follower's reading advanced by %d ms in an hour, want 200 ppm less than an hour", got-stamp)
 	}
 	c.Observe(stamp+3_600_000, true)
 	if got, _ := c.Reading(); got != stamp+3_600_000 {
-		t.Fatalf("a higher stamp was not followed: %d", got)
+		t.Fatalf("the reading is %d after observing a higher stamp, want %d", got, stamp+3_600_000)
 	}
 	c.Observe(stamp, true)
 	if got, _ := c.Reading(); got != stamp+3_600_000 {
-		t.Fatalf("a lower stamp was followed: %d", got)
+		t.Fatalf("the reading is %d after observing a lower stamp, want %d", got, stamp+3_600_000)
 	}
 }
 
-// holds simulates a group: one leader at a time, entries that reach the others
-// late or never, clocks that drift, wall clocks that jump.
+// expirySim simulates reservation expiry in a Raft group with one leader at a time. Entries reach followers late or
+// never, clocks drift, and wall clocks jump.
 type holds struct {
 	t        *testing.T
 	random   *rand.Rand
 	clocks   []*LogClock
 	machines []*fakeClock
 	leads    int
-	log      allocator.Millis // the highest stamp applied
-	now      time.Duration    // true time
+	log      allocator.Millis // The highest applied stamp.
+	now      time.Duration    // The true time.
 	open     []hold
 	ended    int
 }
 
-// hold was made at a stamp and ends at another.
+// simReservation is a reservation with its true creation time and its expiry in log time.
 type hold struct {
 	made time.Duration
 	ttl  time.Duration
 	ends allocator.Millis
 }
 
-// In any order of failovers and clock changes a hold must live for its TTL of
-// true time, minus the allowed drift and slew.
+// TestClockNeverShortensReservations checks that a reservation lasts for its TTL in true time, minus the allowed
+// drift and slew, under any sequence of failovers and clock changes.
 func TestClockHoldsNeverLiveShorter(t *testing.T) {
 	for seed := range uint64(20) {
 		s := &holds{t: t, random: rand.New(rand.NewPCG(seed, 7))}
@@ -299,7 +298,7 @@ func TestClockHoldsNeverLiveShorter(t *testing.T) {
 			s.step()
 		}
 		if s.ended < 100 {
-			t.Fatalf("only %d holds ended: the simulation does not show anything", s.ended)
+			t.Fatalf("only %d reservations expired, want at least 100 for a meaningful simulation", s.ended)
 		}
 	}
 }
@@ -312,7 +311,8 @@ func (s *holds) step() {
 	case 1:
 		s.clocks[s.leads].Follow()
 		s.leads = s.random.IntN(3)
-		s.clocks[s.leads].ColdStart(s.machines[s.leads].wall) // must do nothing, or holds would end early
+		// This call must have no effect, or reservations would expire early.
+		s.clocks[s.leads].ColdStart(s.machines[s.leads].wall)
 		s.clocks[s.leads].Lead()
 	default:
 		s.propose()
@@ -326,7 +326,7 @@ func (s *holds) pass(d time.Duration) {
 	}
 }
 
-// propose applies an entry with one new hold on all replicas.
+// propose applies an entry with one new reservation on all replicas.
 func (s *holds) propose() {
 	stamp := s.clocks[s.leads].Stamp()
 	s.log = max(s.log, stamp)
@@ -339,18 +339,18 @@ func (s *holds) propose() {
 		s.ended++
 		wrong := h.ttl*(maxSlewPPM+100)/million + time.Millisecond
 		if lived := s.now - h.made; lived < h.ttl-wrong {
-			s.t.Fatalf("a hold of %v lived %v", h.ttl, lived)
+			s.t.Fatalf("a reservation with a TTL of %v expired after only %v", h.ttl, lived)
 		}
 	}
 	ttl := time.Duration(1+s.random.IntN(1800)) * time.Second
 	still = append(still, hold{made: s.now, ttl: ttl, ends: s.log + allocator.Millis(ttl.Milliseconds())})
 	s.open = still
 	for i, c := range s.clocks {
-		if i == s.leads || s.random.IntN(10) > 0 { // else it never arrives
+		if i == s.leads || s.random.IntN(10) > 0 { // One entry in ten never reaches a follower.
 			c.Observe(stamp, true)
 		}
 		if i == s.leads {
-			s.pass(time.Duration(s.random.IntN(3)) * time.Millisecond) // on its way to the others
+			s.pass(time.Duration(s.random.IntN(3)) * time.Millisecond) // This is the replication delay.
 		}
 	}
 }
@@ -358,15 +358,15 @@ func (s *holds) propose() {
 func TestPPMDoesNotOverflow(t *testing.T) {
 	year := 365 * 24 * time.Hour
 	if got, want := ppm(50*year, maxSlewPPM), 50*year/10_000; got > want || want-got > time.Millisecond {
-		t.Fatalf("100 ppm of 50 years are %v, want %v", got, want)
+		t.Fatalf("100 ppm of 50 years is %v, want %v", got, want)
 	}
 	if got := ppm(time.Second, maxSlewPPM); got != 100*time.Microsecond {
-		t.Fatalf("100 ppm of a second are %v", got)
+		t.Fatalf("100 ppm of a second is %v, want 100µs", got)
 	}
 }
 
-// TestSystemClockGoesOnWhileTheMachineSleeps compares it with the uptime, which has the time that
-// Linux was suspended.
+// TestSystemClockGoesOnWhileTheMachineSleeps compares the monotonic clock with the Linux uptime, which includes the
+// time in suspend.
 func TestSystemClockGoesOnWhileTheMachineSleeps(t *testing.T) {
 	uptime := func() time.Duration {
 		text, err := os.ReadFile("/proc/uptime")
@@ -382,7 +382,7 @@ func TestSystemClockGoesOnWhileTheMachineSleeps(t *testing.T) {
 	const resolution = 10 * time.Millisecond
 	before, now, after := uptime(), SystemClock{}.Monotonic(), uptime()
 	if now < before || now > after+resolution {
-		t.Errorf("it says %v, the uptime was %v before and %v after", now, before, after)
+		t.Errorf("Monotonic returned %v, want an uptime between %v and %v", now, before, after)
 	}
 }
 

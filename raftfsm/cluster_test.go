@@ -21,12 +21,12 @@ import (
 	"stockade/raftfsm/outcome"
 )
 
-// TestClusterSellsThroughPartitions runs three replicas on the real Raft and its
-// real transport over pipes, in virtual time. Clients reserve with unique keys
-// and retry unknown outcomes, while leaders are partitioned repeatedly and
-// followers recover from snapshots. In the end all replicas must have the same
-// hash, each key must be reserved once, and log time must match the virtual
-// clock although the nodes' wall clocks are wrong.
+// TestClusterSellsThroughPartitions runs three replicas with the real Raft library and its real transport over
+// pipes, in virtual time. Clients reserve with unique keys and retry unknown outcomes, while leaders are
+// partitioned repeatedly and followers recover from snapshots.
+//
+// In the end, all replicas must have the same state hash, and each key must have reserved once. Log time must match
+// the virtual clock, although some wall clocks are wrong.
 func TestClusterSellsThroughPartitions(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -38,8 +38,7 @@ func TestClusterSellsThroughPartitions(t *testing.T) {
 	})
 }
 
-// clusterLimit limits virtual time: a group without progress fails the test
-// instead of running for years.
+// clusterTimeLimit limits virtual time, so that a group without progress fails the test instead of running forever.
 const clusterLimit = 10 * time.Minute
 
 type cluster struct {
@@ -60,12 +59,12 @@ type clusterNode struct {
 	proposer *Proposer
 	clocks   *skewedClock
 	leads    atomic.Bool
-	restores atomic.Int32 // snapshots restored
+	restores atomic.Int32 // The number of restored snapshots.
 	notify   chan bool
-	done     chan struct{} // closed when follow has ended
+	done     chan struct{} // Closed when watchLeadership has returned.
 }
 
-// skewedClock is the bubble's clock with another wall clock.
+// skewedClock is the virtual clock with an offset on its wall clock.
 type skewedClock struct {
 	Clock
 	skew time.Duration
@@ -143,7 +142,7 @@ func (r restoreCounter) Restore(source io.ReadCloser) error {
 	return r.FSM.Restore(source)
 }
 
-// follow starts and stops the proposer with the leadership, as a shard does.
+// watchLeadership starts and stops the proposer when leadership changes, as a real replica does.
 func (n *clusterNode) follow(c *cluster) {
 	defer close(n.done)
 	for leads := range n.notify {
@@ -156,7 +155,7 @@ func (n *clusterNode) follow(c *cluster) {
 		if n.raft.Barrier(time.Second).Error() != nil {
 			continue
 		}
-		for _, o := range c.nodes { // the others pass on their log time
+		for _, o := range c.nodes { // Collect the log time of the other replicas.
 			if now, warm := o.clock.Reading(); warm {
 				n.clock.Observe(now, true)
 			}
@@ -169,10 +168,10 @@ func (n *clusterNode) follow(c *cluster) {
 	}
 }
 
-// lowestWall is the lowest wall clock of a majority: here the correct one.
+// quorumWallTime returns the time that a quorum of wall clocks has reached. Here that is the one correct clock.
 func (c *cluster) lowestWall() time.Time { return c.nodes[1].clocks.Wall() }
 
-// leader is a node that leads, nil if there is none.
+// leader returns a reachable node that is the leader, or nil if there is none.
 func (c *cluster) leader() *clusterNode {
 	for _, n := range c.nodes {
 		if n.leads.Load() && !c.net.isCut(n.name) {
@@ -182,8 +181,7 @@ func (c *cluster) leader() *clusterNode {
 	return nil
 }
 
-// sell reserves with some clients while leaders are partitioned, and returns the
-// number of keys.
+// sell runs clients that reserve while leaders are partitioned. It returns the number of keys that they used.
 func (c *cluster) sell(clients, each int) int {
 	c.t.Helper()
 	c.propose(putSKU())
@@ -198,7 +196,10 @@ func (c *cluster) sell(clients, each int) int {
 		})
 	}
 	sold := make(chan struct{})
-	go func() { selling.Wait(); close(sold) }()
+	go func() {
+		selling.Wait()
+		close(sold)
+	}()
 	c.disturb(sold)
 	return clients * each
 }
@@ -212,7 +213,8 @@ func (c *cluster) propose(command []byte) {
 			continue
 		}
 		done := make(chan Completion, 1)
-		n.proposer.Submit(&Item{Command: command, Deadline: time.Now().Add(500 * time.Millisecond), Done: func(c Completion) { done <- c }})
+		deadline := time.Now().Add(500 * time.Millisecond)
+		n.proposer.Submit(&Item{Command: command, Deadline: deadline, Done: func(c Completion) { done <- c }})
 		if (<-done).Outcome == outcome.Applied {
 			return
 		}
@@ -220,14 +222,14 @@ func (c *cluster) propose(command []byte) {
 	}
 }
 
-// disturb repeatedly partitions the leader until the sale is over.
+// partitionLeaders repeatedly partitions the current leader until the channel sold is closed.
 func (c *cluster) disturb(sold chan struct{}) {
 	random := rand.New(rand.NewPCG(8, 8))
 	for cuts := 0; ; {
 		select {
 		case <-sold:
 			if cuts < 3 {
-				c.t.Errorf("only %d leaders were cut off", cuts)
+				c.t.Errorf("only %d leaders were partitioned, want at least 3", cuts)
 			}
 			return
 		case <-time.After(time.Duration(500+random.IntN(1500)) * time.Millisecond):
@@ -243,7 +245,7 @@ func (c *cluster) disturb(sold chan struct{}) {
 
 func (c *cluster) heal() { c.net.heal() }
 
-// converge waits until all replicas have applied the same.
+// awaitConvergence waits until all replicas have applied the same entries.
 func (c *cluster) converge() {
 	c.t.Helper()
 	for c.ctx.Err() == nil {
@@ -271,16 +273,16 @@ func (c *cluster) verify(sold int) {
 		n.invariants(c.t)
 		n.Read(func(s *ledger.State) {
 			if got := s.Stats(); got.Reserved != allocator.Quantity(sold) || got.Live != sold {
-				c.t.Errorf("%s: %d units in %d reservations, want %d in as many", n.name, got.Reserved, got.Live, sold)
+				c.t.Errorf("%s: %d units in %d reservations, want %d of each", n.name, got.Reserved, got.Live, sold)
 			}
 			// Failovers lose at most ten seconds.
 			if behind := time.Since(time.UnixMilli(int64(s.Now()))); behind < -time.Second || behind > 10*time.Second {
-				c.t.Errorf("%s: log time is %v behind after %v", n.name, behind, passed)
+				c.t.Errorf("%s: log time is %v behind after %v, want between -1s and 10s", n.name, behind, passed)
 			}
 		})
 	}
 	if restores == 0 {
-		c.t.Error("no replica came back by a snapshot")
+		c.t.Error("no replica recovered from a snapshot, want at least one")
 	}
 	c.t.Logf("%d sold in %v of virtual time, term %d, %d snapshots restored", sold, passed, c.nodes[0].raft.CurrentTerm(), restores)
 }
@@ -307,19 +309,19 @@ func (c *cluster) shutdown() {
 	c.end()
 }
 
-// pipeNet is a network of net.Pipe connections in which nodes can be cut off.
+// pipeNet is a network of net.Pipe connections in which nodes can be partitioned.
 type pipeNet struct {
 	mu        sync.Mutex
 	listeners map[string]*pipeListener
 	cutOff    map[string]bool
-	open      map[net.Conn][2]string // both ends of every connection, with its nodes
+	open      map[net.Conn][2]string // Maps both ends of every connection to its two nodes.
 }
 
 func newPipeNet() *pipeNet {
 	return &pipeNet{listeners: map[string]*pipeListener{}, cutOff: map[string]bool{}, open: map[net.Conn][2]string{}}
 }
 
-// pipeListener is a node's end of the network: a raft.StreamLayer.
+// pipeListener implements raft.StreamLayer for one node of a pipeNet.
 type pipeListener struct {
 	net    *pipeNet
 	name   string
@@ -334,7 +336,7 @@ func (p *pipeNet) listen(name string) *pipeListener {
 	return l
 }
 
-// errCutOff is what dialling across a partition gives.
+// errPartitioned is the error for dialing across a partition.
 var errCutOff = errors.New("no route to host")
 
 // Dial implements raft.StreamLayer.
@@ -354,7 +356,7 @@ func (l *pipeListener) Dial(address raft.ServerAddress, timeout time.Duration) (
 	return nil, errCutOff
 }
 
-// connect makes a connection that cut can close.
+// connect creates a connection and records it, so that partition can close it.
 func (p *pipeNet) connect(from, address string) (here, there net.Conn, to *pipeListener, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -376,7 +378,11 @@ func (l *pipeListener) Accept() (net.Conn, error) {
 	}
 }
 
-func (l *pipeListener) Close() error   { l.once.Do(func() { close(l.closed) }); return nil }
+func (l *pipeListener) Close() error {
+	l.once.Do(func() { close(l.closed) })
+	return nil
+}
+
 func (l *pipeListener) Addr() net.Addr { return pipeAddr(l.name) }
 
 type pipeAddr string
@@ -384,7 +390,7 @@ type pipeAddr string
 func (pipeAddr) Network() string  { return "pipe" }
 func (a pipeAddr) String() string { return string(a) }
 
-// cut closes a node's connections, at both ends, and refuses new ones.
+// partition closes both ends of a node's connections, and rejects new connections.
 func (p *pipeNet) cut(name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -409,7 +415,7 @@ func (p *pipeNet) heal() {
 	clear(p.cutOff)
 }
 
-// close closes every connection that is left.
+// close closes all remaining connections.
 func (p *pipeNet) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

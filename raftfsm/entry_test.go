@@ -14,7 +14,7 @@ import (
 	"stockade/raftfsm/format/formattest"
 )
 
-// encode makes an entry of some commands.
+// encodeEntry returns a log entry with the given commands.
 func encode(stamp allocator.Millis, commands ...[]byte) []byte {
 	var e EntryEncoder
 	e.Begin(format.Newest, stamp)
@@ -36,12 +36,12 @@ func decodeAll(t *testing.T, b []byte) (allocator.Millis, [][]byte) {
 		commands = append(commands, c)
 	}
 	if len(commands) != e.Count {
-		t.Fatalf("entry says %d commands and has %d", e.Count, len(commands))
+		t.Fatalf("the entry declares %d commands, but Next returned %d", e.Count, len(commands))
 	}
 	return e.Stamp, commands
 }
 
-// resealed changes an entry and corrects its checksum.
+// resealEntry returns a modified copy of an entry with a correct checksum.
 func resealed(entry []byte, change func([]byte)) []byte {
 	b := bytes.Clone(entry)
 	change(b)
@@ -58,11 +58,11 @@ func TestEntryRoundTrip(t *testing.T) {
 	} {
 		stamp, got := decodeAll(t, encode(1234567, commands...))
 		if stamp != 1234567 || len(got) != len(commands) {
-			t.Fatalf("stamp %d and %d commands came back as %d and %d", 1234567, len(commands), stamp, len(got))
+			t.Fatalf("stamp %d and %d commands were decoded as %d and %d", 1234567, len(commands), stamp, len(got))
 		}
 		for i := range got {
 			if !bytes.Equal(got[i], commands[i]) {
-				t.Errorf("command %d came back changed", i)
+				t.Errorf("decoded command %d differs from the original", i)
 			}
 		}
 	}
@@ -79,7 +79,7 @@ func TestEntryEncoderKeepsNothingOfAFinishedEntry(t *testing.T) {
 	e.Add([]byte("again"))
 	e.Finish()
 	if !bytes.Equal(first, saved) {
-		t.Fatal("an entry changed when the next was made")
+		t.Fatal("a finished entry changed when the next entry was encoded")
 	}
 }
 
@@ -91,7 +91,7 @@ func TestEntryDecodingTakesNoMemory(t *testing.T) {
 		}
 	})
 	if allocs != 0 {
-		t.Fatalf("%v allocations", allocs)
+		t.Fatalf("decoding an entry made %v allocations, want 0", allocs)
 	}
 }
 
@@ -102,19 +102,19 @@ func TestEntryDamageIsDetected(t *testing.T) {
 			bad := bytes.Clone(good)
 			bad[i] ^= 1 << bit
 			if _, err := DecodeEntry(bad); !errors.Is(err, ErrEntryDamaged) {
-				t.Fatalf("bit %d of byte %d flipped: %v", bit, i, err)
+				t.Fatalf("bit %d of byte %d flipped: got %v, want ErrEntryDamaged", bit, i, err)
 			}
 		}
 		if _, err := DecodeEntry(good[:i]); !errors.Is(err, ErrEntryDamaged) {
-			t.Fatalf("cut to %d bytes: %v", i, err)
+			t.Fatalf("truncated to %d bytes: got %v, want ErrEntryDamaged", i, err)
 		}
 	}
 	if _, err := DecodeEntry(append(bytes.Clone(good), 0)); !errors.Is(err, ErrEntryDamaged) {
-		t.Fatalf("a byte too many: %v", err)
+		t.Fatalf("with a trailing byte: got %v, want ErrEntryDamaged", err)
 	}
 }
 
-// Invalid data with a valid checksum, as a writer with a bug could make it.
+// TestEntryLengthsAreChecked uses invalid data with a valid checksum, as a writer with a bug could produce.
 func TestEntryLengthsAreChecked(t *testing.T) {
 	good := encode(99, []byte("alpha"), []byte("beta"))
 	second := entryCommandsOffset + commandPrefixLen + len("alpha")
@@ -129,7 +129,7 @@ func TestEntryLengthsAreChecked(t *testing.T) {
 		"a short last command":           func(b []byte) { put(b[second:], 3) },
 	} {
 		if _, err := DecodeEntry(resealed(good, change)); !errors.Is(err, ErrEntryDamaged) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrEntryDamaged", name, err)
 		}
 	}
 }
@@ -139,15 +139,16 @@ func TestEntryFormat(t *testing.T) {
 	newer := resealed(good, func(b []byte) { b[1] = byte(format.Newest) + 1 })
 	_, err := DecodeEntry(newer)
 	if !errors.Is(err, format.ErrUnknown) || !strings.Contains(err.Error(), "written by a newer version of Stockade") {
-		t.Errorf("a newer format: %v", err)
+		t.Errorf("a newer format: got %v, want ErrUnknown that mentions a newer version", err)
 	}
 	_, err = DecodeEntry(resealed(good, func(b []byte) { b[1] = 0 }))
 	if !errors.Is(err, format.ErrUnknown) || strings.Contains(err.Error(), "newer") {
-		t.Errorf("format 0: %v", err)
+		t.Errorf("format 0: got %v, want ErrUnknown that does not mention a newer version", err)
 	}
 }
 
-// Entries of each format. Those before format.Facts have only the first two commands, and those before format.Rules five.
+// TestEntryFixtures decodes an entry of each format. Entries before format 5 contain only the first two commands,
+// and entries of format 5 contain the first five.
 func TestEntryFixtures(t *testing.T) {
 	const stamp = 1_767_225_600_123
 	all := [][]byte{
@@ -175,20 +176,20 @@ func TestEntryFixtures(t *testing.T) {
 		}
 		got, decoded := decodeAll(t, b)
 		if got != stamp || len(decoded) != len(commands) {
-			t.Fatalf("stamp %d, %d commands", got, len(decoded))
+			t.Fatalf("decoded stamp %d and %d commands, want %d and %d", got, len(decoded), int64(stamp), len(commands))
 		}
 		for i := range commands {
 			if !bytes.Equal(decoded[i], commands[i]) {
 				t.Errorf("command %d is %x, want %x", i, decoded[i], commands[i])
 			}
 			if _, err := new(ledger.Preview).Inspect(decoded[i]); err != nil {
-				t.Errorf("command %d: %v", i, err)
+				t.Errorf("command %d is invalid: %v", i, err)
 			}
 		}
 	})
 }
 
-// walkEntry decodes an entry and takes its commands one by one.
+// walkEntry decodes an entry and iterates over its commands.
 func walkEntry(b []byte) error {
 	e, err := DecodeEntry(b)
 	for _, ok := e.Next(); ok; _, ok = e.Next() {
@@ -196,7 +197,7 @@ func walkEntry(b []byte) error {
 	return err
 }
 
-// Whatever is accepted must equal its own encoding.
+// FuzzDecodeEntry checks that every accepted entry encodes to the same bytes again.
 func FuzzDecodeEntry(f *testing.F) {
 	f.Add([]byte{}, false)
 	f.Add(encode(1), false)
@@ -206,17 +207,17 @@ func FuzzDecodeEntry(f *testing.F) {
 			b = resealed(b, func(b []byte) { b[0], b[1] = kindCommands, byte(format.Newest) })
 		}
 		var err error
-		// Commands point into the entry: only errors allocate.
+		// Commands point into the entry, so only errors allocate.
 		fuzzing.InProportion(t, b, 0, 32<<10, func() { err = walkEntry(b) })
 		if err != nil {
 			if !errors.Is(err, ErrEntryDamaged) && !errors.Is(err, format.ErrUnknown) {
-				t.Fatalf("neither damage nor format: %v", err)
+				t.Fatalf("got %v, want ErrEntryDamaged or format.ErrUnknown", err)
 			}
 			return
 		}
 		stamp, commands := decodeAll(t, b)
 		if again := encode(stamp, commands...); !bytes.Equal(again, b) {
-			t.Fatalf("%x decodes and encodes to %x", b, again)
+			t.Fatalf("entry %x was re-encoded as %x, want the same bytes", b, again)
 		}
 	})
 }

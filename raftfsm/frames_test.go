@@ -10,7 +10,7 @@ import (
 	"testing/iotest"
 )
 
-// framed writes data as frames with an end.
+// encodeFrames returns data encoded as frames, including the end frame.
 func framed(t testing.TB, data []byte) []byte {
 	t.Helper()
 	var out bytes.Buffer
@@ -22,21 +22,22 @@ func framed(t testing.TB, data []byte) []byte {
 		t.Fatal(err)
 	}
 	if w.written != int64(out.Len()) {
-		t.Fatalf("%d bytes were written, the writer says %d", out.Len(), w.written)
+		t.Fatalf("%d bytes were written, but the writer counted %d", out.Len(), w.written)
 	}
 	return out.Bytes()
 }
 
-// unframed reads frames up to their end.
+// decodeFrames returns the data of all frames in r.
 func unframed(r io.Reader) ([]byte, error) {
 	return io.ReadAll(&frameReader{src: &offsetReader{r: r}})
 }
 
 func TestFramesRoundTrip(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{1})
-	for _, size := range []int{0, 1, writtenFramePayload - 1, writtenFramePayload, writtenFramePayload + 1, 3*writtenFramePayload + 17} {
+	const payload = writtenFramePayload
+	for _, size := range []int{0, 1, payload - 1, payload, payload + 1, 3*payload + 17} {
 		data := make([]byte, size)
-		_, _ = random.Read(data) // never fails
+		_, _ = random.Read(data) // This never fails.
 		b := framed(t, data)
 		for name, r := range map[string]io.Reader{
 			"at once":      bytes.NewReader(b),
@@ -45,7 +46,7 @@ func TestFramesRoundTrip(t *testing.T) {
 		} {
 			got, err := unframed(r)
 			if err != nil || !bytes.Equal(got, data) {
-				t.Errorf("%d bytes read %s: %d bytes came back, %v", size, name, len(got), err)
+				t.Errorf("%d bytes read %s: got %d bytes and error %v, want the original data", size, name, len(got), err)
 			}
 		}
 	}
@@ -66,12 +67,12 @@ func TestFramesOutOfOrderAreDetected(t *testing.T) {
 		"no end":         {one, two, three},
 	} {
 		if _, err := unframed(bytes.NewReader(bytes.Join(frames, nil))); !errors.Is(err, ErrSnapshotDamaged) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrSnapshotDamaged", name, err)
 		}
 	}
 }
 
-// sealedFrame is a frame with any contents and a valid checksum.
+// sealedFrame returns a frame with arbitrary contents and a valid checksum.
 func sealedFrame(number uint64, kind byte, claimed uint32, payload []byte) []byte {
 	b := make([]byte, frameHeaderLen, frameHeaderLen+len(payload))
 	b[0] = kind
@@ -81,7 +82,7 @@ func sealedFrame(number uint64, kind byte, claimed uint32, payload []byte) []byt
 	return b
 }
 
-// Invalid data with valid checksums, as a writer with a bug could make it.
+// TestFramesAreChecked uses invalid data with valid checksums, as a writer with a bug could produce.
 func TestFramesAreChecked(t *testing.T) {
 	end := make([]byte, endPayloadLen)
 	wrongBytes := bytes.Clone(end)
@@ -96,7 +97,7 @@ func TestFramesAreChecked(t *testing.T) {
 		"wrong total of frames": sealedFrame(0, frameKindEnd, endPayloadLen, wrongFrames),
 	} {
 		if _, err := unframed(bytes.NewReader(b)); !errors.Is(err, ErrSnapshotDamaged) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrSnapshotDamaged", name, err)
 		}
 	}
 }
@@ -104,18 +105,19 @@ func TestFramesAreChecked(t *testing.T) {
 func TestFrameLengthIsCheckedBeforeMemoryIsTaken(t *testing.T) {
 	r := &frameReader{src: &offsetReader{r: bytes.NewReader(sealedFrame(0, frameKindData, 1<<32-1, nil))}}
 	if _, err := io.ReadAll(r); !errors.Is(err, ErrSnapshotDamaged) {
-		t.Fatal(err)
+		t.Fatalf("an oversized frame: got %v, want ErrSnapshotDamaged", err)
 	}
 	if cap(r.buf) > frameHeaderLen+writtenFramePayload {
-		t.Fatalf("took %d bytes for a frame that is too long", cap(r.buf))
+		t.Fatalf("allocated %d bytes for an oversized frame, want only the default buffer", cap(r.buf))
 	}
 	full := sealedFrame(0, frameKindData, maxFramePayload, make([]byte, maxFramePayload))
 	if err := (&frameReader{src: &offsetReader{r: bytes.NewReader(full)}}).readFrame(); err != nil {
-		t.Fatalf("a frame of the largest size: %v", err)
+		t.Fatalf("a frame of the largest size: got %v, want no error", err)
 	}
 }
 
-// The end must be verified even if the data's reader stops before it.
+// TestFramesAreReadToTheirEnd checks that expectEnd verifies the end frame even if the reader of the data stopped
+// before it.
 func TestFramesAreReadToTheirEnd(t *testing.T) {
 	good := framed(t, []byte("abc"))
 	cut := good[:len(good)-1]
@@ -134,7 +136,7 @@ func TestFramesAreReadToTheirEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := r.expectEnd(); (err == nil) != test.ok || err != nil && !errors.Is(err, ErrSnapshotDamaged) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: expectEnd returned %v, want success %v and otherwise ErrSnapshotDamaged", name, err, test.ok)
 		}
 	}
 }
@@ -143,7 +145,7 @@ func TestFrameReaderPassesOnErrorsOfItsSource(t *testing.T) {
 	broken := errors.New("input/output error")
 	r := io.MultiReader(bytes.NewReader(framed(t, []byte("abc"))[:5]), iotest.ErrReader(broken))
 	if _, err := unframed(r); !errors.Is(err, broken) || errors.Is(err, ErrSnapshotDamaged) {
-		t.Fatalf("a disk that fails is not damage: %v", err)
+		t.Fatalf("got %v, want the read error and not ErrSnapshotDamaged", err)
 	}
 }
 
@@ -152,18 +154,19 @@ func TestFrameWriterPassesOnErrorsOfItsTarget(t *testing.T) {
 	w := newFrameWriter(failAfter{full, new(int)})
 	_, err := w.Write(make([]byte, 3*writtenFramePayload))
 	if !errors.Is(err, full) {
-		t.Fatal(err)
+		t.Fatalf("Write returned %v, want %v", err, full)
 	}
 }
 
-// failAfter is a writer that fails after its first write.
+// failAfterFirstWrite is a writer that fails after its first write.
 type failAfter struct {
 	err   error
 	calls *int
 }
 
 func (f failAfter) Write(p []byte) (int, error) {
-	if *f.calls++; *f.calls > 1 {
+	*f.calls++
+	if *f.calls > 1 {
 		return 0, f.err
 	}
 	return len(p), nil

@@ -30,24 +30,27 @@ func TestFSMAppliesAndAnswersInOrder(t *testing.T) {
 	})
 	m.healthy(t)
 	if len(responses) != 4 || responses[1] != nil {
-		t.Fatalf("responses are %v", responses)
+		t.Fatalf("responses are %v, want 4 with nil for the configuration entry", responses)
 	}
 	sales := responses[2].(*AppliedEntry)
 	if sales.Index != 3 || sales.Stamp != stamp+1 || sales.Len() != 3 {
-		t.Fatalf("entry 3 gave %+v", sales)
+		t.Fatalf("entry 3 gave %+v, want index 3, its stamp and 3 results", sales)
 	}
-	first, second, replay := decodeResult(t, sales.Result(0)), decodeResult(t, sales.Result(1)), decodeResult(t, sales.Result(2))
+	first := decodeResult(t, sales.Result(0))
+	second := decodeResult(t, sales.Result(1))
+	replay := decodeResult(t, sales.Result(2))
 	if first.Code != allocator.CodeOK || second.Code != allocator.CodeOK || first.Reservation.ID == second.Reservation.ID {
-		t.Errorf("two reservations: %v %v, %v %v", first.Code, first.Reservation.ID, second.Code, second.Reservation.ID)
+		t.Errorf("got %v with ID %v and %v with ID %v, want two successes with different IDs",
+			first.Code, first.Reservation.ID, second.Code, second.Reservation.ID)
 	}
 	if !replay.Replayed || replay.Reservation.ID != first.Reservation.ID {
-		t.Errorf("the same key again: %+v", replay)
+		t.Errorf("a retry returned %+v, want a replay of the first reservation", replay)
 	}
 	if tick := responses[3].(*AppliedEntry); tick.Len() != 0 || tick.Stamp != stamp+2 {
-		t.Errorf("an entry without commands gave %+v", tick)
+		t.Errorf("an entry without commands gave %+v, want its stamp and no results", tick)
 	}
 	if !slices.Equal(m.applied, []uint64{4}) {
-		t.Errorf("OnApplied got %v", m.applied)
+		t.Errorf("OnApplied got %v, want [4]", m.applied)
 	}
 }
 
@@ -55,11 +58,11 @@ func TestFSMTracksEveryKindOfEntry(t *testing.T) {
 	m := newMachine(t, nil)
 	m.ApplyBatch([]*raft.Log{command(3, 1, 1), configuration(7, 2)})
 	if m.Progress().Index != 7 || m.Progress().Term != 2 {
-		t.Errorf("applied up to %d of term %d", m.Progress().Index, m.Progress().Term)
+		t.Errorf("applied up to %d of term %d, want 7 of term 2", m.Progress().Index, m.Progress().Term)
 	}
 	m.Apply(configuration(9, 4))
 	if m.Progress().Index != 9 || m.Progress().Term != 4 {
-		t.Errorf("applied up to %d of term %d", m.Progress().Index, m.Progress().Term)
+		t.Errorf("applied up to %d of term %d, want 9 of term 4", m.Progress().Index, m.Progress().Term)
 	}
 	m.healthy(t)
 }
@@ -67,7 +70,7 @@ func TestFSMTracksEveryKindOfEntry(t *testing.T) {
 func TestFSMKeepsResultsOnlyForThoseWhoWait(t *testing.T) {
 	m := newMachine(t, nil)
 	if got := m.Apply(command(1, 1, 1, putSKU())); got != nil {
-		t.Errorf("nobody waits, and the response is %v", got)
+		t.Errorf("the response is %v, want nil because no caller waits", got)
 	}
 	m.awaitedEntries.Add(1)
 	first := m.Apply(command(2, 1, 1, reserve(1))).(*AppliedEntry)
@@ -75,7 +78,7 @@ func TestFSMKeepsResultsOnlyForThoseWhoWait(t *testing.T) {
 	m.awaitedEntries.Add(-1)
 	m.Apply(command(3, 1, 1, reserve(2), reserve(3)))
 	if !bytes.Equal(first.Result(0), saved) {
-		t.Error("a result changed after it was handed out")
+		t.Error("a result changed after it was returned")
 	}
 	m.healthy(t)
 }
@@ -88,7 +91,7 @@ func TestFSMSkipsWhatTheSnapshotHas(t *testing.T) {
 		t.Fatal(err)
 	}
 	if again.Progress().Index != 5 || again.Progress().Term != 2 {
-		t.Fatalf("restored up to %d of term %d", again.Progress().Index, again.Progress().Term)
+		t.Fatalf("restored up to %d of term %d, want 5 of term 2", again.Progress().Index, again.Progress().Term)
 	}
 	want, count := m.hash()
 	again.ApplyBatch([]*raft.Log{command(1, 1, 1, putSKU()), command(5, 2, 1, reserve(99))})
@@ -113,11 +116,11 @@ func TestFSMStopsAtAnErrorForGood(t *testing.T) {
 		want error
 	}{
 		"a damaged entry":         {damaged, ErrEntryDamaged},
-		"an entry of tomorrow":    {newer, format.ErrUnknown},
+		"a newer format":          {newer, format.ErrUnknown},
 		"an unknown command":      {command(2, 1, 1, []byte{0xff}), allocator.ErrCommand},
 		"an entry of an old term": {command(2, 0, 1, reserve(1)), errLogDiverged},
-		"another history":         {command(1, 2, 1, reserve(1)), errLogDiverged},
-		"an audit that differs":   {command(2, 1, 1, audit), ledger.ErrAudit},
+		"a diverged log":          {command(1, 2, 1, reserve(1)), errLogDiverged},
+		"a state hash mismatch":   {command(2, 1, 1, audit), ledger.ErrAudit},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t, nil)
@@ -125,7 +128,7 @@ func TestFSMStopsAtAnErrorForGood(t *testing.T) {
 			m.Apply(command(1, 1, 1, putSKU()))
 			responses := m.ApplyBatch([]*raft.Log{test.log, command(3, 2, 1, reserve(2))})
 			if len(responses) != 2 || responses[0] != nil || responses[1] != nil {
-				t.Errorf("responses are %v", responses)
+				t.Errorf("responses are %v, want two nil responses", responses)
 			}
 			if failed := m.failures(); len(failed) != 1 || !errors.Is(failed[0], test.want) ||
 				!strings.Contains(failed[0].Error(), "log entry") {
@@ -136,25 +139,25 @@ func TestFSMStopsAtAnErrorForGood(t *testing.T) {
 	}
 }
 
-// mustHaveStopped checks that a failed machine does nothing any more.
+// checkStopped checks that a failed FSM applies no entries, and neither takes nor restores snapshots.
 func mustHaveStopped(t *testing.T, m *machine) {
 	t.Helper()
 	hash, count := m.hash()
 	if got := m.Apply(command(4, 2, 1, reserve(3))); got != nil {
-		t.Errorf("a failed machine responded %v", got)
+		t.Errorf("a failed FSM responded with %v, want nil", got)
 	}
 	if h, n := m.hash(); h != hash || n != count {
-		t.Error("a failed machine applied an entry")
+		t.Error("a failed FSM applied an entry")
 	}
 	if _, err := m.Snapshot(); !errors.Is(err, ErrFailed) {
-		t.Errorf("a failed machine gave a snapshot: %v", err)
+		t.Errorf("Snapshot of a failed FSM returned %v, want ErrFSMFailed", err)
 	}
 	good := snapshotOf(t, sold(t, 1))
 	if err := m.Restore(io.NopCloser(bytes.NewReader(good))); !errors.Is(err, ErrFailed) {
-		t.Errorf("a failed machine restored a snapshot: %v", err)
+		t.Errorf("Restore of a failed FSM returned %v, want ErrFSMFailed", err)
 	}
 	if n := len(m.failures()); n != 1 {
-		t.Errorf("Fatal was called %d times", n)
+		t.Errorf("Fatal was called %d times, want once", n)
 	}
 }
 
@@ -172,12 +175,12 @@ func TestFSMRefusesSnapshotsOfOthers(t *testing.T) {
 		err := m.Restore(io.NopCloser(bytes.NewReader(snapshot)))
 		if change == nil {
 			if err != nil {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: Restore returned %v, want no error", name, err)
 			}
 			continue
 		}
 		if !errors.Is(err, ErrSnapshotForeign) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Restore returned %v, want ErrSnapshotForeign", name, err)
 		}
 		if _, n := m.hash(); n != 0 || m.Progress().Index != 0 {
 			t.Errorf("%s: the state was replaced", name)
@@ -191,10 +194,10 @@ func TestFSMKeepsItsStateWhenARestoreFails(t *testing.T) {
 	snapshot := snapshotOf(t, m)
 	snapshot[len(snapshot)/2] ^= 1
 	if err := m.Restore(io.NopCloser(bytes.NewReader(snapshot))); !errors.Is(err, ErrSnapshotDamaged) {
-		t.Fatal(err)
+		t.Fatalf("Restore returned %v, want ErrSnapshotDamaged", err)
 	}
 	if h, n := m.hash(); h != hash || n != count || m.Progress().Index != 3 {
-		t.Error("the state changed")
+		t.Error("a failed Restore changed the state")
 	}
 	m.Apply(command(4, 2, 1, reserve(9)))
 	m.healthy(t)
@@ -211,7 +214,7 @@ func TestFSMSnapshotGoesBackInTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	if m.Progress().Index != 3 {
-		t.Fatalf("applied up to %d", m.Progress().Index)
+		t.Fatalf("applied up to %d, want 3", m.Progress().Index)
 	}
 	m.Apply(later)
 	if got, _ := m.hash(); got != want {
@@ -231,17 +234,17 @@ func TestFSMPersistCancelsWhatItCannotWrite(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := s.Persist(sink); !errors.Is(err, full) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Persist returned %v, want %v", name, err, full)
 		}
 		if canceled := name == "write"; sink.canceled != canceled {
-			t.Errorf("%s: canceled %v", name, sink.canceled)
+			t.Errorf("%s: sink.canceled is %v, want %v", name, sink.canceled, canceled)
 		}
 		s.Release()
 	}
 }
 
-// A snapshot has the state at the time when it was taken, however long writing
-// it takes.
+// TestFSMSnapshotExcludesLaterEntries checks that a snapshot contains the state from the time when it was taken,
+// however late it is written.
 func TestFSMSnapshotDoesNotSeeWhatComesLater(t *testing.T) {
 	m := sold(t, 100)
 	want, _ := m.hash()
@@ -261,27 +264,26 @@ func TestFSMSnapshotDoesNotSeeWhatComesLater(t *testing.T) {
 		t.Fatal(err)
 	}
 	if state.Hash() != want || state.Applied() != 101 {
-		t.Errorf("the snapshot has %d commands", state.Applied())
+		t.Errorf("the snapshot has %d commands and hash %x, want 101 and %x", state.Applied(), state.Hash(), want)
 	}
 }
 
-// TestFSMObservesStamps: a stamp is a lower bound of log time, but no sign of a
-// live leader, because entries may be applied long after they were stamped. So
-// it must not rule out a cold start.
+// TestFSMObservesStamps checks that an applied stamp raises log time but does not rule out a cold start. A stamp is
+// no evidence of a live leader, because an entry may be applied long after it was proposed.
 func TestFSMObservesStamps(t *testing.T) {
 	m := newMachine(t, nil)
 	stamp := millis(testEpoch)
 	m.Apply(command(1, 1, stamp, putSKU()))
 	m.Apply(command(2, 2, stamp+60_000))
 	if now, warm := m.clock.Reading(); now < stamp+60_000 || warm {
-		t.Errorf("after entries: reading %d, warm %v", now, warm)
+		t.Errorf("after entries: reading %d, warm %v, want at least the last stamp and not warm", now, warm)
 	}
 	restored := newMachine(t, nil)
 	if err := restored.Restore(io.NopCloser(bytes.NewReader(snapshotOf(t, m)))); err != nil {
 		t.Fatal(err)
 	}
 	if now, warm := restored.clock.Reading(); now < stamp+60_000 || warm {
-		t.Errorf("a snapshot: reading %d, warm %v", now, warm)
+		t.Errorf("after a snapshot: reading %d, warm %v, want at least the last stamp and not warm", now, warm)
 	}
 }
 
@@ -300,7 +302,7 @@ func TestFSMReadersRunBesideApply(t *testing.T) {
 				m.Read(func(s *ledger.State) {
 					b := s.Bucket(testSKU)
 					if b.Available+b.Reserved != testStock {
-						t.Errorf("available %d and reserved %d", b.Available, b.Reserved)
+						t.Errorf("available %d and reserved %d, want a sum of %d", b.Available, b.Reserved, testStock)
 					}
 				})
 				m.Progress()
@@ -317,8 +319,8 @@ func TestFSMReadersRunBesideApply(t *testing.T) {
 	m.invariants(t)
 }
 
-// The same commands with the same stamps must give the same state, however
-// batched, and with restarts from snapshots in between.
+// TestFSMReplay checks that the same entries produce the same state, regardless of batching and of restarts from
+// snapshots.
 func TestFSMReplay(t *testing.T) {
 	logs := history(1500)
 	straight := newMachine(t, nil)
@@ -352,7 +354,7 @@ func TestFSMReplay(t *testing.T) {
 	}
 }
 
-// history is a log of n entries: sales that expire, repeats, configurations.
+// randomLog returns a log of n entries with reservations that expire, retries and configuration changes.
 func history(n int) []*raft.Log {
 	random := rand.New(rand.NewPCG(3, 4))
 	stamp, term := millis(testEpoch), uint64(1)
@@ -366,7 +368,7 @@ func history(n int) []*raft.Log {
 		}
 		var commands [][]byte
 		for range random.IntN(8) {
-			k := random.IntN(4000) // so that some are repeated
+			k := random.IntN(4000) // The small range makes some keys repeat.
 			commands = append(commands, reserveFor(k, allocator.Millis(1000+k)))
 		}
 		logs = append(logs, command(uint64(i), term, stamp, commands...))
@@ -391,7 +393,7 @@ func TestNewFSMChecksItsConfiguration(t *testing.T) {
 		cfg := good
 		change(&cfg)
 		if _, err := NewFSM(cfg); err == nil {
-			t.Errorf("%s: no error", name)
+			t.Errorf("%s: NewFSM succeeded, want an error", name)
 		}
 	}
 	if _, err := NewFSM(good); err != nil {

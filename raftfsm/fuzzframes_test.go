@@ -7,13 +7,12 @@ import (
 	"stockade/internal/testutil/fuzzing"
 )
 
-// Memory limits for reading frames: the largest length that a frame may claim, which is
-// read before its checksum is verified, a frame of the usual size, and copies while the
-// content grows.
+// These constants limit the memory for reading frames. The fixed part covers the largest length that a frame may
+// declare, which is allocated before the checksum is verified, and frames of the usual size. The part per input
+// byte covers copies while the content grows.
 const framesPerByte, framesAlways = 8, maxFramePayload + 2*writtenFramePayload
 
-// FuzzFrames reads arbitrary bytes as frames. Whatever is accepted must equal its own
-// encoding.
+// FuzzFrames reads arbitrary bytes as frames. Accepted content must survive another round trip.
 func FuzzFrames(f *testing.F) {
 	for _, size := range []int{0, 10, writtenFramePayload + 1} {
 		f.Add(framed(f, make([]byte, size)))
@@ -28,7 +27,7 @@ func FuzzFrames(f *testing.F) {
 		}
 		again, err := unframed(bytes.NewReader(framed(t, content)))
 		if err != nil || !bytes.Equal(again, content) {
-			t.Errorf("%x came back as %x (%v)", content, again, err)
+			t.Errorf("content %x was decoded as %x with error %v, want the same bytes", content, again, err)
 		}
 	})
 }

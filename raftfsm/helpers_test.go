@@ -21,22 +21,22 @@ const (
 	testStock   = 1_000_000
 )
 
-// testConfig is a cluster of one shard, which anchors every SKU.
+// testConfig describes a cluster of one shard, which anchors every SKU.
 var testConfig = ledger.Config{Shard: 0, Shards: 1}
 
-// testReturns is a time for returns.
+// testReturnWindow is the return window of the proposers in tests.
 const testReturns allocator.Millis = 3_600_000
 
-// newestFormat is what clusters use here.
+// newestFormat is the FSMConfig.Format function of most tests.
 func newestFormat() format.Version { return format.Newest }
 
-// key makes the idempotency key number n.
+// testKey returns the idempotency key with the number n.
 func key(n int) (k allocator.Key) {
 	binary.LittleEndian.PutUint64(k[:], uint64(n)+1)
 	return k
 }
 
-// putSKU creates the SKU that the other commands sell.
+// putSKUCommand returns an encoded command that creates testSKU.
 func putSKU() []byte {
 	return (&allocator.PutSKU{
 		Key: allocator.Key{15: 1}, Body: 1, SKU: testSKU, HasOnHand: true, OnHand: testStock,
@@ -44,10 +44,10 @@ func putSKU() []byte {
 	}).AppendTo(nil)
 }
 
-// reserve takes one unit under key number n.
+// reserveCommand returns an encoded command that reserves one unit of testSKU with the key number n.
 func reserve(n int) []byte { return reserveFor(n, allocator.DefaultTTL) }
 
-// reserveFor takes one unit for a time.
+// reserveCommandWithTTL is reserveCommand with the given TTL.
 func reserveFor(n int, ttl allocator.Millis) []byte {
 	return (&allocator.Reserve{
 		Key: key(n), Body: 1, TTL: ttl,
@@ -55,16 +55,16 @@ func reserveFor(n int, ttl allocator.Millis) []byte {
 	}).AppendTo(nil)
 }
 
-// decodeResult decodes a result or ends the test.
+// decodeResult decodes a result, and fails the test if that is not possible.
 func decodeResult(t *testing.T, b []byte) (r allocator.Result) {
 	t.Helper()
 	if err := allocator.DecodeResult(b, &r); err != nil {
-		t.Fatalf("result %x: %v", b, err)
+		t.Fatalf("cannot decode result %x: %v", b, err)
 	}
 	return r
 }
 
-// machine is an FSM under test, with everything that it reported.
+// testFSM is an FSM under test that records the calls of its callbacks.
 type machine struct {
 	*FSM
 	clock    *LogClock
@@ -72,10 +72,10 @@ type machine struct {
 
 	mu      sync.Mutex
 	fatals  []error
-	applied []uint64 // indexes that OnApplied was called with
+	applied []uint64 // The indexes that OnApplied was called with.
 }
 
-// newMachine makes a machine for testConfig. change may be nil.
+// newTestFSM returns an FSM for testConfig. If change is not nil, it can modify the configuration.
 func newMachine(t *testing.T, change func(*FSMConfig)) *machine {
 	t.Helper()
 	m := &machine{registry: prometheus.NewRegistry()}
@@ -108,14 +108,14 @@ func newMachine(t *testing.T, change func(*FSMConfig)) *machine {
 	return m
 }
 
-// failures are the errors that Fatal was called with.
+// failures returns the errors that Fatal was called with.
 func (m *machine) failures() []error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return append([]error(nil), m.fatals...)
 }
 
-// healthy fails the test if the FSM has failed.
+// requireHealthy fails the test if the FSM has failed.
 func (m *machine) healthy(t *testing.T) {
 	t.Helper()
 	if failed := m.failures(); len(failed) > 0 {
@@ -123,13 +123,13 @@ func (m *machine) healthy(t *testing.T) {
 	}
 }
 
-// hash is the state's rolling hash and count of commands.
+// hash returns the state hash and the number of applied commands.
 func (m *machine) hash() (hash, applied uint64) {
 	m.Read(func(s *ledger.State) { hash, applied = s.Hash(), s.Applied() })
 	return hash, applied
 }
 
-// invariants checks the state.
+// checkInvariants fails the test if the state violates an invariant.
 func (m *machine) invariants(t *testing.T) {
 	t.Helper()
 	m.Read(func(s *ledger.State) {
@@ -139,33 +139,32 @@ func (m *machine) invariants(t *testing.T) {
 	})
 }
 
-// command is a log entry of commands.
+// commandLog returns a Raft log entry with the given commands.
 func command(index, term uint64, stamp allocator.Millis, commands ...[]byte) *raft.Log {
 	return &raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: encode(stamp, commands...)}
 }
 
-// configuration is an entry that changes the members.
+// configurationLog returns a Raft log entry that changes the group's membership.
 func configuration(index, term uint64) *raft.Log {
 	return &raft.Log{Index: index, Term: term, Type: raft.LogConfiguration, Data: []byte("not for the state machine")}
 }
 
-// fakeRaft is a Raft of one replica in which the test decides when and how an
-// entry ends.
+// fakeRaft is a single-replica Raft in which the test decides when each entry is committed or fails.
 type fakeRaft struct {
 	fsm  *FSM
 	term uint64
 
 	mu      sync.Mutex
 	index   uint64
-	refuse  error         // if not nil, Apply's future fails with it at once
-	auto    bool          // commit at once
-	block   chan struct{} // Apply waits until it is closed, if not nil
+	refuse  error         // If it is not nil, the future from Apply fails with it immediately.
+	auto    bool          // Apply commits each entry immediately.
+	block   chan struct{} // If it is not nil, Apply waits until it is closed.
 	waiting []*fakeFuture
-	came    chan struct{} // gets a value when an entry waits, unless it has one
-	entries [][]byte      // all that were handed over
+	came    chan struct{} // Receives a value when an entry starts to wait, unless it is full.
+	entries [][]byte      // All entries that Apply accepted.
 }
 
-// fakeFuture is an entry that is being committed.
+// fakeFuture is the future of an entry in a fakeRaft.
 type fakeFuture struct {
 	data     []byte
 	done     chan struct{}
@@ -174,12 +173,19 @@ type fakeFuture struct {
 	index    uint64
 }
 
-func (f *fakeFuture) Error() error  { <-f.done; return f.err }
+func (f *fakeFuture) Error() error {
+	<-f.done
+	return f.err
+}
+
 func (f *fakeFuture) Response() any { return f.response }
 func (f *fakeFuture) Index() uint64 { return f.index }
 
-// end ends the future.
-func (f *fakeFuture) end(err error) { f.err = err; close(f.done) }
+// complete finishes the future with err, which may be nil.
+func (f *fakeFuture) end(err error) {
+	f.err = err
+	close(f.done)
+}
 
 // Apply implements Applier.
 func (r *fakeRaft) Apply(data []byte, timeout time.Duration) raft.ApplyFuture {
@@ -206,7 +212,7 @@ func (r *fakeRaft) Apply(data []byte, timeout time.Duration) raft.ApplyFuture {
 	return f
 }
 
-// enqueue blocks like Raft's main loop.
+// enqueue simulates a blocked Raft main loop. It returns false if the timeout passes first.
 func (r *fakeRaft) enqueue(timeout time.Duration) bool {
 	r.mu.Lock()
 	block := r.block
@@ -222,14 +228,14 @@ func (r *fakeRaft) enqueue(timeout time.Duration) bool {
 	}
 }
 
-// set changes how the fake behaves.
+// set calls change under the fake's lock.
 func (r *fakeRaft) set(change func(*fakeRaft)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change(r)
 }
 
-// commit commits and applies the first n entries that wait, as one batch.
+// commit commits and applies the first n waiting entries as one batch.
 func (r *fakeRaft) commit(n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -251,7 +257,7 @@ func (r *fakeRaft) commitLocked(n int) {
 	r.waiting = r.waiting[n:]
 }
 
-// lose ends the first n entries that wait with an error.
+// failEntries fails the first n waiting entries with err.
 func (r *fakeRaft) lose(n int, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -261,14 +267,14 @@ func (r *fakeRaft) lose(n int, err error) {
 	r.waiting = r.waiting[n:]
 }
 
-// inFlightCount is the number of entries that wait.
+// inFlight returns the number of waiting entries.
 func (r *fakeRaft) inFlight() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.waiting)
 }
 
-// commands is the number of commands in each entry handed over so far.
+// commandCounts returns the number of commands in each accepted entry.
 func (r *fakeRaft) commands(t *testing.T) (counts []int) {
 	t.Helper()
 	r.mu.Lock()

@@ -10,18 +10,18 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// changeRecord applies an entry that replaces the record, and returns the current record.
+// changeMetaRecord applies an entry that replaces the meta record, and returns the current record.
 func changeRecord(t *testing.T, m *machine, index uint64, r Record) Record {
 	t.Helper()
 	now, ok := m.Apply(&raft.Log{Index: index, Term: 2, Data: r.encode(format.Newest)}).(Record)
 	if !ok {
-		t.Fatal("no record came back")
+		t.Fatal("the response to a meta record entry is not a MetaRecord")
 	}
 	return now
 }
 
-// Of two changes to one revision only the first counts, and a repeated one does nothing.
-// The snapshot includes the record, and OnRecord reports each change.
+// TestMetaRecord checks that only the first of two changes to one revision takes effect, and that a duplicate has
+// no effect. Snapshots must include the record, and OnMetaRecord must report the changes.
 func TestRecord(t *testing.T) {
 	m := sold(t, 3)
 	var told []Record
@@ -40,12 +40,12 @@ func TestRecord(t *testing.T) {
 		}
 	}
 	if last := told[len(told)-1]; last != second || m.Record() != second {
-		t.Errorf("told %v, it is %v", last, m.Record())
+		t.Errorf("the callback got %v and the FSM has %v, want %v for both", last, m.Record(), second)
 	}
 	snapshot := snapshotOf(t, m)
 	header, _, err := ReadSnapshot(bytes.NewReader(snapshot))
 	if err != nil || header.Record != second {
-		t.Errorf("the snapshot has %v: %v", header.Record, err)
+		t.Errorf("the snapshot has record %v and error %v, want %v", header.Record, err, second)
 	}
 	for i := range snapshot {
 		bad := bytes.Clone(snapshot)
@@ -61,10 +61,10 @@ func TestRecordDamageIsDetected(t *testing.T) {
 		bad := bytes.Clone(good)
 		bad[i+1] ^= 1
 		if err := checkEntry(bad, format.Newest); !errors.Is(err, ErrEntryDamaged) {
-			t.Errorf("byte %d: %v", i+1, err)
+			t.Errorf("byte %d modified: got %v, want ErrEntryDamaged", i+1, err)
 		}
 		if err := checkEntry(good[:i+1], format.Newest); !errors.Is(err, ErrEntryDamaged) {
-			t.Errorf("%d bytes: %v", i+1, err)
+			t.Errorf("truncated to %d bytes: got %v, want ErrEntryDamaged", i+1, err)
 		}
 	}
 }

@@ -11,14 +11,14 @@ import (
 func TestMetricsAreWellFormed(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	NewMetrics(registry, 0)
-	NewMetrics(registry, 7) // several shards share a registry
+	NewMetrics(registry, 7) // Several shards share a registry.
 	families, err := registry.Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
 	problems, err := promlint.NewWithMetricFamilies(families).Lint()
 	if err != nil || len(problems) > 0 {
-		t.Errorf("lint: %v, %v", problems, err)
+		t.Errorf("promlint reported problems %v and error %v, want none", problems, err)
 	}
 	want := map[string]bool{
 		"stockade_raft_batch_commands": true, "stockade_raft_proposed_bytes_total": true,
@@ -34,7 +34,7 @@ func TestMetricsAreWellFormed(t *testing.T) {
 		delete(want, f.GetName())
 		for _, series := range f.GetMetric() {
 			if l := series.GetLabel(); len(l) == 0 || l[len(l)-1].GetName() != "shard" {
-				t.Errorf("%s has labels %v", f.GetName(), l)
+				t.Errorf("%s has labels %v, want shard as the last label", f.GetName(), l)
 			}
 		}
 	}
@@ -51,12 +51,12 @@ func TestMetricsCountProposals(t *testing.T) {
 		r.submit([]byte{0xff}, 0)
 		got := r.counted()
 		if got["applied"]-before != 5 || got["not-applied"] != 1 {
-			t.Errorf("counted %v", got)
+			t.Errorf("the proposal counters are %v, want 5 more applied and 1 not-applied", got)
 		}
 	})
 }
 
-// counted is the proposals by outcome.
+// proposalCounts returns the value of the proposal counter for each outcome.
 func (r *rig) counted() map[string]float64 {
 	synctest.Wait()
 	families, err := r.machine.registry.Gather()

@@ -35,7 +35,7 @@ func TestClassify(t *testing.T) {
 		{raft.ErrLogNotFound, outcome.Unknown, outcome.Store},
 		{errNoResult, outcome.Unknown, outcome.Stopping},
 		{disk, outcome.Unknown, outcome.Store},
-		// A store's error that wraps one of Raft's is a store's error.
+		// An error that only wraps a Raft error comes from the log store.
 		{fmt.Errorf("append: %w", raft.ErrNotLeader), outcome.Unknown, outcome.Store},
 		{fmt.Errorf("append: %w", raft.ErrEnqueueTimeout), outcome.Unknown, outcome.Store},
 	} {
@@ -45,8 +45,8 @@ func TestClassify(t *testing.T) {
 	}
 }
 
-// Only errors returned before an entry is appended may be NotApplied. Add one to
-// this list only with a proof from Raft's source.
+// TestClassifyCallsFewErrorsNotApplied checks that only errors that Raft returns before it appends an entry are
+// NotApplied. Add an error to this list only with evidence from Raft's source.
 func TestClassifyCallsFewErrorsNotApplied(t *testing.T) {
 	safe := map[error]bool{
 		raft.ErrEnqueueTimeout:               true,
@@ -56,16 +56,16 @@ func TestClassifyCallsFewErrorsNotApplied(t *testing.T) {
 	}
 	for _, a := range errorClasses {
 		if a.outcome == outcome.NotApplied && !safe[a.err] {
-			t.Errorf("%v is called not applied", a.err)
+			t.Errorf("%v is classified as NotApplied, but is not known to be safe", a.err)
 		}
 		if a.outcome == outcome.Applied && a.err != nil {
-			t.Errorf("%v is called applied", a.err)
+			t.Errorf("the error %v is classified as Applied", a.err)
 		}
 	}
 }
 
-// Every exported error of Raft needs a row in the table, so that a new one is
-// noticed when Raft is upgraded.
+// TestClassifyKnowsEveryErrorOfRaft requires a row in errorClasses for every exported Raft error, so that a Raft
+// upgrade cannot add one unnoticed.
 func TestClassifyKnowsEveryErrorOfRaft(t *testing.T) {
 	known := map[string]bool{}
 	for _, name := range exportedErrors(t, ".", "outcome.go", usedErrors) {
@@ -77,7 +77,7 @@ func TestClassifyKnowsEveryErrorOfRaft(t *testing.T) {
 	}
 	for _, name := range declared {
 		if !known[name] {
-			t.Errorf("raft.%s has no row in the table of classify", name)
+			t.Errorf("raft.%s has no row in errorClasses", name)
 		}
 	}
 }
@@ -91,7 +91,7 @@ func moduleDir(t *testing.T, module string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// exportedErrors parses the files of a directory and collects names from them.
+// collectErrorNames parses the matching non-test files in dir, and returns the names that collect finds in them.
 func exportedErrors(t *testing.T, dir, pattern string, collect func(*ast.File) []string) (names []string) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, pattern))
@@ -111,7 +111,7 @@ func exportedErrors(t *testing.T, dir, pattern string, collect func(*ast.File) [
 	return names
 }
 
-// declaredErrors are the package-level variables Err….
+// declaredErrors returns the package-level variables whose names start with Err.
 func declaredErrors(file *ast.File) (names []string) {
 	for _, d := range file.Decls {
 		g, ok := d.(*ast.GenDecl)
@@ -129,11 +129,11 @@ func declaredErrors(file *ast.File) (names []string) {
 	return names
 }
 
-// usedErrors are the raft.Err… within the variable answers.
+// classifiedErrors returns the names of the Raft errors in the variable errorClasses.
 func usedErrors(file *ast.File) (names []string) {
 	ast.Inspect(file, func(n ast.Node) bool {
 		if spec, ok := n.(*ast.ValueSpec); ok {
-			return spec.Names[0].Name == "answers"
+			return spec.Names[0].Name == "errorClasses"
 		}
 		sel, ok := n.(*ast.SelectorExpr)
 		if !ok {

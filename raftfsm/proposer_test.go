@@ -24,14 +24,14 @@ func TestProposerAnswersWithTheRightResults(t *testing.T) {
 		second := decodeResult(t, tickets[1].wait().Result)
 		again := decodeResult(t, tickets[2].wait().Result)
 		if first.Reservation.ID == second.Reservation.ID || again.Reservation.ID != first.Reservation.ID || !again.Replayed {
-			t.Errorf("reservations %v, %v and again %v (replayed %v)", first.Reservation.ID,
-				second.Reservation.ID, again.Reservation.ID, again.Replayed)
+			t.Errorf("got IDs %v, %v and %v (replayed %v), want two different IDs and a replay of the first",
+				first.Reservation.ID, second.Reservation.ID, again.Reservation.ID, again.Replayed)
 		}
 	})
 }
 
-// Items that arrive while entries are being committed go into the next entry; an
-// idle proposer sends at once. No time passes in this test.
+// TestProposerBatchesWithoutATimer checks that an idle proposer proposes immediately, and that items that arrive
+// during a commit go into the next entry. No time passes in this test.
 func TestProposerBatchesWithoutATimer(t *testing.T) {
 	inRig(t, nil, func(r *rig) {
 		start := time.Now()
@@ -40,7 +40,7 @@ func TestProposerBatchesWithoutATimer(t *testing.T) {
 		second := r.submit(reserve(1), 0)
 		r.want(1, 1)
 		rest := r.submitAll(2, 12)
-		r.want(1, 1) // both slots are taken
+		r.want(1, 1) // Two entries are in flight, which is the limit.
 		r.commit(1)
 		first.got(outcome.Applied, outcome.None)
 		second.open()
@@ -54,12 +54,13 @@ func TestProposerBatchesWithoutATimer(t *testing.T) {
 			tk.got(outcome.Applied, outcome.None)
 		}
 		if passed := time.Since(start); passed != 0 {
-			t.Errorf("%v passed", passed)
+			t.Errorf("%v of virtual time passed, want 0", passed)
 		}
 	})
 }
 
-// Items with each other enter the log together, also when nothing is under way, and each is refused by itself.
+// TestProposerKeepsItemsTogether checks that the items in BatchWith enter the same log entry, even in an idle
+// proposer, and that an invalid item is rejected individually.
 func TestProposerKeepsItemsTogether(t *testing.T) {
 	inRig(t, nil, func(r *rig) {
 		var done [3]Completion
@@ -72,14 +73,14 @@ func TestProposerKeepsItemsTogether(t *testing.T) {
 		r.want(2)
 		r.commit(1)
 		if done[0].Outcome != outcome.Applied || done[1].Reason != outcome.Invalid || done[2].Outcome != outcome.Applied {
-			t.Errorf("completed as %+v", done)
+			t.Errorf("the completions are %+v, want applied, invalid and applied", done)
 		}
 	})
 }
 
 func TestProposerKeepsEntriesWithinTheirLimits(t *testing.T) {
 	inRig(t, func(l *Limits) { l.MaxInFlight, l.MaxBatchCommands = 1, 10 }, func(r *rig) {
-		r.submitAll(0, 1) // takes the slot
+		r.submitAll(0, 1) // This entry reaches the in-flight limit.
 		synctest.Wait()
 		r.submitAll(1, 26)
 		for range 4 {
@@ -102,7 +103,7 @@ func TestProposerKeepsEntriesWithinTheirLimits(t *testing.T) {
 	})
 }
 
-// bigCommand is a command of some ten thousand bytes.
+// bigCommand returns an encoded command of about ten thousand bytes.
 func bigCommand() []byte {
 	messages := make([]allocator.Message, allocator.MaxMessages)
 	for i := range messages {
@@ -117,7 +118,7 @@ func TestProposerRefusesBeyondItsQueue(t *testing.T) {
 		synctest.Wait()
 		waiting := r.submitAll(1, 21)
 		r.submit(reserve(21), 0).got(outcome.NotApplied, outcome.Overloaded)
-		r.commit(1) // the queue empties into an entry
+		r.commit(1) // The queued items move into an entry.
 		r.submit(reserve(22), 0).open()
 		r.commit(1)
 		for _, tk := range waiting {
@@ -132,7 +133,7 @@ func TestProposerRefusesBeyondItsQueue(t *testing.T) {
 			r.submit(big, 0).open()
 		}
 		r.submit(big, 0).got(outcome.NotApplied, outcome.Overloaded)
-		r.submit(reserve(5), 0).open() // there is room for a small one
+		r.submit(reserve(5), 0).open() // A small command still fits.
 	})
 }
 
@@ -167,7 +168,8 @@ func TestProposerDropsWhatIsLateInTheQueue(t *testing.T) {
 	})
 }
 
-// TestDeadlineEndsNothingInFlight: who asked has an answer by then, and nobody else may say what became of it.
+// TestDeadlineDoesNotCompleteItemsInFlight checks that only Raft decides the outcome of an item in flight. The
+// submitter handles its own timeout.
 func TestDeadlineEndsNothingInFlight(t *testing.T) {
 	inRig(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *rig) {
 		short := r.submit(reserve(0), time.Second)
@@ -185,7 +187,7 @@ func TestProposerSweepsSeldom(t *testing.T) {
 		synctest.Wait()
 		start := time.Now()
 		late := make(chan time.Duration, 100)
-		for i := range 100 { // deadlines 100 µs apart
+		for i := range 100 { // The deadlines are 100 µs apart.
 			deadline := start.Add(time.Second + time.Duration(i)*100*time.Microsecond)
 			r.Submit(&Item{Command: reserve(i), Deadline: deadline, Done: func(Completion) { late <- time.Since(deadline) }})
 		}
@@ -194,12 +196,12 @@ func TestProposerSweepsSeldom(t *testing.T) {
 		for i := range 100 {
 			by := <-late
 			if by < 0 || by > sweepInterval {
-				t.Errorf("item %d was completed %v after its deadline", i, by)
+				t.Errorf("item %d was completed %v after its deadline, want 0 to %v", i, by, sweepInterval)
 			}
 			moments[start.Add(time.Duration(i)*100*time.Microsecond+by)] = true
 		}
 		if len(moments) > 4 {
-			t.Errorf("the deadlines of 10 ms took %d sweeps", len(moments))
+			t.Errorf("deadlines within 10 ms took %d sweeps, want at most 4", len(moments))
 		}
 	})
 }
@@ -224,7 +226,8 @@ func TestProposerTellsOutcomesApart(t *testing.T) {
 	}
 }
 
-// Raft's main loop is blocked by a write: it accepts no entries.
+// TestProposerWhenRaftIsBlocked simulates a disk write that blocks Raft's main loop, so that Raft accepts no
+// entries.
 func TestProposerWhenRaftDoesNotTakeEntries(t *testing.T) {
 	inRig(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *rig) {
 		r.submit(reserve(0), 0)
@@ -234,13 +237,16 @@ func TestProposerWhenRaftDoesNotTakeEntries(t *testing.T) {
 		r.commit(1)
 		queued := r.submit(reserve(3), 200*time.Millisecond)
 		time.Sleep(200 * time.Millisecond)
-		short.open() // Raft may still take it
+		short.open() // Raft may still accept its entry.
 		queued.got(outcome.NotApplied, outcome.Deadline)
 		long.open()
 		time.Sleep(DefaultLimits().EnqueueTimeout)
 		short.got(outcome.NotApplied, outcome.Overloaded)
 		long.got(outcome.NotApplied, outcome.Overloaded)
-		r.raft.set(func(f *fakeRaft) { close(f.block); f.block = nil })
+		r.raft.set(func(f *fakeRaft) {
+			close(f.block)
+			f.block = nil
+		})
 		r.want(1)
 	})
 }
@@ -252,15 +258,15 @@ func TestProposerFollowsLeadership(t *testing.T) {
 		queued := r.submit(reserve(2), 0)
 		r.Stop(outcome.NotLeader)
 		queued.got(outcome.NotApplied, outcome.NotLeader)
-		flying.open() // its future decides
+		flying.open() // Its Raft future decides its outcome.
 		r.submit(reserve(3), 0).got(outcome.NotApplied, outcome.NotLeader)
 		r.lose(1, raft.ErrLeadershipLost)
 		flying.got(outcome.Unknown, outcome.LeadershipLost)
 
-		r.Stop(outcome.NotReady) // elected again, before the barrier
+		r.Stop(outcome.NotReady) // The replica is elected again, but has not applied the barrier.
 		r.submit(reserve(4), 0).got(outcome.NotApplied, outcome.NotReady)
 		r.start(3)
-		r.want(1, 0) // the new term's opening
+		r.want(1, 0) // The empty entry starts the new term.
 		next := r.submit(reserve(5), 0)
 		r.commit(1)
 		r.commit(1)
@@ -275,7 +281,7 @@ func TestProposerKeepsSlotsOfAnEarlierTerm(t *testing.T) {
 		r.Stop(outcome.NotLeader)
 		r.start(2)
 		fresh := r.submit(reserve(2), 0)
-		r.want(1) // the limit includes entries of earlier terms
+		r.want(1) // The in-flight limit includes entries of earlier terms.
 		r.lose(1, raft.ErrLeadershipLost)
 		old.got(outcome.Unknown, outcome.LeadershipLost)
 		r.want(1, 1)
@@ -284,8 +290,9 @@ func TestProposerKeepsSlotsOfAnEarlierTerm(t *testing.T) {
 	})
 }
 
-// TestIDsOfALostHistory has two leaders go on from the same log, as when most replicas came back from old
-// copies of their disks. Else a customer could end a stranger's reservation.
+// TestIDsAreNotReusedAfterLogLoss lets two leaders continue from the same log, as happens when a quorum is restored
+// from old disk images. They must issue different reservation IDs, or one buyer could cancel another buyer's
+// reservation.
 func TestIDsOfALostHistory(t *testing.T) {
 	newest := func(c *FSMConfig) {
 		c.Format, c.Newest = func() format.Version { return firstFormatWithTermStart }, firstFormatWithTermStart
@@ -299,7 +306,7 @@ func TestIDsOfALostHistory(t *testing.T) {
 			for _, tk := range r.submitAll(0, 10) {
 				id := decodeResult(t, tk.wait().Result).Reservation.ID
 				if given[id] {
-					t.Errorf("%v was given twice", id)
+					t.Errorf("reservation ID %v was issued twice", id)
 				}
 				given[id] = true
 			}
@@ -307,7 +314,8 @@ func TestIDsOfALostHistory(t *testing.T) {
 	}
 }
 
-// TestReceiptsBeginWithTheirFormat: nodes of format 3 can't apply what begins them.
+// TestReceiptsStartWithFormat4 checks that the proposer sets no return window before format 4, because nodes of
+// format 3 cannot apply that command.
 func TestReceiptsBeginWithTheirFormat(t *testing.T) {
 	var used atomic.Uint32
 	used.Store(uint32(format.Receipts) - 1)
@@ -319,14 +327,15 @@ func TestReceiptsBeginWithTheirFormat(t *testing.T) {
 				tk.wait()
 			}
 			if got := r.machine.Progress().ReturnsFor; got != want {
-				t.Errorf("units can be returned for %d ms, want %d", got, want)
+				t.Errorf("the return window is %d ms, want %d", got, want)
 			}
 			used.Store(uint32(format.Receipts))
 		}
 	})
 }
 
-// TestALeaderOnlyRaisesTheTimeForReturns, by its own setting or by the cluster's record, which may be an earlier one.
+// TestLeaderOnlyLengthensReturnWindow checks that the proposer never shortens the return window, because its own
+// setting and its copy of the cluster configuration may be stale.
 func TestALeaderOnlyRaisesTheTimeForReturns(t *testing.T) {
 	var set atomic.Int64
 	inRigOf(t, func(c *FSMConfig) { c.ReturnsFor = func() allocator.Millis { return allocator.Millis(set.Load()) } }, nil, func(r *rig) {
@@ -338,7 +347,7 @@ func TestALeaderOnlyRaisesTheTimeForReturns(t *testing.T) {
 				tk.wait()
 			}
 			if got := r.machine.Progress().ReturnsFor; got != step[1] {
-				t.Errorf("step %d: %d ms, want %d", i, got, step[1])
+				t.Errorf("step %d: the return window is %d ms, want %d", i, got, step[1])
 			}
 		}
 	})
@@ -362,7 +371,7 @@ func TestProposerNeedsAClock(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := p.Start(1); !errors.Is(err, ErrClockNotSet) {
-			t.Errorf("started without a clock: %v", err)
+			t.Errorf("Start without a log time returned %v, want ErrClockNotSet", err)
 		}
 		p.Close()
 	})
@@ -394,7 +403,7 @@ func TestProposerDrains(t *testing.T) {
 		r.commit(1)
 		flying.got(outcome.Applied, outcome.None)
 		if len(ended) != 0 {
-			t.Fatal("drained before the queue was empty")
+			t.Fatal("Drain returned before the queue was empty")
 		}
 		r.commit(1)
 		queued.got(outcome.Applied, outcome.None)
@@ -402,7 +411,7 @@ func TestProposerDrains(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := r.Drain(r.t.Context()); err != nil {
-			t.Fatalf("drained again: %v", err)
+			t.Fatalf("a second Drain returned %v, want no error", err)
 		}
 		if err := r.Start(9); err != nil {
 			t.Fatal(err)
@@ -411,7 +420,8 @@ func TestProposerDrains(t *testing.T) {
 	})
 }
 
-// After Drain has returned, its caller closes what Done needs.
+// TestProposerDrainWaitsForDone checks that Drain waits for running callbacks, because its caller then closes
+// resources that they need.
 func TestProposerDrainWaitsForDone(t *testing.T) {
 	inRig(t, nil, func(r *rig) {
 		release := make(chan struct{})
@@ -420,7 +430,7 @@ func TestProposerDrainWaitsForDone(t *testing.T) {
 		go func() { ended <- r.Drain(r.t.Context()) }()
 		r.commit(1)
 		if len(ended) != 0 {
-			t.Error("drained while a Done was running")
+			t.Error("Drain returned while a Done callback was running")
 		}
 		close(release)
 		if err := <-ended; err != nil {
@@ -437,7 +447,7 @@ func TestProposerDrainGivesUp(t *testing.T) {
 		ctx, cancel := context.WithTimeout(r.t.Context(), time.Second)
 		defer cancel()
 		if err := r.Drain(ctx); !errors.Is(err, context.DeadlineExceeded) {
-			t.Fatalf("drained: %v", err)
+			t.Fatalf("Drain returned %v, want context.DeadlineExceeded", err)
 		}
 		queued.got(outcome.NotApplied, outcome.Stopping)
 		flying.open()
@@ -457,7 +467,7 @@ func TestProposerCloses(t *testing.T) {
 		flying.got(outcome.Unknown, outcome.Stopping)
 		queued.got(outcome.NotApplied, outcome.Stopping)
 		r.submit(reserve(3), 0).got(outcome.NotApplied, outcome.Stopping)
-		r.commit(1) // the future ends late
+		r.commit(1) // The future completes after Close.
 		flying.open()
 		if err := r.Drain(r.t.Context()); err != nil {
 			t.Fatal(err)
@@ -474,14 +484,14 @@ func TestNewProposerChecksItsConfiguration(t *testing.T) {
 		"no fsm":          func(c *ProposerConfig) { c.FSM = nil },
 		"no limits":       func(c *ProposerConfig) { c.Limits = Limits{} },
 		"small entries":   func(c *ProposerConfig) { c.Limits.MaxBatchBytes = 1000 },
-		"nothing flies":   func(c *ProposerConfig) { c.Limits.MaxInFlight = 0 },
+		"none in flight":  func(c *ProposerConfig) { c.Limits.MaxInFlight = 0 },
 		"a small queue":   func(c *ProposerConfig) { c.Limits.MaxQueueBytes = 1000 },
 		"no enqueue time": func(c *ProposerConfig) { c.Limits.EnqueueTimeout = 0 },
 	} {
 		cfg := good
 		change(&cfg)
 		if _, err := NewProposer(cfg); err == nil {
-			t.Errorf("%s: no error", name)
+			t.Errorf("%s: NewProposer succeeded, want an error", name)
 		}
 	}
 }

@@ -10,8 +10,7 @@ import (
 	"stockade/raftfsm/outcome"
 )
 
-// Compares a queue with a simple model under random operations: a list of urgent
-// items, and a list of flows in the order of their turns.
+// TestQueueAgainstAModel compares a fairQueue with a simple model under random operations.
 func TestQueueAgainstAModel(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 6))
 	limits := Limits{MaxBatchCommands: 7, MaxBatchBytes: 60}
@@ -32,14 +31,14 @@ func TestQueueAgainstAModel(t *testing.T) {
 			wantBatch, wantLate := model.pop(&limits, now)
 			batch, late := q.popBatch(&limits, now)
 			if !slices.Equal(batch, wantBatch) || !slices.Equal(late, wantLate) {
-				t.Fatalf("popped %d and %d late, want %d and %d", len(batch), len(late), len(wantBatch), len(wantLate))
+				t.Fatalf("popped %d items and %d expired items, want %d and %d", len(batch), len(late), len(wantBatch), len(wantLate))
 			}
 		case kind < 19:
 			now = now.Add(time.Duration(random.IntN(50)) * time.Millisecond)
 			wantLate, wantEarliest := model.expire(now)
 			late, earliest := q.removeExpired(now)
 			if !slices.Equal(late, wantLate) || !earliest.Equal(wantEarliest) {
-				t.Fatalf("expired %d with %v next, want %d with %v", len(late), earliest, len(wantLate), wantEarliest)
+				t.Fatalf("removed %d expired items with next deadline %v, want %d with %v", len(late), earliest, len(wantLate), wantEarliest)
 			}
 		case random.IntN(20) == 0:
 			if all, want := q.drain(), model.drain(); !slices.Equal(all, want) {
@@ -48,17 +47,17 @@ func TestQueueAgainstAModel(t *testing.T) {
 		}
 		n, bytes := model.sizes()
 		if q.len() != n || q.bytes != bytes {
-			t.Fatalf("the queue says %d items with %d bytes, it has %d with %d", q.len(), q.bytes, n, bytes)
+			t.Fatalf("the queue counts %d items with %d bytes, want %d with %d", q.len(), q.bytes, n, bytes)
 		}
 		for flow := urgentFlow; flow < 4; flow++ {
 			if got, want := q.itemsAhead(flow), model.ahead(flow); got != want {
-				t.Fatalf("%d are said to be ahead of the next item of flow %d, there are %d", got, flow, want)
+				t.Fatalf("itemsAhead(%d) returned %d, want %d", flow, got, want)
 			}
 		}
 	}
 }
 
-// modelQueue has the flows in the order of their turns.
+// modelQueue is a reference implementation of fairQueue. It keeps its flows in the order in which they are served.
 type modelQueue struct {
 	urgent []*Item
 	flows  [][]*Item
@@ -78,7 +77,7 @@ func (m *modelQueue) push(it *Item) {
 	m.flows = append(m.flows, []*Item{it})
 }
 
-// next is the list whose turn it is.
+// nextList returns the list that is served next, or nil if the queue is empty.
 func (m *modelQueue) next() *[]*Item {
 	if len(m.urgent) > 0 {
 		return &m.urgent
@@ -89,7 +88,7 @@ func (m *modelQueue) next() *[]*Item {
 	return nil
 }
 
-// take removes the first item of the list whose turn it is.
+// take removes and returns the first item of the list that is served next.
 func (m *modelQueue) take() *Item {
 	list := m.next()
 	it := (*list)[0]
@@ -112,7 +111,8 @@ func (m *modelQueue) pop(l *Limits, now time.Time) (batch, late []*Item) {
 			late = append(late, m.take())
 			continue
 		}
-		if size += len(it.Command) + commandPrefixLen; size > l.MaxBatchBytes && len(batch) > 0 {
+		size += len(it.Command) + commandPrefixLen
+		if size > l.MaxBatchBytes && len(batch) > 0 {
 			break
 		}
 		batch = append(batch, m.take())
@@ -161,8 +161,7 @@ func (m *modelQueue) sizes() (n, bytes int) {
 	return n, bytes
 }
 
-// ahead is the most items before the next one of a flow: one item of every other
-// flow in each turn until its own.
+// itemsAhead is the reference implementation of fairQueue.itemsAhead.
 func (m *modelQueue) ahead(flow int) int {
 	if flow == urgentFlow {
 		return len(m.urgent)
@@ -180,8 +179,8 @@ func (m *modelQueue) ahead(flow int) int {
 	return len(m.urgent) + min(n-len(m.urgent), (own+1)*flows-1)
 }
 
-// ahead must never be less than the items that really go first, if none are
-// added.
+// TestItemsAheadIsAnUpperBound checks that itemsAhead is never less than the number of items that are actually
+// served first, provided that no more are added.
 func TestAheadIsABound(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 8))
 	for range 500 {
@@ -197,7 +196,7 @@ func TestAheadIsABound(t *testing.T) {
 			before++
 		}
 		if before > bound {
-			t.Fatalf("%d went before, the bound was %d", before, bound)
+			t.Fatalf("%d items were served first, want at most %d", before, bound)
 		}
 	}
 }
@@ -212,12 +211,12 @@ func TestQueueLetsGoOfWhatItGaveAway(t *testing.T) {
 	f := &q.flows[3]
 	for i, it := range f.items[:cap(f.items)] {
 		if inUse := i >= f.head && i < len(f.items); (it != nil) != inUse {
-			t.Fatalf("place %d of %d to %d holds an item: %v", i, f.head, len(f.items), it != nil)
+			t.Fatalf("element %d is set: %v, want only elements from %d to before %d set", i, it != nil, f.head, len(f.items))
 		}
 	}
 }
 
-// Reservations have flows by their first SKU; all else is urgent.
+// TestFlows checks that the first SKU determines the flow of a reserve command, and that other commands are urgent.
 func TestFlows(t *testing.T) {
 	reserveOf := func(skus ...allocator.SKU) []byte {
 		r := allocator.Reserve{Key: key(1), Body: 1}
@@ -234,16 +233,16 @@ func TestFlows(t *testing.T) {
 	a, ok := inspect(reserveOf("a", "b"))
 	again, _ := inspect(reserveOf("a"))
 	if !ok || a != again || a < 0 || a >= flowCount {
-		t.Errorf("flows %d and %d", a, again)
+		t.Errorf("commands with the same first SKU have flows %d and %d, want the same valid flow", a, again)
 	}
 	for _, c := range []allocator.Command{
 		&allocator.Confirm{ID: allocator.ReservationID{Seq: 1}}, &allocator.Cancel{ID: allocator.ReservationID{Seq: 1}}, &allocator.TransferAck{To: 1, Through: 1},
 	} {
 		if flow, ok := inspect(c.AppendTo(nil)); !ok || flow != urgentFlow {
-			t.Errorf("%T has flow %d, %v", c, flow, ok)
+			t.Errorf("%T has flow %d and validity %v, want the urgent flow and true", c, flow, ok)
 		}
 	}
 	if _, ok := inspect([]byte{0xff}); ok {
-		t.Error("what is no command may enter the log")
+		t.Error("inspect accepted a malformed command")
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"stockade/raftfsm/outcome"
 )
 
-// backupOf is a backup of a cluster with one shard.
+// backupOf returns the backup of a cluster whose only shard is m.
 func backupOf(t *testing.T, m *machine) []byte {
 	t.Helper()
 	header, view := m.Freeze()
@@ -41,31 +41,31 @@ func TestBackupFixtures(t *testing.T) {
 	formattest.Fixtures(t, "backup", func() []byte { return backupOf(t, sold(t, 3)) }, func(t *testing.T, _ format.Version, b []byte) {
 		h, totals, err := VerifyBackup(bytes.NewReader(b), nil)
 		if want := (BackupTotals{SKUs: 1, Units: testStock, Reservations: 3}); err != nil || totals != want || h.Number != 7 {
-			t.Errorf("%+v, %v", totals, err)
+			t.Errorf("got totals %+v, backup ID %d and error %v, want %+v and ID 7", totals, h.Number, err, want)
 		}
 	})
 }
 
-// Each flipped bit and each missing end is found.
+// TestBackupDamageIsFound checks that a flipped bit in any byte, any truncation, and trailing data are detected.
 func TestBackupDamageIsFound(t *testing.T) {
 	good := backupOf(t, sold(t, 3))
 	for i := range good {
 		bad := bytes.Clone(good)
 		bad[i] ^= 1 << (i % 8)
 		if _, _, err := VerifyBackup(bytes.NewReader(bad), nil); !errors.Is(err, ErrBackupDamaged) {
-			t.Errorf("byte %d is another: %v", i, err)
+			t.Errorf("byte %d modified: got %v, want ErrBackupDamaged", i, err)
 		}
 		if _, _, err := VerifyBackup(bytes.NewReader(good[:i]), nil); !errors.Is(err, ErrBackupDamaged) {
-			t.Errorf("it ends after %d bytes: %v", i, err)
+			t.Errorf("truncated to %d bytes: got %v, want ErrBackupDamaged", i, err)
 		}
 	}
 	if _, _, err := VerifyBackup(bytes.NewReader(append(good, 0)), nil); !errors.Is(err, ErrBackupDamaged) {
-		t.Errorf("something follows: %v", err)
+		t.Errorf("with a trailing byte: got %v, want ErrBackupDamaged", err)
 	}
 }
 
-// A shard takes over a state through its log. It is closed from the first step to the last, and a
-// restore that did not end may begin anew.
+// TestRestore restores a state through a shard's log. The shard must be closed from the first step to the last, and
+// an unfinished restore can be started again.
 func TestRestore(t *testing.T) {
 	old, m := sold(t, 300), newMachine(t, nil)
 	log := &fakeRaft{fsm: m.FSM, term: 3, auto: true}
@@ -94,7 +94,7 @@ func TestRestore(t *testing.T) {
 		do   func() error
 		want error
 	}{
-		{restore.Open, nil}, // it is open
+		{restore.Open, nil}, // The shard is already open.
 		{abandoned.Close, nil},
 		{func() error { return abandoned.Load(bytes.NewReader(snapshot.Bytes())) }, nil},
 		{restore.Close, nil},
@@ -102,29 +102,30 @@ func TestRestore(t *testing.T) {
 		{func() error { return restore.Load(bytes.NewReader(snapshot.Bytes()[:snapshot.Len()/2])) }, ErrSnapshotDamaged},
 		{restore.Close, nil},
 		{func() error { return restore.Load(bytes.NewReader(snapshot.Bytes())) }, nil},
-		{restore.Close, nil}, // it stays loaded
+		{restore.Close, nil}, // The loaded state is kept.
 	} {
 		if err := step.do(); !errors.Is(err, step.want) {
-			t.Fatalf("step %d: %v, want %v", i, err, step.want)
+			t.Fatalf("step %d returned %v, want %v", i, err, step.want)
 		}
 		if c := reserves(reserve(1)); i > 0 && (c.Outcome != outcome.NotApplied || c.Reason != outcome.Restoring) {
-			t.Fatalf("after step %d, while the shard is closed: %+v", i, c)
+			t.Fatalf("after step %d a command completed as %+v, want NotApplied because of the restore", i, c)
 		}
 	}
 	if _, err := m.Snapshot(); err == nil {
-		t.Error("a snapshot was taken of a shard that is closed, and it does not say so")
+		t.Error("Snapshot succeeded during a restore, want an error")
 	}
 	hash, applied := old.hash()
 	if h, a := m.hash(); h != hash || a != applied {
-		t.Errorf("the state is another: %d commands with hash %x, want %d with %x", a, h, applied, hash)
+		t.Errorf("the restored state has %d commands with hash %x, want %d with %x", a, h, applied, hash)
 	}
 	if err := restore.Open(); err != nil {
 		t.Fatal(err)
 	}
 	if r := decodeResult(t, reserves(reserve(1)).Result); !r.Replayed {
-		t.Errorf("a reservation of before is made again: %+v", r)
+		t.Errorf("a retry of a reservation in the backup returned %+v, want a replay", r)
 	}
-	// Of what is missing nothing is known, and so it is not done again. A snapshot remembers.
+	// A key from before the restore may have been used in the lost part of the log, so it must be rejected. The
+	// second round checks that a snapshot preserves this.
 	for range 2 {
 		for keyTime, want := range map[allocator.Millis]allocator.Code{now - 1: allocator.CodeKeyExpired, now + 1: allocator.CodeOK} {
 			c := &allocator.Reserve{Key: key(1000), Body: 1, KeyTime: keyTime, Lines: []allocator.Line{{SKU: testSKU, Quantity: 1}}}
@@ -132,7 +133,7 @@ func TestRestore(t *testing.T) {
 				c.Key = key(1001)
 			}
 			if r := decodeResult(t, reserves(c.AppendTo(nil)).Result); r.Code != want {
-				t.Errorf("a key of %d ms after the restore: %v, want %v", keyTime-now, r.Code, want)
+				t.Errorf("a key created %d ms after the restore returned %v, want %v", keyTime-now, r.Code, want)
 			}
 		}
 		if err := m.Restore(io.NopCloser(bytes.NewReader(snapshotOf(t, m)))); err != nil {
@@ -140,12 +141,12 @@ func TestRestore(t *testing.T) {
 		}
 	}
 	if err := abandoned.Close(); !errors.Is(err, ErrNotEmpty) {
-		t.Errorf("what was restored could be lost: %v", err)
+		t.Errorf("closing the restored shard returned %v, want ErrShardNotEmpty", err)
 	}
 	m.healthy(t)
 }
 
-// Damaged entries of a restore end the replica.
+// TestRestoreEntryDamageIsFound checks that a corrupt restore entry stops the replica.
 func TestRestoreEntryDamageIsFound(t *testing.T) {
 	m := newMachine(t, nil)
 	log := &fakeRaft{fsm: m.FSM, term: 1, auto: true}
@@ -157,8 +158,9 @@ func TestRestoreEntryDamageIsFound(t *testing.T) {
 		m := newMachine(t, nil)
 		bad := bytes.Clone(good)
 		bad[i+1] ^= 1
-		if m.Apply(&raft.Log{Index: 1, Term: 1, Data: bad}); len(m.failures()) == 0 || m.Restoring() {
-			t.Errorf("byte %d is another, and the entry was applied", i+1)
+		m.Apply(&raft.Log{Index: 1, Term: 1, Data: bad})
+		if len(m.failures()) == 0 || m.Restoring() {
+			t.Errorf("the entry was applied although byte %d is corrupt", i+1)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"stockade/raftfsm/outcome"
 )
 
-// rig is a proposer over a fakeRaft and a machine, in a synctest bubble.
+// proposerHarness combines a Proposer with a fakeRaft and a testFSM. It must be used in virtual time.
 type rig struct {
 	*Proposer
 	t       *testing.T
@@ -20,15 +20,14 @@ type rig struct {
 	machine *machine
 }
 
-// inRig runs a test in a bubble, with a proposer that leads in term 1. Its first
-// two entries (the term's opening, and the SKU to sell) are applied. change may
-// be nil.
+// withProposer runs a test in virtual time, with a proposer that leads in term 1. The term's first entry and the
+// creation of testSKU have been applied. If change is not nil, it can modify the limits.
 func inRig(t *testing.T, change func(*Limits), test func(*rig)) {
 	t.Helper()
 	inRigOf(t, nil, change, test)
 }
 
-// inRigOf is inRig with changes to the machine too.
+// withProposerAndFSM is withProposer with an additional function that can modify the FSM's configuration.
 func inRigOf(t *testing.T, changeFSM func(*FSMConfig), change func(*Limits), test func(*rig)) {
 	t.Helper()
 	simtime.Test(t, func(t *testing.T) {
@@ -48,7 +47,7 @@ func newRig(t *testing.T, changeFSM func(*FSMConfig), change func(*Limits)) *rig
 	t.Helper()
 	m := newMachine(t, changeFSM)
 	limits := DefaultLimits()
-	limits.MaxInFlight = 2 // more cases than with 1
+	limits.MaxInFlight = 2 // This covers more cases than the default of 1.
 	if change != nil {
 		change(&limits)
 	}
@@ -62,7 +61,7 @@ func newRig(t *testing.T, changeFSM func(*FSMConfig), change func(*Limits)) *rig
 	return r
 }
 
-// start makes the rig lead in a term.
+// start starts the proposer as the leader of a term.
 func (r *rig) start(term uint64) {
 	r.t.Helper()
 	r.raft.term = term
@@ -72,7 +71,7 @@ func (r *rig) start(term uint64) {
 	synctest.Wait()
 }
 
-// stop ends everything, so that the bubble can end.
+// stop closes the proposer and fails all entries in flight, so that no goroutine remains. It then checks the state.
 func (r *rig) stop() {
 	r.t.Helper()
 	r.Close()
@@ -82,7 +81,7 @@ func (r *rig) stop() {
 	r.machine.invariants(r.t)
 }
 
-// commit commits the first n entries in flight and lets everything settle.
+// commit commits the first n entries in flight, and waits until all goroutines are blocked.
 func (r *rig) commit(n int) {
 	r.t.Helper()
 	synctest.Wait()
@@ -98,7 +97,7 @@ func (r *rig) commitAll() {
 	}
 }
 
-// lose ends the first n entries in flight with an error.
+// failEntries fails the first n entries in flight with err.
 func (r *rig) lose(n int, err error) {
 	r.t.Helper()
 	synctest.Wait()
@@ -106,14 +105,14 @@ func (r *rig) lose(n int, err error) {
 	synctest.Wait()
 }
 
-// sent is the number of commands in each entry since the rig was made.
+// proposedSizes returns the number of commands in each entry that the fake Raft has recorded.
 func (r *rig) sent() []int {
 	r.t.Helper()
 	synctest.Wait()
 	return r.raft.commands(r.t)
 }
 
-// want checks what sent says.
+// expectEntries checks the number of commands in each proposed entry.
 func (r *rig) want(counts ...int) {
 	r.t.Helper()
 	if got := r.sent(); !slices.Equal(got, counts) {
@@ -121,12 +120,13 @@ func (r *rig) want(counts ...int) {
 	}
 }
 
+// submission collects the completions of one submitted item.
 type ticket struct {
 	t    *testing.T
 	done chan Completion
 }
 
-// submit submits a command, with a deadline if wait is not 0.
+// submit submits a command. If timeout is not zero, the item's deadline is that far in the future.
 func (r *rig) submit(command []byte, wait time.Duration) *ticket {
 	tk := &ticket{t: r.t, done: make(chan Completion, 8)}
 	it := &Item{Command: command, Done: func(c Completion) { tk.done <- c }}
@@ -137,7 +137,7 @@ func (r *rig) submit(command []byte, wait time.Duration) *ticket {
 	return tk
 }
 
-// submitAll submits reservations number from up to but not including to.
+// submitReserves submits a reserve command for each key number from from (inclusive) to to (exclusive).
 func (r *rig) submitAll(from, to int) (all []*ticket) {
 	for n := from; n < to; n++ {
 		all = append(all, r.submit(reserve(n), 0))
@@ -145,10 +145,10 @@ func (r *rig) submitAll(from, to int) (all []*ticket) {
 	return all
 }
 
-// wait waits for the completion.
+// wait blocks until the item is completed, and returns its completion.
 func (tk *ticket) wait() Completion { return <-tk.done }
 
-// got checks that the item is completed, with this outcome and only once.
+// expectOutcome checks that the item has been completed exactly once, with the given outcome and reason.
 func (tk *ticket) got(want outcome.Outcome, why outcome.Reason) {
 	tk.t.Helper()
 	synctest.Wait()
@@ -158,7 +158,7 @@ func (tk *ticket) got(want outcome.Outcome, why outcome.Reason) {
 			tk.t.Errorf("completed as %v for %v, want %v for %v", c.Outcome, c.Reason, want, why)
 		}
 		if (c.Result != nil) != (want == outcome.Applied) {
-			tk.t.Errorf("completed as %v with result %x", c.Outcome, c.Result)
+			tk.t.Errorf("completed as %v with result %x, want a result only if it was applied", c.Outcome, c.Result)
 		}
 	default:
 		tk.t.Errorf("not completed, want %v for %v", want, why)
@@ -166,7 +166,7 @@ func (tk *ticket) got(want outcome.Outcome, why outcome.Reason) {
 	tk.open()
 }
 
-// open checks that the item is not completed (again).
+// expectPending checks that the item has no unread completion.
 func (tk *ticket) open() {
 	tk.t.Helper()
 	synctest.Wait()

@@ -16,8 +16,8 @@ import (
 	"stockade/raftfsm/format/formattest"
 )
 
-// sold is an FSM with a SKU and n reserved units, in entries of one command from
-// index 1 on, a second apart.
+// fsmWithReservations returns an FSM with testSKU and n reservations of one unit. Each command is in its own entry,
+// starting at index 1, and the reservations are one second apart.
 func sold(t *testing.T, n int) *machine {
 	t.Helper()
 	m := newMachine(t, nil)
@@ -30,7 +30,7 @@ func sold(t *testing.T, n int) *machine {
 	return m
 }
 
-// snapshotOf is the bytes of a machine's snapshot.
+// snapshotOf returns the encoded snapshot of an FSM.
 func snapshotOf(t testing.TB, m *machine) []byte {
 	t.Helper()
 	s, err := m.Snapshot()
@@ -43,16 +43,16 @@ func snapshotOf(t testing.TB, m *machine) []byte {
 		t.Fatal(err)
 	}
 	if !sink.closed || sink.canceled {
-		t.Fatalf("the sink was closed %v and canceled %v", sink.closed, sink.canceled)
+		t.Fatalf("the sink has closed %v and canceled %v, want true and false", sink.closed, sink.canceled)
 	}
 	return sink.Bytes()
 }
 
-// memorySink is a raft.SnapshotSink.
+// memorySink is a raft.SnapshotSink that writes to memory.
 type memorySink struct {
 	bytes.Buffer
 	closed, canceled bool
-	fail             error // of Write
+	fail             error // The error that Write returns.
 	failClose        error
 }
 
@@ -65,10 +65,17 @@ func (s *memorySink) Write(p []byte) (int, error) {
 	return s.Buffer.Write(p)
 }
 
-func (s *memorySink) Close() error  { s.closed = true; return s.failClose }
-func (s *memorySink) Cancel() error { s.canceled = true; return nil }
+func (s *memorySink) Close() error {
+	s.closed = true
+	return s.failClose
+}
 
-// resealHeader changes a snapshot's header and corrects its checksum.
+func (s *memorySink) Cancel() error {
+	s.canceled = true
+	return nil
+}
+
+// resealHeader returns a copy of a snapshot with a modified header and a correct header checksum.
 func resealHeader(snapshot []byte, change func([]byte)) []byte {
 	b := bytes.Clone(snapshot)
 	change(b)
@@ -86,12 +93,15 @@ func TestSnapshotRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		hash, applied := m.hash()
-		want := SnapshotHeader{Format: format.Newest, ClusterID: testCluster, Shard: 0, Index: m.Progress().Index, Term: m.Progress().Term, Stamp: state.Now(), Terms: m.Terms()}
+		want := SnapshotHeader{
+			Format: format.Newest, ClusterID: testCluster, Shard: 0,
+			Index: m.Progress().Index, Term: m.Progress().Term, Stamp: state.Now(), Terms: m.Terms(),
+		}
 		if !reflect.DeepEqual(header, want) {
 			t.Errorf("header is %+v, want %+v", header, want)
 		}
 		if state.Hash() != hash || state.Applied() != applied {
-			t.Errorf("after %d commands with hash %x came %d with %x", applied, hash, state.Applied(), state.Hash())
+			t.Errorf("restored %d commands with hash %x, want %d with %x", state.Applied(), state.Hash(), applied, hash)
 		}
 		if err := state.CheckInvariants(); err != nil {
 			t.Error(err)
@@ -107,21 +117,22 @@ func TestSnapshotDamageIsDetected(t *testing.T) {
 		mustBeDamaged(t, bad, "byte %d inverted", i)
 		bad[i] = good[i] ^ 1
 		mustBeDamaged(t, bad, "lowest bit of byte %d flipped", i)
-		mustBeDamaged(t, good[:i], "cut to %d bytes", i)
+		mustBeDamaged(t, good[:i], "truncated to %d bytes", i)
 	}
-	mustBeDamaged(t, append(bytes.Clone(good), 0), "%d byte too many", 1)
-	mustBeDamaged(t, append(bytes.Clone(good), good...), "%d times the same", 2)
+	mustBeDamaged(t, append(bytes.Clone(good), 0), "%d trailing byte", 1)
+	mustBeDamaged(t, append(bytes.Clone(good), good...), "%d concatenated copies", 2)
 }
 
-// mustBeDamaged expects an error with the position for a damaged snapshot.
+// requireDamaged fails the test unless reading b returns ErrSnapshotDamaged with an offset. The argument
+// description is a format string for n.
 func mustBeDamaged(t *testing.T, b []byte, what string, n int) {
 	t.Helper()
 	_, state, err := ReadSnapshot(bytes.NewReader(b))
 	if !errors.Is(err, ErrSnapshotDamaged) || !strings.Contains(err.Error(), "at byte ") {
-		t.Fatalf(what+": %v", n, err)
+		t.Fatalf(what+": got %v, want ErrSnapshotDamaged with an offset", n, err)
 	}
 	if state != nil {
-		t.Fatalf(what+": a state was handed out", n)
+		t.Fatalf(what+": ReadSnapshot returned a state, want nil", n)
 	}
 }
 
@@ -130,20 +141,20 @@ func TestSnapshotFormat(t *testing.T) {
 	newer := resealHeader(good, func(b []byte) { b[8] = byte(format.Newest) + 1 })
 	_, _, err := ReadSnapshot(bytes.NewReader(newer))
 	if !errors.Is(err, format.ErrUnknown) || !strings.Contains(err.Error(), "written by a newer version of Stockade") {
-		t.Errorf("a newer format: %v", err)
+		t.Errorf("a newer format: got %v, want ErrUnknown that mentions a newer version", err)
 	}
-	// An unknown layout of the header is another format, not damage.
+	// A header with an unknown layout must be reported as a newer format, not as corruption.
 	longer := append(bytes.Clone(good[:snapshotFixedLen]), make([]byte, maxSnapshotHeaderLen-snapshotFixedLen)...)
 	longer = resealHeader(longer, func(b []byte) {
 		b[8] = byte(format.Newest) + 1
 		binary.LittleEndian.PutUint16(b[10:], maxSnapshotHeaderLen)
 	})
 	if _, _, err := ReadSnapshot(bytes.NewReader(longer)); !errors.Is(err, format.ErrUnknown) {
-		t.Errorf("a newer format with a longer header: %v", err)
+		t.Errorf("a newer format with a longer header: got %v, want format.ErrUnknown", err)
 	}
 }
 
-// What a writer with a bug could make, under a checksum that is right.
+// TestSnapshotHeaderIsChecked uses invalid headers with a valid checksum, as a writer with a bug could produce.
 func TestSnapshotHeaderIsChecked(t *testing.T) {
 	good := snapshotOf(t, sold(t, 1))
 	for name, change := range map[string]func([]byte){
@@ -156,7 +167,7 @@ func TestSnapshotHeaderIsChecked(t *testing.T) {
 	} {
 		_, _, err := ReadSnapshot(bytes.NewReader(resealHeader(good, change)))
 		if !errors.Is(err, ErrSnapshotDamaged) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrSnapshotDamaged", name, err)
 		}
 	}
 }
@@ -165,7 +176,7 @@ func TestSnapshotNeedsAClusterID(t *testing.T) {
 	_, view := sold(t, 0).Freeze()
 	for _, id := range []string{"", strings.Repeat("x", MaxClusterIDLen+1)} {
 		if _, err := WriteSnapshot(&bytes.Buffer{}, SnapshotHeader{Format: format.Newest, ClusterID: id}, view); err == nil {
-			t.Errorf("a cluster id of %d bytes was written", len(id))
+			t.Errorf("WriteSnapshot accepted a cluster ID of %d bytes, want an error", len(id))
 		}
 	}
 }
@@ -179,11 +190,11 @@ func TestSnapshotDataBehindTheState(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := append(bytes.Clone(good[:size]), framed(t, append(state, 0))...)
-	mustBeDamaged(t, b, "%d byte behind the state", 1)
+	mustBeDamaged(t, b, "%d byte after the state", 1)
 }
 
-// Snapshots of each format after 8 commands. The first has no record, and the second no moment of a
-// restore.
+// TestSnapshotFixtures reads a snapshot of each format, taken after 8 commands. Format 1 has no meta record, and
+// format 2 has no restore time.
 func TestSnapshotFixtures(t *testing.T) {
 	const commands = 8
 	m := sold(t, commands-1)
@@ -194,7 +205,10 @@ func TestSnapshotFixtures(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := SnapshotHeader{Format: written, ClusterID: testCluster, Shard: 0, Index: commands, Term: 2, Stamp: millis(testEpoch) + (commands-2)*1000}
+		want := SnapshotHeader{
+			Format: written, ClusterID: testCluster, Shard: 0,
+			Index: commands, Term: 2, Stamp: millis(testEpoch) + (commands-2)*1000,
+		}
 		if written > 1 {
 			want.Record = m.metaRecord
 		}
@@ -208,13 +222,14 @@ func TestSnapshotFixtures(t *testing.T) {
 			t.Errorf("%d commands applied, want %d", state.Applied(), commands)
 		}
 		if got := state.Bucket(testSKU); got.Reserved != commands-1 || got.Available != testStock-(commands-1) {
-			t.Errorf("reserved %d, available %d", got.Reserved, got.Available)
+			t.Errorf("reserved %d, available %d, want %d reserved and the rest available", got.Reserved, got.Available, commands-1)
 		}
 	})
 }
 
-// TestReceiptFixtures: what a snapshot has of a sale whose record was dropped, which there is since format 4. Since format.Facts
-// it also has what was told of the SKU, so that nothing of it counts again. Since format.Rules it has a rules version and a bulk job.
+// TestReceiptFixtures reads snapshots that contain the receipt of a purged sale, which exists since format 4. Since
+// format 5 they also contain the keys of the SKU's stock operations, so that retries are replayed. Since format 6
+// they contain a rules version and a bulk job.
 func TestReceiptFixtures(t *testing.T) {
 	sale := allocator.ReservationID{Seq: 1}
 	first, dropped := millis(testEpoch), millis(testEpoch)+allocator.DefaultRetention+1
@@ -222,9 +237,14 @@ func TestReceiptFixtures(t *testing.T) {
 	count := (&allocator.Count{Key: key(2), Body: 1, SKU: testSKU, Counted: testStock, At: dropped - 2000}).AppendTo(nil)
 	write := func() []byte {
 		m := newMachine(t, nil)
-		m.Apply(command(1, 1, first, (&allocator.KeepReceipts{For: allocator.MaxReturnsFor}).AppendTo(nil), (&allocator.BeginFacts{}).AppendTo(nil),
-			(&allocator.PutSKU{SKU: testSKU, HasOnHand: true, OnHand: testStock}).AppendTo(nil), reserve(0), (&allocator.Confirm{ID: sale}).AppendTo(nil), restock))
-		m.state.SkipUsedIDs() // the page of records is not full
+		m.Apply(command(1, 1, first,
+			(&allocator.KeepReceipts{For: allocator.MaxReturnsFor}).AppendTo(nil),
+			(&allocator.BeginFacts{}).AppendTo(nil),
+			(&allocator.PutSKU{SKU: testSKU, HasOnHand: true, OnHand: testStock}).AppendTo(nil),
+			reserve(0),
+			(&allocator.Confirm{ID: sale}).AppendTo(nil),
+			restock))
+		m.state.SkipUsedIDs() // This closes the partially filled page, so that it can be purged.
 		m.Apply(command(2, 1, dropped, count, (&allocator.AppendBulkEntry{Job: key(3), Entry: []byte("entry")}).AppendTo(nil)))
 		m.healthy(t)
 		return snapshotOf(t, m)
@@ -248,24 +268,23 @@ func TestReceiptFixtures(t *testing.T) {
 		if written >= format.Facts {
 			for i, again := range [][]byte{reserve(0), restock, count} {
 				if r := apply(again); r.Code != allocator.CodeOK || !r.Replayed {
-					t.Errorf("command %d again: %+v", i, r)
+					t.Errorf("a retry of command %d returned %+v, want a successful replay", i, r)
 				}
 			}
 		}
 		r := apply((&allocator.Return{ID: sale, Late: true}).AppendTo(nil))
 		if state.Stats().Receipts != 1 || state.Bucket(testSKU).Available != testStock {
-			t.Errorf("%+v after a return: %+v", state.Bucket(testSKU), r)
+			t.Errorf("the bucket is %+v after a return with result %+v, want one receipt and all stock available", state.Bucket(testSKU), r)
 		}
 	})
 }
 
-// Memory limits for reading a snapshot: those of ledger.Restore, and the
-// largest length that a frame may claim, which is read before its checksum is
-// verified.
+// These constants limit the memory for reading a snapshot. They cover the needs of ledger.Restore, and the largest
+// length that a frame may declare, which is allocated before the checksum is verified.
 const readPerByte, readAlways = 64, 1<<20 + maxFramePayload + writtenFramePayload
 
-// Arbitrary input must not make the reader panic or use unlimited memory, even
-// with valid checksums.
+// FuzzReadSnapshot checks that arbitrary input, even with valid checksums, cannot make the reader panic or use
+// unbounded memory.
 func FuzzReadSnapshot(f *testing.F) {
 	good, header := fuzzSeed(f)
 	f.Add(good, uint8(0))
@@ -273,9 +292,9 @@ func FuzzReadSnapshot(f *testing.F) {
 	f.Add([]byte("anything"), uint8(2))
 	f.Fuzz(func(t *testing.T, b []byte, wrap uint8) {
 		switch wrap % 3 {
-		case 1: // frames after a valid header
+		case 1: // The input is the frames after a valid header.
 			b = append(bytes.Clone(header), b...)
-		case 2: // a state in valid frames after a valid header
+		case 2: // The input is the state, inside valid frames after a valid header.
 			b = append(bytes.Clone(header), framed(t, b)...)
 		}
 		var state *ledger.State
@@ -283,17 +302,17 @@ func FuzzReadSnapshot(f *testing.F) {
 		fuzzing.InProportion(t, b, readPerByte, readAlways, func() { _, state, err = ReadSnapshot(bytes.NewReader(b)) })
 		if err != nil {
 			if !errors.Is(err, ErrSnapshotDamaged) && !errors.Is(err, format.ErrUnknown) {
-				t.Fatalf("neither damage nor format: %v", err)
+				t.Fatalf("got %v, want ErrSnapshotDamaged or format.ErrUnknown", err)
 			}
 			return
 		}
 		if err := state.CheckInvariants(); err != nil {
-			t.Fatalf("a broken state was handed out: %v", err)
+			t.Fatalf("ReadSnapshot returned a state that violates an invariant: %v", err)
 		}
 	})
 }
 
-// fuzzSeed is a small snapshot and its header.
+// seedSnapshot returns a small snapshot and its header, as a seed for fuzzing.
 func fuzzSeed(f *testing.F) (snapshot, header []byte) {
 	state, err := ledger.New(testConfig)
 	if err != nil {

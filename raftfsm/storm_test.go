@@ -14,25 +14,25 @@ import (
 	"stockade/raftfsm/outcome"
 )
 
-// storm submits from many goroutines to one proposer while Raft commits, fails,
-// hangs and loses leadership at random. Each item must be completed exactly
-// once, and with a correct outcome; late ones in time as long as they wait.
+// stressTest submits items from many goroutines to one proposer, while Raft randomly commits, fails, blocks and
+// loses leadership. Each item must be completed exactly once and with a correct outcome. A queued item must be
+// dropped soon after its deadline.
 type storm struct {
 	*rig
 	random  *rand.Rand
 	term    uint64
-	applied map[int]bool // keys in entries that were applied
-	taken   map[int]bool // keys in entries that Raft accepted
+	applied map[int]bool // The key numbers in applied entries.
+	taken   map[int]bool // The key numbers in entries that Raft accepted.
 
 	mu       sync.Mutex
-	outcomes map[int]outcome.Outcome // by key
+	outcomes map[int]outcome.Outcome // The outcome for each key number.
 	doubled  int
-	late     time.Duration // the latest drop after a deadline
+	late     time.Duration // The longest time between a deadline and the drop of its item.
 }
 
 const (
 	stormSubmitters = 16
-	stormItems      = 300 // each
+	stormItems      = 300
 )
 
 func TestProposerInAStorm(t *testing.T) {
@@ -68,8 +68,8 @@ func (s *storm) run(t *testing.T) {
 	s.verify(t)
 }
 
-// submitter submits its share of items at random times with tight deadlines. It
-// never waits for an answer.
+// runSubmitter submits one goroutine's share of the items, at random times and with tight deadlines. It never waits
+// for a completion.
 func (s *storm) submitter(g int, open *atomic.Int64) {
 	random := rand.New(rand.NewPCG(uint64(g), 11))
 	for i := range stormItems {
@@ -78,7 +78,7 @@ func (s *storm) submitter(g int, open *atomic.Int64) {
 		command := reserve(n)
 		s.Submit(&Item{Command: command, Deadline: deadline, Done: func(c Completion) {
 			open.Add(-1)
-			clear(command) // it belongs to the submitter again
+			clear(command) // The submitter owns the command again.
 			s.note(n, c, time.Since(deadline))
 		}})
 		if random.IntN(3) == 0 {
@@ -99,7 +99,7 @@ func (s *storm) note(n int, c Completion, late time.Duration) {
 	}
 }
 
-// weather makes one random fault.
+// randomStep injects a fault, ends the faults, or commits some entries.
 func (s *storm) weather() {
 	waiting := s.raft.inFlight()
 	switch kind := s.random.IntN(30); {
@@ -118,7 +118,7 @@ func (s *storm) weather() {
 	}
 }
 
-// calm ends the current fault.
+// clearFaults ends all faults and starts the proposer in a new term.
 func (s *storm) calm() {
 	s.raft.set(func(f *fakeRaft) {
 		f.refuse = nil
@@ -133,7 +133,7 @@ func (s *storm) calm() {
 	}
 }
 
-// commitSome commits entries and remembers what was in them.
+// commitSome commits n entries and records their keys as applied.
 func (s *storm) commitSome(n int) {
 	s.raft.set(func(f *fakeRaft) {
 		f.term = s.term
@@ -144,7 +144,7 @@ func (s *storm) commitSome(n int) {
 	})
 }
 
-// remember notes the keys in an entry.
+// collectKeys adds the key numbers of an entry's reserve commands to keys.
 func remember(t *testing.T, entry []byte, keys map[int]bool) {
 	_, commands := decodeAll(t, entry)
 	for _, b := range commands {
@@ -167,21 +167,21 @@ func (s *storm) verify(t *testing.T) {
 		o := s.outcomes[n]
 		counts[o]++
 		if o == outcome.Applied && !s.applied[n] {
-			t.Errorf("item %d is called applied and is not", n)
+			t.Errorf("item %d was reported as applied, but its entry was not applied", n)
 		}
 		if o == outcome.NotApplied && s.taken[n] {
-			t.Errorf("item %d is called not applied, and Raft has it", n)
+			t.Errorf("item %d was reported as not applied, but Raft accepted its entry", n)
 		}
 	}
 	if s.doubled > 0 || counts[0] > 0 {
-		t.Errorf("%d items were completed twice, %d never", s.doubled, counts[0])
+		t.Errorf("%d items were completed twice and %d never, want each exactly once", s.doubled, counts[0])
 	}
 	if s.late > sweepInterval+time.Millisecond {
-		t.Errorf("an item was dropped %v after its deadline", s.late)
+		t.Errorf("an item was dropped %v after its deadline, want at most %v", s.late, sweepInterval+time.Millisecond)
 	}
 	for _, o := range []outcome.Outcome{outcome.Applied, outcome.NotApplied, outcome.Unknown} {
 		if counts[o] < 50 {
-			t.Errorf("only %d items ended %v: the storm does not show much", counts[o], o)
+			t.Errorf("only %d items had the outcome %v, want at least 50 for a meaningful test", counts[o], o)
 		}
 	}
 	t.Logf("applied %d, not applied %d, unknown %d, entries %d",

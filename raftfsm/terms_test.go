@@ -2,11 +2,13 @@ package raftfsm
 
 import "testing"
 
-// TestTermsPart compares a log of terms 1, 3 and 6 with others, of which a part is not known.
+// TestTermsDivergesAt compares a log with the terms 1, 3 and 6 to other logs, some of which are only partially
+// known.
 func TestTermsPart(t *testing.T) {
 	var ours Terms
 	for index := uint64(1); index <= 30; index++ {
-		if index%10 != 1 { // that one is Raft's own
+		// The first entry of a term is Raft's no-op, which the state machine never sees.
+		if index%10 != 1 {
 			ours = ours.add(index, []uint64{1, 3, 6}[(index-1)/10])
 		}
 	}
@@ -24,7 +26,7 @@ func TestTermsPart(t *testing.T) {
 		"another one where ours is Raft's": {Terms{{1, 2, 10}, {4, 12, 21}}, 20},
 	} {
 		if got := ours.Parted(tt.other); got != tt.want {
-			t.Errorf("%s: they part at %d, want %d", name, got, tt.want)
+			t.Errorf("%s: DivergesAt returned %d, want %d", name, got, tt.want)
 		}
 	}
 }

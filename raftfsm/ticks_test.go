@@ -14,13 +14,13 @@ import (
 	"stockade/raftfsm/outcome"
 )
 
-// reserved is how many units the state holds.
+// reservedUnits returns the number of reserved units in the state.
 func (r *rig) reserved() (units allocator.Quantity) {
 	r.machine.Read(func(s *ledger.State) { units = s.Stats().Reserved })
 	return units
 }
 
-// settle commits whatever is proposed for a while of virtual time.
+// autoCommitFor lets d of virtual time pass, and commits every entry that is proposed meanwhile.
 func (r *rig) settle(d time.Duration) {
 	r.raft.set(func(f *fakeRaft) { f.auto = true })
 	time.Sleep(d)
@@ -28,13 +28,13 @@ func (r *rig) settle(d time.Duration) {
 	r.raft.set(func(f *fakeRaft) { f.auto = false })
 }
 
-// reserveAll applies reservations with a TTL and forgets the entries sent.
+// applyReserves applies count reservations with the given TTL, and then clears the recorded entries.
 func (r *rig) reserveAll(ttl allocator.Millis, count int) {
 	r.t.Helper()
 	r.raft.set(func(f *fakeRaft) { f.auto = true })
 	for n := range count {
 		if c := r.submit(reserveFor(n, ttl), 0).wait(); c.Outcome != outcome.Applied {
-			r.t.Fatalf("%+v", c)
+			r.t.Fatalf("a reserve command completed as %+v, want Applied", c)
 		}
 	}
 	synctest.Wait()
@@ -49,10 +49,10 @@ func TestTickWhenSomethingIsDue(t *testing.T) {
 		time.Sleep(time.Nanosecond)
 		r.want(0)
 		if r.reserved() != 1 {
-			t.Error("expired before the tick was committed")
+			t.Error("the reservation expired before the tick was committed")
 		}
 		time.Sleep(time.Second)
-		r.want(0) // one tick in flight is enough
+		r.want(0) // No second tick is proposed while one is in flight.
 		r.commit(1)
 		if r.reserved() != 0 {
 			t.Error("the tick did not expire the reservation")
@@ -60,7 +60,8 @@ func TestTickWhenSomethingIsDue(t *testing.T) {
 	})
 }
 
-// sleepyClock is of a machine that may sleep: its clocks go on, and Go's timers don't.
+// suspendClock simulates a machine that can be suspended. Its monotonic clock advances during a suspend, but Go's
+// timers do not.
 type sleepyClock struct {
 	simtime.Clock
 	slept atomic.Int64
@@ -79,7 +80,7 @@ func TestTickAfterTheMachineSlept(t *testing.T) {
 		clock.slept.Add(int64(8 * hour))
 		r.settle(tickPollInterval)
 		if r.reserved() != 0 {
-			t.Error("a hold of an hour is there after eight")
+			t.Error("a reservation with a TTL of one hour is still open after eight hours of suspend")
 		}
 	})
 }
@@ -95,23 +96,23 @@ func TestNoTickWhenNothingIsDue(t *testing.T) {
 	})
 }
 
-// An hour of an idle shard after some sales needs few entries: for the expiry,
-// and for the end of the retention.
+// TestTicksAreFew checks that an idle shard needs only a few entries in the hour after some reservations, for their
+// expiry and for the end of their retention period.
 func TestTicksAreFew(t *testing.T) {
 	inRig(t, nil, func(r *rig) {
 		r.reserveAll(1000, 500)
 		r.settle(time.Hour)
 		if n := len(r.sent()); n < 1 || n > 10 {
-			t.Errorf("%d ticks in an hour", n)
+			t.Errorf("%d ticks in an hour, want 1 to 10", n)
 		}
 		if r.reserved() != 0 {
-			t.Errorf("%d units are still held", r.reserved())
+			t.Errorf("%d units are still reserved, want 0", r.reserved())
 		}
 	})
 }
 
-// A stamp expires a limited number. The rest needs new stamps: one tick per
-// millisecond, without busy waiting.
+// TestTicksFollowEachOtherWhileMoreIsDue covers more due expiries than one stamp may process. The proposer must
+// propose one tick per millisecond for the rest, without busy waiting.
 func TestTicksFollowEachOtherWhileMoreIsDue(t *testing.T) {
 	few := func(c *FSMConfig) { c.Allocator.ExpiryPerStamp = 10 }
 	inRigOf(t, few, nil, func(r *rig) {
@@ -121,10 +122,10 @@ func TestTicksFollowEachOtherWhileMoreIsDue(t *testing.T) {
 		r.want()
 		r.settle(20 * time.Millisecond)
 		if r.reserved() != 0 {
-			t.Errorf("%d units are held %v after their end", r.reserved(), time.Since(start)-time.Second)
+			t.Errorf("%d units are reserved %v after their expiry, want 0", r.reserved(), time.Since(start)-time.Second)
 		}
 		if n := len(r.sent()); n < 10 || n > 12 {
-			t.Errorf("100 expiries, 10 a stamp, took %d ticks", n)
+			t.Errorf("100 expiries at 10 per stamp took %d ticks, want 10 to 12", n)
 		}
 	})
 }
@@ -136,12 +137,12 @@ func TestCommandsDoTheWorkOfATick(t *testing.T) {
 		r.submit(reserve(1), 0)
 		synctest.Wait()
 		time.Sleep(time.Nanosecond)
-		r.want(1) // the stamp of the entry in flight was too early
+		r.want(1) // The stamp of the entry in flight is too early for the expiry.
 		r.commit(1)
 		r.want(1, 0)
 		r.commit(1)
 		if r.reserved() != 1 {
-			t.Errorf("%d units are held, want the new one only", r.reserved())
+			t.Errorf("%d units are reserved, want only the new reservation's unit", r.reserved())
 		}
 	})
 }
@@ -169,7 +170,7 @@ func TestNoTicksWithoutLeadership(t *testing.T) {
 		time.Sleep(time.Hour)
 		r.want()
 		r.start(2)
-		r.want(0) // the opening of the term is the tick as well
+		r.want(0) // The term's first entry also serves as the tick.
 		r.commit(1)
 		if r.reserved() != 0 {
 			t.Error("the reservation did not expire")
@@ -185,10 +186,10 @@ func TestTermIsOpenedWithAStamp(t *testing.T) {
 		r.want()
 		r.raft.set(func(f *fakeRaft) { f.refuse = nil })
 		time.Sleep(tickRetryDelay)
-		r.want(2) // it is tried again, with the time for returns and the rules of facts
+		r.want(2) // The retried entry sets the rules version and the return window.
 		r.commit(1)
 		if now := r.machine.Progress().Now; now != millis(testEpoch)+allocator.Millis(tickRetryDelay/time.Millisecond) {
-			t.Errorf("log time is %d", now)
+			t.Errorf("log time is %d, want the time of the retry", now)
 		}
 		r.stop()
 	})
@@ -205,19 +206,19 @@ func TestStampsFollowLogTime(t *testing.T) {
 		}
 		for i := 1; i < len(stamps); i++ {
 			if stamps[i]-stamps[i-1] != 1000 {
-				t.Errorf("stamps are %v", stamps)
+				t.Errorf("stamps are %v, want steps of 1000", stamps)
 			}
 		}
 	})
 }
 
-// Each checkpoint is audited once, in the next entry, and results must still
-// match their commands.
+// TestStateHashCheckFollowsACheckpoint checks that each checkpoint is verified once, in the next entry, and that
+// the results of that entry still match their commands.
 func TestAuditFollowsACheckpoint(t *testing.T) {
 	inRig(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *rig) {
 		for n := 0; !r.machine.Progress().HasCheckpoint; n++ {
 			if n > 100_000 {
-				t.Fatal("the state makes no checkpoints")
+				t.Fatal("the state created no checkpoint in 100,000 commands")
 			}
 			r.submit(reserve(n), 0)
 			if n%1000 == 999 {
@@ -228,7 +229,7 @@ func TestAuditFollowsACheckpoint(t *testing.T) {
 		r.commitAll()
 		r.audits(1)
 		if res := decodeResult(t, tk.wait().Result); res.Code != allocator.CodeOK || res.Reservation.ID.Seq == 0 {
-			t.Errorf("the result behind an audit is %+v", res)
+			t.Errorf("the result after a state hash check is %+v, want a reservation", res)
 		}
 		r.submit(reserve(1_000_001), 0)
 		r.commitAll()
@@ -236,7 +237,8 @@ func TestAuditFollowsACheckpoint(t *testing.T) {
 	})
 }
 
-// audits checks how many audits were proposed, each first in its entry.
+// expectStateHashChecks checks the number of proposed VerifyStateHash commands, and that each is the first command
+// of its entry.
 func (r *rig) audits(want int) {
 	r.t.Helper()
 	got := 0
@@ -248,11 +250,11 @@ func (r *rig) audits(want int) {
 			}
 			got++
 			if i != 0 {
-				r.t.Errorf("an audit is command %d of its entry", i)
+				r.t.Errorf("a state hash check is command %d of its entry, want 0", i)
 			}
 		}
 	}
 	if got != want {
-		r.t.Errorf("%d audits were proposed, want %d", got, want)
+		r.t.Errorf("%d state hash checks were proposed, want %d", got, want)
 	}
 }

@@ -9,7 +9,8 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// entry makes n events of an entry, told by their quantity: index * 100 + number.
+// encodeEvents returns n encoded events for the entry at an index. The quantity of each event, index*100 + number,
+// identifies it.
 func entry(t *testing.T, index uint64, n int) []byte {
 	t.Helper()
 	s, err := ledger.New(ledger.Config{Shards: 1})
@@ -32,7 +33,7 @@ func entry(t *testing.T, index uint64, n int) []byte {
 	return s.Events()
 }
 
-// follow reads from a position to the end.
+// readAll reads all events from a position on. It returns their quantities and the end position.
 func follow(t *testing.T, l *Log, at Position) (seen []int, end Position) {
 	t.Helper()
 	for {
@@ -45,7 +46,7 @@ func follow(t *testing.T, l *Log, at Position) (seen []int, end Position) {
 				t.Fatal(err)
 			}
 			if want := int(e.At.Index)*100 + int(e.At.Number); int(e.Change) != want {
-				t.Errorf("at %v is event %d", e.At, e.Change)
+				t.Errorf("the event at %v has quantity %d, want %d", e.At, e.Change, want)
 			}
 			seen = append(seen, int(e.Change))
 		}
@@ -61,7 +62,7 @@ func TestReadersGoOnWhereTheyWere(t *testing.T) {
 	var all []int
 	_, start, _ := l.From(Now)
 	for index := uint64(1); index <= 50; index++ {
-		n := int(index % 4) // entries without events count too
+		n := int(index % 4) // Some entries have no events, and must still advance the position.
 		for i := range n {
 			all = append(all, int(index)*100+i)
 		}
@@ -69,16 +70,16 @@ func TestReadersGoOnWhereTheyWere(t *testing.T) {
 	}
 	seen, end := follow(t, l, start)
 	if !slices.Equal(seen, all) || end != (Position{Index: 51}) {
-		t.Fatalf("saw %v\nnot %v, up to %v", seen, all, end)
+		t.Fatalf("read %v up to %v,\nwant %v up to index 51", seen, end, all)
 	}
 	for i, e := range all {
 		from := Position{uint64(e / 100), uint32(e % 100)}
 		if rest, _ := follow(t, l, from); !slices.Equal(rest, all[i:]) {
-			t.Errorf("from %v: %v", from, rest)
+			t.Errorf("reading from %v returned %v, want %v", from, rest, all[i:])
 		}
 	}
 	if l.Reached(Position{Index: 52}) || !l.Reached(end) || !l.Reached(Now) {
-		t.Error("what the replica has reached is wrong")
+		t.Error("HasReached is wrong, want false for index 52 and true for the end of the log")
 	}
 }
 
@@ -90,21 +91,21 @@ func TestOldEventsAreGone(t *testing.T) {
 		l.Add(last, entry(t, last, 99))
 	}
 	if _, _, err := l.From(Position{Index: l.firstIndex - 1}); !errors.Is(err, ErrGone) {
-		t.Errorf("before the first: %v", err)
+		t.Errorf("reading before the first retained entry returned %v, want ErrNotRetained", err)
 	}
 	if seen, _ := follow(t, l, Position{Index: l.firstIndex}); seen[0] != int(l.firstIndex)*100 || seen[len(seen)-1] != int(last)*100+98 {
-		t.Errorf("saw %d to %d of %d to %d", seen[0], seen[len(seen)-1], l.firstIndex, last)
+		t.Errorf("read the events %d to %d, want all events of the entries %d to %d", seen[0], seen[len(seen)-1], l.firstIndex, last)
 	}
 	l.Reset(last + 10)
 	if _, _, err := l.From(Position{Index: last + 1}); !errors.Is(err, ErrGone) {
-		t.Errorf("after the state was replaced: %v", err)
+		t.Errorf("reading an old position after Reset returned %v, want ErrNotRetained", err)
 	}
 	if _, next, err := l.From(Now); err != nil || next.Index != last+10 {
-		t.Errorf("now is %v, %v", next, err)
+		t.Errorf("the end of the log is %v with error %v, want index %d", next, err, last+10)
 	}
 }
 
-// TestErasedBuyer: who reads later does not hear of a buyer, but that he is erased.
+// TestErasedBuyer checks that, after an erasure, only the erasure event still contains the buyer ID.
 func TestErasedBuyer(t *testing.T) {
 	s, err := ledger.New(ledger.Config{Shards: 1})
 	if err != nil {
@@ -135,12 +136,13 @@ func TestErasedBuyer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if seen = append(seen, e); (e.Reservation.BuyerID != "") != (e.Kind == allocator.EventBuyerErased) || e.At.Index != uint64(len(seen)) {
-			t.Errorf("%+v", e)
+		seen = append(seen, e)
+		if (e.Reservation.BuyerID != "") != (e.Kind == allocator.EventBuyerErased) || e.At.Index != uint64(len(seen)) {
+			t.Errorf("got event %+v, want index %d and a buyer ID only in the erasure event", e, len(seen))
 		}
 	}
 	if len(seen) != 4 || seen[2].Reservation.Lines[0].Quantity != 2 {
-		t.Errorf("seen: %+v", seen)
+		t.Errorf("read %+v, want 4 events with 2 units in the confirmation", seen)
 	}
 }
 

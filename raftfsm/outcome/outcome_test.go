@@ -6,11 +6,11 @@ func TestEverythingHasItsWords(t *testing.T) {
 	seen := make(map[string]bool)
 	for r := range Reason(Reasons) {
 		if r.String() == "" || r.Phrase() == "" || seen[r.String()] {
-			t.Errorf("reason %d: %q, %q", r, r.String(), r.Phrase())
+			t.Errorf("reason %d has name %q and phrase %q, want a unique name and a phrase", r, r.String(), r.Phrase())
 		}
 		seen[r.String()] = true
 	}
 	if Reason(Reasons).String() != "invalid" || Outcome(0).String() != "invalid" || Unknown.String() != "unknown" {
-		t.Error("values beyond the enums must have names too")
+		t.Error("String returned a wrong name, want invalid for undefined values and unknown for Unknown")
 	}
 }

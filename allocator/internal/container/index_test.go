@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// indexModel is an index and a map with the same entries.
+// indexModel keeps an Index and a reference map with the same entries.
 type indexModel struct {
 	x    Index
 	hash map[uint32]uint64
@@ -21,7 +21,7 @@ func (m *indexModel) insert(hash uint64, number uint32) {
 func (m *indexModel) remove(t *testing.T, number uint32) {
 	t.Helper()
 	if !m.x.Remove(m.hash[number], number) {
-		t.Fatalf("%d was not there to be removed", number)
+		t.Fatalf("Remove(%d) returned false, want true", number)
 	}
 	delete(m.hash, number)
 }
@@ -36,12 +36,12 @@ func (x *Index) contains(hash uint64, number uint32) bool {
 	return false
 }
 
-// check finds every entry, and checks that the used slots of a line come first.
+// check verifies that every entry can be found, and that the used slots of each cache line come first.
 func (m *indexModel) check(t *testing.T) {
 	t.Helper()
 	for number, hash := range m.hash {
 		if !m.x.contains(hash, number) {
-			t.Fatalf("%d with hash %x is lost among %d", number, hash, len(m.hash))
+			t.Fatalf("value %d with hash %x is missing from an index of %d entries", number, hash, len(m.hash))
 		}
 	}
 	total := 0
@@ -50,12 +50,12 @@ func (m *indexModel) check(t *testing.T) {
 		total += int(s.count)
 		for at := 0; at < len(s.slots); at++ {
 			if at%slotsPerCacheLine != 0 && s.slots[at] != 0 && s.slots[at-1] == 0 {
-				t.Fatalf("segment %d: slot %d is full behind an empty one", i, at)
+				t.Fatalf("segment %d: slot %d is used, but the previous slot in its cache line is empty", i, at)
 			}
 		}
 	}
 	if m.x.count != len(m.hash) || total != len(m.hash) {
-		t.Fatalf("count %d, in segments %d, want %d", m.x.count, total, len(m.hash))
+		t.Fatalf("the index counts %d entries and its segments count %d, want %d", m.x.count, total, len(m.hash))
 	}
 }
 
@@ -73,23 +73,23 @@ func TestIndexAgainstMap(t *testing.T) {
 				m.remove(t, number)
 			}
 		}
-		if m.check(t); round%10 == 0 && m.x.contains(rnd.Uint64(), next) {
-			t.Fatal("found what was never there")
+		m.check(t)
+		if round%10 == 0 && m.x.contains(rnd.Uint64(), next) {
+			t.Fatal("the index contains a value that was never inserted")
 		}
 	}
 	if m.x.depth < 3 {
-		t.Errorf("depth %d: nothing was split", m.x.depth)
+		t.Errorf("the directory depth is %d, want at least 3 so that the test covers splits", m.x.depth)
 	}
 }
 
-// TestIndexCrowded uses entries with the same home, the same directory entry, or
-// the same hash.
+// TestIndexCollisions uses entries with the same start slot, the same directory entry, or the same hash.
 func TestIndexCrowded(t *testing.T) {
 	for name, hash := range map[string]func(i uint64) uint64{
-		"one home":      func(i uint64) uint64 { return i << 50 },
-		"one directory": func(i uint64) uint64 { return 0xabc<<52 | i<<32 },
-		"one hash":      func(uint64) uint64 { return 12345 << 32 },
-		"zero tags":     func(i uint64) uint64 { return i },
+		"one start slot": func(i uint64) uint64 { return i << 50 },
+		"one directory":  func(i uint64) uint64 { return 0xabc<<52 | i<<32 },
+		"one hash":       func(uint64) uint64 { return 12345 << 32 },
+		"zero tags":      func(i uint64) uint64 { return i },
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newIndexModel()
@@ -102,7 +102,7 @@ func TestIndexCrowded(t *testing.T) {
 			}
 			m.check(t)
 			if m.x.Remove(hash(0), 0) {
-				t.Error("removed twice")
+				t.Error("a second Remove of the same value returned true, want false")
 			}
 		})
 	}

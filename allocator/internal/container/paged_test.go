@@ -18,13 +18,13 @@ func TestPagedFreeze(t *testing.T) {
 	}
 	for i := range uint32(300) {
 		if *p.At(i) != int(i)+1000 {
-			t.Fatalf("item %d is %d", i, *p.At(i))
+			t.Fatalf("item %d is %d, want %d", i, *p.At(i), i+1000)
 		}
 		if i < 200 && *frozen.At(i) != int(i) {
-			t.Fatalf("frozen item %d is %d", i, *frozen.At(i))
+			t.Fatalf("frozen item %d is %d, want %d", i, *frozen.At(i), i)
 		}
 	}
 	if frozen.length != 200 {
-		t.Errorf("the frozen array has %d items", frozen.length)
+		t.Errorf("the frozen array has %d items, want 200", frozen.length)
 	}
 }

@@ -31,7 +31,7 @@ func TestHeapOrder(t *testing.T) {
 
 func TestHeapEntrySize(t *testing.T) {
 	if size := reflect.TypeFor[pageDeadline]().Size(); size != 24 {
-		t.Errorf("an entry has %d bytes: change the estimate of memory with it", size)
+		t.Errorf("a heap entry has %d bytes, want 24; update Table.MemoryBytes if the size changes", size)
 	}
 }
 
@@ -39,14 +39,14 @@ func checkTop(t *testing.T, h *pageHeap, want map[uint32]pageDeadline) {
 	t.Helper()
 	top := h.top()
 	if (top == nil) != (len(want) == 0) || len(h.entries) != len(want) {
-		t.Fatalf("top %v, %d entries, want %d", top, len(h.entries), len(want))
+		t.Fatalf("the heap has top %v and %d entries, want %d entries", top, len(h.entries), len(want))
 	}
 	for slot, e := range want {
 		if got := h.entryFor(slot); got == nil || *got != e {
-			t.Fatalf("slot %d: %v, want %v", slot, got, e)
+			t.Fatalf("the entry for slot %d is %v, want %v", slot, got, e)
 		}
 		if e.before(top) {
-			t.Fatalf("%v is before the top %v", e, *top)
+			t.Fatalf("entry %v is earlier than the top entry %v", e, *top)
 		}
 	}
 }
