@@ -66,12 +66,12 @@ func TestReservationIDForm(t *testing.T) {
 }
 
 // TestIDSalt checks that an ID can be parsed only with the salt that it was formatted with.
-func TestIDMark(t *testing.T) {
-	marks := []IDMark{0, 1, 0x8000, 0xbeef, 0xffff}
+func TestIDSalt(t *testing.T) {
+	salts := []IDMark{0, 1, 0x8000, 0xbeef, 0xffff}
 	for _, id := range sampleIDs {
-		for _, written := range marks {
+		for _, written := range salts {
 			text := written.Format(id)
-			for _, read := range marks {
+			for _, read := range salts {
 				back, err := read.Parse(text)
 				same := written == read
 				if same != (err == nil) || same && back != id || !same && !errors.Is(err, ErrReservationIDCheck) {

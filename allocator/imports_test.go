@@ -23,24 +23,24 @@ import (
 // operating system access or goroutines. The package "maps" is excluded because its iterators have no order, and
 // "hash/maphash" because its seed differs between processes. The package "unsafe" is allowed only for
 // container.UnsafeString, without which each command would allocate memory for its texts.
-var pure = map[string]bool{
+var allowedImports = map[string]bool{
 	"bufio": true, "bytes": true, "cmp": true, "encoding/binary": true, "errors": true, "fmt": true,
 	"hash": true, "hash/crc32": true, "hash/crc64": true, "hash/fnv": true, "io": true, "iter": true,
 	"math": true, "math/bits": true, "slices": true, "sort": true, "strconv": true, "strings": true,
 	"unicode/utf8": true, "unsafe": true,
 }
 
-const root = "stockade/allocator"
+const rootPackage = "stockade/allocator"
 
 // forEachPackage runs a subtest on the non-test files of this package and of each package below it.
-func each(t *testing.T, test func(t *testing.T, fset *token.FileSet, files []*ast.File)) {
+func forEachPackage(t *testing.T, test func(t *testing.T, fset *token.FileSet, files []*ast.File)) {
 	paths := strings.Fields(goList(t, "./..."))
 	if len(paths) < 2 {
 		t.Fatalf("go list found only %v, want this package and its subpackages", paths)
 	}
 	for _, path := range paths {
 		t.Run(path, func(t *testing.T) {
-			fset, files := sources(t, "."+strings.TrimPrefix(path, root))
+			fset, files := parseSources(t, "."+strings.TrimPrefix(path, rootPackage))
 			test(t, fset, files)
 		})
 	}
@@ -55,7 +55,7 @@ func goList(t *testing.T, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-func sources(t *testing.T, dir string) (*token.FileSet, []*ast.File) {
+func parseSources(t *testing.T, dir string) (*token.FileSet, []*ast.File) {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
@@ -83,12 +83,12 @@ func sources(t *testing.T, dir string) (*token.FileSet, []*ast.File) {
 	return fset, files
 }
 
-func TestImportsArePure(t *testing.T) { each(t, importsArePure) }
+func TestImportsArePure(t *testing.T) { forEachPackage(t, checkImports) }
 
-func importsArePure(t *testing.T, fset *token.FileSet, files []*ast.File) {
+func checkImports(t *testing.T, fset *token.FileSet, files []*ast.File) {
 	for _, f := range files {
 		for _, imp := range f.Imports {
-			if path, err := strconv.Unquote(imp.Path.Value); err != nil || !pure[path] && path != root && !strings.HasPrefix(path, root+"/") {
+			if path, err := strconv.Unquote(imp.Path.Value); err != nil || !allowedImports[path] && path != rootPackage && !strings.HasPrefix(path, rootPackage+"/") {
 				t.Errorf("%v imports %s, which is not in allowedImports", fset.Position(imp.Pos()), imp.Path.Value)
 			}
 			if imp.Name != nil {
@@ -98,9 +98,9 @@ func importsArePure(t *testing.T, fset *token.FileSet, files []*ast.File) {
 	}
 }
 
-func TestNoOrderOrScheduleLeaksIn(t *testing.T) { each(t, noOrderOrSchedule) }
+func TestNoNondeterministicConstructs(t *testing.T) { forEachPackage(t, checkConstructs) }
 
-func noOrderOrSchedule(t *testing.T, fset *token.FileSet, files []*ast.File) {
+func checkConstructs(t *testing.T, fset *token.FileSet, files []*ast.File) {
 	compiled := func(path string) (io.ReadCloser, error) {
 		return os.Open(goList(t, "-export", "-f", "{{.Export}}", path))
 	}
@@ -114,7 +114,7 @@ func noOrderOrSchedule(t *testing.T, fset *token.FileSet, files []*ast.File) {
 			if n == nil {
 				return true
 			}
-			if reason := forbidden(n, info); reason != "" {
+			if reason := forbiddenReason(n, info); reason != "" {
 				t.Errorf("%v: forbidden construct: %s", fset.Position(n.Pos()), reason)
 			}
 			return true
@@ -123,7 +123,7 @@ func noOrderOrSchedule(t *testing.T, fset *token.FileSet, files []*ast.File) {
 }
 
 // forbiddenReason returns why a syntax node is forbidden in the state machine, or an empty string if it is allowed.
-func forbidden(n ast.Node, info *types.Info) string {
+func forbiddenReason(n ast.Node, info *types.Info) string {
 	switch n := n.(type) {
 	case *ast.RangeStmt:
 		if under, ok := info.TypeOf(n.X).Underlying().(*types.Map); ok {

@@ -11,9 +11,9 @@ func TestPeekResults(t *testing.T) {
 	if ResultCode(plain) != CodeKeyReused || ResultHasShortages(plain) {
 		t.Errorf("got code %v and shortages %v, want idempotency-key-reused and false", ResultCode(plain), ResultHasShortages(plain))
 	}
-	for _, none := range [][]byte{nil, {}, {1}, {1, 2}, {9, 0, 0xff, 0}, {1, 200, 0}} {
-		if ResultCode(none).String() != "invalid" || ResultHasShortages(none) {
-			t.Errorf("malformed result %x has code %v and shortages %v, want invalid and false", none, ResultCode(none), ResultHasShortages(none))
+	for _, malformed := range [][]byte{nil, {}, {1}, {1, 2}, {9, 0, 0xff, 0}, {1, 200, 0}} {
+		if ResultCode(malformed).String() != "invalid" || ResultHasShortages(malformed) {
+			t.Errorf("malformed result %x has code %v and shortages %v, want invalid and false", malformed, ResultCode(malformed), ResultHasShortages(malformed))
 		}
 	}
 }

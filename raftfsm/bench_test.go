@@ -9,21 +9,21 @@ import (
 )
 
 // benchBatchSize is the number of commands per entry in the benchmarks.
-const benchBatch = 1024
+const benchBatchSize = 1024
 
 // BenchmarkFSMApply measures applying entries of 1,024 reserve commands, including the checksum, decoding and
 // results. One operation is one command.
 func BenchmarkFSMApply(b *testing.B) {
-	m := benchMachine(b)
+	m := newBenchFSM(b)
 	m.awaitedEntries.Add(1)
 	b.ReportAllocs()
-	for done := 0; done < b.N; done += benchBatch {
+	for done := 0; done < b.N; done += benchBatchSize {
 		b.StopTimer()
-		commands := make([][]byte, benchBatch)
+		commands := make([][]byte, benchBatchSize)
 		for i := range commands {
-			commands[i] = reserve(done + i)
+			commands[i] = reserveCommand(done + i)
 		}
-		log := command(uint64(2+done), 1, millis(testEpoch), commands...)
+		log := commandLog(uint64(2+done), 1, millis(testEpoch), commands...)
 		b.StartTimer()
 		m.Apply(log)
 	}
@@ -32,10 +32,10 @@ func BenchmarkFSMApply(b *testing.B) {
 // BenchmarkProposer measures the CPU time per command in the proposer and the state machine, without disk or
 // network, with 256 commands in flight.
 func BenchmarkProposer(b *testing.B) {
-	m := benchMachine(b)
+	m := newBenchFSM(b)
 	m.cfg.Clock.ColdStart(testEpoch)
-	idle := &fakeRaft{fsm: m, term: 1, index: 1, auto: true}
-	p, err := NewProposer(ProposerConfig{Raft: idle, FSM: m, Limits: DefaultLimits(), ReturnsFor: testReturns})
+	idle := &fakeRaft{fsm: m, term: 1, index: 1, autoCommit: true}
+	p, err := NewProposer(ProposerConfig{Raft: idle, FSM: m, Limits: DefaultLimits(), ReturnsFor: testReturnWindow})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func BenchmarkProposer(b *testing.B) {
 	}
 	commands := make([][]byte, b.N)
 	for i := range commands {
-		commands[i] = reserve(i)
+		commands[i] = reserveCommand(i)
 	}
 	b.ReportAllocs()
 	b.ResetTimer()
@@ -63,7 +63,7 @@ func BenchmarkProposer(b *testing.B) {
 }
 
 // newBenchFSM returns a state machine that has one SKU in stock.
-func benchMachine(b *testing.B) *FSM {
+func newBenchFSM(b *testing.B) *FSM {
 	b.Helper()
 	clock := NewLogClock(SystemClock{})
 	f, err := NewFSM(FSMConfig{
@@ -73,18 +73,18 @@ func benchMachine(b *testing.B) *FSM {
 	if err != nil {
 		b.Fatal(err)
 	}
-	f.Apply(command(1, 1, millis(testEpoch), putSKU()))
+	f.Apply(commandLog(1, 1, millis(testEpoch), putSKUCommand()))
 	return f
 }
 
 // BenchmarkEntryEncode measures building entries of 1,024 commands. One operation is one command.
 func BenchmarkEntryEncode(b *testing.B) {
 	var e EntryEncoder
-	c := reserve(1)
+	c := reserveCommand(1)
 	b.SetBytes(int64(len(c)))
-	for done := 0; done < b.N; done += benchBatch {
+	for done := 0; done < b.N; done += benchBatchSize {
 		e.Begin(format.Newest, allocator.Millis(done))
-		for range benchBatch {
+		for range benchBatchSize {
 			e.Add(c)
 		}
 		e.Finish()

@@ -14,9 +14,9 @@ var testEpoch = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 // fakeClock simulates a machine whose monotonic clock drifts by driftPPM, and whose wall clock can be set.
 type fakeClock struct {
-	mono  time.Duration
-	wall  time.Time
-	drift int64
+	mono     time.Duration
+	wall     time.Time
+	driftPPM int64
 }
 
 func newFakeClock() *fakeClock { return &fakeClock{mono: 42 * time.Hour, wall: testEpoch} }
@@ -25,20 +25,20 @@ func (c *fakeClock) Monotonic() time.Duration { return c.mono }
 func (c *fakeClock) Wall() time.Time          { return c.wall }
 
 // advance lets d of true time pass. The wall clock drifts with the monotonic clock.
-func (c *fakeClock) pass(d time.Duration) {
-	d += d * time.Duration(c.drift) / million
+func (c *fakeClock) advance(d time.Duration) {
+	d += d * time.Duration(c.driftPPM) / million
 	c.mono += d
 	c.wall = c.wall.Add(d)
 }
 
 // shiftWall moves only the wall clock.
-func (c *fakeClock) set(by time.Duration) { c.wall = c.wall.Add(by) }
+func (c *fakeClock) shiftWall(by time.Duration) { c.wall = c.wall.Add(by) }
 
 // millis converts a wall time to log time.
 func millis(t time.Time) allocator.Millis { return allocator.Millis(t.UnixMilli()) }
 
 // newLeaderClock returns a leader's clock that did a cold start at testEpoch.
-func leader(t *testing.T) (*LogClock, *fakeClock) {
+func newLeaderClock(t *testing.T) (*LogClock, *fakeClock) {
 	t.Helper()
 	machine := newFakeClock()
 	c := NewLogClock(machine)
@@ -49,10 +49,10 @@ func leader(t *testing.T) (*LogClock, *fakeClock) {
 }
 
 func TestClockLeaderRunsWithTheMonotonicClock(t *testing.T) {
-	c, machine := leader(t)
+	c, machine := newLeaderClock(t)
 	for range 10 {
 		before := c.Stamp()
-		machine.pass(time.Second)
+		machine.advance(time.Second)
 		if got := c.Stamp() - before; got != 1000 {
 			t.Fatalf("the stamp advanced by %d ms in one second, want 1000", got)
 		}
@@ -72,13 +72,13 @@ func TestClockIgnoresJumpsOfTheWallClock(t *testing.T) {
 		{"not at all", 0, 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			c, machine := leader(t)
+			c, machine := newLeaderClock(t)
 			before := c.Stamp()
-			machine.set(test.jump)
+			machine.shiftWall(test.jump)
 			if got := c.Stamp(); got != before {
 				t.Fatalf("the jump alone moved the stamp by %d ms, want 0", got-before)
 			}
-			machine.pass(time.Hour)
+			machine.advance(time.Hour)
 			if got, want := c.Stamp()-before, 3_600_000+test.slew; got != want {
 				t.Fatalf("the stamp advanced by %d ms in the hour after the jump, want %d", got, want)
 			}
@@ -86,14 +86,14 @@ func TestClockIgnoresJumpsOfTheWallClock(t *testing.T) {
 	}
 }
 
-func TestClockJumpsToAndFroNeverMoveStampsBack(t *testing.T) {
-	c, machine := leader(t)
+func TestClockStampsNeverDecrease(t *testing.T) {
+	c, machine := newLeaderClock(t)
 	random := rand.New(rand.NewPCG(1, 2))
 	start, last := c.Stamp(), c.Stamp()
 	const steps = 10_000
 	for range steps {
-		machine.set(time.Duration(random.Int64N(int64(48*time.Hour))) - 24*time.Hour)
-		machine.pass(10 * time.Millisecond)
+		machine.shiftWall(time.Duration(random.Int64N(int64(48*time.Hour))) - 24*time.Hour)
+		machine.advance(10 * time.Millisecond)
 		now := c.Stamp()
 		if now < last {
 			t.Fatalf("stamp went back from %d to %d", last, now)
@@ -107,10 +107,10 @@ func TestClockJumpsToAndFroNeverMoveStampsBack(t *testing.T) {
 }
 
 func TestClockSlewStopsAtTheWall(t *testing.T) {
-	c, machine := leader(t)
-	machine.set(50 * time.Millisecond) // Catching up takes 500 s at 100 ppm.
+	c, machine := newLeaderClock(t)
+	machine.shiftWall(50 * time.Millisecond) // Catching up takes 500 s at 100 ppm.
 	for range 1000 {
-		machine.pass(time.Second)
+		machine.advance(time.Second)
 		if stamp, wall := c.Stamp(), millis(machine.wall); stamp > wall {
 			t.Fatalf("stamp %d is beyond the wall clock %d", stamp, wall)
 		}
@@ -120,17 +120,17 @@ func TestClockSlewStopsAtTheWall(t *testing.T) {
 	}
 }
 
-func TestClockSlewsAlsoWhenAskedOften(t *testing.T) {
-	c, machine := leader(t)
-	machine.set(time.Hour)
+func TestClockSlewsWithFrequentStamps(t *testing.T) {
+	c, machine := newLeaderClock(t)
+	machine.shiftWall(time.Hour)
 	before := c.Stamp()
 	const step = 9 * time.Microsecond // The slew for one step is less than a nanosecond.
 	for range int(10 * time.Second / step) {
-		machine.pass(step)
+		machine.advance(step)
 		c.Stamp()
 	}
 	// The slew in 10 s is 1 ms. Rounding down may hide it for one step.
-	machine.pass(time.Millisecond)
+	machine.advance(time.Millisecond)
 	if got := c.Stamp() - before; got < 10_001 || got > 10_002 {
 		t.Fatalf("the stamp advanced by %d ms in 10.001 s, want 10001 to 10002", got)
 	}
@@ -173,7 +173,7 @@ func TestClockColdStart(t *testing.T) {
 	}
 }
 
-func TestClockNeedsSomethingToStartFrom(t *testing.T) {
+func TestClockCannotLeadUninitialized(t *testing.T) {
 	c := NewLogClock(newFakeClock())
 	c.Observe(0, false)           // The stamp of an empty state.
 	c.ColdStart(time.Unix(10, 0)) // The wall clock of a machine without a battery.
@@ -186,12 +186,12 @@ func TestClockNeedsSomethingToStartFrom(t *testing.T) {
 	}
 }
 
-func TestClockDoesNotSlewToAWallThatIsNotSet(t *testing.T) {
+func TestClockIgnoresImplausibleWallTime(t *testing.T) {
 	for _, wall := range []time.Time{time.Unix(0, 0), testEpoch.AddDate(40_000, 0, 0)} {
-		c, machine := leader(t)
+		c, machine := newLeaderClock(t)
 		before := c.Stamp()
 		machine.wall = wall
-		machine.pass(time.Hour)
+		machine.advance(time.Hour)
 		if got := c.Stamp() - before; got != 3_600_000 {
 			t.Errorf("with the wall clock at %v, the stamp advanced by %d ms in an hour, want 3600000", wall, got)
 		}
@@ -199,16 +199,16 @@ func TestClockDoesNotSlewToAWallThatIsNotSet(t *testing.T) {
 }
 
 func TestClockUntil(t *testing.T) {
-	c, machine := leader(t)
+	c, machine := newLeaderClock(t)
 	due := c.Stamp() + 1500
 	if got := c.Until(due); got != 1500*time.Millisecond {
 		t.Fatalf("Until returned %v, want 1.5s", got)
 	}
-	machine.pass(c.Until(due) - 1)
+	machine.advance(c.Until(due) - 1)
 	if c.Until(due) == 0 || c.Stamp() >= due {
 		t.Fatal("the clock reached the due time one nanosecond early")
 	}
-	machine.pass(1)
+	machine.advance(1)
 	if c.Until(due) != 0 || c.Stamp() != due {
 		t.Fatal("the clock did not reach the due time after the duration that Until returned")
 	}
@@ -217,36 +217,36 @@ func TestClockUntil(t *testing.T) {
 // TestClockFollowerStaysBehindTheLeader checks that, after a month without an entry, a follower with a fast clock
 // is not ahead of a leader with a slow clock. Otherwise a failover would shorten reservations.
 func TestClockFollowerStaysBehindTheLeader(t *testing.T) {
-	leads, leadMachine := leader(t)
-	leadMachine.drift = -100
+	leader, leadMachine := newLeaderClock(t)
+	leadMachine.driftPPM = -100
 	followMachine := newFakeClock()
-	followMachine.drift = 100
-	follows := NewLogClock(followMachine)
-	follows.Observe(leads.Stamp(), true)
+	followMachine.driftPPM = 100
+	follower := NewLogClock(followMachine)
+	follower.Observe(leader.Stamp(), true)
 	for range 30 * 24 {
-		leadMachine.pass(time.Hour)
-		followMachine.pass(time.Hour)
-		reading, _ := follows.Reading()
-		if now, _ := leads.Reading(); reading > now {
+		leadMachine.advance(time.Hour)
+		followMachine.advance(time.Hour)
+		reading, _ := follower.Reading()
+		if now, _ := leader.Reading(); reading > now {
 			t.Fatalf("the follower reads %d, want at most the leader's %d", reading, now)
 		}
 	}
-	before, _ := follows.Reading()
-	follows.Lead()
-	if got := follows.Stamp(); got != before {
+	before, _ := follower.Reading()
+	follower.Lead()
+	if got := follower.Stamp(); got != before {
 		t.Fatalf("BecomeLeader moved the reading by %d ms, want 0", got-before)
 	}
 }
 
 func TestClockFollowKeepsTheReading(t *testing.T) {
-	c, machine := leader(t)
-	machine.pass(time.Hour)
+	c, machine := newLeaderClock(t)
+	machine.advance(time.Hour)
 	stamp := c.Stamp()
 	c.Follow()
 	if got, _ := c.Reading(); got != stamp {
 		t.Fatalf("BecomeFollower changed the reading from %d to %d, want no change", stamp, got)
 	}
-	machine.pass(time.Hour)
+	machine.advance(time.Hour)
 	if got, _ := c.Reading(); got != stamp+3_600_000-720 {
 		t.Fatalf("a follower's reading advanced by %d ms in an hour, want 200 ppm less than an hour", got-stamp)
 	}
@@ -262,33 +262,33 @@ func TestClockFollowKeepsTheReading(t *testing.T) {
 
 // expirySim simulates reservation expiry in a Raft group with one leader at a time. Entries reach followers late or
 // never, clocks drift, and wall clocks jump.
-type holds struct {
+type expirySim struct {
 	t        *testing.T
 	random   *rand.Rand
 	clocks   []*LogClock
 	machines []*fakeClock
-	leads    int
-	log      allocator.Millis // The highest applied stamp.
+	leader   int
+	logTime  allocator.Millis // The highest applied stamp.
 	now      time.Duration    // The true time.
-	open     []hold
+	open     []simReservation
 	ended    int
 }
 
 // simReservation is a reservation with its true creation time and its expiry in log time.
-type hold struct {
-	made time.Duration
-	ttl  time.Duration
-	ends allocator.Millis
+type simReservation struct {
+	created time.Duration
+	ttl     time.Duration
+	expires allocator.Millis
 }
 
 // TestClockNeverShortensReservations checks that a reservation lasts for its TTL in true time, minus the allowed
 // drift and slew, under any sequence of failovers and clock changes.
-func TestClockHoldsNeverLiveShorter(t *testing.T) {
+func TestClockNeverShortensReservations(t *testing.T) {
 	for seed := range uint64(20) {
-		s := &holds{t: t, random: rand.New(rand.NewPCG(seed, 7))}
+		s := &expirySim{t: t, random: rand.New(rand.NewPCG(seed, 7))}
 		for _, drift := range []int64{-100, 0, 100} {
 			machine := newFakeClock()
-			machine.drift = drift
+			machine.driftPPM = drift
 			s.machines = append(s.machines, machine)
 			s.clocks = append(s.clocks, NewLogClock(machine))
 		}
@@ -303,54 +303,54 @@ func TestClockHoldsNeverLiveShorter(t *testing.T) {
 	}
 }
 
-func (s *holds) step() {
-	s.pass(time.Duration(s.random.ExpFloat64() * float64(20*time.Second)))
+func (s *expirySim) step() {
+	s.advance(time.Duration(s.random.ExpFloat64() * float64(20*time.Second)))
 	switch s.random.IntN(20) {
 	case 0:
-		s.machines[s.random.IntN(3)].set(time.Duration(s.random.Int64N(int64(48*time.Hour))) - 24*time.Hour)
+		s.machines[s.random.IntN(3)].shiftWall(time.Duration(s.random.Int64N(int64(48*time.Hour))) - 24*time.Hour)
 	case 1:
-		s.clocks[s.leads].Follow()
-		s.leads = s.random.IntN(3)
+		s.clocks[s.leader].Follow()
+		s.leader = s.random.IntN(3)
 		// This call must have no effect, or reservations would expire early.
-		s.clocks[s.leads].ColdStart(s.machines[s.leads].wall)
-		s.clocks[s.leads].Lead()
+		s.clocks[s.leader].ColdStart(s.machines[s.leader].wall)
+		s.clocks[s.leader].Lead()
 	default:
 		s.propose()
 	}
 }
 
-func (s *holds) pass(d time.Duration) {
+func (s *expirySim) advance(d time.Duration) {
 	s.now += d
 	for _, m := range s.machines {
-		m.pass(d)
+		m.advance(d)
 	}
 }
 
 // propose applies an entry with one new reservation on all replicas.
-func (s *holds) propose() {
-	stamp := s.clocks[s.leads].Stamp()
-	s.log = max(s.log, stamp)
-	still := s.open[:0]
+func (s *expirySim) propose() {
+	stamp := s.clocks[s.leader].Stamp()
+	s.logTime = max(s.logTime, stamp)
+	stillOpen := s.open[:0]
 	for _, h := range s.open {
-		if h.ends > s.log {
-			still = append(still, h)
+		if h.expires > s.logTime {
+			stillOpen = append(stillOpen, h)
 			continue
 		}
 		s.ended++
-		wrong := h.ttl*(maxSlewPPM+100)/million + time.Millisecond
-		if lived := s.now - h.made; lived < h.ttl-wrong {
+		tolerance := h.ttl*(maxSlewPPM+100)/million + time.Millisecond
+		if lived := s.now - h.created; lived < h.ttl-tolerance {
 			s.t.Fatalf("a reservation with a TTL of %v expired after only %v", h.ttl, lived)
 		}
 	}
 	ttl := time.Duration(1+s.random.IntN(1800)) * time.Second
-	still = append(still, hold{made: s.now, ttl: ttl, ends: s.log + allocator.Millis(ttl.Milliseconds())})
-	s.open = still
+	stillOpen = append(stillOpen, simReservation{created: s.now, ttl: ttl, expires: s.logTime + allocator.Millis(ttl.Milliseconds())})
+	s.open = stillOpen
 	for i, c := range s.clocks {
-		if i == s.leads || s.random.IntN(10) > 0 { // One entry in ten never reaches a follower.
+		if i == s.leader || s.random.IntN(10) > 0 { // One entry in ten never reaches a follower.
 			c.Observe(stamp, true)
 		}
-		if i == s.leads {
-			s.pass(time.Duration(s.random.IntN(3)) * time.Millisecond) // This is the replication delay.
+		if i == s.leader {
+			s.advance(time.Duration(s.random.IntN(3)) * time.Millisecond) // This is the replication delay.
 		}
 	}
 }

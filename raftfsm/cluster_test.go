@@ -32,33 +32,33 @@ func TestClusterSellsThroughPartitions(t *testing.T) {
 		c := newCluster(t, 3)
 		sold := c.sell(4, 400)
 		c.heal()
-		c.converge()
+		c.awaitConvergence()
 		c.verify(sold)
 		c.shutdown()
 	})
 }
 
 // clusterTimeLimit limits virtual time, so that a group without progress fails the test instead of running forever.
-const clusterLimit = 10 * time.Minute
+const clusterTimeLimit = 10 * time.Minute
 
 type cluster struct {
-	t     *testing.T
-	ctx   context.Context
-	end   context.CancelFunc
-	net   *pipeNet
-	nodes []*clusterNode
-	began time.Time
+	t      *testing.T
+	ctx    context.Context
+	cancel context.CancelFunc
+	net    *pipeNet
+	nodes  []*clusterNode
+	began  time.Time
 }
 
 // clusterNode is one replica.
 type clusterNode struct {
-	*machine
+	*testFSM
 	name     string
 	raft     *raft.Raft
 	trans    *raft.NetworkTransport
 	proposer *Proposer
 	clocks   *skewedClock
-	leads    atomic.Bool
+	isLeader atomic.Bool
 	restores atomic.Int32 // The number of restored snapshots.
 	notify   chan bool
 	done     chan struct{} // Closed when watchLeadership has returned.
@@ -75,7 +75,7 @@ func (c *skewedClock) Wall() time.Time { return c.Clock.Wall().Add(c.skew) }
 func newCluster(t *testing.T, size int) *cluster {
 	t.Helper()
 	c := &cluster{t: t, net: newPipeNet(), began: time.Now()}
-	c.ctx, c.end = context.WithTimeout(context.Background(), clusterLimit)
+	c.ctx, c.cancel = context.WithTimeout(context.Background(), clusterTimeLimit)
 	var members raft.Configuration
 	for i := range size {
 		name := fmt.Sprintf("node-%d", i)
@@ -85,7 +85,7 @@ func newCluster(t *testing.T, size int) *cluster {
 		c.nodes = append(c.nodes, c.newNode(string(s.ID), members, time.Duration(i-1)*24*time.Hour))
 	}
 	for _, n := range c.nodes {
-		go n.follow(c)
+		go n.watchLeadership(c)
 	}
 	return c
 }
@@ -93,7 +93,7 @@ func newCluster(t *testing.T, size int) *cluster {
 func (c *cluster) newNode(name string, members raft.Configuration, skew time.Duration) *clusterNode {
 	c.t.Helper()
 	n := &clusterNode{name: name, clocks: &skewedClock{simtime.Clock{}, skew}, notify: make(chan bool, 64), done: make(chan struct{})}
-	n.machine = newMachine(c.t, func(cfg *FSMConfig) {
+	n.testFSM = newTestFSM(c.t, func(cfg *FSMConfig) {
 		cfg.Clock = NewLogClock(n.clocks)
 	})
 	n.trans = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
@@ -109,7 +109,7 @@ func (c *cluster) newNode(name string, members raft.Configuration, skew time.Dur
 		c.t.Fatal(err)
 	}
 	n.raft = r
-	n.proposer, err = NewProposer(ProposerConfig{Raft: r, FSM: n.FSM, Limits: DefaultLimits(), ReturnsFor: testReturns})
+	n.proposer, err = NewProposer(ProposerConfig{Raft: r, FSM: n.FSM, Limits: DefaultLimits(), ReturnsFor: testReturnWindow})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -143,10 +143,10 @@ func (r restoreCounter) Restore(source io.ReadCloser) error {
 }
 
 // watchLeadership starts and stops the proposer when leadership changes, as a real replica does.
-func (n *clusterNode) follow(c *cluster) {
+func (n *clusterNode) watchLeadership(c *cluster) {
 	defer close(n.done)
 	for leads := range n.notify {
-		n.leads.Store(false)
+		n.isLeader.Store(false)
 		if !leads {
 			n.proposer.Stop(outcome.NotLeader)
 			continue
@@ -160,21 +160,21 @@ func (n *clusterNode) follow(c *cluster) {
 				n.clock.Observe(now, true)
 			}
 		}
-		n.clock.ColdStart(c.lowestWall())
+		n.clock.ColdStart(c.quorumWallTime())
 		if err := n.proposer.Start(n.raft.CurrentTerm()); err != nil {
 			c.t.Error(err)
 		}
-		n.leads.Store(true)
+		n.isLeader.Store(true)
 	}
 }
 
 // quorumWallTime returns the time that a quorum of wall clocks has reached. Here that is the one correct clock.
-func (c *cluster) lowestWall() time.Time { return c.nodes[1].clocks.Wall() }
+func (c *cluster) quorumWallTime() time.Time { return c.nodes[1].clocks.Wall() }
 
 // leader returns a reachable node that is the leader, or nil if there is none.
 func (c *cluster) leader() *clusterNode {
 	for _, n := range c.nodes {
-		if n.leads.Load() && !c.net.isCut(n.name) {
+		if n.isLeader.Load() && !c.net.isPartitioned(n.name) {
 			return n
 		}
 	}
@@ -182,15 +182,15 @@ func (c *cluster) leader() *clusterNode {
 }
 
 // sell runs clients that reserve while leaders are partitioned. It returns the number of keys that they used.
-func (c *cluster) sell(clients, each int) int {
+func (c *cluster) sell(clients, perClient int) int {
 	c.t.Helper()
-	c.propose(putSKU())
+	c.propose(putSKUCommand())
 	var selling sync.WaitGroup
 	for g := range clients {
 		selling.Go(func() {
 			random := rand.New(rand.NewPCG(uint64(g), 1))
-			for i := range each {
-				c.propose(reserve(g*each + i))
+			for i := range perClient {
+				c.propose(reserveCommand(g*perClient + i))
 				time.Sleep(time.Duration(random.IntN(100)) * time.Millisecond)
 			}
 		})
@@ -200,8 +200,8 @@ func (c *cluster) sell(clients, each int) int {
 		selling.Wait()
 		close(sold)
 	}()
-	c.disturb(sold)
-	return clients * each
+	c.partitionLeaders(sold)
+	return clients * perClient
 }
 
 // propose retries a command until it is applied.
@@ -223,7 +223,7 @@ func (c *cluster) propose(command []byte) {
 }
 
 // partitionLeaders repeatedly partitions the current leader until the channel sold is closed.
-func (c *cluster) disturb(sold chan struct{}) {
+func (c *cluster) partitionLeaders(sold chan struct{}) {
 	random := rand.New(rand.NewPCG(8, 8))
 	for cuts := 0; ; {
 		select {
@@ -236,7 +236,7 @@ func (c *cluster) disturb(sold chan struct{}) {
 		}
 		if n := c.leader(); n != nil {
 			cuts++
-			c.net.cut(n.name)
+			c.net.partition(n.name)
 			time.Sleep(time.Duration(1000+random.IntN(3000)) * time.Millisecond)
 			c.heal()
 		}
@@ -246,7 +246,7 @@ func (c *cluster) disturb(sold chan struct{}) {
 func (c *cluster) heal() { c.net.heal() }
 
 // awaitConvergence waits until all replicas have applied the same entries.
-func (c *cluster) converge() {
+func (c *cluster) awaitConvergence() {
 	c.t.Helper()
 	for c.ctx.Err() == nil {
 		want, count := c.nodes[0].hash()
@@ -269,8 +269,8 @@ func (c *cluster) verify(sold int) {
 	restores := int32(0)
 	for _, n := range c.nodes {
 		restores += n.restores.Load()
-		n.healthy(c.t)
-		n.invariants(c.t)
+		n.requireHealthy(c.t)
+		n.checkInvariants(c.t)
 		n.Read(func(s *ledger.State) {
 			if got := s.Stats(); got.Reserved != allocator.Quantity(sold) || got.Live != sold {
 				c.t.Errorf("%s: %d units in %d reservations, want %d of each", n.name, got.Reserved, got.Live, sold)
@@ -306,19 +306,19 @@ func (c *cluster) shutdown() {
 		<-n.done
 	}
 	c.net.close()
-	c.end()
+	c.cancel()
 }
 
 // pipeNet is a network of net.Pipe connections in which nodes can be partitioned.
 type pipeNet struct {
-	mu        sync.Mutex
-	listeners map[string]*pipeListener
-	cutOff    map[string]bool
-	open      map[net.Conn][2]string // Maps both ends of every connection to its two nodes.
+	mu          sync.Mutex
+	listeners   map[string]*pipeListener
+	partitioned map[string]bool
+	open        map[net.Conn][2]string // Maps both ends of every connection to its two nodes.
 }
 
 func newPipeNet() *pipeNet {
-	return &pipeNet{listeners: map[string]*pipeListener{}, cutOff: map[string]bool{}, open: map[net.Conn][2]string{}}
+	return &pipeNet{listeners: map[string]*pipeListener{}, partitioned: map[string]bool{}, open: map[net.Conn][2]string{}}
 }
 
 // pipeListener implements raft.StreamLayer for one node of a pipeNet.
@@ -337,7 +337,7 @@ func (p *pipeNet) listen(name string) *pipeListener {
 }
 
 // errPartitioned is the error for dialing across a partition.
-var errCutOff = errors.New("no route to host")
+var errPartitioned = errors.New("no route to host")
 
 // Dial implements raft.StreamLayer.
 func (l *pipeListener) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
@@ -353,7 +353,7 @@ func (l *pipeListener) Dial(address raft.ServerAddress, timeout time.Duration) (
 	}
 	here.Close()
 	there.Close()
-	return nil, errCutOff
+	return nil, errPartitioned
 }
 
 // connect creates a connection and records it, so that partition can close it.
@@ -361,8 +361,8 @@ func (p *pipeNet) connect(from, address string) (here, there net.Conn, to *pipeL
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	to = p.listeners[address]
-	if to == nil || p.cutOff[from] || p.cutOff[address] {
-		return nil, nil, nil, errCutOff
+	if to == nil || p.partitioned[from] || p.partitioned[address] {
+		return nil, nil, nil, errPartitioned
 	}
 	here, there = net.Pipe()
 	p.open[here], p.open[there] = [2]string{from, address}, [2]string{from, address}
@@ -391,10 +391,10 @@ func (pipeAddr) Network() string  { return "pipe" }
 func (a pipeAddr) String() string { return string(a) }
 
 // partition closes both ends of a node's connections, and rejects new connections.
-func (p *pipeNet) cut(name string) {
+func (p *pipeNet) partition(name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.cutOff[name] = true
+	p.partitioned[name] = true
 	for c, ends := range p.open {
 		if ends[0] == name || ends[1] == name {
 			c.Close()
@@ -403,16 +403,16 @@ func (p *pipeNet) cut(name string) {
 	}
 }
 
-func (p *pipeNet) isCut(name string) bool {
+func (p *pipeNet) isPartitioned(name string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.cutOff[name]
+	return p.partitioned[name]
 }
 
 func (p *pipeNet) heal() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	clear(p.cutOff)
+	clear(p.partitioned)
 }
 
 // close closes all remaining connections.

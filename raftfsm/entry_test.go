@@ -15,7 +15,7 @@ import (
 )
 
 // encodeEntry returns a log entry with the given commands.
-func encode(stamp allocator.Millis, commands ...[]byte) []byte {
+func encodeEntry(stamp allocator.Millis, commands ...[]byte) []byte {
 	var e EntryEncoder
 	e.Begin(format.Newest, stamp)
 	for _, c := range commands {
@@ -42,7 +42,7 @@ func decodeAll(t *testing.T, b []byte) (allocator.Millis, [][]byte) {
 }
 
 // resealEntry returns a modified copy of an entry with a correct checksum.
-func resealed(entry []byte, change func([]byte)) []byte {
+func resealEntry(entry []byte, change func([]byte)) []byte {
 	b := bytes.Clone(entry)
 	change(b)
 	binary.LittleEndian.PutUint32(b[entryChecksumOffset:], entryChecksum(b))
@@ -56,7 +56,7 @@ func TestEntryRoundTrip(t *testing.T) {
 		{{1}},
 		{{1}, {2, 3}, long, {4}},
 	} {
-		stamp, got := decodeAll(t, encode(1234567, commands...))
+		stamp, got := decodeAll(t, encodeEntry(1234567, commands...))
 		if stamp != 1234567 || len(got) != len(commands) {
 			t.Fatalf("stamp %d and %d commands were decoded as %d and %d", 1234567, len(commands), stamp, len(got))
 		}
@@ -68,7 +68,7 @@ func TestEntryRoundTrip(t *testing.T) {
 	}
 }
 
-func TestEntryEncoderKeepsNothingOfAFinishedEntry(t *testing.T) {
+func TestEntryEncoderDoesNotReuseFinishedEntries(t *testing.T) {
 	var e EntryEncoder
 	e.Begin(format.Newest, 1)
 	e.Add([]byte("first"))
@@ -83,8 +83,8 @@ func TestEntryEncoderKeepsNothingOfAFinishedEntry(t *testing.T) {
 	}
 }
 
-func TestEntryDecodingTakesNoMemory(t *testing.T) {
-	b := encode(1, []byte("one"), []byte("two"))
+func TestEntryDecodingDoesNotAllocate(t *testing.T) {
+	b := encodeEntry(1, []byte("one"), []byte("two"))
 	allocs := testing.AllocsPerRun(100, func() {
 		if err := walkEntry(b); err != nil {
 			t.Fatal(err)
@@ -96,7 +96,7 @@ func TestEntryDecodingTakesNoMemory(t *testing.T) {
 }
 
 func TestEntryDamageIsDetected(t *testing.T) {
-	good := encode(99, []byte("alpha"), []byte("beta"))
+	good := encodeEntry(99, []byte("alpha"), []byte("beta"))
 	for i := range good {
 		for bit := range 8 {
 			bad := bytes.Clone(good)
@@ -116,7 +116,7 @@ func TestEntryDamageIsDetected(t *testing.T) {
 
 // TestEntryLengthsAreChecked uses invalid data with a valid checksum, as a writer with a bug could produce.
 func TestEntryLengthsAreChecked(t *testing.T) {
-	good := encode(99, []byte("alpha"), []byte("beta"))
+	good := encodeEntry(99, []byte("alpha"), []byte("beta"))
 	second := entryCommandsOffset + commandPrefixLen + len("alpha")
 	put := binary.LittleEndian.PutUint32
 	for name, change := range map[string]func([]byte){
@@ -128,20 +128,20 @@ func TestEntryLengthsAreChecked(t *testing.T) {
 		"a command of four billion":      func(b []byte) { put(b[second:], 1<<32-1) },
 		"a short last command":           func(b []byte) { put(b[second:], 3) },
 	} {
-		if _, err := DecodeEntry(resealed(good, change)); !errors.Is(err, ErrEntryDamaged) {
+		if _, err := DecodeEntry(resealEntry(good, change)); !errors.Is(err, ErrEntryDamaged) {
 			t.Errorf("%s: got %v, want ErrEntryDamaged", name, err)
 		}
 	}
 }
 
 func TestEntryFormat(t *testing.T) {
-	good := encode(1, []byte("x"))
-	newer := resealed(good, func(b []byte) { b[1] = byte(format.Newest) + 1 })
+	good := encodeEntry(1, []byte("x"))
+	newer := resealEntry(good, func(b []byte) { b[1] = byte(format.Newest) + 1 })
 	_, err := DecodeEntry(newer)
 	if !errors.Is(err, format.ErrUnknown) || !strings.Contains(err.Error(), "written by a newer version of Stockade") {
 		t.Errorf("a newer format: got %v, want ErrUnknown that mentions a newer version", err)
 	}
-	_, err = DecodeEntry(resealed(good, func(b []byte) { b[1] = 0 }))
+	_, err = DecodeEntry(resealEntry(good, func(b []byte) { b[1] = 0 }))
 	if !errors.Is(err, format.ErrUnknown) || strings.Contains(err.Error(), "newer") {
 		t.Errorf("format 0: got %v, want ErrUnknown that does not mention a newer version", err)
 	}
@@ -155,19 +155,19 @@ func TestEntryFixtures(t *testing.T) {
 		(&allocator.Audit{Applied: 3, Hash: 4}).AppendTo(nil),
 		(&allocator.SetPaused{SKU: "tee-black-m", Paused: true}).AppendTo(nil),
 		(&allocator.BeginFacts{}).AppendTo(nil),
-		(&allocator.Count{Key: key(1), Body: 1, SKU: "tee-black-m", Counted: 5, At: stamp - 1000, Reason: "shelf 3"}).AppendTo(nil),
-		(&allocator.Restock{Key: key(2), Body: 1, SKU: "tee-black-m", Quantity: 5, Reference: "truck", At: stamp - 2000}).AppendTo(nil),
+		(&allocator.Count{Key: testKey(1), Body: 1, SKU: "tee-black-m", Counted: 5, At: stamp - 1000, Reason: "shelf 3"}).AppendTo(nil),
+		(&allocator.Restock{Key: testKey(2), Body: 1, SKU: "tee-black-m", Quantity: 5, Reference: "truck", At: stamp - 2000}).AppendTo(nil),
 		(&allocator.RaiseRules{To: allocator.Rules6}).AppendTo(nil),
-		(&allocator.AppendBulkEntry{Job: key(3), Index: 1, Entry: []byte("entry")}).AppendTo(nil),
-		(&allocator.SealKey{Key: key(4), SKU: "tee-black-m", Since: stamp}).AppendTo(nil),
+		(&allocator.AppendBulkEntry{Job: testKey(3), Index: 1, Entry: []byte("entry")}).AppendTo(nil),
+		(&allocator.SealKey{Key: testKey(4), SKU: "tee-black-m", Since: stamp}).AppendTo(nil),
 		(&allocator.SetPaused{SKU: "tee-black-m", IfMatch: 2, Job: 7}).AppendTo(nil),
-		(&allocator.Adjust{Key: key(5), SKU: "tee-black-m", Delta: -1, At: stamp - 3, KeyTime: stamp - 2, UndoSince: stamp - 1}).AppendTo(nil),
+		(&allocator.Adjust{Key: testKey(5), SKU: "tee-black-m", Delta: -1, At: stamp - 3, KeyTime: stamp - 2, UndoSince: stamp - 1}).AppendTo(nil),
 		(&allocator.TransferIn{From: 1, First: 1, Messages: []allocator.Message{
 			{Kind: allocator.MessageFreed, SKU: "tee-black-m", Quantity: 1},
 			{Kind: allocator.MessageReturned, SKU: "tee-black-m", Quantity: 1, Ticket: stamp},
 		}}).AppendTo(nil),
 	}
-	formattest.Fixtures(t, "entry", func() []byte { return encode(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
+	formattest.Fixtures(t, "entry", func() []byte { return encodeEntry(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
 		commands := all
 		if written < format.Facts {
 			commands = all[:2]
@@ -200,11 +200,11 @@ func walkEntry(b []byte) error {
 // FuzzDecodeEntry checks that every accepted entry encodes to the same bytes again.
 func FuzzDecodeEntry(f *testing.F) {
 	f.Add([]byte{}, false)
-	f.Add(encode(1), false)
-	f.Add(encode(1<<40, []byte("alpha"), []byte("beta")), true)
+	f.Add(encodeEntry(1), false)
+	f.Add(encodeEntry(1<<40, []byte("alpha"), []byte("beta")), true)
 	f.Fuzz(func(t *testing.T, b []byte, reseal bool) {
 		if reseal && len(b) >= entryCommandsOffset {
-			b = resealed(b, func(b []byte) { b[0], b[1] = kindCommands, byte(format.Newest) })
+			b = resealEntry(b, func(b []byte) { b[0], b[1] = kindCommands, byte(format.Newest) })
 		}
 		var err error
 		// Commands point into the entry, so only errors allocate.
@@ -216,7 +216,7 @@ func FuzzDecodeEntry(f *testing.F) {
 			return
 		}
 		stamp, commands := decodeAll(t, b)
-		if again := encode(stamp, commands...); !bytes.Equal(again, b) {
+		if again := encodeEntry(stamp, commands...); !bytes.Equal(again, b) {
 			t.Fatalf("entry %x was re-encoded as %x, want the same bytes", b, again)
 		}
 	})

@@ -11,7 +11,7 @@ import (
 )
 
 // encodeFrames returns data encoded as frames, including the end frame.
-func framed(t testing.TB, data []byte) []byte {
+func encodeFrames(t testing.TB, data []byte) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	w := newFrameWriter(&out)
@@ -28,7 +28,7 @@ func framed(t testing.TB, data []byte) []byte {
 }
 
 // decodeFrames returns the data of all frames in r.
-func unframed(r io.Reader) ([]byte, error) {
+func decodeFrames(r io.Reader) ([]byte, error) {
 	return io.ReadAll(&frameReader{src: &offsetReader{r: r}})
 }
 
@@ -38,13 +38,13 @@ func TestFramesRoundTrip(t *testing.T) {
 	for _, size := range []int{0, 1, payload - 1, payload, payload + 1, 3*payload + 17} {
 		data := make([]byte, size)
 		_, _ = random.Read(data) // This never fails.
-		b := framed(t, data)
+		b := encodeFrames(t, data)
 		for name, r := range map[string]io.Reader{
 			"at once":      bytes.NewReader(b),
 			"half by half": iotest.HalfReader(bytes.NewReader(b)),
 			"data and EOF": iotest.DataErrReader(bytes.NewReader(b)),
 		} {
-			got, err := unframed(r)
+			got, err := decodeFrames(r)
 			if err != nil || !bytes.Equal(got, data) {
 				t.Errorf("%d bytes read %s: got %d bytes and error %v, want the original data", size, name, len(got), err)
 			}
@@ -53,7 +53,7 @@ func TestFramesRoundTrip(t *testing.T) {
 }
 
 func TestFramesOutOfOrderAreDetected(t *testing.T) {
-	b := framed(t, make([]byte, 3*writtenFramePayload))
+	b := encodeFrames(t, make([]byte, 3*writtenFramePayload))
 	const size = frameHeaderLen + writtenFramePayload
 	one, two, three, end := b[:size], b[size:2*size], b[2*size:3*size], b[3*size:]
 	for name, frames := range map[string][][]byte{
@@ -66,7 +66,7 @@ func TestFramesOutOfOrderAreDetected(t *testing.T) {
 		"after the end":  {one, two, three, end, {0}},
 		"no end":         {one, two, three},
 	} {
-		if _, err := unframed(bytes.NewReader(bytes.Join(frames, nil))); !errors.Is(err, ErrSnapshotDamaged) {
+		if _, err := decodeFrames(bytes.NewReader(bytes.Join(frames, nil))); !errors.Is(err, ErrSnapshotDamaged) {
 			t.Errorf("%s: got %v, want ErrSnapshotDamaged", name, err)
 		}
 	}
@@ -96,13 +96,13 @@ func TestFramesAreChecked(t *testing.T) {
 		"wrong total of bytes":  sealedFrame(0, frameKindEnd, endPayloadLen, wrongBytes),
 		"wrong total of frames": sealedFrame(0, frameKindEnd, endPayloadLen, wrongFrames),
 	} {
-		if _, err := unframed(bytes.NewReader(b)); !errors.Is(err, ErrSnapshotDamaged) {
+		if _, err := decodeFrames(bytes.NewReader(b)); !errors.Is(err, ErrSnapshotDamaged) {
 			t.Errorf("%s: got %v, want ErrSnapshotDamaged", name, err)
 		}
 	}
 }
 
-func TestFrameLengthIsCheckedBeforeMemoryIsTaken(t *testing.T) {
+func TestFrameLengthIsCheckedBeforeAllocation(t *testing.T) {
 	r := &frameReader{src: &offsetReader{r: bytes.NewReader(sealedFrame(0, frameKindData, 1<<32-1, nil))}}
 	if _, err := io.ReadAll(r); !errors.Is(err, ErrSnapshotDamaged) {
 		t.Fatalf("an oversized frame: got %v, want ErrSnapshotDamaged", err)
@@ -119,7 +119,7 @@ func TestFrameLengthIsCheckedBeforeMemoryIsTaken(t *testing.T) {
 // TestFramesAreReadToTheirEnd checks that expectEnd verifies the end frame even if the reader of the data stopped
 // before it.
 func TestFramesAreReadToTheirEnd(t *testing.T) {
-	good := framed(t, []byte("abc"))
+	good := encodeFrames(t, []byte("abc"))
 	cut := good[:len(good)-1]
 	for name, test := range map[string]struct {
 		b    []byte
@@ -141,17 +141,17 @@ func TestFramesAreReadToTheirEnd(t *testing.T) {
 	}
 }
 
-func TestFrameReaderPassesOnErrorsOfItsSource(t *testing.T) {
+func TestFrameReaderReturnsReadErrors(t *testing.T) {
 	broken := errors.New("input/output error")
-	r := io.MultiReader(bytes.NewReader(framed(t, []byte("abc"))[:5]), iotest.ErrReader(broken))
-	if _, err := unframed(r); !errors.Is(err, broken) || errors.Is(err, ErrSnapshotDamaged) {
+	r := io.MultiReader(bytes.NewReader(encodeFrames(t, []byte("abc"))[:5]), iotest.ErrReader(broken))
+	if _, err := decodeFrames(r); !errors.Is(err, broken) || errors.Is(err, ErrSnapshotDamaged) {
 		t.Fatalf("got %v, want the read error and not ErrSnapshotDamaged", err)
 	}
 }
 
-func TestFrameWriterPassesOnErrorsOfItsTarget(t *testing.T) {
+func TestFrameWriterReturnsWriteErrors(t *testing.T) {
 	full := errors.New("no space left on device")
-	w := newFrameWriter(failAfter{full, new(int)})
+	w := newFrameWriter(failAfterFirstWrite{full, new(int)})
 	_, err := w.Write(make([]byte, 3*writtenFramePayload))
 	if !errors.Is(err, full) {
 		t.Fatalf("Write returned %v, want %v", err, full)
@@ -159,12 +159,12 @@ func TestFrameWriterPassesOnErrorsOfItsTarget(t *testing.T) {
 }
 
 // failAfterFirstWrite is a writer that fails after its first write.
-type failAfter struct {
+type failAfterFirstWrite struct {
 	err   error
 	calls *int
 }
 
-func (f failAfter) Write(p []byte) (int, error) {
+func (f failAfterFirstWrite) Write(p []byte) (int, error) {
 	*f.calls++
 	if *f.calls > 1 {
 		return 0, f.err

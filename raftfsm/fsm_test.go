@@ -18,17 +18,17 @@ import (
 	"stockade/raftfsm/format"
 )
 
-func TestFSMAppliesAndAnswersInOrder(t *testing.T) {
-	m := newMachine(t, nil)
+func TestFSMReturnsResultsInOrder(t *testing.T) {
+	m := newTestFSM(t, nil)
 	m.awaitedEntries.Add(1)
 	stamp := millis(testEpoch)
 	responses := m.ApplyBatch([]*raft.Log{
-		command(1, 1, stamp, putSKU()),
-		configuration(2, 1),
-		command(3, 1, stamp+1, reserve(1), reserve(2), reserve(1)),
-		command(4, 1, stamp+2),
+		commandLog(1, 1, stamp, putSKUCommand()),
+		configurationLog(2, 1),
+		commandLog(3, 1, stamp+1, reserveCommand(1), reserveCommand(2), reserveCommand(1)),
+		commandLog(4, 1, stamp+2),
 	})
-	m.healthy(t)
+	m.requireHealthy(t)
 	if len(responses) != 4 || responses[1] != nil {
 		t.Fatalf("responses are %v, want 4 with nil for the configuration entry", responses)
 	}
@@ -55,38 +55,38 @@ func TestFSMAppliesAndAnswersInOrder(t *testing.T) {
 }
 
 func TestFSMTracksEveryKindOfEntry(t *testing.T) {
-	m := newMachine(t, nil)
-	m.ApplyBatch([]*raft.Log{command(3, 1, 1), configuration(7, 2)})
+	m := newTestFSM(t, nil)
+	m.ApplyBatch([]*raft.Log{commandLog(3, 1, 1), configurationLog(7, 2)})
 	if m.Progress().Index != 7 || m.Progress().Term != 2 {
 		t.Errorf("applied up to %d of term %d, want 7 of term 2", m.Progress().Index, m.Progress().Term)
 	}
-	m.Apply(configuration(9, 4))
+	m.Apply(configurationLog(9, 4))
 	if m.Progress().Index != 9 || m.Progress().Term != 4 {
 		t.Errorf("applied up to %d of term %d, want 9 of term 4", m.Progress().Index, m.Progress().Term)
 	}
-	m.healthy(t)
+	m.requireHealthy(t)
 }
 
-func TestFSMKeepsResultsOnlyForThoseWhoWait(t *testing.T) {
-	m := newMachine(t, nil)
-	if got := m.Apply(command(1, 1, 1, putSKU())); got != nil {
+func TestFSMKeepsResultsOnlyWhenAwaited(t *testing.T) {
+	m := newTestFSM(t, nil)
+	if got := m.Apply(commandLog(1, 1, 1, putSKUCommand())); got != nil {
 		t.Errorf("the response is %v, want nil because no caller waits", got)
 	}
 	m.awaitedEntries.Add(1)
-	first := m.Apply(command(2, 1, 1, reserve(1))).(*AppliedEntry)
+	first := m.Apply(commandLog(2, 1, 1, reserveCommand(1))).(*AppliedEntry)
 	saved := bytes.Clone(first.Result(0))
 	m.awaitedEntries.Add(-1)
-	m.Apply(command(3, 1, 1, reserve(2), reserve(3)))
+	m.Apply(commandLog(3, 1, 1, reserveCommand(2), reserveCommand(3)))
 	if !bytes.Equal(first.Result(0), saved) {
 		t.Error("a result changed after it was returned")
 	}
-	m.healthy(t)
+	m.requireHealthy(t)
 }
 
-func TestFSMSkipsWhatTheSnapshotHas(t *testing.T) {
-	m := sold(t, 4)
+func TestFSMSkipsEntriesInTheSnapshot(t *testing.T) {
+	m := fsmWithReservations(t, 4)
 	snapshot := snapshotOf(t, m)
-	again := newMachine(t, nil)
+	again := newTestFSM(t, nil)
 	if err := again.Restore(io.NopCloser(bytes.NewReader(snapshot))); err != nil {
 		t.Fatal(err)
 	}
@@ -94,22 +94,22 @@ func TestFSMSkipsWhatTheSnapshotHas(t *testing.T) {
 		t.Fatalf("restored up to %d of term %d, want 5 of term 2", again.Progress().Index, again.Progress().Term)
 	}
 	want, count := m.hash()
-	again.ApplyBatch([]*raft.Log{command(1, 1, 1, putSKU()), command(5, 2, 1, reserve(99))})
+	again.ApplyBatch([]*raft.Log{commandLog(1, 1, 1, putSKUCommand()), commandLog(5, 2, 1, reserveCommand(99))})
 	if got, n := again.hash(); got != want || n != count {
 		t.Errorf("old entries were applied: %d commands with hash %x, want %d with %x", n, got, count, want)
 	}
-	again.Apply(command(6, 2, 1, reserve(5)))
+	again.Apply(commandLog(6, 2, 1, reserveCommand(5)))
 	if _, n := again.hash(); n != count+1 {
 		t.Errorf("%d commands applied after a new entry, want %d", n, count+1)
 	}
-	again.healthy(t)
+	again.requireHealthy(t)
 }
 
-func TestFSMStopsAtAnErrorForGood(t *testing.T) {
-	damaged := command(2, 1, 1, reserve(1))
+func TestFSMStopsPermanentlyAfterAnError(t *testing.T) {
+	damaged := commandLog(2, 1, 1, reserveCommand(1))
 	damaged.Data[len(damaged.Data)-1] ^= 1
-	newer := command(2, 1, 1, reserve(1))
-	newer.Data = resealed(newer.Data, func(b []byte) { b[1]++ })
+	newer := commandLog(2, 1, 1, reserveCommand(1))
+	newer.Data = resealEntry(newer.Data, func(b []byte) { b[1]++ })
 	audit := (&allocator.Audit{Applied: 1, Hash: 42}).AppendTo(nil)
 	for name, test := range map[string]struct {
 		log  *raft.Log
@@ -117,16 +117,16 @@ func TestFSMStopsAtAnErrorForGood(t *testing.T) {
 	}{
 		"a damaged entry":         {damaged, ErrEntryDamaged},
 		"a newer format":          {newer, format.ErrUnknown},
-		"an unknown command":      {command(2, 1, 1, []byte{0xff}), allocator.ErrCommand},
-		"an entry of an old term": {command(2, 0, 1, reserve(1)), errLogDiverged},
-		"a diverged log":          {command(1, 2, 1, reserve(1)), errLogDiverged},
-		"a state hash mismatch":   {command(2, 1, 1, audit), ledger.ErrAudit},
+		"an unknown command":      {commandLog(2, 1, 1, []byte{0xff}), allocator.ErrCommand},
+		"an entry of an old term": {commandLog(2, 0, 1, reserveCommand(1)), errLogDiverged},
+		"a diverged log":          {commandLog(1, 2, 1, reserveCommand(1)), errLogDiverged},
+		"a state hash mismatch":   {commandLog(2, 1, 1, audit), ledger.ErrAudit},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := newMachine(t, nil)
+			m := newTestFSM(t, nil)
 			m.awaitedEntries.Add(1)
-			m.Apply(command(1, 1, 1, putSKU()))
-			responses := m.ApplyBatch([]*raft.Log{test.log, command(3, 2, 1, reserve(2))})
+			m.Apply(commandLog(1, 1, 1, putSKUCommand()))
+			responses := m.ApplyBatch([]*raft.Log{test.log, commandLog(3, 2, 1, reserveCommand(2))})
 			if len(responses) != 2 || responses[0] != nil || responses[1] != nil {
 				t.Errorf("responses are %v, want two nil responses", responses)
 			}
@@ -134,16 +134,16 @@ func TestFSMStopsAtAnErrorForGood(t *testing.T) {
 				!strings.Contains(failed[0].Error(), "log entry") {
 				t.Fatalf("reported %v, want %v", failed, test.want)
 			}
-			mustHaveStopped(t, m)
+			checkStopped(t, m)
 		})
 	}
 }
 
 // checkStopped checks that a failed FSM applies no entries, and neither takes nor restores snapshots.
-func mustHaveStopped(t *testing.T, m *machine) {
+func checkStopped(t *testing.T, m *testFSM) {
 	t.Helper()
 	hash, count := m.hash()
-	if got := m.Apply(command(4, 2, 1, reserve(3))); got != nil {
+	if got := m.Apply(commandLog(4, 2, 1, reserveCommand(3))); got != nil {
 		t.Errorf("a failed FSM responded with %v, want nil", got)
 	}
 	if h, n := m.hash(); h != hash || n != count {
@@ -152,7 +152,7 @@ func mustHaveStopped(t *testing.T, m *machine) {
 	if _, err := m.Snapshot(); !errors.Is(err, ErrFailed) {
 		t.Errorf("Snapshot of a failed FSM returned %v, want ErrFSMFailed", err)
 	}
-	good := snapshotOf(t, sold(t, 1))
+	good := snapshotOf(t, fsmWithReservations(t, 1))
 	if err := m.Restore(io.NopCloser(bytes.NewReader(good))); !errors.Is(err, ErrFailed) {
 		t.Errorf("Restore of a failed FSM returned %v, want ErrFSMFailed", err)
 	}
@@ -161,8 +161,8 @@ func mustHaveStopped(t *testing.T, m *machine) {
 	}
 }
 
-func TestFSMRefusesSnapshotsOfOthers(t *testing.T) {
-	snapshot := snapshotOf(t, sold(t, 1))
+func TestFSMRejectsForeignSnapshots(t *testing.T) {
+	snapshot := snapshotOf(t, fsmWithReservations(t, 1))
 	for name, change := range map[string]func(*FSMConfig){
 		"another cluster":   func(c *FSMConfig) { c.ClusterID = "elsewhere" },
 		"another shard":     func(c *FSMConfig) { c.Allocator = ledger.Config{Shard: 1, Shards: 2} },
@@ -171,7 +171,7 @@ func TestFSMRefusesSnapshotsOfOthers(t *testing.T) {
 		"another expiry":    func(c *FSMConfig) { c.Allocator.ExpiryPerStamp = 1 },
 		"none of the above": nil,
 	} {
-		m := newMachine(t, change)
+		m := newTestFSM(t, change)
 		err := m.Restore(io.NopCloser(bytes.NewReader(snapshot)))
 		if change == nil {
 			if err != nil {
@@ -189,7 +189,7 @@ func TestFSMRefusesSnapshotsOfOthers(t *testing.T) {
 }
 
 func TestFSMKeepsItsStateWhenARestoreFails(t *testing.T) {
-	m := sold(t, 2)
+	m := fsmWithReservations(t, 2)
 	hash, count := m.hash()
 	snapshot := snapshotOf(t, m)
 	snapshot[len(snapshot)/2] ^= 1
@@ -199,14 +199,14 @@ func TestFSMKeepsItsStateWhenARestoreFails(t *testing.T) {
 	if h, n := m.hash(); h != hash || n != count || m.Progress().Index != 3 {
 		t.Error("a failed Restore changed the state")
 	}
-	m.Apply(command(4, 2, 1, reserve(9)))
-	m.healthy(t)
+	m.Apply(commandLog(4, 2, 1, reserveCommand(9)))
+	m.requireHealthy(t)
 }
 
-func TestFSMSnapshotGoesBackInTime(t *testing.T) {
-	m := sold(t, 2)
+func TestFSMRestoresAnOlderSnapshot(t *testing.T) {
+	m := fsmWithReservations(t, 2)
 	snapshot := snapshotOf(t, m)
-	later := command(4, 3, millis(testEpoch)+5000, reserve(7))
+	later := commandLog(4, 3, millis(testEpoch)+5000, reserveCommand(7))
 	m.Apply(later)
 	want, _ := m.hash()
 	// Raft may install an older snapshot, and then the entries after it again.
@@ -220,16 +220,16 @@ func TestFSMSnapshotGoesBackInTime(t *testing.T) {
 	if got, _ := m.hash(); got != want {
 		t.Errorf("hash is %x, want %x", got, want)
 	}
-	m.healthy(t)
+	m.requireHealthy(t)
 }
 
-func TestFSMPersistCancelsWhatItCannotWrite(t *testing.T) {
+func TestFSMPersistCancelsOnWriteError(t *testing.T) {
 	full := errors.New("no space left on device")
 	for name, sink := range map[string]*memorySink{
-		"write": {fail: full},
+		"write": {failWrite: full},
 		"close": {failClose: full},
 	} {
-		s, err := sold(t, 1).Snapshot()
+		s, err := fsmWithReservations(t, 1).Snapshot()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -245,15 +245,15 @@ func TestFSMPersistCancelsWhatItCannotWrite(t *testing.T) {
 
 // TestFSMSnapshotExcludesLaterEntries checks that a snapshot contains the state from the time when it was taken,
 // however late it is written.
-func TestFSMSnapshotDoesNotSeeWhatComesLater(t *testing.T) {
-	m := sold(t, 100)
+func TestFSMSnapshotExcludesLaterEntries(t *testing.T) {
+	m := fsmWithReservations(t, 100)
 	want, _ := m.hash()
 	s, err := m.Snapshot()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range 100 {
-		m.Apply(command(uint64(200+i), 2, millis(testEpoch)+allocator.Millis(i), reserve(1000+i)))
+		m.Apply(commandLog(uint64(200+i), 2, millis(testEpoch)+allocator.Millis(i), reserveCommand(1000+i)))
 	}
 	sink := &memorySink{}
 	if err := s.Persist(sink); err != nil {
@@ -271,14 +271,14 @@ func TestFSMSnapshotDoesNotSeeWhatComesLater(t *testing.T) {
 // TestFSMObservesStamps checks that an applied stamp raises log time but does not rule out a cold start. A stamp is
 // no evidence of a live leader, because an entry may be applied long after it was proposed.
 func TestFSMObservesStamps(t *testing.T) {
-	m := newMachine(t, nil)
+	m := newTestFSM(t, nil)
 	stamp := millis(testEpoch)
-	m.Apply(command(1, 1, stamp, putSKU()))
-	m.Apply(command(2, 2, stamp+60_000))
+	m.Apply(commandLog(1, 1, stamp, putSKUCommand()))
+	m.Apply(commandLog(2, 2, stamp+60_000))
 	if now, warm := m.clock.Reading(); now < stamp+60_000 || warm {
 		t.Errorf("after entries: reading %d, warm %v, want at least the last stamp and not warm", now, warm)
 	}
-	restored := newMachine(t, nil)
+	restored := newTestFSM(t, nil)
 	if err := restored.Restore(io.NopCloser(bytes.NewReader(snapshotOf(t, m)))); err != nil {
 		t.Fatal(err)
 	}
@@ -287,8 +287,8 @@ func TestFSMObservesStamps(t *testing.T) {
 	}
 }
 
-func TestFSMReadersRunBesideApply(t *testing.T) {
-	m := sold(t, 0)
+func TestFSMReadsConcurrentlyWithApply(t *testing.T) {
+	m := fsmWithReservations(t, 0)
 	stop := make(chan struct{})
 	var readers sync.WaitGroup
 	for range 4 {
@@ -311,32 +311,32 @@ func TestFSMReadersRunBesideApply(t *testing.T) {
 		})
 	}
 	for i := range 500 {
-		m.Apply(command(uint64(i)+2, 2, millis(testEpoch)+allocator.Millis(i), reserve(i), reserve(i)))
+		m.Apply(commandLog(uint64(i)+2, 2, millis(testEpoch)+allocator.Millis(i), reserveCommand(i), reserveCommand(i)))
 	}
 	close(stop)
 	readers.Wait()
-	m.healthy(t)
-	m.invariants(t)
+	m.requireHealthy(t)
+	m.checkInvariants(t)
 }
 
 // TestFSMReplay checks that the same entries produce the same state, regardless of batching and of restarts from
 // snapshots.
 func TestFSMReplay(t *testing.T) {
-	logs := history(1500)
-	straight := newMachine(t, nil)
+	logs := randomLog(1500)
+	straight := newTestFSM(t, nil)
 	straight.ApplyBatch(logs)
-	straight.healthy(t)
-	straight.invariants(t)
+	straight.requireHealthy(t)
+	straight.checkInvariants(t)
 	want, count := straight.hash()
 	for seed := range uint64(5) {
 		random := rand.New(rand.NewPCG(seed, 1))
-		m := newMachine(t, nil)
+		m := newTestFSM(t, nil)
 		for rest := logs; len(rest) > 0; {
 			n := min(1+random.IntN(60), len(rest))
 			m.ApplyBatch(rest[:n])
 			rest = rest[n:]
 			if random.IntN(6) == 0 {
-				next := newMachine(t, nil)
+				next := newTestFSM(t, nil)
 				if err := next.Restore(io.NopCloser(bytes.NewReader(snapshotOf(t, m)))); err != nil {
 					t.Fatal(err)
 				}
@@ -346,8 +346,8 @@ func TestFSMReplay(t *testing.T) {
 				}
 			}
 		}
-		m.healthy(t)
-		m.invariants(t)
+		m.requireHealthy(t)
+		m.checkInvariants(t)
 		if got, n := m.hash(); got != want || n != count {
 			t.Fatalf("seed %d: %d commands with hash %x, want %d with %x", seed, n, got, count, want)
 		}
@@ -355,23 +355,23 @@ func TestFSMReplay(t *testing.T) {
 }
 
 // randomLog returns a log of n entries with reservations that expire, retries and configuration changes.
-func history(n int) []*raft.Log {
+func randomLog(n int) []*raft.Log {
 	random := rand.New(rand.NewPCG(3, 4))
 	stamp, term := millis(testEpoch), uint64(1)
-	logs := []*raft.Log{command(1, term, stamp, putSKU())}
+	logs := []*raft.Log{commandLog(1, term, stamp, putSKUCommand())}
 	for i := 2; i <= n; i++ {
 		stamp += allocator.Millis(random.IntN(300))
 		if random.IntN(100) == 0 {
 			term++
-			logs = append(logs, configuration(uint64(i), term))
+			logs = append(logs, configurationLog(uint64(i), term))
 			continue
 		}
 		var commands [][]byte
 		for range random.IntN(8) {
 			k := random.IntN(4000) // The small range makes some keys repeat.
-			commands = append(commands, reserveFor(k, allocator.Millis(1000+k)))
+			commands = append(commands, reserveCommandWithTTL(k, allocator.Millis(1000+k)))
 		}
-		logs = append(logs, command(uint64(i), term, stamp, commands...))
+		logs = append(logs, commandLog(uint64(i), term, stamp, commands...))
 	}
 	return logs
 }

@@ -25,19 +25,19 @@ const (
 var testConfig = ledger.Config{Shard: 0, Shards: 1}
 
 // testReturnWindow is the return window of the proposers in tests.
-const testReturns allocator.Millis = 3_600_000
+const testReturnWindow allocator.Millis = 3_600_000
 
 // newestFormat is the FSMConfig.Format function of most tests.
 func newestFormat() format.Version { return format.Newest }
 
 // testKey returns the idempotency key with the number n.
-func key(n int) (k allocator.Key) {
+func testKey(n int) (k allocator.Key) {
 	binary.LittleEndian.PutUint64(k[:], uint64(n)+1)
 	return k
 }
 
 // putSKUCommand returns an encoded command that creates testSKU.
-func putSKU() []byte {
+func putSKUCommand() []byte {
 	return (&allocator.PutSKU{
 		Key: allocator.Key{15: 1}, Body: 1, SKU: testSKU, HasOnHand: true, OnHand: testStock,
 		Policy: allocator.Policy{DefaultTTL: allocator.DefaultTTL, MaxTTL: allocator.MaxTTL},
@@ -45,12 +45,12 @@ func putSKU() []byte {
 }
 
 // reserveCommand returns an encoded command that reserves one unit of testSKU with the key number n.
-func reserve(n int) []byte { return reserveFor(n, allocator.DefaultTTL) }
+func reserveCommand(n int) []byte { return reserveCommandWithTTL(n, allocator.DefaultTTL) }
 
 // reserveCommandWithTTL is reserveCommand with the given TTL.
-func reserveFor(n int, ttl allocator.Millis) []byte {
+func reserveCommandWithTTL(n int, ttl allocator.Millis) []byte {
 	return (&allocator.Reserve{
-		Key: key(n), Body: 1, TTL: ttl,
+		Key: testKey(n), Body: 1, TTL: ttl,
 		Lines: []allocator.Line{{SKU: testSKU, Quantity: 1}},
 	}).AppendTo(nil)
 }
@@ -65,7 +65,7 @@ func decodeResult(t *testing.T, b []byte) (r allocator.Result) {
 }
 
 // testFSM is an FSM under test that records the calls of its callbacks.
-type machine struct {
+type testFSM struct {
 	*FSM
 	clock    *LogClock
 	registry *prometheus.Registry
@@ -76,9 +76,9 @@ type machine struct {
 }
 
 // newTestFSM returns an FSM for testConfig. If change is not nil, it can modify the configuration.
-func newMachine(t *testing.T, change func(*FSMConfig)) *machine {
+func newTestFSM(t *testing.T, change func(*FSMConfig)) *testFSM {
 	t.Helper()
-	m := &machine{registry: prometheus.NewRegistry()}
+	m := &testFSM{registry: prometheus.NewRegistry()}
 	cfg := FSMConfig{
 		ClusterID: testCluster,
 		Allocator: testConfig,
@@ -109,14 +109,14 @@ func newMachine(t *testing.T, change func(*FSMConfig)) *machine {
 }
 
 // failures returns the errors that Fatal was called with.
-func (m *machine) failures() []error {
+func (m *testFSM) failures() []error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return append([]error(nil), m.fatals...)
 }
 
 // requireHealthy fails the test if the FSM has failed.
-func (m *machine) healthy(t *testing.T) {
+func (m *testFSM) requireHealthy(t *testing.T) {
 	t.Helper()
 	if failed := m.failures(); len(failed) > 0 {
 		t.Fatalf("the state machine failed: %v", failed)
@@ -124,13 +124,13 @@ func (m *machine) healthy(t *testing.T) {
 }
 
 // hash returns the state hash and the number of applied commands.
-func (m *machine) hash() (hash, applied uint64) {
+func (m *testFSM) hash() (hash, applied uint64) {
 	m.Read(func(s *ledger.State) { hash, applied = s.Hash(), s.Applied() })
 	return hash, applied
 }
 
 // checkInvariants fails the test if the state violates an invariant.
-func (m *machine) invariants(t *testing.T) {
+func (m *testFSM) checkInvariants(t *testing.T) {
 	t.Helper()
 	m.Read(func(s *ledger.State) {
 		if err := s.CheckInvariants(); err != nil {
@@ -140,12 +140,12 @@ func (m *machine) invariants(t *testing.T) {
 }
 
 // commandLog returns a Raft log entry with the given commands.
-func command(index, term uint64, stamp allocator.Millis, commands ...[]byte) *raft.Log {
-	return &raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: encode(stamp, commands...)}
+func commandLog(index, term uint64, stamp allocator.Millis, commands ...[]byte) *raft.Log {
+	return &raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: encodeEntry(stamp, commands...)}
 }
 
 // configurationLog returns a Raft log entry that changes the group's membership.
-func configuration(index, term uint64) *raft.Log {
+func configurationLog(index, term uint64) *raft.Log {
 	return &raft.Log{Index: index, Term: term, Type: raft.LogConfiguration, Data: []byte("not for the state machine")}
 }
 
@@ -154,14 +154,14 @@ type fakeRaft struct {
 	fsm  *FSM
 	term uint64
 
-	mu      sync.Mutex
-	index   uint64
-	refuse  error         // If it is not nil, the future from Apply fails with it immediately.
-	auto    bool          // Apply commits each entry immediately.
-	block   chan struct{} // If it is not nil, Apply waits until it is closed.
-	waiting []*fakeFuture
-	came    chan struct{} // Receives a value when an entry starts to wait, unless it is full.
-	entries [][]byte      // All entries that Apply accepted.
+	mu           sync.Mutex
+	index        uint64
+	rejectWith   error         // If it is not nil, the future from Apply fails with it immediately.
+	autoCommit   bool          // Apply commits each entry immediately.
+	block        chan struct{} // If it is not nil, Apply waits until it is closed.
+	waiting      []*fakeFuture
+	entryArrived chan struct{} // Receives a value when an entry starts to wait, unless it is full.
+	entries      [][]byte      // All entries that Apply accepted.
 }
 
 // fakeFuture is the future of an entry in a fakeRaft.
@@ -182,7 +182,7 @@ func (f *fakeFuture) Response() any { return f.response }
 func (f *fakeFuture) Index() uint64 { return f.index }
 
 // complete finishes the future with err, which may be nil.
-func (f *fakeFuture) end(err error) {
+func (f *fakeFuture) complete(err error) {
 	f.err = err
 	close(f.done)
 }
@@ -191,22 +191,22 @@ func (f *fakeFuture) end(err error) {
 func (r *fakeRaft) Apply(data []byte, timeout time.Duration) raft.ApplyFuture {
 	f := &fakeFuture{data: data, done: make(chan struct{})}
 	if !r.enqueue(timeout) {
-		f.end(raft.ErrEnqueueTimeout)
+		f.complete(raft.ErrEnqueueTimeout)
 		return f
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.refuse != nil {
-		f.end(r.refuse)
+	if r.rejectWith != nil {
+		f.complete(r.rejectWith)
 		return f
 	}
 	r.entries = append(r.entries, data)
 	r.waiting = append(r.waiting, f)
 	select {
-	case r.came <- struct{}{}:
+	case r.entryArrived <- struct{}{}:
 	default:
 	}
-	if r.auto {
+	if r.autoCommit {
 		r.commitLocked(len(r.waiting))
 	}
 	return f
@@ -252,17 +252,17 @@ func (r *fakeRaft) commitLocked(n int) {
 	responses := r.fsm.ApplyBatch(logs)
 	for i, f := range r.waiting[:n] {
 		f.response = responses[i]
-		f.end(nil)
+		f.complete(nil)
 	}
 	r.waiting = r.waiting[n:]
 }
 
 // failEntries fails the first n waiting entries with err.
-func (r *fakeRaft) lose(n int, err error) {
+func (r *fakeRaft) failEntries(n int, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, f := range r.waiting[:n] {
-		f.end(err)
+		f.complete(err)
 	}
 	r.waiting = r.waiting[n:]
 }
@@ -275,7 +275,7 @@ func (r *fakeRaft) inFlight() int {
 }
 
 // commandCounts returns the number of commands in each accepted entry.
-func (r *fakeRaft) commands(t *testing.T) (counts []int) {
+func (r *fakeRaft) commandCounts(t *testing.T) (counts []int) {
 	t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()

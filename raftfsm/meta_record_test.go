@@ -11,7 +11,7 @@ import (
 )
 
 // changeMetaRecord applies an entry that replaces the meta record, and returns the current record.
-func changeRecord(t *testing.T, m *machine, index uint64, r Record) Record {
+func changeMetaRecord(t *testing.T, m *testFSM, index uint64, r Record) Record {
 	t.Helper()
 	now, ok := m.Apply(&raft.Log{Index: index, Term: 2, Data: r.encode(format.Newest)}).(Record)
 	if !ok {
@@ -22,10 +22,10 @@ func changeRecord(t *testing.T, m *machine, index uint64, r Record) Record {
 
 // TestMetaRecord checks that only the first of two changes to one revision takes effect, and that a duplicate has
 // no effect. Snapshots must include the record, and OnMetaRecord must report the changes.
-func TestRecord(t *testing.T) {
-	m := sold(t, 3)
-	var told []Record
-	m.FSM.cfg.OnRecord = func(r Record) { told = append(told, r) }
+func TestMetaRecord(t *testing.T) {
+	m := fsmWithReservations(t, 3)
+	var reported []Record
+	m.FSM.cfg.OnRecord = func(r Record) { reported = append(reported, r) }
 	first, second := Record{1, "a"}, Record{2, "a, b"}
 	index := m.Progress().Index
 	for i, step := range []struct{ change, want Record }{
@@ -35,11 +35,11 @@ func TestRecord(t *testing.T) {
 		{second, second},
 		{second, second},
 	} {
-		if got := changeRecord(t, m, index+1+uint64(i), step.change); got != step.want {
+		if got := changeMetaRecord(t, m, index+1+uint64(i), step.change); got != step.want {
 			t.Errorf("step %d: the record is %v, want %v", i, got, step.want)
 		}
 	}
-	if last := told[len(told)-1]; last != second || m.Record() != second {
+	if last := reported[len(reported)-1]; last != second || m.Record() != second {
 		t.Errorf("the callback got %v and the FSM has %v, want %v for both", last, m.Record(), second)
 	}
 	snapshot := snapshotOf(t, m)
@@ -50,12 +50,12 @@ func TestRecord(t *testing.T) {
 	for i := range snapshot {
 		bad := bytes.Clone(snapshot)
 		bad[i] ^= 0xff
-		mustBeDamaged(t, bad, "byte %d inverted", i)
+		requireDamaged(t, bad, "byte %d inverted", i)
 	}
-	m.healthy(t)
+	m.requireHealthy(t)
 }
 
-func TestRecordDamageIsDetected(t *testing.T) {
+func TestMetaRecordDamageIsDetected(t *testing.T) {
 	good := Record{1, "content"}.encode(format.Newest)
 	for i := range good[1:] {
 		bad := bytes.Clone(good)

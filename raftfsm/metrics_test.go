@@ -44,12 +44,12 @@ func TestMetricsAreWellFormed(t *testing.T) {
 }
 
 func TestMetricsCountProposals(t *testing.T) {
-	inRig(t, nil, func(r *rig) {
-		before := r.counted()["applied"]
-		r.submitAll(0, 5)
+	withProposer(t, nil, func(r *proposerHarness) {
+		before := r.proposalCounts()["applied"]
+		r.submitReserves(0, 5)
 		r.commitAll()
 		r.submit([]byte{0xff}, 0)
-		got := r.counted()
+		got := r.proposalCounts()
 		if got["applied"]-before != 5 || got["not-applied"] != 1 {
 			t.Errorf("the proposal counters are %v, want 5 more applied and 1 not-applied", got)
 		}
@@ -57,7 +57,7 @@ func TestMetricsCountProposals(t *testing.T) {
 }
 
 // proposalCounts returns the value of the proposal counter for each outcome.
-func (r *rig) counted() map[string]float64 {
+func (r *proposerHarness) proposalCounts() map[string]float64 {
 	synctest.Wait()
 	families, err := r.machine.registry.Gather()
 	if err != nil {

@@ -68,10 +68,10 @@ func TestClassifyCallsFewErrorsNotApplied(t *testing.T) {
 // upgrade cannot add one unnoticed.
 func TestClassifyKnowsEveryErrorOfRaft(t *testing.T) {
 	known := map[string]bool{}
-	for _, name := range exportedErrors(t, ".", "outcome.go", usedErrors) {
+	for _, name := range collectErrorNames(t, ".", "outcome.go", classifiedErrors) {
 		known[name] = true
 	}
-	declared := exportedErrors(t, moduleDir(t, "github.com/hashicorp/raft"), "*.go", declaredErrors)
+	declared := collectErrorNames(t, moduleDir(t, "github.com/hashicorp/raft"), "*.go", declaredErrors)
 	if len(declared) < 10 {
 		t.Fatalf("found only %d errors in Raft's source: %v", len(declared), declared)
 	}
@@ -92,7 +92,7 @@ func moduleDir(t *testing.T, module string) string {
 }
 
 // collectErrorNames parses the matching non-test files in dir, and returns the names that collect finds in them.
-func exportedErrors(t *testing.T, dir, pattern string, collect func(*ast.File) []string) (names []string) {
+func collectErrorNames(t *testing.T, dir, pattern string, collect func(*ast.File) []string) (names []string) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, pattern))
 	if err != nil || len(files) == 0 {
@@ -130,7 +130,7 @@ func declaredErrors(file *ast.File) (names []string) {
 }
 
 // classifiedErrors returns the names of the Raft errors in the variable errorClasses.
-func usedErrors(file *ast.File) (names []string) {
+func classifiedErrors(file *ast.File) (names []string) {
 	ast.Inspect(file, func(n ast.Node) bool {
 		if spec, ok := n.(*ast.ValueSpec); ok {
 			return spec.Names[0].Name == "errorClasses"

@@ -16,59 +16,59 @@ import (
 // The simulated disk takes a fixed time per entry for the fsync, plus a time per command. With entries of 64
 // commands, it commits about 1,880 commands per second.
 const (
-	slowSync    = 2 * time.Millisecond
-	slowCommand = 500 * time.Microsecond
-	slowBatch   = 64
-	slowBest    = slowBatch * int(time.Second) / int(slowSync+slowBatch*slowCommand)
+	slowDiskFsync      = 2 * time.Millisecond
+	slowDiskPerCommand = 500 * time.Microsecond
+	slowDiskBatchSize  = 64
+	slowDiskMaxRate    = slowDiskBatchSize * int(time.Second) / int(slowDiskFsync+slowDiskBatchSize*slowDiskPerCommand)
 )
 
 // loadGenerator sends requests in an open loop, typically faster than the disk can commit them, and records the
 // outcome of each request.
-type crowd struct {
-	r        *rig
+type loadGenerator struct {
+	r        *proposerHarness
 	deadline time.Duration
-	n        int
+	sent     int
 	began    time.Time
 
-	mu      sync.Mutex
-	served  map[string][]time.Duration // The latencies of successful requests, by client.
-	ends    []time.Time                // The completion times of successful requests.
-	refused map[string]int             // The requests that were rejected as overloaded, by client.
-	lost    map[string]int             // The requests with any other outcome, by client.
-	slowest time.Duration              // The highest latency of a rejection.
+	mu               sync.Mutex
+	served           map[string][]time.Duration // The latencies of successful requests, by client.
+	servedAt         []time.Time                // The completion times of successful requests.
+	rejected         map[string]int             // The requests that were rejected as overloaded, by client.
+	failed           map[string]int             // The requests with any other outcome, by client.
+	slowestRejection time.Duration              // The highest latency of a rejection.
 }
 
 // withSlowDisk runs a test against a leader with a slow disk.
-func inCrowd(t *testing.T, deadline time.Duration, test func(c *crowd)) {
+func withSlowDisk(t *testing.T, deadline time.Duration, test func(c *loadGenerator)) {
 	t.Helper()
-	inRig(t, func(l *Limits) { l.MaxBatchCommands = slowBatch }, func(r *rig) {
-		came := make(chan struct{}, 1)
-		r.raft.set(func(f *fakeRaft) { f.came = came })
-		go r.raft.serve(came)
-		test(&crowd{
+	withProposer(t, func(l *Limits) { l.MaxBatchCommands = slowDiskBatchSize }, func(r *proposerHarness) {
+		arrived := make(chan struct{}, 1)
+		r.raft.set(func(f *fakeRaft) { f.entryArrived = arrived })
+		go r.raft.commitSlowly(arrived)
+		test(&loadGenerator{
 			r:        r,
 			deadline: deadline,
 			served:   make(map[string][]time.Duration),
-			refused:  make(map[string]int),
-			lost:     make(map[string]int),
+			rejected: make(map[string]int),
+			failed:   make(map[string]int),
 		})
-		r.raft.set(func(f *fakeRaft) { f.came = nil })
-		close(came)
+		r.raft.set(func(f *fakeRaft) { f.entryArrived = nil })
+		close(arrived)
 	})
 }
 
 // commitSlowly commits the waiting entries one at a time, with the delay of the simulated disk.
-func (r *fakeRaft) serve(came chan struct{}) {
-	for range came {
-		for commands := r.firstWaiting(); commands >= 0; commands = r.firstWaiting() {
-			time.Sleep(slowSync + time.Duration(commands)*slowCommand)
+func (r *fakeRaft) commitSlowly(arrived chan struct{}) {
+	for range arrived {
+		for commands := r.nextEntrySize(); commands >= 0; commands = r.nextEntrySize() {
+			time.Sleep(slowDiskFsync + time.Duration(commands)*slowDiskPerCommand)
 			r.commit(1)
 		}
 	}
 }
 
 // nextEntrySize returns the number of commands in the first waiting entry, or -1 if no entry is waiting.
-func (r *fakeRaft) firstWaiting() int {
+func (r *fakeRaft) nextEntrySize() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.waiting) == 0 {
@@ -83,21 +83,21 @@ func (r *fakeRaft) firstWaiting() int {
 
 // offer sends rate requests per second for the given duration. The function newRequest returns the client name and
 // the command for each request.
-func (c *crowd) offer(rate int, lasts time.Duration, who func(n int) (name string, command []byte)) {
+func (c *loadGenerator) offer(rate int, duration time.Duration, newRequest func(n int) (name string, command []byte)) {
 	const step = time.Millisecond
 	c.began = time.Now()
 	owed := 0
-	for range lasts / step {
+	for range duration / step {
 		for owed += rate; owed >= 1000; owed -= 1000 {
-			c.n++
-			c.ask(who(c.n))
+			c.sent++
+			c.submit(newRequest(c.sent))
 		}
 		time.Sleep(step)
 	}
 }
 
 // submit sends one request and records its outcome.
-func (c *crowd) ask(name string, command []byte) {
+func (c *loadGenerator) submit(name string, command []byte) {
 	began := time.Now()
 	c.r.Submit(&Item{Command: command, Deadline: began.Add(c.deadline), Done: func(done Completion) {
 		c.mu.Lock()
@@ -106,26 +106,26 @@ func (c *crowd) ask(name string, command []byte) {
 		switch {
 		case done.Outcome == outcome.Applied:
 			c.served[name] = append(c.served[name], took)
-			c.ends = append(c.ends, time.Now())
+			c.servedAt = append(c.servedAt, time.Now())
 		case done.Outcome == outcome.NotApplied && done.Reason == outcome.Overloaded:
-			c.refused[name]++
-			c.slowest = max(c.slowest, took)
+			c.rejected[name]++
+			c.slowestRejection = max(c.slowestRejection, took)
 		default:
-			c.lost[name]++
+			c.failed[name]++
 		}
 	}})
 }
 
 // awaitAll waits until all requests are completed.
-func (c *crowd) settle() {
+func (c *loadGenerator) awaitAll() {
 	time.Sleep(c.deadline + time.Second)
 	synctest.Wait()
 }
 
 // goodput returns the number of successful requests in each second of the load.
-func (c *crowd) goodput(lasts time.Duration) []int {
-	served := make([]int, lasts/time.Second)
-	for _, at := range c.ends {
+func (c *loadGenerator) goodput(duration time.Duration) []int {
+	served := make([]int, duration/time.Second)
+	for _, at := range c.servedAt {
 		if second := int(at.Sub(c.began) / time.Second); second < len(served) {
 			served[second]++
 		}
@@ -140,8 +140,8 @@ func percentile(took []time.Duration, p int) time.Duration {
 
 // reserveCommandForSKU returns an encoded command that reserves one unit of a SKU with the key number n. The SKU
 // need not exist, because a rejection takes space in an entry too.
-func reserveOf(n int, sku allocator.SKU) []byte {
-	return (&allocator.Reserve{Key: key(n), Body: 1, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}).AppendTo(nil)
+func reserveCommandForSKU(n int, sku allocator.SKU) []byte {
+	return (&allocator.Reserve{Key: testKey(n), Body: 1, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}).AppendTo(nil)
 }
 
 // TestTenTimesTheLoad sends ten times what the disk can handle for eight seconds. Throughput must stay at its
@@ -150,32 +150,32 @@ func reserveOf(n int, sku allocator.SKU) []byte {
 func TestTenTimesTheLoad(t *testing.T) {
 	for _, deadline := range []time.Duration{200 * time.Millisecond, 2 * time.Second} {
 		t.Run(fmt.Sprint(deadline), func(t *testing.T) {
-			inCrowd(t, deadline, func(c *crowd) {
-				const lasts = 8 * time.Second
-				c.offer(10*slowBest, lasts, func(n int) (string, []byte) { return "", reserve(n) })
-				c.settle()
-				goodput := c.goodput(lasts)
+			withSlowDisk(t, deadline, func(c *loadGenerator) {
+				const duration = 8 * time.Second
+				c.offer(10*slowDiskMaxRate, duration, func(n int) (string, []byte) { return "", reserveCommand(n) })
+				c.awaitAll()
+				goodput := c.goodput(duration)
 				for second, n := range goodput { // The first second is needed to estimate the throughput.
-					if second > 0 && n*100 < 90*slowBest {
-						t.Errorf("%d requests were served in second %d, want at least 90%% of %d", n, second, slowBest)
+					if second > 0 && n*100 < 90*slowDiskMaxRate {
+						t.Errorf("%d requests were served in second %d, want at least 90%% of %d", n, second, slowDiskMaxRate)
 					}
 				}
 				if p99 := percentile(c.served[""], 99); p99 > deadline {
 					t.Errorf("the p99 latency of successful requests is %v, want at most %v", p99, deadline)
 				}
-				if c.lost[""] > c.n/100 || c.refused[""] < c.n*8/10 || c.slowest > 0 {
+				if c.failed[""] > c.sent/100 || c.rejected[""] < c.sent*8/10 || c.slowestRejection > 0 {
 					t.Errorf("of %d requests, %d were rejected after up to %v and %d timed out, "+
-						"want at least 80%% rejected immediately and at most 1%% timed out", c.n, c.refused[""], c.slowest, c.lost[""])
+						"want at least 80%% rejected immediately and at most 1%% timed out", c.sent, c.rejected[""], c.slowestRejection, c.failed[""])
 				}
 				before := len(c.served[""])
-				c.offer(slowBest/10, time.Second, func(n int) (string, []byte) { return "after", reserve(n) })
-				c.settle()
-				if after := percentile(c.served["after"], 99); c.refused["after"]+c.lost["after"] > 0 || after > 20*time.Millisecond {
+				c.offer(slowDiskMaxRate/10, time.Second, func(n int) (string, []byte) { return "after", reserveCommand(n) })
+				c.awaitAll()
+				if after := percentile(c.served["after"], 99); c.rejected["after"]+c.failed["after"] > 0 || after > 20*time.Millisecond {
 					t.Errorf("after the overload, p99 is %v with %d rejected and %d failed, want at most 20ms and none",
-						after, c.refused["after"], c.lost["after"])
+						after, c.rejected["after"], c.failed["after"])
 				}
 				t.Logf("%d offered, %d served (p50 %v, p99 %v), %d rejected, %d timed out",
-					c.n, before, percentile(c.served[""], 50), percentile(c.served[""], 99), c.refused[""], c.lost[""])
+					c.sent, before, percentile(c.served[""], 50), percentile(c.served[""], 99), c.rejected[""], c.failed[""])
 			})
 		})
 	}
@@ -183,48 +183,48 @@ func TestTenTimesTheLoad(t *testing.T) {
 
 // TestHotSKUDoesNotDelayOthers sends ten times the capacity to one SKU, and a few requests to forty other SKUs. The
 // other SKUs may be delayed only by the entries in flight.
-func TestCrowdDelaysNobodyElse(t *testing.T) {
-	inCrowd(t, 2*time.Second, func(c *crowd) {
+func TestHotSKUDoesNotDelayOthers(t *testing.T) {
+	withSlowDisk(t, 2*time.Second, func(c *loadGenerator) {
 		crowdFlow := flowOf(testSKU)
-		c.offer(10*slowBest, 10*time.Second, func(n int) (string, []byte) {
+		c.offer(10*slowDiskMaxRate, 10*time.Second, func(n int) (string, []byte) {
 			if n%100 != 0 {
-				return "crowd", reserve(n)
+				return "crowd", reserveCommand(n)
 			}
 			sku := allocator.SKU(fmt.Sprint("quiet-", n/100%40))
 			if flowOf(sku) == crowdFlow {
-				return "unlucky", reserveOf(n, sku) // About one SKU in a thousand shares the hot SKU's flow.
+				return "unlucky", reserveCommandForSKU(n, sku) // About one SKU in a thousand shares the hot SKU's flow.
 			}
-			return "quiet", reserveOf(n, sku)
+			return "quiet", reserveCommandForSKU(n, sku)
 		})
-		c.settle()
+		c.awaitAll()
 		// A request waits for two entries in flight, and for its own entry.
-		entry := slowSync + slowBatch*slowCommand
-		if p99 := percentile(c.served["quiet"], 99); p99 > 4*entry || c.refused["quiet"]+c.lost["quiet"] > 0 {
+		entry := slowDiskFsync + slowDiskBatchSize*slowDiskPerCommand
+		if p99 := percentile(c.served["quiet"], 99); p99 > 4*entry || c.rejected["quiet"]+c.failed["quiet"] > 0 {
 			t.Errorf("quiet SKUs have p99 %v with %d rejected and %d failed, want at most %v and none",
-				p99, c.refused["quiet"], c.lost["quiet"], 4*entry)
+				p99, c.rejected["quiet"], c.failed["quiet"], 4*entry)
 		}
-		if len(c.served["quiet"]) < 1000 || c.refused["crowd"] == 0 {
+		if len(c.served["quiet"]) < 1000 || c.rejected["crowd"] == 0 {
 			t.Errorf("%d requests for quiet SKUs were served and %d for the hot SKU were rejected, want at least 1000 and 1",
-				len(c.served["quiet"]), c.refused["crowd"])
+				len(c.served["quiet"]), c.rejected["crowd"])
 		}
 	})
 }
 
 // TestConfirmationsHavePriority sends confirmations at two thirds of the capacity during an overload. They must
 // neither be rejected nor wait behind reservations.
-func TestEndsGoFirst(t *testing.T) {
-	inCrowd(t, 2*time.Second, func(c *crowd) {
-		c.offer(10*slowBest, 5*time.Second, func(n int) (string, []byte) {
+func TestConfirmationsHavePriority(t *testing.T) {
+	withSlowDisk(t, 2*time.Second, func(c *loadGenerator) {
+		c.offer(10*slowDiskMaxRate, 5*time.Second, func(n int) (string, []byte) {
 			if n%15 != 0 {
-				return "crowd", reserve(n)
+				return "crowd", reserveCommand(n)
 			}
 			return "confirm", (&allocator.Confirm{ID: allocator.ReservationID{Seq: uint64(n)}}).AppendTo(nil)
 		})
-		c.settle()
-		entry := slowSync + slowBatch*slowCommand
-		if p99 := percentile(c.served["confirm"], 99); p99 > 4*entry || c.refused["confirm"]+c.lost["confirm"] > 0 {
+		c.awaitAll()
+		entry := slowDiskFsync + slowDiskBatchSize*slowDiskPerCommand
+		if p99 := percentile(c.served["confirm"], 99); p99 > 4*entry || c.rejected["confirm"]+c.failed["confirm"] > 0 {
 			t.Errorf("confirmations have p99 %v with %d rejected and %d failed, want at most %v and none",
-				p99, c.refused["confirm"], c.lost["confirm"], 4*entry)
+				p99, c.rejected["confirm"], c.failed["confirm"], 4*entry)
 		}
 	})
 }
@@ -232,41 +232,41 @@ func TestEndsGoFirst(t *testing.T) {
 // TestBurstIsAbsorbed checks that requests that can be served within MaxQueueWait are not rejected, even right
 // after an overload.
 func TestBurstIsAbsorbed(t *testing.T) {
-	inCrowd(t, 2*time.Second, func(c *crowd) {
-		c.offer(3*slowBest, time.Second, func(n int) (string, []byte) { return "crowd", reserve(n) })
-		c.settle()
-		c.offer(1000*slowBest/3, time.Millisecond, func(n int) (string, []byte) { return "burst", reserve(n) })
-		c.settle()
-		if got := len(c.served["burst"]); got != slowBest/3 {
-			t.Errorf("%d of a burst of %d were served and %d rejected, want all served", got, slowBest/3, c.refused["burst"])
+	withSlowDisk(t, 2*time.Second, func(c *loadGenerator) {
+		c.offer(3*slowDiskMaxRate, time.Second, func(n int) (string, []byte) { return "crowd", reserveCommand(n) })
+		c.awaitAll()
+		c.offer(1000*slowDiskMaxRate/3, time.Millisecond, func(n int) (string, []byte) { return "burst", reserveCommand(n) })
+		c.awaitAll()
+		if got := len(c.served["burst"]); got != slowDiskMaxRate/3 {
+			t.Errorf("%d of a burst of %d were served and %d rejected, want all served", got, slowDiskMaxRate/3, c.rejected["burst"])
 		}
 	})
 }
 
 // TestOneSlowWriteRejectsNothing checks that a few hundred requests that fit into the next entry are not rejected
 // after one slow entry.
-func TestHiccupRefusesNobody(t *testing.T) {
+func TestOneSlowWriteRejectsNothing(t *testing.T) {
 	const clients = 512
-	inRig(t, nil, func(r *rig) {
-		var all []*ticket
-		come := func() { all = append(all, r.submitAll(len(all), len(all)+clients/2)...) }
-		come()
+	withProposer(t, nil, func(r *proposerHarness) {
+		var all []*submission
+		submitWave := func() { all = append(all, r.submitReserves(len(all), len(all)+clients/2)...) }
+		submitWave()
 		for _, took := range []time.Duration{5 * time.Millisecond, 5 * time.Millisecond, 5 * time.Millisecond, 300 * time.Millisecond} {
-			come() // These items queue behind the entries in flight.
+			submitWave() // These items queue behind the entries in flight.
 			time.Sleep(took)
 			r.commit(1)
 		}
-		come()
-		come()
+		submitWave()
+		submitWave()
 		r.commitAll()
-		for _, tk := range all {
-			tk.got(outcome.Applied, outcome.None)
+		for _, sub := range all {
+			sub.expectOutcome(outcome.Applied, outcome.None)
 		}
 	})
 }
 
 // TestThroughputEstimator compares the estimate with known commit rates, and covers the cases without an estimate.
-func TestPace(t *testing.T) {
+func TestThroughputEstimator(t *testing.T) {
 	var p throughputEstimator
 	now := time.Now()
 	if p.estimateWait(100) != 0 {

@@ -16,13 +16,13 @@ import (
 	"stockade/raftfsm/outcome"
 )
 
-func TestProposerAnswersWithTheRightResults(t *testing.T) {
-	inRig(t, nil, func(r *rig) {
-		tickets := []*ticket{r.submit(reserve(1), 0), r.submit(reserve(2), 0), r.submit(reserve(1), 0)}
+func TestProposerMatchesResultsToItems(t *testing.T) {
+	withProposer(t, nil, func(r *proposerHarness) {
+		submissions := []*submission{r.submit(reserveCommand(1), 0), r.submit(reserveCommand(2), 0), r.submit(reserveCommand(1), 0)}
 		r.commitAll()
-		first := decodeResult(t, tickets[0].wait().Result)
-		second := decodeResult(t, tickets[1].wait().Result)
-		again := decodeResult(t, tickets[2].wait().Result)
+		first := decodeResult(t, submissions[0].wait().Result)
+		second := decodeResult(t, submissions[1].wait().Result)
+		again := decodeResult(t, submissions[2].wait().Result)
 		if first.Reservation.ID == second.Reservation.ID || again.Reservation.ID != first.Reservation.ID || !again.Replayed {
 			t.Errorf("got IDs %v, %v and %v (replayed %v), want two different IDs and a replay of the first",
 				first.Reservation.ID, second.Reservation.ID, again.Reservation.ID, again.Replayed)
@@ -33,25 +33,25 @@ func TestProposerAnswersWithTheRightResults(t *testing.T) {
 // TestProposerBatchesWithoutATimer checks that an idle proposer proposes immediately, and that items that arrive
 // during a commit go into the next entry. No time passes in this test.
 func TestProposerBatchesWithoutATimer(t *testing.T) {
-	inRig(t, nil, func(r *rig) {
+	withProposer(t, nil, func(r *proposerHarness) {
 		start := time.Now()
-		first := r.submit(reserve(0), 0)
-		r.want(1)
-		second := r.submit(reserve(1), 0)
-		r.want(1, 1)
-		rest := r.submitAll(2, 12)
-		r.want(1, 1) // Two entries are in flight, which is the limit.
+		first := r.submit(reserveCommand(0), 0)
+		r.expectEntries(1)
+		second := r.submit(reserveCommand(1), 0)
+		r.expectEntries(1, 1)
+		rest := r.submitReserves(2, 12)
+		r.expectEntries(1, 1) // Two entries are in flight, which is the limit.
 		r.commit(1)
-		first.got(outcome.Applied, outcome.None)
-		second.open()
-		r.want(1, 1, 10)
-		more := r.submitAll(12, 17)
+		first.expectOutcome(outcome.Applied, outcome.None)
+		second.expectPending()
+		r.expectEntries(1, 1, 10)
+		more := r.submitReserves(12, 17)
 		r.commit(2)
-		second.got(outcome.Applied, outcome.None)
-		r.want(1, 1, 10, 5)
+		second.expectOutcome(outcome.Applied, outcome.None)
+		r.expectEntries(1, 1, 10, 5)
 		r.commit(1)
-		for _, tk := range append(rest, more...) {
-			tk.got(outcome.Applied, outcome.None)
+		for _, sub := range append(rest, more...) {
+			sub.expectOutcome(outcome.Applied, outcome.None)
 		}
 		if passed := time.Since(start); passed != 0 {
 			t.Errorf("%v of virtual time passed, want 0", passed)
@@ -62,15 +62,15 @@ func TestProposerBatchesWithoutATimer(t *testing.T) {
 // TestProposerKeepsItemsTogether checks that the items in BatchWith enter the same log entry, even in an idle
 // proposer, and that an invalid item is rejected individually.
 func TestProposerKeepsItemsTogether(t *testing.T) {
-	inRig(t, nil, func(r *rig) {
+	withProposer(t, nil, func(r *proposerHarness) {
 		var done [3]Completion
 		item := func(i int, command []byte) *Item {
 			return &Item{Command: command, Done: func(c Completion) { done[i] = c }}
 		}
-		it := item(0, reserve(0))
-		it.With = []*Item{item(1, []byte{0xff}), item(2, reserve(2))}
+		it := item(0, reserveCommand(0))
+		it.With = []*Item{item(1, []byte{0xff}), item(2, reserveCommand(2))}
 		r.Submit(it)
-		r.want(2)
+		r.expectEntries(2)
 		r.commit(1)
 		if done[0].Outcome != outcome.Applied || done[1].Reason != outcome.Invalid || done[2].Outcome != outcome.Applied {
 			t.Errorf("the completions are %+v, want applied, invalid and applied", done)
@@ -79,18 +79,18 @@ func TestProposerKeepsItemsTogether(t *testing.T) {
 }
 
 func TestProposerKeepsEntriesWithinTheirLimits(t *testing.T) {
-	inRig(t, func(l *Limits) { l.MaxInFlight, l.MaxBatchCommands = 1, 10 }, func(r *rig) {
-		r.submitAll(0, 1) // This entry reaches the in-flight limit.
+	withProposer(t, func(l *Limits) { l.MaxInFlight, l.MaxBatchCommands = 1, 10 }, func(r *proposerHarness) {
+		r.submitReserves(0, 1) // This entry reaches the in-flight limit.
 		synctest.Wait()
-		r.submitAll(1, 26)
+		r.submitReserves(1, 26)
 		for range 4 {
 			r.commit(1)
 		}
-		r.want(1, 10, 10, 5)
+		r.expectEntries(1, 10, 10, 5)
 	})
 	big := bigCommand()
-	inRig(t, func(l *Limits) { l.MaxInFlight, l.MaxBatchBytes = 1, allocator.MaxCommandLen }, func(r *rig) {
-		r.submitAll(0, 1)
+	withProposer(t, func(l *Limits) { l.MaxInFlight, l.MaxBatchBytes = 1, allocator.MaxCommandLen }, func(r *proposerHarness) {
+		r.submitReserves(0, 1)
 		synctest.Wait()
 		fit := allocator.MaxCommandLen / (len(big) + commandPrefixLen)
 		for range 2*fit + 1 {
@@ -99,7 +99,7 @@ func TestProposerKeepsEntriesWithinTheirLimits(t *testing.T) {
 		for range 4 {
 			r.commit(1)
 		}
-		r.want(1, fit, fit, 1)
+		r.expectEntries(1, fit, fit, 1)
 	})
 }
 
@@ -112,84 +112,84 @@ func bigCommand() []byte {
 	return (&allocator.TransferIn{From: 0, First: 1, Messages: messages}).AppendTo(nil)
 }
 
-func TestProposerRefusesBeyondItsQueue(t *testing.T) {
-	inRig(t, func(l *Limits) { l.MaxInFlight, l.MaxQueueCommands = 1, 20 }, func(r *rig) {
-		r.submitAll(0, 1)
+func TestProposerRejectsWhenQueueIsFull(t *testing.T) {
+	withProposer(t, func(l *Limits) { l.MaxInFlight, l.MaxQueueCommands = 1, 20 }, func(r *proposerHarness) {
+		r.submitReserves(0, 1)
 		synctest.Wait()
-		waiting := r.submitAll(1, 21)
-		r.submit(reserve(21), 0).got(outcome.NotApplied, outcome.Overloaded)
+		waiting := r.submitReserves(1, 21)
+		r.submit(reserveCommand(21), 0).expectOutcome(outcome.NotApplied, outcome.Overloaded)
 		r.commit(1) // The queued items move into an entry.
-		r.submit(reserve(22), 0).open()
+		r.submit(reserveCommand(22), 0).expectPending()
 		r.commit(1)
-		for _, tk := range waiting {
-			tk.got(outcome.Applied, outcome.None)
+		for _, sub := range waiting {
+			sub.expectOutcome(outcome.Applied, outcome.None)
 		}
 	})
 	big := bigCommand()
-	inRig(t, func(l *Limits) { l.MaxInFlight, l.MaxQueueBytes = 1, allocator.MaxCommandLen }, func(r *rig) {
-		r.submitAll(0, 1)
+	withProposer(t, func(l *Limits) { l.MaxInFlight, l.MaxQueueBytes = 1, allocator.MaxCommandLen }, func(r *proposerHarness) {
+		r.submitReserves(0, 1)
 		synctest.Wait()
 		for range allocator.MaxCommandLen / len(big) {
-			r.submit(big, 0).open()
+			r.submit(big, 0).expectPending()
 		}
-		r.submit(big, 0).got(outcome.NotApplied, outcome.Overloaded)
-		r.submit(reserve(5), 0).open() // A small command still fits.
+		r.submit(big, 0).expectOutcome(outcome.NotApplied, outcome.Overloaded)
+		r.submit(reserveCommand(5), 0).expectPending() // A small command still fits.
 	})
 }
 
-func TestProposerRefusesWhatMustNotEnterTheLog(t *testing.T) {
-	inRig(t, nil, func(r *rig) {
-		r.submit(nil, 0).got(outcome.NotApplied, outcome.Invalid)
-		r.submit([]byte{0xff, 1, 2}, 0).got(outcome.NotApplied, outcome.Invalid)
-		r.submit(append(reserve(1), 0), 0).got(outcome.NotApplied, outcome.Invalid)
-		r.submit((&allocator.Audit{Applied: 1, Hash: 1}).AppendTo(nil), 0).got(outcome.NotApplied, outcome.Invalid)
-		r.want()
+func TestProposerRejectsInvalidCommands(t *testing.T) {
+	withProposer(t, nil, func(r *proposerHarness) {
+		r.submit(nil, 0).expectOutcome(outcome.NotApplied, outcome.Invalid)
+		r.submit([]byte{0xff, 1, 2}, 0).expectOutcome(outcome.NotApplied, outcome.Invalid)
+		r.submit(append(reserveCommand(1), 0), 0).expectOutcome(outcome.NotApplied, outcome.Invalid)
+		r.submit((&allocator.Audit{Applied: 1, Hash: 1}).AppendTo(nil), 0).expectOutcome(outcome.NotApplied, outcome.Invalid)
+		r.expectEntries()
 	})
 }
 
-func TestProposerDropsWhatIsLateInTheQueue(t *testing.T) {
-	inRig(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *rig) {
-		r.submit(reserve(0), 0)
+func TestProposerDropsExpiredQueuedItems(t *testing.T) {
+	withProposer(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *proposerHarness) {
+		r.submit(reserveCommand(0), 0)
 		synctest.Wait()
-		long, short := r.submit(reserve(1), time.Minute), r.submit(reserve(2), time.Second)
-		forever := r.submit(reserve(3), 0)
+		long, short := r.submit(reserveCommand(1), time.Minute), r.submit(reserveCommand(2), time.Second)
+		forever := r.submit(reserveCommand(3), 0)
 		time.Sleep(time.Second - 1)
-		short.open()
+		short.expectPending()
 		time.Sleep(time.Nanosecond)
-		short.got(outcome.NotApplied, outcome.Deadline)
-		long.open()
+		short.expectOutcome(outcome.NotApplied, outcome.Deadline)
+		long.expectPending()
 		r.commit(1)
-		r.want(1, 2)
+		r.expectEntries(1, 2)
 		r.commit(1)
-		long.got(outcome.Applied, outcome.None)
-		forever.got(outcome.Applied, outcome.None)
-		r.submit(reserve(4), -time.Second).got(outcome.NotApplied, outcome.Deadline)
-		r.want(1, 2)
+		long.expectOutcome(outcome.Applied, outcome.None)
+		forever.expectOutcome(outcome.Applied, outcome.None)
+		r.submit(reserveCommand(4), -time.Second).expectOutcome(outcome.NotApplied, outcome.Deadline)
+		r.expectEntries(1, 2)
 	})
 }
 
 // TestDeadlineDoesNotCompleteItemsInFlight checks that only Raft decides the outcome of an item in flight. The
 // submitter handles its own timeout.
-func TestDeadlineEndsNothingInFlight(t *testing.T) {
-	inRig(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *rig) {
-		short := r.submit(reserve(0), time.Second)
+func TestDeadlineDoesNotCompleteItemsInFlight(t *testing.T) {
+	withProposer(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *proposerHarness) {
+		short := r.submit(reserveCommand(0), time.Second)
 		synctest.Wait()
 		time.Sleep(time.Minute)
-		short.open()
+		short.expectPending()
 		r.commit(1)
-		short.got(outcome.Applied, outcome.None)
+		short.expectOutcome(outcome.Applied, outcome.None)
 	})
 }
 
-func TestProposerSweepsSeldom(t *testing.T) {
-	inRig(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *rig) {
-		r.submit(reserve(0), 0)
+func TestProposerRateLimitsSweeps(t *testing.T) {
+	withProposer(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *proposerHarness) {
+		r.submit(reserveCommand(0), 0)
 		synctest.Wait()
 		start := time.Now()
 		late := make(chan time.Duration, 100)
 		for i := range 100 { // The deadlines are 100 µs apart.
 			deadline := start.Add(time.Second + time.Duration(i)*100*time.Microsecond)
-			r.Submit(&Item{Command: reserve(i), Deadline: deadline, Done: func(Completion) { late <- time.Since(deadline) }})
+			r.Submit(&Item{Command: reserveCommand(i), Deadline: deadline, Done: func(Completion) { late <- time.Since(deadline) }})
 		}
 		time.Sleep(time.Second + 10*time.Millisecond + sweepInterval)
 		moments := map[time.Time]bool{}
@@ -206,7 +206,7 @@ func TestProposerSweepsSeldom(t *testing.T) {
 	})
 }
 
-func TestProposerTellsOutcomesApart(t *testing.T) {
+func TestProposerClassifiesRaftErrors(t *testing.T) {
 	for _, test := range []struct {
 		err     error
 		outcome outcome.Outcome
@@ -218,93 +218,93 @@ func TestProposerTellsOutcomesApart(t *testing.T) {
 		{raft.ErrNotLeader, outcome.NotApplied, outcome.NotLeader},
 		{raft.ErrLeadershipTransferInProgress, outcome.NotApplied, outcome.NotLeader},
 	} {
-		inRig(t, nil, func(r *rig) {
-			tk := r.submit(reserve(1), 0)
-			r.lose(1, test.err)
-			tk.got(test.outcome, test.reason)
+		withProposer(t, nil, func(r *proposerHarness) {
+			sub := r.submit(reserveCommand(1), 0)
+			r.failEntries(1, test.err)
+			sub.expectOutcome(test.outcome, test.reason)
 		})
 	}
 }
 
 // TestProposerWhenRaftIsBlocked simulates a disk write that blocks Raft's main loop, so that Raft accepts no
 // entries.
-func TestProposerWhenRaftDoesNotTakeEntries(t *testing.T) {
-	inRig(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *rig) {
-		r.submit(reserve(0), 0)
+func TestProposerWhenRaftIsBlocked(t *testing.T) {
+	withProposer(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *proposerHarness) {
+		r.submit(reserveCommand(0), 0)
 		synctest.Wait()
-		short, long := r.submit(reserve(1), 100*time.Millisecond), r.submit(reserve(2), time.Minute)
+		short, long := r.submit(reserveCommand(1), 100*time.Millisecond), r.submit(reserveCommand(2), time.Minute)
 		r.raft.set(func(f *fakeRaft) { f.block = make(chan struct{}) })
 		r.commit(1)
-		queued := r.submit(reserve(3), 200*time.Millisecond)
+		queued := r.submit(reserveCommand(3), 200*time.Millisecond)
 		time.Sleep(200 * time.Millisecond)
-		short.open() // Raft may still accept its entry.
-		queued.got(outcome.NotApplied, outcome.Deadline)
-		long.open()
+		short.expectPending() // Raft may still accept its entry.
+		queued.expectOutcome(outcome.NotApplied, outcome.Deadline)
+		long.expectPending()
 		time.Sleep(DefaultLimits().EnqueueTimeout)
-		short.got(outcome.NotApplied, outcome.Overloaded)
-		long.got(outcome.NotApplied, outcome.Overloaded)
+		short.expectOutcome(outcome.NotApplied, outcome.Overloaded)
+		long.expectOutcome(outcome.NotApplied, outcome.Overloaded)
 		r.raft.set(func(f *fakeRaft) {
 			close(f.block)
 			f.block = nil
 		})
-		r.want(1)
+		r.expectEntries(1)
 	})
 }
 
 func TestProposerFollowsLeadership(t *testing.T) {
-	inRig(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *rig) {
-		flying := r.submit(reserve(1), 0)
+	withProposer(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *proposerHarness) {
+		inFlight := r.submit(reserveCommand(1), 0)
 		synctest.Wait()
-		queued := r.submit(reserve(2), 0)
+		queued := r.submit(reserveCommand(2), 0)
 		r.Stop(outcome.NotLeader)
-		queued.got(outcome.NotApplied, outcome.NotLeader)
-		flying.open() // Its Raft future decides its outcome.
-		r.submit(reserve(3), 0).got(outcome.NotApplied, outcome.NotLeader)
-		r.lose(1, raft.ErrLeadershipLost)
-		flying.got(outcome.Unknown, outcome.LeadershipLost)
+		queued.expectOutcome(outcome.NotApplied, outcome.NotLeader)
+		inFlight.expectPending() // Its Raft future decides its outcome.
+		r.submit(reserveCommand(3), 0).expectOutcome(outcome.NotApplied, outcome.NotLeader)
+		r.failEntries(1, raft.ErrLeadershipLost)
+		inFlight.expectOutcome(outcome.Unknown, outcome.LeadershipLost)
 
 		r.Stop(outcome.NotReady) // The replica is elected again, but has not applied the barrier.
-		r.submit(reserve(4), 0).got(outcome.NotApplied, outcome.NotReady)
+		r.submit(reserveCommand(4), 0).expectOutcome(outcome.NotApplied, outcome.NotReady)
 		r.start(3)
-		r.want(1, 0) // The empty entry starts the new term.
-		next := r.submit(reserve(5), 0)
+		r.expectEntries(1, 0) // The empty entry starts the new term.
+		next := r.submit(reserveCommand(5), 0)
 		r.commit(1)
 		r.commit(1)
-		next.got(outcome.Applied, outcome.None)
+		next.expectOutcome(outcome.Applied, outcome.None)
 	})
 }
 
-func TestProposerKeepsSlotsOfAnEarlierTerm(t *testing.T) {
-	inRig(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *rig) {
-		old := r.submit(reserve(1), 0)
+func TestProposerCountsEntriesOfEarlierTerms(t *testing.T) {
+	withProposer(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *proposerHarness) {
+		old := r.submit(reserveCommand(1), 0)
 		synctest.Wait()
 		r.Stop(outcome.NotLeader)
 		r.start(2)
-		fresh := r.submit(reserve(2), 0)
-		r.want(1) // The in-flight limit includes entries of earlier terms.
-		r.lose(1, raft.ErrLeadershipLost)
-		old.got(outcome.Unknown, outcome.LeadershipLost)
-		r.want(1, 1)
+		fresh := r.submit(reserveCommand(2), 0)
+		r.expectEntries(1) // The in-flight limit includes entries of earlier terms.
+		r.failEntries(1, raft.ErrLeadershipLost)
+		old.expectOutcome(outcome.Unknown, outcome.LeadershipLost)
+		r.expectEntries(1, 1)
 		r.commit(1)
-		fresh.got(outcome.Applied, outcome.None)
+		fresh.expectOutcome(outcome.Applied, outcome.None)
 	})
 }
 
 // TestIDsAreNotReusedAfterLogLoss lets two leaders continue from the same log, as happens when a quorum is restored
 // from old disk images. They must issue different reservation IDs, or one buyer could cancel another buyer's
 // reservation.
-func TestIDsOfALostHistory(t *testing.T) {
+func TestIDsAreNotReusedAfterLogLoss(t *testing.T) {
 	newest := func(c *FSMConfig) {
 		c.Format, c.Newest = func() format.Version { return firstFormatWithTermStart }, firstFormatWithTermStart
 	}
 	given := make(map[allocator.ReservationID]bool)
 	for term := range uint64(2) {
-		inRigOf(t, newest, nil, func(r *rig) {
-			r.raft.set(func(f *fakeRaft) { f.auto = true })
+		withProposerAndFSM(t, newest, nil, func(r *proposerHarness) {
+			r.raft.set(func(f *fakeRaft) { f.autoCommit = true })
 			<-time.After(time.Duration(term) * time.Minute)
 			r.start(2 + term)
-			for _, tk := range r.submitAll(0, 10) {
-				id := decodeResult(t, tk.wait().Result).Reservation.ID
+			for _, sub := range r.submitReserves(0, 10) {
+				id := decodeResult(t, sub.wait().Result).Reservation.ID
 				if given[id] {
 					t.Errorf("reservation ID %v was issued twice", id)
 				}
@@ -316,15 +316,15 @@ func TestIDsOfALostHistory(t *testing.T) {
 
 // TestReceiptsStartWithFormat4 checks that the proposer sets no return window before format 4, because nodes of
 // format 3 cannot apply that command.
-func TestReceiptsBeginWithTheirFormat(t *testing.T) {
+func TestReceiptsStartWithFormat4(t *testing.T) {
 	var used atomic.Uint32
 	used.Store(uint32(format.Receipts) - 1)
-	inRigOf(t, func(c *FSMConfig) { c.Format = func() format.Version { return format.Version(used.Load()) } }, nil, func(r *rig) {
-		r.raft.set(func(f *fakeRaft) { f.auto = true })
+	withProposerAndFSM(t, func(c *FSMConfig) { c.Format = func() format.Version { return format.Version(used.Load()) } }, nil, func(r *proposerHarness) {
+		r.raft.set(func(f *fakeRaft) { f.autoCommit = true })
 		r.start(1)
-		for _, want := range []allocator.Millis{0, testReturns} {
-			for _, tk := range r.submitAll(0, 2) {
-				tk.wait()
+		for _, want := range []allocator.Millis{0, testReturnWindow} {
+			for _, sub := range r.submitReserves(0, 2) {
+				sub.wait()
 			}
 			if got := r.machine.Progress().ReturnsFor; got != want {
 				t.Errorf("the return window is %d ms, want %d", got, want)
@@ -336,15 +336,15 @@ func TestReceiptsBeginWithTheirFormat(t *testing.T) {
 
 // TestLeaderOnlyLengthensReturnWindow checks that the proposer never shortens the return window, because its own
 // setting and its copy of the cluster configuration may be stale.
-func TestALeaderOnlyRaisesTheTimeForReturns(t *testing.T) {
+func TestLeaderOnlyLengthensReturnWindow(t *testing.T) {
 	var set atomic.Int64
-	inRigOf(t, func(c *FSMConfig) { c.ReturnsFor = func() allocator.Millis { return allocator.Millis(set.Load()) } }, nil, func(r *rig) {
-		r.raft.set(func(f *fakeRaft) { f.auto = true })
+	withProposerAndFSM(t, func(c *FSMConfig) { c.ReturnsFor = func() allocator.Millis { return allocator.Millis(set.Load()) } }, nil, func(r *proposerHarness) {
+		r.raft.set(func(f *fakeRaft) { f.autoCommit = true })
 		r.start(1)
-		for i, step := range [][2]allocator.Millis{{0, testReturns}, {2 * testReturns, 2 * testReturns}, {0, 2 * testReturns}, {1000, 2 * testReturns}} {
+		for i, step := range [][2]allocator.Millis{{0, testReturnWindow}, {2 * testReturnWindow, 2 * testReturnWindow}, {0, 2 * testReturnWindow}, {1000, 2 * testReturnWindow}} {
 			set.Store(int64(step[0]))
-			for _, tk := range r.submitAll(2*i, 2*i+2) {
-				tk.wait()
+			for _, sub := range r.submitReserves(2*i, 2*i+2) {
+				sub.wait()
 			}
 			if got := r.machine.Progress().ReturnsFor; got != step[1] {
 				t.Errorf("step %d: the return window is %d ms, want %d", i, got, step[1])
@@ -354,19 +354,19 @@ func TestALeaderOnlyRaisesTheTimeForReturns(t *testing.T) {
 }
 
 func TestProposerStartIsIdempotentWithinATerm(t *testing.T) {
-	inRig(t, nil, func(r *rig) {
+	withProposer(t, nil, func(r *proposerHarness) {
 		r.start(1)
-		r.want()
+		r.expectEntries()
 		r.start(2)
-		r.want(0)
+		r.expectEntries(0)
 		r.commit(1)
 	})
 }
 
 func TestProposerNeedsAClock(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		m := newMachine(t, nil)
-		p, err := NewProposer(ProposerConfig{Raft: &fakeRaft{fsm: m.FSM}, FSM: m.FSM, Limits: DefaultLimits(), ReturnsFor: testReturns})
+		m := newTestFSM(t, nil)
+		p, err := NewProposer(ProposerConfig{Raft: &fakeRaft{fsm: m.FSM}, FSM: m.FSM, Limits: DefaultLimits(), ReturnsFor: testReturnWindow})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -379,34 +379,34 @@ func TestProposerNeedsAClock(t *testing.T) {
 
 func TestProposerWithoutAResult(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		r := newRig(t, nil, nil)
+		r := newProposerHarness(t, nil, nil)
 		r.start(1)
-		tk := r.submit(putSKU(), 0)
+		sub := r.submit(putSKUCommand(), 0)
 		synctest.Wait()
 		r.machine.fail(errors.New("a bug"))
 		r.commit(1)
 		r.commit(1)
-		tk.got(outcome.Unknown, outcome.Stopping)
+		sub.expectOutcome(outcome.Unknown, outcome.Stopping)
 		r.Close()
 	})
 }
 
 func TestProposerDrains(t *testing.T) {
-	inRig(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *rig) {
-		flying := r.submit(reserve(1), 0)
+	withProposer(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *proposerHarness) {
+		inFlight := r.submit(reserveCommand(1), 0)
 		synctest.Wait()
-		queued := r.submit(reserve(2), 0)
+		queued := r.submit(reserveCommand(2), 0)
 		ended := make(chan error, 1)
 		go func() { ended <- r.Drain(r.t.Context()) }()
 		synctest.Wait()
-		r.submit(reserve(3), 0).got(outcome.NotApplied, outcome.Stopping)
+		r.submit(reserveCommand(3), 0).expectOutcome(outcome.NotApplied, outcome.Stopping)
 		r.commit(1)
-		flying.got(outcome.Applied, outcome.None)
+		inFlight.expectOutcome(outcome.Applied, outcome.None)
 		if len(ended) != 0 {
 			t.Fatal("Drain returned before the queue was empty")
 		}
 		r.commit(1)
-		queued.got(outcome.Applied, outcome.None)
+		queued.expectOutcome(outcome.Applied, outcome.None)
 		if err := <-ended; err != nil {
 			t.Fatal(err)
 		}
@@ -416,16 +416,16 @@ func TestProposerDrains(t *testing.T) {
 		if err := r.Start(9); err != nil {
 			t.Fatal(err)
 		}
-		r.submit(reserve(4), 0).got(outcome.NotApplied, outcome.Stopping)
+		r.submit(reserveCommand(4), 0).expectOutcome(outcome.NotApplied, outcome.Stopping)
 	})
 }
 
 // TestProposerDrainWaitsForDone checks that Drain waits for running callbacks, because its caller then closes
 // resources that they need.
 func TestProposerDrainWaitsForDone(t *testing.T) {
-	inRig(t, nil, func(r *rig) {
+	withProposer(t, nil, func(r *proposerHarness) {
 		release := make(chan struct{})
-		r.Submit(&Item{Command: reserve(1), Done: func(Completion) { <-release }})
+		r.Submit(&Item{Command: reserveCommand(1), Done: func(Completion) { <-release }})
 		ended := make(chan error, 1)
 		go func() { ended <- r.Drain(r.t.Context()) }()
 		r.commit(1)
@@ -439,36 +439,36 @@ func TestProposerDrainWaitsForDone(t *testing.T) {
 	})
 }
 
-func TestProposerDrainGivesUp(t *testing.T) {
-	inRig(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *rig) {
-		flying := r.submit(reserve(1), 0)
+func TestProposerDrainTimesOut(t *testing.T) {
+	withProposer(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *proposerHarness) {
+		inFlight := r.submit(reserveCommand(1), 0)
 		synctest.Wait()
-		queued := r.submit(reserve(2), 0)
+		queued := r.submit(reserveCommand(2), 0)
 		ctx, cancel := context.WithTimeout(r.t.Context(), time.Second)
 		defer cancel()
 		if err := r.Drain(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("Drain returned %v, want context.DeadlineExceeded", err)
 		}
-		queued.got(outcome.NotApplied, outcome.Stopping)
-		flying.open()
+		queued.expectOutcome(outcome.NotApplied, outcome.Stopping)
+		inFlight.expectPending()
 		r.commit(1)
-		flying.got(outcome.Applied, outcome.None)
+		inFlight.expectOutcome(outcome.Applied, outcome.None)
 	})
 }
 
 func TestProposerCloses(t *testing.T) {
-	inRig(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *rig) {
-		r.submit(reserve(0), 0)
+	withProposer(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *proposerHarness) {
+		r.submit(reserveCommand(0), 0)
 		synctest.Wait()
-		flying := r.submit(reserve(1), time.Hour)
+		inFlight := r.submit(reserveCommand(1), time.Hour)
 		r.commit(1)
-		queued := r.submit(reserve(2), 0)
+		queued := r.submit(reserveCommand(2), 0)
 		r.Close()
-		flying.got(outcome.Unknown, outcome.Stopping)
-		queued.got(outcome.NotApplied, outcome.Stopping)
-		r.submit(reserve(3), 0).got(outcome.NotApplied, outcome.Stopping)
+		inFlight.expectOutcome(outcome.Unknown, outcome.Stopping)
+		queued.expectOutcome(outcome.NotApplied, outcome.Stopping)
+		r.submit(reserveCommand(3), 0).expectOutcome(outcome.NotApplied, outcome.Stopping)
 		r.commit(1) // The future completes after Close.
-		flying.open()
+		inFlight.expectPending()
 		if err := r.Drain(r.t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -477,8 +477,8 @@ func TestProposerCloses(t *testing.T) {
 }
 
 func TestNewProposerChecksItsConfiguration(t *testing.T) {
-	m := newMachine(t, nil)
-	good := ProposerConfig{Raft: &fakeRaft{}, FSM: m.FSM, Limits: DefaultLimits(), ReturnsFor: testReturns}
+	m := newTestFSM(t, nil)
+	good := ProposerConfig{Raft: &fakeRaft{}, FSM: m.FSM, Limits: DefaultLimits(), ReturnsFor: testReturnWindow}
 	for name, change := range map[string]func(*ProposerConfig){
 		"no raft":         func(c *ProposerConfig) { c.Raft = nil },
 		"no fsm":          func(c *ProposerConfig) { c.FSM = nil },

@@ -50,7 +50,7 @@ func TestQueueAgainstAModel(t *testing.T) {
 			t.Fatalf("the queue counts %d items with %d bytes, want %d with %d", q.len(), q.bytes, n, bytes)
 		}
 		for flow := urgentFlow; flow < 4; flow++ {
-			if got, want := q.itemsAhead(flow), model.ahead(flow); got != want {
+			if got, want := q.itemsAhead(flow), model.itemsAhead(flow); got != want {
 				t.Fatalf("itemsAhead(%d) returned %d, want %d", flow, got, want)
 			}
 		}
@@ -78,7 +78,7 @@ func (m *modelQueue) push(it *Item) {
 }
 
 // nextList returns the list that is served next, or nil if the queue is empty.
-func (m *modelQueue) next() *[]*Item {
+func (m *modelQueue) nextList() *[]*Item {
 	if len(m.urgent) > 0 {
 		return &m.urgent
 	}
@@ -90,7 +90,7 @@ func (m *modelQueue) next() *[]*Item {
 
 // take removes and returns the first item of the list that is served next.
 func (m *modelQueue) take() *Item {
-	list := m.next()
+	list := m.nextList()
 	it := (*list)[0]
 	*list = (*list)[1:]
 	if it.flow != urgentFlow {
@@ -105,8 +105,8 @@ func (m *modelQueue) take() *Item {
 
 func (m *modelQueue) pop(l *Limits, now time.Time) (batch, late []*Item) {
 	size := 0
-	for m.next() != nil && len(batch) < l.MaxBatchCommands {
-		it := (*m.next())[0]
+	for m.nextList() != nil && len(batch) < l.MaxBatchCommands {
+		it := (*m.nextList())[0]
 		if it.isExpired(now) {
 			late = append(late, m.take())
 			continue
@@ -146,7 +146,7 @@ func (m *modelQueue) expire(now time.Time) (late []*Item, earliest time.Time) {
 }
 
 func (m *modelQueue) drain() (all []*Item) {
-	for m.next() != nil {
+	for m.nextList() != nil {
 		all = append(all, m.take())
 	}
 	return all
@@ -162,7 +162,7 @@ func (m *modelQueue) sizes() (n, bytes int) {
 }
 
 // itemsAhead is the reference implementation of fairQueue.itemsAhead.
-func (m *modelQueue) ahead(flow int) int {
+func (m *modelQueue) itemsAhead(flow int) int {
 	if flow == urgentFlow {
 		return len(m.urgent)
 	}
@@ -181,7 +181,7 @@ func (m *modelQueue) ahead(flow int) int {
 
 // TestItemsAheadIsAnUpperBound checks that itemsAhead is never less than the number of items that are actually
 // served first, provided that no more are added.
-func TestAheadIsABound(t *testing.T) {
+func TestItemsAheadIsAnUpperBound(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 8))
 	for range 500 {
 		var q fairQueue
@@ -201,7 +201,7 @@ func TestAheadIsABound(t *testing.T) {
 	}
 }
 
-func TestQueueLetsGoOfWhatItGaveAway(t *testing.T) {
+func TestQueueClearsRemovedItems(t *testing.T) {
 	var q fairQueue
 	for range 100 {
 		q.push(&Item{flow: 3})
@@ -219,7 +219,7 @@ func TestQueueLetsGoOfWhatItGaveAway(t *testing.T) {
 // TestFlows checks that the first SKU determines the flow of a reserve command, and that other commands are urgent.
 func TestFlows(t *testing.T) {
 	reserveOf := func(skus ...allocator.SKU) []byte {
-		r := allocator.Reserve{Key: key(1), Body: 1}
+		r := allocator.Reserve{Key: testKey(1), Body: 1}
 		for _, sku := range skus {
 			r.Lines = append(r.Lines, allocator.Line{SKU: sku, Quantity: 1})
 		}

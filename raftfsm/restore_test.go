@@ -16,7 +16,7 @@ import (
 )
 
 // backupOf returns the backup of a cluster whose only shard is m.
-func backupOf(t *testing.T, m *machine) []byte {
+func backupOf(t *testing.T, m *testFSM) []byte {
 	t.Helper()
 	header, view := m.Freeze()
 	var all, snapshot bytes.Buffer
@@ -38,7 +38,7 @@ func backupOf(t *testing.T, m *machine) []byte {
 }
 
 func TestBackupFixtures(t *testing.T) {
-	formattest.Fixtures(t, "backup", func() []byte { return backupOf(t, sold(t, 3)) }, func(t *testing.T, _ format.Version, b []byte) {
+	formattest.Fixtures(t, "backup", func() []byte { return backupOf(t, fsmWithReservations(t, 3)) }, func(t *testing.T, _ format.Version, b []byte) {
 		h, totals, err := VerifyBackup(bytes.NewReader(b), nil)
 		if want := (BackupTotals{SKUs: 1, Units: testStock, Reservations: 3}); err != nil || totals != want || h.Number != 7 {
 			t.Errorf("got totals %+v, backup ID %d and error %v, want %+v and ID 7", totals, h.Number, err, want)
@@ -48,7 +48,7 @@ func TestBackupFixtures(t *testing.T) {
 
 // TestBackupDamageIsFound checks that a flipped bit in any byte, any truncation, and trailing data are detected.
 func TestBackupDamageIsFound(t *testing.T) {
-	good := backupOf(t, sold(t, 3))
+	good := backupOf(t, fsmWithReservations(t, 3))
 	for i := range good {
 		bad := bytes.Clone(good)
 		bad[i] ^= 1 << (i % 8)
@@ -67,16 +67,16 @@ func TestBackupDamageIsFound(t *testing.T) {
 // TestRestore restores a state through a shard's log. The shard must be closed from the first step to the last, and
 // an unfinished restore can be started again.
 func TestRestore(t *testing.T) {
-	old, m := sold(t, 300), newMachine(t, nil)
-	log := &fakeRaft{fsm: m.FSM, term: 3, auto: true}
+	old, m := fsmWithReservations(t, 300), newTestFSM(t, nil)
+	log := &fakeRaft{fsm: m.FSM, term: 3, autoCommit: true}
 	var snapshot bytes.Buffer
 	header, view := old.Freeze()
 	if err := WriteCompressed(&snapshot, header, view); err != nil {
 		t.Fatal(err)
 	}
-	reserves := func(command []byte) Completion {
+	propose := func(command []byte) Completion {
 		done := make(chan Completion, 1)
-		p, err := NewProposer(ProposerConfig{Raft: log, FSM: m.FSM, Limits: DefaultLimits(), ReturnsFor: testReturns})
+		p, err := NewProposer(ProposerConfig{Raft: log, FSM: m.FSM, Limits: DefaultLimits(), ReturnsFor: testReturnWindow})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -107,7 +107,7 @@ func TestRestore(t *testing.T) {
 		if err := step.do(); !errors.Is(err, step.want) {
 			t.Fatalf("step %d returned %v, want %v", i, err, step.want)
 		}
-		if c := reserves(reserve(1)); i > 0 && (c.Outcome != outcome.NotApplied || c.Reason != outcome.Restoring) {
+		if c := propose(reserveCommand(1)); i > 0 && (c.Outcome != outcome.NotApplied || c.Reason != outcome.Restoring) {
 			t.Fatalf("after step %d a command completed as %+v, want NotApplied because of the restore", i, c)
 		}
 	}
@@ -121,18 +121,18 @@ func TestRestore(t *testing.T) {
 	if err := restore.Open(); err != nil {
 		t.Fatal(err)
 	}
-	if r := decodeResult(t, reserves(reserve(1)).Result); !r.Replayed {
+	if r := decodeResult(t, propose(reserveCommand(1)).Result); !r.Replayed {
 		t.Errorf("a retry of a reservation in the backup returned %+v, want a replay", r)
 	}
 	// A key from before the restore may have been used in the lost part of the log, so it must be rejected. The
 	// second round checks that a snapshot preserves this.
 	for range 2 {
 		for keyTime, want := range map[allocator.Millis]allocator.Code{now - 1: allocator.CodeKeyExpired, now + 1: allocator.CodeOK} {
-			c := &allocator.Reserve{Key: key(1000), Body: 1, KeyTime: keyTime, Lines: []allocator.Line{{SKU: testSKU, Quantity: 1}}}
+			c := &allocator.Reserve{Key: testKey(1000), Body: 1, KeyTime: keyTime, Lines: []allocator.Line{{SKU: testSKU, Quantity: 1}}}
 			if want == allocator.CodeOK {
-				c.Key = key(1001)
+				c.Key = testKey(1001)
 			}
-			if r := decodeResult(t, reserves(c.AppendTo(nil)).Result); r.Code != want {
+			if r := decodeResult(t, propose(c.AppendTo(nil)).Result); r.Code != want {
 				t.Errorf("a key created %d ms after the restore returned %v, want %v", keyTime-now, r.Code, want)
 			}
 		}
@@ -143,19 +143,19 @@ func TestRestore(t *testing.T) {
 	if err := abandoned.Close(); !errors.Is(err, ErrNotEmpty) {
 		t.Errorf("closing the restored shard returned %v, want ErrShardNotEmpty", err)
 	}
-	m.healthy(t)
+	m.requireHealthy(t)
 }
 
 // TestRestoreEntryDamageIsFound checks that a corrupt restore entry stops the replica.
 func TestRestoreEntryDamageIsFound(t *testing.T) {
-	m := newMachine(t, nil)
-	log := &fakeRaft{fsm: m.FSM, term: 1, auto: true}
+	m := newTestFSM(t, nil)
+	log := &fakeRaft{fsm: m.FSM, term: 1, autoCommit: true}
 	if err := (Restore{Leader: log, Format: format.Newest, Number: 1}).Close(); err != nil {
 		t.Fatal(err)
 	}
 	good := log.entries[0]
 	for i := range good[1:] {
-		m := newMachine(t, nil)
+		m := newTestFSM(t, nil)
 		bad := bytes.Clone(good)
 		bad[i+1] ^= 1
 		m.Apply(&raft.Log{Index: 1, Term: 1, Data: bad})

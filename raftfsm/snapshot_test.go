@@ -18,20 +18,20 @@ import (
 
 // fsmWithReservations returns an FSM with testSKU and n reservations of one unit. Each command is in its own entry,
 // starting at index 1, and the reservations are one second apart.
-func sold(t *testing.T, n int) *machine {
+func fsmWithReservations(t *testing.T, n int) *testFSM {
 	t.Helper()
-	m := newMachine(t, nil)
+	m := newTestFSM(t, nil)
 	stamp := millis(testEpoch)
-	m.Apply(command(1, 1, stamp, putSKU()))
+	m.Apply(commandLog(1, 1, stamp, putSKUCommand()))
 	for i := range n {
-		m.Apply(command(uint64(i)+2, 2, stamp+allocator.Millis(i)*1000, reserve(i)))
+		m.Apply(commandLog(uint64(i)+2, 2, stamp+allocator.Millis(i)*1000, reserveCommand(i)))
 	}
-	m.healthy(t)
+	m.requireHealthy(t)
 	return m
 }
 
 // snapshotOf returns the encoded snapshot of an FSM.
-func snapshotOf(t testing.TB, m *machine) []byte {
+func snapshotOf(t testing.TB, m *testFSM) []byte {
 	t.Helper()
 	s, err := m.Snapshot()
 	if err != nil {
@@ -52,15 +52,15 @@ func snapshotOf(t testing.TB, m *machine) []byte {
 type memorySink struct {
 	bytes.Buffer
 	closed, canceled bool
-	fail             error // The error that Write returns.
+	failWrite        error // The error that Write returns.
 	failClose        error
 }
 
 func (s *memorySink) ID() string { return "memory" }
 
 func (s *memorySink) Write(p []byte) (int, error) {
-	if s.fail != nil {
-		return 0, s.fail
+	if s.failWrite != nil {
+		return 0, s.failWrite
 	}
 	return s.Buffer.Write(p)
 }
@@ -86,7 +86,7 @@ func resealHeader(snapshot []byte, change func([]byte)) []byte {
 
 func TestSnapshotRoundTrip(t *testing.T) {
 	for _, n := range []int{0, 1, 5000} {
-		m := sold(t, n)
+		m := fsmWithReservations(t, n)
 		b := snapshotOf(t, m)
 		header, state, err := ReadSnapshot(iotest.HalfReader(bytes.NewReader(b)))
 		if err != nil {
@@ -110,34 +110,34 @@ func TestSnapshotRoundTrip(t *testing.T) {
 }
 
 func TestSnapshotDamageIsDetected(t *testing.T) {
-	good := snapshotOf(t, sold(t, 3))
+	good := snapshotOf(t, fsmWithReservations(t, 3))
 	for i := range good {
 		bad := bytes.Clone(good)
 		bad[i] ^= 0xff
-		mustBeDamaged(t, bad, "byte %d inverted", i)
+		requireDamaged(t, bad, "byte %d inverted", i)
 		bad[i] = good[i] ^ 1
-		mustBeDamaged(t, bad, "lowest bit of byte %d flipped", i)
-		mustBeDamaged(t, good[:i], "truncated to %d bytes", i)
+		requireDamaged(t, bad, "lowest bit of byte %d flipped", i)
+		requireDamaged(t, good[:i], "truncated to %d bytes", i)
 	}
-	mustBeDamaged(t, append(bytes.Clone(good), 0), "%d trailing byte", 1)
-	mustBeDamaged(t, append(bytes.Clone(good), good...), "%d concatenated copies", 2)
+	requireDamaged(t, append(bytes.Clone(good), 0), "%d trailing byte", 1)
+	requireDamaged(t, append(bytes.Clone(good), good...), "%d concatenated copies", 2)
 }
 
 // requireDamaged fails the test unless reading b returns ErrSnapshotDamaged with an offset. The argument
 // description is a format string for n.
-func mustBeDamaged(t *testing.T, b []byte, what string, n int) {
+func requireDamaged(t *testing.T, b []byte, description string, n int) {
 	t.Helper()
 	_, state, err := ReadSnapshot(bytes.NewReader(b))
 	if !errors.Is(err, ErrSnapshotDamaged) || !strings.Contains(err.Error(), "at byte ") {
-		t.Fatalf(what+": got %v, want ErrSnapshotDamaged with an offset", n, err)
+		t.Fatalf(description+": got %v, want ErrSnapshotDamaged with an offset", n, err)
 	}
 	if state != nil {
-		t.Fatalf(what+": ReadSnapshot returned a state, want nil", n)
+		t.Fatalf(description+": ReadSnapshot returned a state, want nil", n)
 	}
 }
 
 func TestSnapshotFormat(t *testing.T) {
-	good := snapshotOf(t, sold(t, 1))
+	good := snapshotOf(t, fsmWithReservations(t, 1))
 	newer := resealHeader(good, func(b []byte) { b[8] = byte(format.Newest) + 1 })
 	_, _, err := ReadSnapshot(bytes.NewReader(newer))
 	if !errors.Is(err, format.ErrUnknown) || !strings.Contains(err.Error(), "written by a newer version of Stockade") {
@@ -156,7 +156,7 @@ func TestSnapshotFormat(t *testing.T) {
 
 // TestSnapshotHeaderIsChecked uses invalid headers with a valid checksum, as a writer with a bug could produce.
 func TestSnapshotHeaderIsChecked(t *testing.T) {
-	good := snapshotOf(t, sold(t, 1))
+	good := snapshotOf(t, fsmWithReservations(t, 1))
 	for name, change := range map[string]func([]byte){
 		"shorter than its fixed part":   func(b []byte) { binary.LittleEndian.PutUint16(b[10:], snapshotFixedLen-1) },
 		"without its fields":            func(b []byte) { binary.LittleEndian.PutUint16(b[10:], snapshotFixedLen) },
@@ -173,7 +173,7 @@ func TestSnapshotHeaderIsChecked(t *testing.T) {
 }
 
 func TestSnapshotNeedsAClusterID(t *testing.T) {
-	_, view := sold(t, 0).Freeze()
+	_, view := fsmWithReservations(t, 0).Freeze()
 	for _, id := range []string{"", strings.Repeat("x", MaxClusterIDLen+1)} {
 		if _, err := WriteSnapshot(&bytes.Buffer{}, SnapshotHeader{Format: format.Newest, ClusterID: id}, view); err == nil {
 			t.Errorf("WriteSnapshot accepted a cluster ID of %d bytes, want an error", len(id))
@@ -181,23 +181,23 @@ func TestSnapshotNeedsAClusterID(t *testing.T) {
 	}
 }
 
-func TestSnapshotDataBehindTheState(t *testing.T) {
-	m := sold(t, 1)
+func TestSnapshotTrailingDataAfterState(t *testing.T) {
+	m := fsmWithReservations(t, 1)
 	good := snapshotOf(t, m)
 	size := int(binary.LittleEndian.Uint16(good[10:]))
-	state, err := unframed(bytes.NewReader(good[size:]))
+	state, err := decodeFrames(bytes.NewReader(good[size:]))
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := append(bytes.Clone(good[:size]), framed(t, append(state, 0))...)
-	mustBeDamaged(t, b, "%d byte after the state", 1)
+	b := append(bytes.Clone(good[:size]), encodeFrames(t, append(state, 0))...)
+	requireDamaged(t, b, "%d byte after the state", 1)
 }
 
 // TestSnapshotFixtures reads a snapshot of each format, taken after 8 commands. Format 1 has no meta record, and
 // format 2 has no restore time.
 func TestSnapshotFixtures(t *testing.T) {
 	const commands = 8
-	m := sold(t, commands-1)
+	m := fsmWithReservations(t, commands-1)
 	m.metaRecord = Record{1, "a record"}
 	m.state.Restored(millis(testEpoch))
 	formattest.Fixtures(t, "snapshot", func() []byte { return snapshotOf(t, m) }, func(t *testing.T, written format.Version, b []byte) {
@@ -233,20 +233,20 @@ func TestSnapshotFixtures(t *testing.T) {
 func TestReceiptFixtures(t *testing.T) {
 	sale := allocator.ReservationID{Seq: 1}
 	first, dropped := millis(testEpoch), millis(testEpoch)+allocator.DefaultRetention+1
-	restock := (&allocator.Restock{Key: key(1), Body: 1, SKU: testSKU, Quantity: 5, At: first - 1000}).AppendTo(nil)
-	count := (&allocator.Count{Key: key(2), Body: 1, SKU: testSKU, Counted: testStock, At: dropped - 2000}).AppendTo(nil)
+	restock := (&allocator.Restock{Key: testKey(1), Body: 1, SKU: testSKU, Quantity: 5, At: first - 1000}).AppendTo(nil)
+	count := (&allocator.Count{Key: testKey(2), Body: 1, SKU: testSKU, Counted: testStock, At: dropped - 2000}).AppendTo(nil)
 	write := func() []byte {
-		m := newMachine(t, nil)
-		m.Apply(command(1, 1, first,
+		m := newTestFSM(t, nil)
+		m.Apply(commandLog(1, 1, first,
 			(&allocator.KeepReceipts{For: allocator.MaxReturnsFor}).AppendTo(nil),
 			(&allocator.BeginFacts{}).AppendTo(nil),
 			(&allocator.PutSKU{SKU: testSKU, HasOnHand: true, OnHand: testStock}).AppendTo(nil),
-			reserve(0),
+			reserveCommand(0),
 			(&allocator.Confirm{ID: sale}).AppendTo(nil),
 			restock))
 		m.state.SkipUsedIDs() // This closes the partially filled page, so that it can be purged.
-		m.Apply(command(2, 1, dropped, count, (&allocator.AppendBulkEntry{Job: key(3), Entry: []byte("entry")}).AppendTo(nil)))
-		m.healthy(t)
+		m.Apply(commandLog(2, 1, dropped, count, (&allocator.AppendBulkEntry{Job: testKey(3), Entry: []byte("entry")}).AppendTo(nil)))
+		m.requireHealthy(t)
 		return snapshotOf(t, m)
 	}
 	formattest.Fixtures(t, "receipts", write, func(t *testing.T, written format.Version, b []byte) {
@@ -262,11 +262,11 @@ func TestReceiptFixtures(t *testing.T) {
 			}
 			return decodeResult(t, out)
 		}
-		if job := state.BulkJob(key(3), 0); written >= format.Rules && (state.Rules() < allocator.Rules6 || len(job.Entries) != 1) {
+		if job := state.BulkJob(testKey(3), 0); written >= format.Rules && (state.Rules() < allocator.Rules6 || len(job.Entries) != 1) {
 			t.Errorf("expected the rules of format 6 and a bulk job with one entry, got rules %d and %+v", state.Rules(), job)
 		}
 		if written >= format.Facts {
-			for i, again := range [][]byte{reserve(0), restock, count} {
+			for i, again := range [][]byte{reserveCommand(0), restock, count} {
 				if r := apply(again); r.Code != allocator.CodeOK || !r.Replayed {
 					t.Errorf("a retry of command %d returned %+v, want a successful replay", i, r)
 				}
@@ -281,12 +281,12 @@ func TestReceiptFixtures(t *testing.T) {
 
 // These constants limit the memory for reading a snapshot. They cover the needs of ledger.Restore, and the largest
 // length that a frame may declare, which is allocated before the checksum is verified.
-const readPerByte, readAlways = 64, 1<<20 + maxFramePayload + writtenFramePayload
+const snapshotMemoryPerByte, snapshotMemoryFixed = 64, 1<<20 + maxFramePayload + writtenFramePayload
 
 // FuzzReadSnapshot checks that arbitrary input, even with valid checksums, cannot make the reader panic or use
 // unbounded memory.
 func FuzzReadSnapshot(f *testing.F) {
-	good, header := fuzzSeed(f)
+	good, header := seedSnapshot(f)
 	f.Add(good, uint8(0))
 	f.Add(good[len(header):], uint8(1))
 	f.Add([]byte("anything"), uint8(2))
@@ -295,11 +295,11 @@ func FuzzReadSnapshot(f *testing.F) {
 		case 1: // The input is the frames after a valid header.
 			b = append(bytes.Clone(header), b...)
 		case 2: // The input is the state, inside valid frames after a valid header.
-			b = append(bytes.Clone(header), framed(t, b)...)
+			b = append(bytes.Clone(header), encodeFrames(t, b)...)
 		}
 		var state *ledger.State
 		var err error
-		fuzzing.InProportion(t, b, readPerByte, readAlways, func() { _, state, err = ReadSnapshot(bytes.NewReader(b)) })
+		fuzzing.InProportion(t, b, snapshotMemoryPerByte, snapshotMemoryFixed, func() { _, state, err = ReadSnapshot(bytes.NewReader(b)) })
 		if err != nil {
 			if !errors.Is(err, ErrSnapshotDamaged) && !errors.Is(err, format.ErrUnknown) {
 				t.Fatalf("got %v, want ErrSnapshotDamaged or format.ErrUnknown", err)
@@ -313,7 +313,7 @@ func FuzzReadSnapshot(f *testing.F) {
 }
 
 // seedSnapshot returns a small snapshot and its header, as a seed for fuzzing.
-func fuzzSeed(f *testing.F) (snapshot, header []byte) {
+func seedSnapshot(f *testing.F) (snapshot, header []byte) {
 	state, err := ledger.New(testConfig)
 	if err != nil {
 		f.Fatal(err)

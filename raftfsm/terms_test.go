@@ -4,7 +4,7 @@ import "testing"
 
 // TestTermsDivergesAt compares a log with the terms 1, 3 and 6 to other logs, some of which are only partially
 // known.
-func TestTermsPart(t *testing.T) {
+func TestTermsDivergesAt(t *testing.T) {
 	var ours Terms
 	for index := uint64(1); index <= 30; index++ {
 		// The first entry of a term is Raft's no-op, which the state machine never sees.

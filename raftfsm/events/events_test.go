@@ -11,7 +11,7 @@ import (
 
 // encodeEvents returns n encoded events for the entry at an index. The quantity of each event, index*100 + number,
 // identifies it.
-func entry(t *testing.T, index uint64, n int) []byte {
+func encodeEvents(t *testing.T, index uint64, n int) []byte {
 	t.Helper()
 	s, err := ledger.New(ledger.Config{Shards: 1})
 	if err != nil {
@@ -34,7 +34,7 @@ func entry(t *testing.T, index uint64, n int) []byte {
 }
 
 // readAll reads all events from a position on. It returns their quantities and the end position.
-func follow(t *testing.T, l *Log, at Position) (seen []int, end Position) {
+func readAll(t *testing.T, l *Log, at Position) (seen []int, end Position) {
 	t.Helper()
 	for {
 		entries, next, err := l.From(at)
@@ -57,7 +57,7 @@ func follow(t *testing.T, l *Log, at Position) (seen []int, end Position) {
 	}
 }
 
-func TestReadersGoOnWhereTheyWere(t *testing.T) {
+func TestReadersResumeFromAnyPosition(t *testing.T) {
 	l := NewLog(0)
 	var all []int
 	_, start, _ := l.From(Now)
@@ -66,15 +66,15 @@ func TestReadersGoOnWhereTheyWere(t *testing.T) {
 		for i := range n {
 			all = append(all, int(index)*100+i)
 		}
-		l.Add(index, entry(t, index, n))
+		l.Add(index, encodeEvents(t, index, n))
 	}
-	seen, end := follow(t, l, start)
+	seen, end := readAll(t, l, start)
 	if !slices.Equal(seen, all) || end != (Position{Index: 51}) {
 		t.Fatalf("read %v up to %v,\nwant %v up to index 51", seen, end, all)
 	}
 	for i, e := range all {
 		from := Position{uint64(e / 100), uint32(e % 100)}
-		if rest, _ := follow(t, l, from); !slices.Equal(rest, all[i:]) {
+		if rest, _ := readAll(t, l, from); !slices.Equal(rest, all[i:]) {
 			t.Errorf("reading from %v returned %v, want %v", from, rest, all[i:])
 		}
 	}
@@ -83,17 +83,17 @@ func TestReadersGoOnWhereTheyWere(t *testing.T) {
 	}
 }
 
-func TestOldEventsAreGone(t *testing.T) {
+func TestOldEventsAreEvicted(t *testing.T) {
 	l := NewLog(2 * chunkSize)
 	last := uint64(0)
 	for len(l.chunks) < 2 || l.firstIndex == 1 {
 		last++
-		l.Add(last, entry(t, last, 99))
+		l.Add(last, encodeEvents(t, last, 99))
 	}
 	if _, _, err := l.From(Position{Index: l.firstIndex - 1}); !errors.Is(err, ErrGone) {
 		t.Errorf("reading before the first retained entry returned %v, want ErrNotRetained", err)
 	}
-	if seen, _ := follow(t, l, Position{Index: l.firstIndex}); seen[0] != int(l.firstIndex)*100 || seen[len(seen)-1] != int(last)*100+98 {
+	if seen, _ := readAll(t, l, Position{Index: l.firstIndex}); seen[0] != int(l.firstIndex)*100 || seen[len(seen)-1] != int(last)*100+98 {
 		t.Errorf("read the events %d to %d, want all events of the entries %d to %d", seen[0], seen[len(seen)-1], l.firstIndex, last)
 	}
 	l.Reset(last + 10)
@@ -150,7 +150,7 @@ func TestErasedBuyer(t *testing.T) {
 // page must not stop at such a boundary.
 func TestShortPageEndsWithNewestEvent(t *testing.T) {
 	log := NewLog(16 * chunkSize)
-	content := entry(t, 1, 10)
+	content := encodeEvents(t, 1, 10)
 	for index := uint64(1); len(log.chunks) < 3; index++ {
 		log.Add(index, content)
 		page, next, err := log.From(Position{Index: max(1, index-1)})

@@ -2,7 +2,7 @@ package outcome
 
 import "testing"
 
-func TestEverythingHasItsWords(t *testing.T) {
+func TestEveryReasonHasNameAndPhrase(t *testing.T) {
 	seen := make(map[string]bool)
 	for r := range Reason(Reasons) {
 		if r.String() == "" || r.Phrase() == "" || seen[r.String()] {

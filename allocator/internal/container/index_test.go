@@ -7,29 +7,29 @@ import (
 
 // indexModel keeps an Index and a reference map with the same entries.
 type indexModel struct {
-	x    Index
-	hash map[uint32]uint64
+	index Index
+	hash  map[uint32]uint64
 }
 
 func newIndexModel() *indexModel { return &indexModel{NewIndex(), map[uint32]uint64{}} }
 
-func (m *indexModel) insert(hash uint64, number uint32) {
-	m.x.Insert(hash, number)
-	m.hash[number] = hash
+func (m *indexModel) insert(hash uint64, value uint32) {
+	m.index.Insert(hash, value)
+	m.hash[value] = hash
 }
 
-func (m *indexModel) remove(t *testing.T, number uint32) {
+func (m *indexModel) remove(t *testing.T, value uint32) {
 	t.Helper()
-	if !m.x.Remove(m.hash[number], number) {
-		t.Fatalf("Remove(%d) returned false, want true", number)
+	if !m.index.Remove(m.hash[value], value) {
+		t.Fatalf("Remove(%d) returned false, want true", value)
 	}
-	delete(m.hash, number)
+	delete(m.hash, value)
 }
 
-func (x *Index) contains(hash uint64, number uint32) bool {
+func (x *Index) contains(hash uint64, value uint32) bool {
 	p := x.Probe(hash)
 	for got, ok := p.Next(); ok; got, ok = p.Next() {
-		if got == number {
+		if got == value {
 			return true
 		}
 	}
@@ -39,14 +39,14 @@ func (x *Index) contains(hash uint64, number uint32) bool {
 // check verifies that every entry can be found, and that the used slots of each cache line come first.
 func (m *indexModel) check(t *testing.T) {
 	t.Helper()
-	for number, hash := range m.hash {
-		if !m.x.contains(hash, number) {
-			t.Fatalf("value %d with hash %x is missing from an index of %d entries", number, hash, len(m.hash))
+	for value, hash := range m.hash {
+		if !m.index.contains(hash, value) {
+			t.Fatalf("value %d with hash %x is missing from an index of %d entries", value, hash, len(m.hash))
 		}
 	}
 	total := 0
-	for i := range m.x.segments {
-		s := &m.x.segments[i]
+	for i := range m.index.segments {
+		s := &m.index.segments[i]
 		total += int(s.count)
 		for at := 0; at < len(s.slots); at++ {
 			if at%slotsPerCacheLine != 0 && s.slots[at] != 0 && s.slots[at-1] == 0 {
@@ -54,8 +54,8 @@ func (m *indexModel) check(t *testing.T) {
 			}
 		}
 	}
-	if m.x.count != len(m.hash) || total != len(m.hash) {
-		t.Fatalf("the index counts %d entries and its segments count %d, want %d", m.x.count, total, len(m.hash))
+	if m.index.count != len(m.hash) || total != len(m.hash) {
+		t.Fatalf("the index counts %d entries and its segments count %d, want %d", m.index.count, total, len(m.hash))
 	}
 }
 
@@ -68,23 +68,23 @@ func TestIndexAgainstMap(t *testing.T) {
 			m.insert(rnd.Uint64(), next)
 			next++
 		}
-		for number := range m.hash {
+		for value := range m.hash {
 			if rnd.IntN(3) == 0 {
-				m.remove(t, number)
+				m.remove(t, value)
 			}
 		}
 		m.check(t)
-		if round%10 == 0 && m.x.contains(rnd.Uint64(), next) {
+		if round%10 == 0 && m.index.contains(rnd.Uint64(), next) {
 			t.Fatal("the index contains a value that was never inserted")
 		}
 	}
-	if m.x.depth < 3 {
-		t.Errorf("the directory depth is %d, want at least 3 so that the test covers splits", m.x.depth)
+	if m.index.depth < 3 {
+		t.Errorf("the directory depth is %d, want at least 3 so that the test covers splits", m.index.depth)
 	}
 }
 
 // TestIndexCollisions uses entries with the same start slot, the same directory entry, or the same hash.
-func TestIndexCrowded(t *testing.T) {
+func TestIndexCollisions(t *testing.T) {
 	for name, hash := range map[string]func(i uint64) uint64{
 		"one start slot": func(i uint64) uint64 { return i << 50 },
 		"one directory":  func(i uint64) uint64 { return 0xabc<<52 | i<<32 },
@@ -101,7 +101,7 @@ func TestIndexCrowded(t *testing.T) {
 				m.remove(t, i)
 			}
 			m.check(t)
-			if m.x.Remove(hash(0), 0) {
+			if m.index.Remove(hash(0), 0) {
 				t.Error("a second Remove of the same value returned true, want false")
 			}
 		})

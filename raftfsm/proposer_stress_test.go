@@ -17,51 +17,51 @@ import (
 // stressTest submits items from many goroutines to one proposer, while Raft randomly commits, fails, blocks and
 // loses leadership. Each item must be completed exactly once and with a correct outcome. A queued item must be
 // dropped soon after its deadline.
-type storm struct {
-	*rig
-	random  *rand.Rand
-	term    uint64
-	applied map[int]bool // The key numbers in applied entries.
-	taken   map[int]bool // The key numbers in entries that Raft accepted.
+type stressTest struct {
+	*proposerHarness
+	random   *rand.Rand
+	term     uint64
+	applied  map[int]bool // The key numbers in applied entries.
+	accepted map[int]bool // The key numbers in entries that Raft accepted.
 
-	mu       sync.Mutex
-	outcomes map[int]outcome.Outcome // The outcome for each key number.
-	doubled  int
-	late     time.Duration // The longest time between a deadline and the drop of its item.
+	mu           sync.Mutex
+	outcomes     map[int]outcome.Outcome // The outcome for each key number.
+	duplicates   int
+	maxDropDelay time.Duration // The longest time between a deadline and the drop of its item.
 }
 
 const (
-	stormSubmitters = 16
-	stormItems      = 300
+	stressSubmitters        = 16
+	stressItemsPerSubmitter = 300
 )
 
-func TestProposerInAStorm(t *testing.T) {
+func TestProposerUnderRandomFaults(t *testing.T) {
 	for seed := range uint64(4) {
 		simtime.Test(t, func(t *testing.T) {
-			s := &storm{
-				rig:      newRig(t, nil, func(l *Limits) { l.MaxQueueCommands, l.MaxBatchCommands = 200, 50 }),
-				random:   rand.New(rand.NewPCG(seed, 9)),
-				applied:  map[int]bool{},
-				taken:    map[int]bool{},
-				outcomes: map[int]outcome.Outcome{},
+			s := &stressTest{
+				proposerHarness: newProposerHarness(t, nil, func(l *Limits) { l.MaxQueueCommands, l.MaxBatchCommands = 200, 50 }),
+				random:          rand.New(rand.NewPCG(seed, 9)),
+				applied:         map[int]bool{},
+				accepted:        map[int]bool{},
+				outcomes:        map[int]outcome.Outcome{},
 			}
 			s.run(t)
 		})
 	}
 }
 
-func (s *storm) run(t *testing.T) {
+func (s *stressTest) run(t *testing.T) {
 	s.term = 1
 	s.start(s.term)
 	var submitters sync.WaitGroup
 	var open atomic.Int64
-	open.Store(stormSubmitters * stormItems)
-	for g := range stormSubmitters {
-		submitters.Go(func() { s.submitter(g, &open) })
+	open.Store(stressSubmitters * stressItemsPerSubmitter)
+	for g := range stressSubmitters {
+		submitters.Go(func() { s.runSubmitter(g, &open) })
 	}
 	for open.Load() > 0 {
 		time.Sleep(time.Duration(s.random.IntN(3000)) * time.Microsecond)
-		s.weather()
+		s.randomStep()
 	}
 	submitters.Wait()
 	s.stop()
@@ -70,16 +70,16 @@ func (s *storm) run(t *testing.T) {
 
 // runSubmitter submits one goroutine's share of the items, at random times and with tight deadlines. It never waits
 // for a completion.
-func (s *storm) submitter(g int, open *atomic.Int64) {
+func (s *stressTest) runSubmitter(g int, open *atomic.Int64) {
 	random := rand.New(rand.NewPCG(uint64(g), 11))
-	for i := range stormItems {
-		n := g*stormItems + i
+	for i := range stressItemsPerSubmitter {
+		n := g*stressItemsPerSubmitter + i
 		deadline := time.Now().Add(time.Duration(1+random.IntN(20)) * time.Millisecond)
-		command := reserve(n)
+		command := reserveCommand(n)
 		s.Submit(&Item{Command: command, Deadline: deadline, Done: func(c Completion) {
 			open.Add(-1)
 			clear(command) // The submitter owns the command again.
-			s.note(n, c, time.Since(deadline))
+			s.recordOutcome(n, c, time.Since(deadline))
 		}})
 		if random.IntN(3) == 0 {
 			time.Sleep(time.Duration(random.IntN(2000)) * time.Microsecond)
@@ -87,41 +87,41 @@ func (s *storm) submitter(g int, open *atomic.Int64) {
 	}
 }
 
-func (s *storm) note(n int, c Completion, late time.Duration) {
+func (s *stressTest) recordOutcome(n int, c Completion, late time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.outcomes[n] != 0 {
-		s.doubled++
+		s.duplicates++
 	}
 	s.outcomes[n] = c.Outcome
 	if c.Reason == outcome.Deadline {
-		s.late = max(s.late, late)
+		s.maxDropDelay = max(s.maxDropDelay, late)
 	}
 }
 
 // randomStep injects a fault, ends the faults, or commits some entries.
-func (s *storm) weather() {
+func (s *stressTest) randomStep() {
 	waiting := s.raft.inFlight()
 	switch kind := s.random.IntN(30); {
 	case kind < 3 && waiting > 0:
-		s.raft.lose(1+s.random.IntN(waiting), raft.ErrLeadershipLost)
+		s.raft.failEntries(1+s.random.IntN(waiting), raft.ErrLeadershipLost)
 	case kind == 3:
-		s.raft.set(func(f *fakeRaft) { f.refuse = raft.ErrLeadershipTransferInProgress })
+		s.raft.set(func(f *fakeRaft) { f.rejectWith = raft.ErrLeadershipTransferInProgress })
 	case kind == 4:
 		s.raft.set(func(f *fakeRaft) { f.block = make(chan struct{}) })
 	case kind == 5:
 		s.Stop(outcome.NotLeader)
 	case kind < 12:
-		s.calm()
+		s.clearFaults()
 	case waiting > 0:
 		s.commitSome(1 + s.random.IntN(waiting))
 	}
 }
 
 // clearFaults ends all faults and starts the proposer in a new term.
-func (s *storm) calm() {
+func (s *stressTest) clearFaults() {
 	s.raft.set(func(f *fakeRaft) {
-		f.refuse = nil
+		f.rejectWith = nil
 		if f.block != nil {
 			close(f.block)
 			f.block = nil
@@ -134,18 +134,18 @@ func (s *storm) calm() {
 }
 
 // commitSome commits n entries and records their keys as applied.
-func (s *storm) commitSome(n int) {
+func (s *stressTest) commitSome(n int) {
 	s.raft.set(func(f *fakeRaft) {
 		f.term = s.term
 		for _, w := range f.waiting[:n] {
-			remember(s.t, w.data, s.applied)
+			collectKeys(s.t, w.data, s.applied)
 		}
 		f.commitLocked(n)
 	})
 }
 
 // collectKeys adds the key numbers of an entry's reserve commands to keys.
-func remember(t *testing.T, entry []byte, keys map[int]bool) {
+func collectKeys(t *testing.T, entry []byte, keys map[int]bool) {
 	_, commands := decodeAll(t, entry)
 	for _, b := range commands {
 		c, err := allocator.DecodeCommand(b)
@@ -158,26 +158,26 @@ func remember(t *testing.T, entry []byte, keys map[int]bool) {
 	}
 }
 
-func (s *storm) verify(t *testing.T) {
+func (s *stressTest) verify(t *testing.T) {
 	for _, data := range s.raft.entries {
-		remember(t, data, s.taken)
+		collectKeys(t, data, s.accepted)
 	}
 	counts := map[outcome.Outcome]int{}
-	for n := range stormSubmitters * stormItems {
+	for n := range stressSubmitters * stressItemsPerSubmitter {
 		o := s.outcomes[n]
 		counts[o]++
 		if o == outcome.Applied && !s.applied[n] {
 			t.Errorf("item %d was reported as applied, but its entry was not applied", n)
 		}
-		if o == outcome.NotApplied && s.taken[n] {
+		if o == outcome.NotApplied && s.accepted[n] {
 			t.Errorf("item %d was reported as not applied, but Raft accepted its entry", n)
 		}
 	}
-	if s.doubled > 0 || counts[0] > 0 {
-		t.Errorf("%d items were completed twice and %d never, want each exactly once", s.doubled, counts[0])
+	if s.duplicates > 0 || counts[0] > 0 {
+		t.Errorf("%d items were completed twice and %d never, want each exactly once", s.duplicates, counts[0])
 	}
-	if s.late > sweepInterval+time.Millisecond {
-		t.Errorf("an item was dropped %v after its deadline, want at most %v", s.late, sweepInterval+time.Millisecond)
+	if s.maxDropDelay > sweepInterval+time.Millisecond {
+		t.Errorf("an item was dropped %v after its deadline, want at most %v", s.maxDropDelay, sweepInterval+time.Millisecond)
 	}
 	for _, o := range []outcome.Outcome{outcome.Applied, outcome.NotApplied, outcome.Unknown} {
 		if counts[o] < 50 {
