@@ -89,7 +89,7 @@ type Turn struct {
 // available again.
 type Confirm struct {
 	ID ReservationID
-	// The units to sell, sorted by SKU with each SKU at most once. An empty list sells all units.
+	// Lines lists the units to sell, sorted by SKU with each SKU at most once. An empty list sells all units.
 	Lines []Line
 	Left  Left
 

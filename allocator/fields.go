@@ -508,7 +508,8 @@ func (x *coder) policy(p *Policy) {
 		x.format5Policy(p)
 		x.check(p.NeedsFacts(), "empty part")
 	}
-	x.boolFlags(&p.Paused, &p.Watch, &p.RequireToken, &p.Short, &p.BuyerRequired, &p.Deleted, &hasIncarnation, &hasBackorderOrLowAt)
+	x.boolFlags(&p.Paused, &p.Watch, &p.RequireToken, &p.Short, &p.BuyerRequired, &p.Deleted,
+		&hasIncarnation, &hasBackorderOrLowAt)
 	if reject && !x.encoding {
 		p.LateConfirm = LateConfirmReject
 	}

@@ -73,12 +73,6 @@ const MaxRetention = MaxTTL
 // spaces. The rule must be the same in all releases, so it does not use Unicode tables.
 func ValidSKU(s SKU) bool { return validSKU(s) }
 
-// IsPlainSKU reports whether s is also a valid SKU in format 3, which allows up to 64 ASCII letters, digits, dots,
-// underscores, colons and hyphens.
-func PlainSKU(s SKU) bool { return len(s) > 0 && len(s) <= maxPlainSKULen && hasOnlyPlainBytes(s) }
-
-const maxPlainSKULen = 64
-
 func validSKU[T ~string | ~[]byte](s T) bool {
 	if len(s) == 0 || len(s) > MaxSKULen {
 		return false
@@ -103,7 +97,7 @@ func hasOnlyPlainBytes[T ~string | ~[]byte](s T) bool {
 	return true
 }
 
-// isPlainSKUByte is true for the bytes that a plain SKU may contain. Nearly all SKUs are plain.
+// isPlainSKUByte is true for the bytes that IsPlainSKU allows. Nearly all SKUs are plain.
 var isPlainSKUByte = func() (t [256]bool) {
 	for _, c := range []byte("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._:-") {
 		t[c] = true
@@ -155,7 +149,7 @@ type Line struct {
 type Reservation struct {
 	ID     ReservationID `json:"ID"`
 	Status Status        `json:"Status"`
-	// The units that are reserved or sold. A fully returned line has the quantity zero.
+	// Lines lists the units that are reserved or sold. A fully returned line has the quantity zero.
 	Lines     []Line `json:"Lines"`
 	BuyerID   string `json:"BuyerID"`
 	Reference string `json:"Reference"`

@@ -107,7 +107,7 @@ type Progress struct {
 	Commands uint64 // The number of commands applied since the shard was created.
 	Hash     uint64 // The state hash after those commands.
 
-	// The value of Commands at the last state hash checkpoint, if HasCheckpoint is set.
+	// Checkpoint is the value of Commands at the last state hash checkpoint, if HasCheckpoint is set.
 	Checkpoint     uint64
 	CheckpointHash uint64 // The state hash at that checkpoint.
 	HasCheckpoint  bool

@@ -34,7 +34,7 @@ type errorClass struct {
 //   - ErrLeadershipTransferInProgress is returned before dispatchLogs too.
 //
 // Every other error may come after StoreLogs, or after followers have the entry.
-// ErrRaftShutdown has three sources that can't be told apart: ApplyLog (nothing
+// ErrRaftShutdown has three sources that are indistinguishable: ApplyLog (nothing
 // appended), processLogs and the future's ShutdownCh (committed, not yet
 // applied). ErrAbortedByRestore says nothing about the other replicas. After an
 // error of the log store the entry may be on disk, here or on a follower.

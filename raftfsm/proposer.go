@@ -59,7 +59,7 @@ type Applier interface {
 // Limits bounds the batches and the queue of a Proposer.
 type Limits struct {
 	MaxBatchCommands int // The commands in one entry.
-	// The bytes of the commands in one entry. It must be at least allocator.MaxCommandLen.
+	// MaxBatchBytes limits the commands in one entry. It must be at least allocator.MaxCommandLen.
 	MaxBatchBytes    int
 	MaxInFlight      int // The entries that are proposed but not yet applied.
 	MaxQueueCommands int // The commands in the queue.

@@ -62,7 +62,7 @@ type Restore struct {
 	Leader Applier
 	Format format.Version // The format of the log entries.
 	Number uint64         // The ID from the backup's header. It must not be zero.
-	// The current log time. Changes between the backup and this time are lost.
+	// Now is the current log time. Changes between the backup and this time are lost.
 	Now allocator.Millis
 }
 
@@ -168,7 +168,9 @@ type activeRestore struct {
 }
 
 // applyStep performs one step of a restore, and returns the shard's resulting state.
-func (r *activeRestore) applyStep(state *ledger.State, step byte, backupID uint64, part uint32, content []byte) (*ledger.State, error) {
+func (r *activeRestore) applyStep(
+	state *ledger.State, step byte, backupID uint64, part uint32, content []byte,
+) (*ledger.State, error) {
 	if step == stepClose {
 		return r.begin(state, backupID)
 	}

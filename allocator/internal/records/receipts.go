@@ -376,8 +376,8 @@ func (p *ReceiptPage) addSale(from *Page, at int, shippedBefore func(bucket uint
 	for j := range int(r.Lines) {
 		l := from.Line(r, j)
 		p.lines = append(p.lines, ReceiptLine{l.Bucket, l.Units})
-		// The receipt rounds the time of the sale up. If that moves the sale past the SKU's last bulk shipment, the line must
-		// be marked as shipped explicitly.
+		// The receipt rounds the time of the sale up. If that moves the sale past the SKU's last bulk shipment,
+		// the line must be marked as shipped explicitly.
 		before := shippedBefore(l.Bucket)
 		if ended >= before && r.Ended < before && from.Moves.Of(e.Place, j).Ready < before {
 			p.Moves.Edit(e.Place, j).All = true

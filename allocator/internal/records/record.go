@@ -45,7 +45,7 @@ type Held struct {
 	Bucket uint32
 	// The reserved or sold units. A cancellation or an expiry does not reset them.
 	Units uint32
-	// The number of the per-buyer counter plus one, or zero if there is none.
+	// BuyerCounter is the number of the per-buyer counter plus one, or zero if there is none.
 	Purchase uint32
 }
 

@@ -196,10 +196,14 @@ func (r *tableReader) readPage(t *Table) *Page {
 	}
 	if r.Version > 2 && r.Err == nil {
 		p.Moves = r.readProgress(func(recordIndex uint8) int {
-			if int(recordIndex) >= p.Count || !p.Records[recordIndex].Sold() && p.Records[recordIndex].Status != allocator.StatusReserved {
+			if int(recordIndex) >= p.Count {
 				return 0
 			}
-			return int(p.Records[recordIndex].Lines)
+			rec := &p.Records[recordIndex]
+			if !rec.Sold() && rec.Status != allocator.StatusReserved {
+				return 0
+			}
+			return int(rec.Lines)
 		})
 		t.Receipts.Moves += len(p.Moves)
 	}
