@@ -14,7 +14,8 @@ import "stockade/allocator"
 //   - An inventory count may already include a returned shipment. Only the anchor knows, so returned units travel there
 //     together with their time, and are not available before they arrive.
 
-// keepsStockAtAnchor is Policy.KeepsStockAtAnchor under the shard's rules. Format 5 ignores the backorder limit.
+// keepsStockAtAnchor reports whether the available units of a SKU belong at its anchor. It equals
+// allocator.Policy.KeepsStockAtAnchor, except that the rules of format 5 ignore the backorder limit.
 func (s *data) keepsStockAtAnchor(b *bucket) bool {
 	if s.usesRules6() {
 		return b.policy.KeepsStockAtAnchor()
@@ -22,13 +23,15 @@ func (s *data) keepsStockAtAnchor(b *bucket) bool {
 	return b.policy.Short
 }
 
-// unitKinds names the two kinds of message that carry the in-stock and the backordered units of one transfer.
+// transferMessageKinds names the two kinds of message that carry the in-stock and the backordered units of one
+// transfer.
 type unitKinds struct {
 	inStock     allocator.MessageKind
 	backordered allocator.MessageKind
 }
 
-// unsoldKinds returns the kinds for units that were available at this shard. In an outbox, kind 0 means MessageUnits.
+// messageKindsForUnsoldUnits returns the message kinds for units that were already available at this shard. In an
+// outbox, kind 0 means allocator.MessageUnits.
 func (s *data) unsoldKinds() unitKinds {
 	if s.facts == 0 {
 		return unitKinds{backordered: allocator.MessageBackordered}
@@ -36,7 +39,7 @@ func (s *data) unsoldKinds() unitKinds {
 	return unitKinds{backordered: allocator.MessageAhead}
 }
 
-// freedKinds returns the kinds for units that a reservation has just freed.
+// messageKindsForFreedUnits returns the message kinds for units that a reservation has just freed.
 func (s *data) freedKinds() unitKinds {
 	if !s.usesRules6() {
 		return s.unsoldKinds()
@@ -54,8 +57,9 @@ func (s *State) sendSurplusToAnchor(no uint32, kinds unitKinds) {
 	}
 }
 
-// noteUnsoldUnits runs after a bucket has received a message with units or a policy. Any available units are then known
-// to be unsold rather than just freed.
+// onUnsoldUnitsReceived runs after a bucket has received a message with units or a policy. Any available units are
+// then known to be unsold rather than just freed. A non-anchor shard forwards its surplus to the anchor. The anchor
+// stops setting units aside for the waitlist, because the SKU is not sold out.
 func (s *State) noteUnsoldUnits(no uint32, m *allocator.Message) {
 	b := s.stock.at(no)
 	if !b.anchor {
@@ -67,8 +71,8 @@ func (s *State) noteUnsoldUnits(no uint32, m *allocator.Message) {
 	}
 }
 
-// bookReturn books the return of sold units, of which some were shipped, and reports it to the anchor. A zero time
-// means now.
+// recordReturnedUnits updates a bucket for the return of sold units, some unshipped and some shipped, and reports
+// the change to the anchor. A zero time means now.
 func (s *State) bookReturn(no uint32, unshipped, shipped allocator.Quantity, writeOff bool, at allocator.Millis) {
 	s.stock.takeBack(no, unshipped, shipped, writeOff)
 	b := s.stock.edit(no)
@@ -76,14 +80,19 @@ func (s *State) bookReturn(no uint32, unshipped, shipped allocator.Quantity, wri
 		b.told -= shipped // The message below reports these units.
 		s.stock.send(no, allocator.Anchor(b.sku(), s.cfg.InUse), shipped)
 		returnedAt := max(1, s.whenOf(at))
-		s.toAnchor(b).push(outboxEntry{kind: allocator.MessageReturned, bucket: no, quantity: shipped, ticket: uint64(returnedAt)})
+		s.toAnchor(b).push(outboxEntry{
+			kind:     allocator.MessageReturned,
+			bucket:   no,
+			quantity: shipped,
+			ticket:   uint64(returnedAt),
+		})
 	}
 	s.reportGone(no, at)
 }
 
-// UnitsToReturn lists the available units in this shard that belong at their anchors. It examines limit buckets,
-// starting at from, and returns the bucket to continue with. It skips an anchor that has not acknowledged all messages,
-// because units in transit are available nowhere.
+// UnitsToReturnToAnchor lists the available units in this shard that belong at their anchors. It examines limit
+// buckets, starting at from, and returns the bucket to continue with. It skips an anchor that has not acknowledged
+// all messages, because units in transit are available nowhere.
 func (s *data) UnitsToReturn(from, limit int) (lines []allocator.Line, next int) {
 	next = min(from+limit, s.stock.buckets.Len())
 	for no := from; no < next; no++ {

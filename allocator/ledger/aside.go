@@ -7,14 +7,15 @@ import (
 	"stockade/allocator"
 )
 
-// Units can be put aside for another SKU, such as a partner's, and go back at a time. The anchor of the SKU that gives them
-// books both in one step: its own bucket of the other SKU gets them, and sends them to that one's anchor. So they are
-// always units of one SKU, and on their way like all others.
+// A move reassigns units from one SKU to another, such as a partner's SKU. The anchor of the source SKU applies
+// both sides in one log entry: its own bucket of the target SKU receives the units, and transfers them to the
+// target's anchor. Every unit therefore belongs to exactly one SKU at all times, and travels like any other unit.
 //
-// The anchor that gets them keeps what is to go back as a loan. Its leader ends loans, because other shards may have the
-// units by then.
+// A move with a due time is an allocation: the unsold units go back to the source SKU at that time. The anchor of
+// the target SKU stores the allocation. Its leader proposes the move back, because other shards may have the units
+// by then.
 
-// loan is what a SKU has of another one, and is to give back.
+// allocation describes units that a SKU has received from another SKU and must move back at dueAt.
 type loan struct {
 	bucket uint32
 	at     allocator.Millis
@@ -22,18 +23,21 @@ type loan struct {
 	home   allocator.SKU
 }
 
-// loans are those of all SKUs, by bucket.
+// allocationList contains the allocations of all SKUs that this shard anchors, sorted by bucket.
 type loans []loan
 
-// of tells where the loans of a SKU begin and end: thousands of SKUs may have some.
+// rangeForBucket returns the index range of a bucket's allocations. It uses a binary search, because thousands of
+// SKUs can have allocations.
 func (l loans) of(no uint32) (first, end int) {
 	first, _ = slices.BinarySearchFunc(l, no, func(l loan, no uint32) int { return cmp.Compare(l.bucket, no) })
-	for end = first; end < len(l) && l[end].bucket == no; end++ {
+	end = first
+	for end < len(l) && l[end].bucket == no {
+		end++
 	}
 	return first, end
 }
 
-// find finds a loan; -1: there is none.
+// find returns the index of an allocation, or -1 if the allocation does not exist.
 func (l loans) find(no uint32, home allocator.SKU, at allocator.Millis) int {
 	for i, end := l.of(no); i < end; i++ {
 		if l[i].at == at && l[i].home == home {
@@ -43,6 +47,7 @@ func (l loans) find(no uint32, home allocator.SKU, at allocator.Millis) int {
 	return -1
 }
 
+// add inserts an allocation, or merges it into an existing one with the same SKUs and due time.
 func (l *loans) add(more loan) {
 	if i := l.find(more.bucket, more.home, more.at); i >= 0 {
 		(*l)[i].units += more.units
@@ -52,19 +57,20 @@ func (l *loans) add(more loan) {
 	*l = slices.Insert(*l, end, more)
 }
 
-// repay counts units that somebody has moved back against what is to go back.
+// deductMovedBack reduces the allocations from sourceSKU by units that a client has already moved back to that SKU.
 func (l *loans) repay(no uint32, home allocator.SKU, units allocator.Quantity) {
 	for i, end := l.of(no); i < end; i++ {
 		if o := &(*l)[i]; o.home == home {
 			paid := min(o.units, units)
-			o.units, units = o.units-paid, units-paid
+			o.units -= paid
+			units -= paid
 		}
 	}
 	l.dropPaid(no)
 }
 
-// keepOff is for a SKU that gets units of its own: of the loans whose time is over, only what is for sale before goes back, and no
-// longer what buyers hold.
+// capOverdue limits the total of a bucket's overdue allocations to the given number of available units. Units that
+// buyers have reserved then no longer move back. See capOverdueAllocations.
 func (l *loans) keepOff(no uint32, now allocator.Millis, left allocator.Quantity) {
 	for i, end := l.of(no); i < end; i++ {
 		if o := &(*l)[i]; o.at <= now {
@@ -75,14 +81,14 @@ func (l *loans) keepOff(no uint32, now allocator.Millis, left allocator.Quantity
 	l.dropPaid(no)
 }
 
-// dropPaid drops those loans of a SKU that are over.
+// removeEmpty removes the allocations of a bucket that have no units left.
 func (l *loans) dropPaid(no uint32) {
 	first, end := l.of(no)
 	left := slices.DeleteFunc((*l)[first:end], func(l loan) bool { return l.units == 0 })
 	*l = slices.Delete(*l, first+len(left), end)
 }
 
-// moveStock puts units of a SKU aside for another one.
+// moveStock applies a command that moves units from one SKU to another, or that ends an allocation.
 func (s *State) moveStock(v *allocator.MoveStock) {
 	no, ok := s.stocked(v.SKU)
 	if !ok {
@@ -102,7 +108,9 @@ func (s *State) moveStock(v *allocator.MoveStock) {
 	s.showVersion(no)
 }
 
-// receiver finds the bucket here of the SKU that gets units. There is one after this, because the command has its policy.
+// resolveMoveTarget returns this shard's bucket of the SKU that receives a move. If another shard anchors that SKU,
+// it creates a missing bucket from the policy in the command. If the move is impossible, it sets a rejection and
+// returns false.
 func (s *State) receiver(v *allocator.MoveStock) (no uint32, ok bool) {
 	anchor := allocator.Anchor(v.To, s.cfg.InUse)
 	if anchor == s.cfg.Shard {
@@ -122,7 +130,8 @@ func (s *State) receiver(v *allocator.MoveStock) (no uint32, ok bool) {
 	return 0, false
 }
 
-// moveTo takes units that are for sale from one bucket to that of another SKU, and on to its anchor.
+// moveUnitsToSKU moves available units from one bucket to the bucket of another SKU, and transfers them to that
+// SKU's anchor. A non-zero backAt makes the move an allocation.
 func (s *State) moveTo(from, to uint32, units allocator.Quantity, backAt allocator.Millis) {
 	s.stock.adjust(from, -units)
 	s.stock.adjust(to, units)
@@ -136,20 +145,22 @@ func (s *State) moveTo(from, to uint32, units allocator.Quantity, backAt allocat
 	}
 	peer := allocator.Anchor(gets.sku(), s.cfg.InUse)
 	s.stock.send(to, peer, units)
-	s.outboxes[peer].push(outboxEntry{bucket: from}) // which it has to know to turn them back
+	// The target's anchor needs the source SKU's policy in case it has to send the units back.
+	s.outboxes[peer].push(outboxEntry{bucket: from})
 	ticket := uint64(backAt/allocator.BackAtUnit)<<32 | uint64(from)
 	s.outboxes[peer].push(outboxEntry{kind: allocator.MessageMoved, bucket: to, quantity: units, ticket: ticket})
 }
 
-// turnBack sends units home that were on their way to a SKU when it was deleted. If there is no home any more they leave the
-// house.
+// returnMovedUnitsToSource sends moved units back to their source SKU, because the target SKU was deleted while the
+// units were in transit. If the source SKU was deleted too, the units stay here and are written off.
 func (s *State) turnBack(no uint32, m *allocator.Message) {
-	if home, known := s.stock.findBorn(m.From, allocator.Millis(m.Ticket)); known && !s.stock.at(home).policy.Deleted {
+	home, known := s.stock.findBorn(m.From, allocator.Millis(m.Ticket))
+	if known && !s.stock.at(home).policy.Deleted {
 		s.moveTo(no, home, m.Quantity, 0)
 	}
 }
 
-// hearMoved notes at its anchor that a SKU has got units of another one.
+// onMovedUnitsReceived records at the anchor of the target SKU that units have arrived from another SKU.
 func (s *State) hearMoved(no uint32, units allocator.Quantity, from allocator.SKU, backAt allocator.Millis) {
 	s.goods(allocator.EventMoved, no, units, 0, string(from))
 	if backAt == 0 {
@@ -159,8 +170,9 @@ func (s *State) hearMoved(no uint32, units allocator.Quantity, from allocator.SK
 	}
 }
 
-// endLoan sends back what is for sale here of a loan. The rest stays one while there are units in any shard that are not
-// sold: buyers hold them, or they are on their way here. If there is no such SKU any more they stay for good.
+// endAllocation moves the units of an allocation back to the source SKU, as far as they are available and in stock
+// in this shard. The rest of the allocation remains while any shard has unsold units, such as reserved units or
+// units in transit. If the source SKU was deleted, the units stay with the target SKU permanently.
 func (s *State) endLoan(no uint32, v *allocator.MoveStock) {
 	i := s.loans.find(no, v.To, v.BackAt)
 	if i < 0 {
@@ -179,11 +191,12 @@ func (s *State) endLoan(no uint32, v *allocator.MoveStock) {
 	if to, ok := s.receiver(v); ok {
 		s.loans[i].units = units - goes
 		s.loans.dropPaid(no)
-		s.moveTo(no, to, goes, 0) // may change other loans
+		s.moveTo(no, to, goes, 0) // This can change other allocations.
 	}
 }
 
-// Loans lists what a SKU that is anchored here has of others, or all do if the name is empty, and is to go back until a time.
+// Allocations lists the allocations that a SKU anchored here has received and that are due at or before until. An
+// empty sku selects all SKUs.
 func (s *data) Loans(sku allocator.SKU, until allocator.Millis) (all []allocator.Loan) {
 	first, end := 0, len(s.loans)
 	if sku != "" {
@@ -195,7 +208,8 @@ func (s *data) Loans(sku allocator.SKU, until allocator.Millis) (all []allocator
 	}
 	for _, l := range s.loans[first:end] {
 		if l.at <= until {
-			all = append(all, allocator.Loan{SKU: s.stock.at(l.bucket).sku().Clone(), Home: l.home, At: l.at, Units: l.units})
+			target := s.stock.at(l.bucket).sku().Clone()
+			all = append(all, allocator.Loan{SKU: target, Home: l.home, At: l.at, Units: l.units})
 		}
 	}
 	return all

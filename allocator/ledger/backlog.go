@@ -2,35 +2,42 @@ package ledger
 
 import "stockade/allocator"
 
-// What comes in belongs to those who have bought it ahead, in the order of their sale, and then to those who hold it. A line that lacks
-// units has a ticket at its SKU's anchor for this: one when it is held, and one when it is sold. Tickets are never taken back. What a
-// line does not need any more when its turn has come goes to the next.
+// Incoming units go first to confirmed reservations with backordered units, in the order of confirmation, and then
+// to open reservations with backordered units. To keep that order, a backordered line gets a ticket at its SKU's
+// anchor: one when it is reserved, and another when it is confirmed. Tickets are never withdrawn. If a line no
+// longer needs units when its ticket is served, the units go to the next ticket.
 //
-// preorder.go has what this means for the order.
+// preorder.go describes the effects on the confirmed reservation.
 
-// allotsPerStamp limits the tickets that are served at one stamp, to about two milliseconds.
+// maxTicketsPerTimestamp limits the backorder tickets that are served at one timestamp, to about two milliseconds
+// of work.
 const allotsPerStamp = 2048
 
-// backlog is what a shard keeps of a SKU that was sold ahead, or with one that was, or by an exchange. Its lists only grow at their end, so that a view can share them.
+// backorderQueues contains the backorder state of one SKU in this shard. It exists for a SKU that was backordered,
+// was part of a pre-order, or was added by an exchange. Tickets are only appended to the queues, so that a view can
+// share them.
 type backlog struct {
 	bucket     uint32
-	sold, held queue              // at the anchor
-	house      allocator.Quantity // units that have not left, of this shard's pre-orders that lack some
+	sold, held queue // Only the anchor has tickets.
+	// The SKU's unshipped units in this shard's pre-orders that are still waiting for any unit.
+	house allocator.Quantity
 }
 
-// queue has tickets in the order in which they arrived.
+// ticketQueue contains backorder tickets in the order of their arrival.
 type queue struct {
 	tickets []ticket
-	given   uint32 // units that the first one has got
+	given   uint32 // The units that the first ticket has already received.
 }
 
 func (q *queue) pop() {
-	if q.tickets, q.given = q.tickets[1:], 0; len(q.tickets) == 0 {
+	q.tickets = q.tickets[1:]
+	q.given = 0
+	if len(q.tickets) == 0 {
 		q.tickets = nil
 	}
 }
 
-// backlogOf returns the backlog of a bucket for writing.
+// editBackorderQueues returns the backorder queues of a bucket for writing, and creates them if needed.
 func (s *stock) backlogOf(no uint32) *backlog {
 	b := s.edit(no)
 	if b.backlog == 0 {
@@ -41,7 +48,8 @@ func (s *stock) backlogOf(no uint32) *backlog {
 	return l
 }
 
-// mayHaveLeft is how many units are sold and count as in the house, without those of pre-orders that lack some.
+// shippableUnits returns the committed units of a bucket, excluding those of pre-orders that are still waiting for
+// units.
 func (s *stock) mayHaveLeft(b *bucket) allocator.Quantity {
 	if b.backlog == 0 {
 		return b.accounts[accountCommitted]
@@ -49,7 +57,7 @@ func (s *stock) mayHaveLeft(b *bucket) allocator.Quantity {
 	return b.accounts[accountCommitted] - s.backlogs.At(b.backlog-1).house
 }
 
-// queued reports whether there are tickets for a SKU.
+// hasBackorderTickets reports whether any ticket is waiting for units of a SKU.
 func (s *stock) queued(b *bucket) bool {
 	if b.backlog == 0 {
 		return false
@@ -58,8 +66,9 @@ func (s *stock) queued(b *bucket) bool {
 	return len(l.sold.tickets)+len(l.held.tickets) > 0
 }
 
-// claim gives a line a ticket for units that it lacks: a MessageHeldAhead, or a MessageSoldAhead. Who holds can do without, and has
-// none when there is no room for it.
+// requestBackorderTicket gives a line a ticket for its backordered units at the SKU's anchor. kind is
+// allocator.MessageHeldAhead for an open reservation and allocator.MessageSoldAhead for a confirmed one. An open
+// reservation can do without a ticket, so it gets none if the outbox is half full.
 func (s *State) claim(kind allocator.MessageKind, no uint32, seq uint64, units allocator.Quantity) {
 	switch b := s.stock.at(no); {
 	case units == 0 || s.facts == 0 || b.policy.Deleted:
@@ -70,17 +79,22 @@ func (s *State) claim(kind allocator.MessageKind, no uint32, seq uint64, units a
 	}
 }
 
-// enqueue takes a ticket in at the anchor. Most of those for carts are not needed for long, so only the newest are kept.
+// enqueueBackorderTicket appends a ticket to a queue at the anchor. Most tickets of open reservations become
+// obsolete quickly, so their queue keeps only the newest MaxWaitlistEntries tickets.
 func (s *State) enqueue(kind allocator.MessageKind, no uint32, t ticket) {
 	l := s.stock.backlogOf(no)
 	if kind == allocator.MessageSoldAhead {
 		l.sold.tickets = append(l.sold.tickets, t)
-	} else if l.held.tickets = append(l.held.tickets, t); len(l.held.tickets) > MaxWaiting {
+		return
+	}
+	l.held.tickets = append(l.held.tickets, t)
+	if len(l.held.tickets) > MaxWaiting {
 		l.held.pop()
 	}
 }
 
-// allot gives the units of a SKU that are there and nobody's to its tickets.
+// serveBackorderTickets gives a SKU's unassigned in-stock units to its tickets. It defers the remaining tickets if
+// it reaches the work limit of the timestamp, or if the outbox to a ticket's home shard is half full.
 func (s *State) allot(no uint32) {
 	for b := s.stock.at(no); s.stock.queued(b) && b.spare() > 0; b = s.stock.at(no) {
 		l := s.stock.backlogOf(no)
@@ -102,13 +116,14 @@ func (s *State) allot(no uint32) {
 			s.outboxes[t.home].push(outboxEntry{kind: allocator.MessageCame, bucket: no, quantity: units, ticket: t.seq})
 		}
 		s.promise(no, -got)
-		if q.given += uint32(units); q.given == t.units || got < units {
+		q.given += uint32(units)
+		if q.given == t.units || got < units {
 			q.pop()
 		}
 	}
 }
 
-// allotRest goes on with the tickets that had to wait for another stamp, or for room in an outbox.
+// serveDeferredTickets continues with the tickets that had to wait for the next timestamp or for room in an outbox.
 func (s *State) allotRest() error {
 	if !s.behind {
 		return nil
@@ -123,7 +138,7 @@ func (s *State) allotRest() error {
 	return s.stock.checkTouched()
 }
 
-// hearAhead takes in a message about units that were sold ahead.
+// onBackorderMessage handles a message that is about backordered units but carries no units.
 func (s *State) hearAhead(no uint32, from allocator.ShardID, m *allocator.Message) {
 	switch b := s.stock.at(no); {
 	case b.policy.Deleted:
@@ -137,7 +152,7 @@ func (s *State) hearAhead(no uint32, from allocator.ShardID, m *allocator.Messag
 	}
 }
 
-// closeBacklog drops the tickets for a SKU of which nothing will come.
+// dropBackorderTickets discards all tickets of a SKU that is being deleted.
 func (s *State) closeBacklog(no uint32) {
 	if s.stock.queued(s.stock.at(no)) {
 		l := s.stock.backlogOf(no)

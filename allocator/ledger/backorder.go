@@ -7,37 +7,43 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// With a backorder limit that many units of a SKU are for sale before they are there. They are the opposite of safety
-// stock: the anchor adds them to what is for sale, as if they had come in, and counts them in bucket.short. Whatever
-// comes in is for sale beside them, so a restock pays what was sold ahead by itself. The same number has the units that a
-// count did not find. Above the limit nothing is sold, and what comes free or comes in pays first; see settle.
+// A backorder limit makes that many units of a SKU available before they are in stock. It is the opposite of safety
+// stock: the anchor adds the units to the available account as if they had arrived, and counts them in
+// bucket.notInStock. A restock adds to the available account too, so it covers the backorders without further
+// bookkeeping. bucket.notInStock also includes units that an inventory count did not find. While it exceeds the limit,
+// nothing is available, and freed or incoming units cover the excess first (see reconcileBucket).
 //
-// A shard sells first what is there. A line that gets other units is marked with how many it lacks. Between shards they
-// travel in messages of their own, and bucket.short of a shard that is not the anchor counts those that are for sale there.
+// A shard sells its in-stock units first. A line that receives other units records how many of its units are
+// backordered. Units that are not in stock travel between shards in separate messages. In a non-anchor shard,
+// bucket.notInStock counts only the available units that are not in stock.
 //
-// Since BeginFacts the anchor counts all that it has handed out like this, in bucket.promised. So it knows without asking:
+// From format 5 on, the anchor counts in bucket.issuedBackorders all not-in-stock units that it has issued to
+// reservations or to other shards. It can therefore compute the following without asking other shards:
 //
-//	units that are there and nobody's == available + promised - short
+//	unassigned units in stock == available + issuedBackorders - notInStock
 //
-// These go to the lines that lack some: see backlog.go.
+// These units go to the backordered lines (see backorder_queue.go).
 
-// backordered is how many of q units that are taken from those for sale are not there.
+// backorderedPartOf returns how many units would be backordered if q available units were taken now.
 func (b *bucket) backordered(q allocator.Quantity) allocator.Quantity {
 	return max(0, min(q, b.short-b.accounts[accountAvailable]+q))
 }
 
-// there is how many units are for sale that are there.
+// availableInStock returns the number of available units that are physically in stock.
 func (b *bucket) there() allocator.Quantity { return max(0, b.accounts[accountAvailable]-b.short) }
 
-// owed is how many units are held or sold beyond what is there and what may be sold ahead.
+// deficitBeyondBackorderLimit returns by how many units the reserved and sold units exceed the stock plus the
+// backorder limit.
 func (b *bucket) owed() allocator.Quantity { return max(0, b.short-b.policy.BackorderLimit) }
 
-// spare is how many units at the anchor are there and nobody's. It is negative when buyers lack units that count as there.
+// unassignedInStock returns the number of units at the anchor that are in stock and belong to no reservation. It is
+// negative if reservations have units that count as in stock but are missing.
 func (b *bucket) spare() allocator.Quantity {
 	return b.accounts[accountAvailable] + allocator.Quantity(b.kept) + b.promised - b.short
 }
 
-// missing is how many units count as there, and are not: a count did not find them, or they left before they came.
+// shortfall returns the number of units that count as in stock but are missing. Either an inventory count did not
+// find them, or they were reported as shipped before they arrived. Only the anchor has a shortfall.
 func (s *data) missing(b *bucket) allocator.Quantity {
 	switch {
 	case !b.anchor:
@@ -48,8 +54,8 @@ func (s *data) missing(b *bucket) allocator.Quantity {
 	return max(0, -b.spare())
 }
 
-// lend has as many units for sale before they are there as the policy allows, or takes them back as far as nobody has
-// them.
+// applyBackorderLimit adjusts the available units so that bucket.notInStock equals the backorder limit. It can only
+// remove units that are still available.
 func (s *State) lend(no uint32) {
 	b := s.stock.at(no)
 	if change := max(b.policy.BackorderLimit-b.short, -b.accounts[accountAvailable]); change != 0 {
@@ -58,7 +64,8 @@ func (s *State) lend(no uint32) {
 	}
 }
 
-// handOut is for q units that are about to be taken from those for sale. It returns how many of them are not there.
+// issueBackorderedUnits returns how many of q available units are not in stock, and counts those as issued. The
+// caller must then take the q units from the available account.
 func (s *State) handOut(no uint32, q allocator.Quantity) allocator.Quantity {
 	late := s.stock.at(no).backordered(q)
 	if late > 0 && s.facts != 0 {
@@ -71,7 +78,8 @@ func (s *State) handOut(no uint32, q allocator.Quantity) allocator.Quantity {
 	return late
 }
 
-// handBack notes that so many of the units that are for sale again are not there.
+// releaseBackorderedUnits records that some of the units that have just become available are not in stock. It is
+// the reverse of issueBackorderedUnits.
 func (s *State) handBack(no uint32, late allocator.Quantity) {
 	switch {
 	case late <= 0:
@@ -82,7 +90,7 @@ func (s *State) handBack(no uint32, late allocator.Quantity) {
 	}
 }
 
-// promise changes what a SKU's anchor counts as handed out.
+// adjustIssuedBackorders changes bucket.issuedBackorders at the SKU's anchor, directly or by sending a message.
 func (s *State) promise(no uint32, change allocator.Quantity) {
 	switch b := s.stock.at(no); {
 	case change == 0 || b.policy.Deleted:
@@ -93,15 +101,19 @@ func (s *State) promise(no uint32, change allocator.Quantity) {
 	}
 }
 
-// noteBackordered keeps how many units a line lacks, and returns by how many these are fewer now.
-func (s *State) noteBackordered(all *records.Moves, place uint8, line int, units allocator.Quantity) (less allocator.Quantity) {
+// setLineBackordered stores the number of backordered units of a line, and returns by how much that number has
+// decreased.
+func (s *State) noteBackordered(
+	all *records.Moves, place uint8, line int, units allocator.Quantity,
+) (less allocator.Quantity) {
 	at, ok := all.Search(place, line)
 	if !ok && units == 0 {
 		return 0
 	}
 	before := len(*all)
 	m := all.Edit(place, line)
-	less, m.Backordered = allocator.Quantity(m.Backordered)-units, uint32(units)
+	less = allocator.Quantity(m.Backordered) - units
+	m.Backordered = uint32(units)
 	if *m == (records.Move{Place: place, Line: uint8(line)}) {
 		*all = slices.Delete(*all, at, at+1)
 	}
@@ -109,7 +121,8 @@ func (s *State) noteBackordered(all *records.Moves, place uint8, line int, units
 	return less
 }
 
-// stillLacks is how many units a line lacks when it gives up some and keeps the rest: those that are not there go first.
+// backorderedAfterReduction returns how many units of a line remain backordered when the line releases some units
+// and keeps the rest. From format 5 on, a line releases its backordered units first.
 func (s *data) stillLacks(lacks, less, rest allocator.Quantity) allocator.Quantity {
 	if s.facts == 0 {
 		return min(lacks, rest)
@@ -117,15 +130,19 @@ func (s *data) stillLacks(lacks, less, rest allocator.Quantity) allocator.Quanti
 	return max(0, lacks-less)
 }
 
-// giveUp is for a line of which some units are for sale again. It returns how many of them are not there.
-func (s *State) giveUp(all *records.Moves, place uint8, line int, less, rest allocator.Quantity) (late allocator.Quantity) {
+// reduceLineBackordered updates the backordered units of a line that releases some units and keeps the rest. It
+// returns how many of the released units were backordered.
+func (s *State) giveUp(
+	all *records.Moves, place uint8, line int, less, rest allocator.Quantity,
+) (late allocator.Quantity) {
 	if lacks := allocator.Quantity(all.Of(place, line).Backordered); lacks > 0 {
 		return s.noteBackordered(all, place, line, s.stillLacks(lacks, less, rest))
 	}
 	return 0
 }
 
-// moveBackordered is for a reservation whose lines were changed.
+// rewriteBackorderedLines stores the backordered units of all lines of a reservation after a change, which may have
+// reordered the lines.
 func (s *State) moveBackordered(all *records.Moves, place uint8, lines []changeLine) {
 	before := len(*all)
 	*all = slices.DeleteFunc(*all, func(m records.Move) bool { return m.Place == place })

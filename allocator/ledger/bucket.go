@@ -8,11 +8,11 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// ErrInvariant is returned when the state contradicts itself, by a bug or
-// damaged memory. The replica must stop.
+// ErrInvariant is returned when the state is inconsistent because of a bug or corrupted memory. The replica must
+// stop.
 var ErrInvariant = errors.New("allocator: invariant violated")
 
-// account is one of the counts among which a bucket's units are divided.
+// account identifies one of the stock levels among which a bucket's units are divided.
 type account uint8
 
 const (
@@ -26,70 +26,78 @@ const (
 // bucket is the part of one SKU's stock that this shard owns. It has no
 // pointers, so the garbage collector never scans it.
 //
-// Invariant: nothing in it but adjusted is negative, and
-// deposited + adjusted + received == the sum of all accounts + sent + gone.
+// Invariant: the accounts and the transfer and shipment totals are not negative, and deposited + adjusted +
+// received == the sum of all accounts + sent + shipped.
 type bucket struct {
 	policy    allocator.Policy
 	accounts  [accountCount]allocator.Quantity
-	deposited allocator.Quantity
-	adjusted  allocator.Quantity // may be negative; counts too
-	received  allocator.Quantity // total from other shards
-	sent      allocator.Quantity // total to other shards
-	inTransit allocator.Quantity // the part of sent that is still in outboxes
-	forgotten allocator.Quantity // the part of committed whose reservations' records were dropped
+	deposited allocator.Quantity // The initial stock plus all restocks.
+	// The sum of adjustments, moves, counts and notInStock. It can be negative.
+	adjusted  allocator.Quantity
+	received  allocator.Quantity // The total received from other shards.
+	sent      allocator.Quantity // The total sent to other shards.
+	inTransit allocator.Quantity // The part of sent that is still in outboxes.
+	forgotten allocator.Quantity // The committed units whose sales have neither a record nor a receipt.
 
-	// What has left the house, less what has come back. See ship.go.
-	gone          allocator.Quantity // from here
-	told          allocator.Quantity // the part of gone that the anchor was told of
-	elsewhere     allocator.Quantity // at the anchor: from all other shards, as far as they have told
-	forgottenAway allocator.Quantity // the part of gone that was forgotten before
-	shippedBefore allocator.Millis   // everything that was sold before has left
-	shipping      bool               // somebody has told that units were shipped
-	counted       allocator.Quantity // at the anchor: what counts have added to what was booked; may be negative
-	countedAt     allocator.Millis   // at the anchor: the time of the last count that told it
-	short         allocator.Quantity // units for sale, held or sold that are not there; see backorder.go
-	promised      allocator.Quantity // at the anchor: units that it has handed out as not there
-	quiet         allocator.Millis   // until then no event tells that there is more; see supply.go
-	supply        supply             // at the anchor: what was told last
-	telling       bool               // a message to the anchor about it is in the outbox
+	// The following fields track shipments. Shipped units are net of returns. See ship.go.
+	gone          allocator.Quantity // The units that this shard has shipped or written off.
+	told          allocator.Quantity // The part of shipped that was reported to the anchor.
+	elsewhere     allocator.Quantity // Anchor only: the shipped units that other shards have reported.
+	forgottenAway allocator.Quantity // The units that were shipped after their sale's receipt was purged.
+	shippedBefore allocator.Millis   // All units that were sold before this time count as shipped.
+	shipping      bool               // A client has reported a shipment of this SKU.
+	counted       allocator.Quantity // Anchor only: on-hand stock minus book inventory. It can be negative.
+	countedAt     allocator.Millis   // Anchor only: the time of the last inventory count that stated its time.
+	short         allocator.Quantity // Available, reserved or sold units that are not in stock. See backorder.go.
+	promised      allocator.Quantity // Anchor only: the not-in-stock units issued to reservations and shards.
+	quiet         allocator.Millis   // No alert reports a higher level before this time. See stock_alerts.go.
+	supply        supply             // Anchor only: the level that the last stock alert reported.
+	telling       bool               // The outbox contains a shipment message for the anchor.
 
-	listed  bool               // at the anchor: there is a waiting list
-	waiting uint32             // reservations that were made here and wait
-	kept    uint32             // at the anchor: reserved units that gather for the first on the list
-	pulled  allocator.Quantity // elsewhere: available units that stay although the SKU keeps its stock at the anchor, because this shard requested them
+	listed  bool   // Anchor only: the SKU has a waitlist.
+	waiting uint32 // The number of waitlist entries whose home is this shard.
+	kept    uint32 // Anchor only: the units in the reserved account that are set aside for the first waitlist entry.
+
+	// pulledUnits is the number of available units that a non-anchor shard has requested. They stay here even if the
+	// SKU keeps its stock at the anchor.
+	pulled allocator.Quantity
 
 	// The anchor keeps these fields since format 6, so that the undo of a bulk job can detect later changes.
 	lastPause     allocator.PauseChange
-	bookedCountAt allocator.Millis // The arrival of the last count that had no time of its own.
+	bookedCountAt allocator.Millis // The log time of the last inventory count that did not state its time.
 
-	created  allocator.Millis
-	updated  allocator.Millis
-	flows    uint32 // first of its flows in stock.flows, plus one; 0: none
-	metadata uint32 // its metadata in stock.metadata, plus one; 0: none
-	journal  uint32 // its journal in stock.journals, plus one; 0: none
-	backlog  uint32 // its backlog in stock.backlogs, plus one; 0: none
-	anchor   bool
-	nameLen  uint8
-	name     [allocator.MaxSKULen]byte
+	created allocator.Millis
+	updated allocator.Millis
+
+	// Each of these references is an index into a table of stock, plus one. Zero means that there is no entry.
+	flows    uint32
+	metadata uint32
+	journal  uint32
+	backlog  uint32
+
+	anchor  bool
+	nameLen uint8
+	name    [allocator.MaxSKULen]byte
 }
 
-// flow is the total of one SKU's units exchanged with one peer. The flows of a
-// bucket form a list sorted by peer, with only the shards that traded this SKU,
-// so a walk is short.
+// transferFlow contains the totals of one SKU's units that were transferred to and from one peer shard. The flows
+// of a bucket form a linked list that is sorted by peer. The list contains only shards that have transferred this
+// SKU, so it is short.
 type flow struct {
 	sent     allocator.Quantity
-	acked    allocator.Quantity // the part of sent that the peer has acknowledged
+	acked    allocator.Quantity // The part of sent that the peer has acknowledged.
 	received allocator.Quantity
 	bucket   uint32
-	next     uint32 // plus one; 0: the last
+	next     uint32 // The index of the next flow plus one, or zero for the last flow.
 	peer     allocator.ShardID
 }
 
-// sku is in the memory of the bucket, and so of others: who keeps it should copy it.
+// sku returns the SKU's name without copying it. The name shares the bucket's memory, so a caller that retains it
+// must clone it.
 func (b *bucket) sku() allocator.SKU { return allocator.SKU(container.Shared(b.name[:b.nameLen])) }
 
-// onHand is what is in the house, in all shards, as far as the anchor knows: a unit that came back at another
-// shard may be here before the word of it.
+// onHand returns the on-hand stock of all shards, as far as the anchor knows it. The result is never negative,
+// although a unit that was returned at another shard can arrive before the message that reports the return.
 func (b *bucket) onHand() allocator.Quantity {
 	if b.policy.Deleted {
 		return 0
@@ -101,14 +109,16 @@ func (s *data) stockOf(b *bucket) allocator.SKUStock {
 	return allocator.SKUStock{OnHand: b.onHand(), Booked: b.booked(), Short: s.missing(b)}
 }
 
-// booked is what came in, less what has left, without the corrections of counts.
+// bookInventory returns the units that came in minus the units that went out, without the corrections of inventory
+// counts.
 func (b *bucket) booked() allocator.Quantity {
 	return b.deposited + b.adjusted - b.counted - b.short - b.gone - b.elsewhere
 }
 
-// check verifies the bucket's invariant.
+// checkInvariant returns ErrInvariant if the bucket's accounts do not match its totals.
 func (b *bucket) check() error {
-	sum, signs := b.sent+b.gone, b.deposited|b.received|b.sent|b.inTransit|(b.sent-b.inTransit)|b.gone|b.forgottenAway
+	sum := b.sent + b.gone
+	signs := b.deposited | b.received | b.sent | b.inTransit | (b.sent - b.inTransit) | b.gone | b.forgottenAway
 	for _, q := range b.accounts {
 		sum += q
 		signs |= q
@@ -122,8 +132,9 @@ func (b *bucket) check() error {
 	return nil
 }
 
-// stock is all buckets of a shard. Every movement of units goes through its
-// methods, which update the totals and record which buckets to check.
+// stock contains all buckets of a shard. Every change of an account goes through its methods, which update the
+// totals and record which buckets to check. A bucket is identified by its bucket number, which is its index in
+// buckets and never changes.
 type stock struct {
 	buckets  container.Paged[bucket]
 	flows    container.Paged[flow]
@@ -131,19 +142,19 @@ type stock struct {
 	journals container.Paged[journal]
 	backlogs container.Paged[backlog]
 	byName   container.Index
-	epoch    uint64
-	accounts [accountCount]allocator.Quantity // totals over all buckets
+	epoch    uint64                           // The copy-on-write epoch. See State.setEpoch.
+	accounts [accountCount]allocator.Quantity // The totals over all buckets.
 	transit  allocator.Quantity
-	waiting  int    // reservations that wait and hold nothing yet
-	sends    uint64 // how often units were sent to other shards, and how many in all
-	sent     allocator.Quantity
-	meta     int64                        // bytes of all metadata
-	recent   uint32                       // the bucket that findAgain found last
-	touched  []uint32                     // buckets that changed since the last check
-	watched  []uint32                     // see noteWatch
-	groups   map[allocator.Group][]uint32 // see regroup
-	deleted  made                         // of the SKUs that are anchored here
-	changes  unitChanges                  // of the current log entry
+	waiting  int                          // Waitlist entries whose home is this shard.
+	sends    uint64                       // The number of transfers to other shards.
+	sent     allocator.Quantity           // The total units in those transfers.
+	meta     int64                        // The size of all metadata.
+	recent   uint32                       // The cache of findCached.
+	touched  []uint32                     // The buckets changed since checkTouched.
+	watched  []uint32                     // The buckets of watched SKUs, sorted.
+	groups   map[allocator.Group][]uint32 // The buckets of each limit group, sorted.
+	deleted  made                         // Covers only the SKUs anchored here.
+	changes  unitChanges                  // The changes of the current log entry.
 
 	// anchoredFlows counts the flows of the buckets that this shard anchors. It is not part of a snapshot.
 	anchoredFlows int
@@ -153,15 +164,21 @@ func newStock() stock {
 	return stock{byName: container.NewIndex(), groups: make(map[allocator.Group][]uint32)}
 }
 
-// freeze is for a view, as those of records, receipts and purchases: it leaves out what views don't need.
+// freeze returns a read-only copy for a View. The copy omits the indexes and totals that views do not need.
 func (s *stock) freeze() stock {
 	return stock{
-		buckets: s.buckets.Freeze(), flows: s.flows.Freeze(), metadata: s.metadata.Freeze(), journals: s.journals.Freeze(), backlogs: s.backlogs.Freeze(),
-		sends: s.sends, sent: s.sent,
+		buckets:  s.buckets.Freeze(),
+		flows:    s.flows.Freeze(),
+		metadata: s.metadata.Freeze(),
+		journals: s.journals.Freeze(),
+		backlogs: s.backlogs.Freeze(),
+		sends:    s.sends,
+		sent:     s.sent,
 	}
 }
 
-// hash is where byName has the bucket. Deleted ones of the same name are apart, however many there are.
+// indexHash returns the bucket's hash in stock.byName. The hash of a deleted SKU includes its incarnation, so that
+// any number of deleted SKUs of one name do not collide.
 func (b *bucket) hash() uint64 {
 	if !b.policy.Deleted {
 		return hashSKU(b.sku())
@@ -169,7 +186,7 @@ func (b *bucket) hash() uint64 {
 	return hashDeleted(b.sku(), b.policy.Born)
 }
 
-// find returns the number of a SKU's bucket.
+// find returns the bucket number of a SKU that is not deleted.
 func (s *stock) find(sku allocator.SKU) (uint32, bool) {
 	p := s.byName.Probe(hashSKU(sku))
 	for no, ok := p.Next(); ok; no, ok = p.Next() {
@@ -180,7 +197,7 @@ func (s *stock) find(sku allocator.SKU) (uint32, bool) {
 	return 0, false
 }
 
-// findBorn returns the number of the bucket of a SKU that was made at some time, also if it was deleted.
+// findIncarnation returns the bucket number of one incarnation of a SKU, even if that incarnation was deleted.
 func (s *stock) findBorn(sku allocator.SKU, born allocator.Millis) (uint32, bool) {
 	if no, ok := s.find(sku); ok && s.buckets.At(no).policy.Born == born {
 		return no, true
@@ -194,8 +211,8 @@ func (s *stock) findBorn(sku allocator.SKU, born allocator.Millis) (uint32, bool
 	return 0, false
 }
 
-// findAgain is find with a cache of one, because in a sale most commands are for
-// one SKU. It writes, so concurrent readers must use find.
+// findCached is like find, but caches the last result, because most commands of a flash sale are for one SKU. It
+// writes to the cache, so concurrent readers must use find.
 func (s *stock) findAgain(sku allocator.SKU) (uint32, bool) {
 	if int(s.recent) < s.buckets.Len() {
 		if b := s.at(s.recent); !b.policy.Deleted && b.sku() == sku {
@@ -220,12 +237,14 @@ func (s *stock) edit(no uint32) *bucket {
 	return s.buckets.Edit(no, s.epoch)
 }
 
-// open adds an empty bucket.
+// createBucket adds an empty bucket and returns its number.
 func (s *stock) open(sku allocator.SKU, anchor bool, now allocator.Millis) uint32 {
 	no := s.buckets.Grow(s.epoch)
 	b := s.edit(no)
 	b.nameLen = uint8(copy(b.name[:], sku))
-	b.anchor, b.created, b.updated = anchor, now, now
+	b.anchor = anchor
+	b.created = now
+	b.updated = now
 	s.byName.Insert(b.hash(), no)
 	return no
 }
@@ -245,7 +264,7 @@ func (s *stock) moveUnrecorded(no uint32, from, to account, q allocator.Quantity
 	s.accounts[to] += q
 }
 
-// leave has units of an account leave the house; with a negative q they come back.
+// markShipped removes q units from an account and counts them as shipped. A negative q reverses a shipment.
 func (s *stock) leave(no uint32, from account, q allocator.Quantity) {
 	b := s.edit(no)
 	b.accounts[from] -= q
@@ -256,7 +275,8 @@ func (s *stock) leave(no uint32, from account, q allocator.Quantity) {
 	}
 }
 
-// takeBack puts sold units on sale again, those in the house and those that were shipped, or writes them off.
+// returnSoldUnits makes returned units available again, both unshipped and shipped ones. With writeOff, the
+// unshipped units count as shipped instead, and nothing becomes available.
 func (s *stock) takeBack(no uint32, house, away allocator.Quantity, writeOff bool) {
 	s.changeOf(no).Returned += house + away
 	if writeOff {
@@ -267,14 +287,17 @@ func (s *stock) takeBack(no uint32, house, away allocator.Quantity, writeOff boo
 	s.leave(no, accountAvailable, -away)
 }
 
-// forget counts sold units as forgotten. Nothing moves, so it needs no check.
+// markCommittedAsPurged records that q committed units no longer have a record or a receipt. No account changes, so
+// the bucket needs no check.
 func (s *stock) forget(no uint32, q allocator.Quantity) {
 	s.buckets.Edit(no, s.epoch).forgotten += q
 }
 
+// deposit adds incoming stock to the available units. It also ends the quiet period of stock alerts.
 func (s *stock) deposit(no uint32, q allocator.Quantity) {
 	b := s.edit(no)
-	b.deposited, b.quiet = b.deposited+q, 0
+	b.deposited += q
+	b.quiet = 0
 	s.add(no, q)
 }
 
@@ -283,13 +306,13 @@ func (s *stock) adjust(no uint32, delta allocator.Quantity) {
 	s.add(no, delta)
 }
 
-// add changes the available units; the caller records where they come from.
+// addAvailable changes the available units. The caller must update the total that explains the change.
 func (s *stock) add(no uint32, q allocator.Quantity) {
 	s.edit(no).accounts[accountAvailable] += q
 	s.accounts[accountAvailable] += q
 }
 
-// send moves available units into transit to a peer.
+// sendToPeer moves available units into transit to a peer shard.
 func (s *stock) send(no uint32, peer allocator.ShardID, q allocator.Quantity) {
 	s.add(no, -q)
 	b := s.edit(no)
@@ -307,24 +330,23 @@ func (s *stock) receive(no uint32, peer allocator.ShardID, q allocator.Quantity)
 	s.flow(no, peer).received += q
 }
 
-// wait counts reservations that were made here and wait for a SKU.
+// adjustWaitlistCount changes the number of a SKU's waitlist entries whose home is this shard.
 func (s *stock) wait(no uint32, change int) {
 	b := s.edit(no)
 	b.waiting = uint32(int(b.waiting) + change)
 	s.waiting += change
 }
 
-// arrived ends the transit of units to a peer.
+// acknowledgeTransfer records that a peer has acknowledged q units, which are then no longer in transit.
 func (s *stock) arrived(no uint32, peer allocator.ShardID, q allocator.Quantity) {
 	s.edit(no).inTransit -= q
 	s.transit -= q
 	s.flow(no, peer).acked += q
 }
 
-// flow returns the flow between a bucket and a peer for writing, and creates it
-// if needed.
+// editFlow returns the flow between a bucket and a peer for writing, and creates the flow if needed.
 func (s *stock) flow(no uint32, peer allocator.ShardID) *flow {
-	before := uint32(0) // the flow to link a new one behind, plus one
+	before := uint32(0) // The reference of the flow that will precede a new flow.
 	next := s.at(no).flows
 	for next != 0 {
 		f := s.flows.At(next - 1)
@@ -350,7 +372,7 @@ func (s *stock) flow(no uint32, peer allocator.ShardID) *flow {
 	return f
 }
 
-// describe replaces a bucket's metadata.
+// setMetadata replaces a bucket's metadata with a copy of text.
 func (s *stock) describe(no uint32, text []byte) {
 	b := s.edit(no)
 	if b.metadata == 0 {
@@ -375,16 +397,23 @@ func (s *stock) checkTouched() error {
 	return nil
 }
 
-// bytes estimates the memory of buckets, flows and metadata.
+// estimateMemory returns the approximate number of bytes that the buckets and their tables use.
 func (s *stock) bytes() int64 {
-	const bucketSize, flowSize, sliceSize, journalSize, backlogSize, ticketSize = 560, 40, 24, 32, 80, 16
-	backlogs := int64(s.backlogs.Cap()) * backlogSize
+	const (
+		bucketSize      = 560
+		flowSize        = 40
+		sliceSize       = 24
+		movementLogSize = 32
+		queuesSize      = 80
+		ticketSize      = 16
+	)
+	backlogs := int64(s.backlogs.Cap()) * queuesSize
 	for i := range uint32(s.backlogs.Len()) {
 		l := s.backlogs.At(i)
 		backlogs += int64(len(l.sold.tickets)+len(l.held.tickets)) * ticketSize
 	}
 	return backlogs + int64(s.buckets.Cap())*bucketSize + int64(s.flows.Cap())*flowSize +
-		int64(s.metadata.Cap())*sliceSize + int64(s.journals.Cap())*journalSize + s.meta + s.byName.Bytes()
+		int64(s.metadata.Cap())*sliceSize + int64(s.journals.Cap())*movementLogSize + s.meta + s.byName.Bytes()
 }
 
 func hashSKU(name allocator.SKU) uint64 { return container.HashBytes(container.HashSeed, []byte(name)) }

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// bulkEntryOverhead is what an entry costs in addition to its length. It also bounds the number of entries.
+	// bulkEntryOverhead is the number of bytes that an entry costs in addition to its length. It also bounds the
+	// number of entries.
 	bulkEntryOverhead = 64
 	// bulkJobOverhead estimates the memory of a job without its entries.
 	bulkJobOverhead = 128
@@ -24,7 +25,7 @@ type bulkJob struct {
 	id      allocator.Key
 	created allocator.Millis
 	entries []allocator.BulkEntry // Empty if the job was evicted.
-	bytes   int                   // What the entries cost of the budget.
+	bytes   int                   // The entries' share of allocator.BulkJobBudget.
 }
 
 // bulkJobs stores the bulk jobs of the cluster. Jobs are evicted and purged in the order of their creation. An evicted
@@ -34,7 +35,8 @@ type bulkJobs struct {
 	evicted int        // The number of jobs at the start of all that were evicted.
 	bytes   int        // The sum of the jobs' bytes.
 
-	numbers map[allocator.Key]int // The position of each job in all, plus purged. Views do not have it.
+	// The position of each job in all, plus numPurged. Views do not have this map.
+	numbers map[allocator.Key]int
 	purged  int
 	shared  bool // A view refers to all, which must be copied before it is modified.
 }
@@ -100,7 +102,7 @@ func (j *bulkJobs) purgeExpired(now allocator.Millis) {
 	}
 }
 
-// memory estimates the memory that the jobs use.
+// estimateMemory returns the approximate number of bytes that the jobs use.
 func (j *bulkJobs) memory() int64 { return int64(j.bytes + len(j.all)*bulkJobOverhead) }
 
 // appendBulkEntry applies an AppendBulkEntry. Each eviction frees at least bulkEntryOverhead bytes, so the length of
@@ -138,8 +140,9 @@ func (job *bulkJob) append(entry allocator.BulkEntry) {
 	job.bytes += len(entry.Data) + bulkEntryOverhead
 }
 
-// restoreBulkJobs adapts the jobs to a restored backup. The shards of a backup are from slightly different moments.
-// If other shards anchor SKUs, the jobs may therefore not match those SKUs, and all jobs are evicted.
+// evictBulkJobsAfterRestore adapts the jobs to a restored backup. The shards of a backup are from slightly
+// different moments. If other shards anchor SKUs, the jobs may therefore not match those SKUs, and all jobs are
+// evicted.
 func (s *State) restoreBulkJobs() {
 	for s.cfg.InUse > 1 && s.bulkJobs.evicted < len(s.bulkJobs.all) {
 		s.bulkJobs.evictOldest()

@@ -8,9 +8,12 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// change gives an open reservation what a Change names. Its id stays, and nobody else can get the units that it keeps.
-// Refusals that may turn out otherwise later are recorded: a delayed duplicate must not change a cart that its owner
-// believes to be as before, and sells like this.
+// change applies an allocator.Change to an open reservation. The reservation keeps its ID, and the units that it
+// keeps are never available to other buyers.
+//
+// The result reports whether the outcome is final and must be stored under the idempotency key. A rejection that a
+// later attempt might not get is stored too. Otherwise, a delayed duplicate could change a cart that its owner
+// believes to be unchanged and is about to confirm.
 func (s *State) change(v *allocator.Change) (final bool) {
 	h, p, r, ok := s.lookup(v.ID)
 	switch {
@@ -40,8 +43,8 @@ func (s *State) change(v *allocator.Change) (final bool) {
 	return true
 }
 
-// shortenToLimits brings the expiry of a reservation forward to the TTL limits of the SKUs of which a change takes more
-// units. Under the rules of format 5, such a change was rejected before it got here.
+// capExpiryToTTLLimits brings the expiry of a reservation forward to the TTL limits of the SKUs of which a change
+// takes more units. The rules of format 5 reject such a change instead.
 func (s *State) shortenToLimits(h records.Handle, c *changePlan) {
 	limit := allocator.MaxTTL
 	for i := range c.lines {
@@ -54,41 +57,47 @@ func (s *State) shortenToLimits(h records.Handle, c *changePlan) {
 	}
 }
 
-// notOpen is why a reservation with a status can't be changed or extended.
+// rejectionByStatus contains the code that rejects a change or an extension of a reservation in each status.
 var notOpen = [...]allocator.Code{
-	allocator.StatusConfirmed: allocator.CodeReservationConfirmed, allocator.StatusCanceled: allocator.CodeReservationCanceled,
-	allocator.StatusExpired: allocator.CodeReservationExpired,
-	allocator.StatusWaiting: allocator.CodeReservationWaiting,
+	allocator.StatusConfirmed: allocator.CodeReservationConfirmed,
+	allocator.StatusCanceled:  allocator.CodeReservationCanceled,
+	allocator.StatusExpired:   allocator.CodeReservationExpired,
+	allocator.StatusWaiting:   allocator.CodeReservationWaiting,
 }
 
-// changePlan is a reservation on the way from what it is to what a change wants.
+// changePlan describes how a change or an exchange will modify a reservation. It is computed and validated before
+// anything is modified.
 type changePlan struct {
-	terms allocator.Reserve // the time that it has left, and the buyer, as they will be
-	asked allocator.Millis  // time that was asked for; 0: none
-	moves bool              // it gets another buyer
-	away  bool              // it did so before, and another shard counts what the buyer has
-	here  bool              // this shard counts all that the buyer has
+	terms allocator.Reserve // The TTL and the buyer after the change, in the form that validateLine takes.
+	asked allocator.Millis  // The TTL that the command requests, or zero.
+	moves bool              // The command gives the reservation another buyer.
+	away  bool              // An earlier change replaced the buyer, and another shard counts that buyer's units.
+	here  bool              // This shard counts all of the buyer's units for per-buyer limits.
 	lines []changeLine
 }
 
-// changeLine is one line of it. Its quantity is what it lacks.
+// changeLine is one line of a changePlan. Its Quantity is the number of additional units that the line needs.
 type changeLine struct {
 	planned
-	held  records.Held // as it is; empty: a new line
+	held  records.Held // The stored line, which is zero for a new line.
 	wants allocator.Quantity
-	was   int  // of an exchange: its place in the sale, from 1 on; 0: it is new
-	bound bool // its buyer's limit is counted at another shard
+	was   int  // Exchange only: the line's index in the sale plus one, or zero for a new line.
+	bound bool // The line is rejected because another shard enforces the buyer's limit.
 }
 
-// planChange compares a reservation with a change. The lines are in the order of their SKUs.
+// planChange compares a reservation with a change command. The lines of the plan are sorted by SKU.
 func (s *State) planChange(p *records.Page, r *records.Record, at int, v *allocator.Change) (c changePlan) {
-	c.asked, c.away, c.terms.Buyer = v.TTL, r.Flags&records.FlagAway != 0, p.BuyerOf(r)
-	c.terms.TTL, c.terms.Choice = max(p.Expires(at)-s.clock.now, v.TTL), v.Choice
+	c.asked = v.TTL
+	c.away = r.Flags&records.FlagAway != 0
+	c.terms.Buyer = p.BuyerOf(r)
+	c.terms.TTL = max(p.Expires(at)-s.clock.now, v.TTL)
+	c.terms.Choice = v.Choice
 	if s.usesRules6() {
-		c.terms.TTL = v.TTL // The time that is left is shortened instead of validated.
+		c.terms.TTL = v.TTL // The remaining time is shortened instead of validated.
 	}
 	if v.Buyer != (allocator.Buyer{}) && v.Buyer != c.terms.Buyer {
-		c.terms.Buyer, c.moves = v.Buyer, true
+		c.terms.Buyer = v.Buyer
+		c.moves = true
 	}
 	c.here = s.countsAll(&c.terms.Buyer)
 	c.away = c.away && !c.here
@@ -96,9 +105,13 @@ func (s *State) planChange(p *records.Page, r *records.Record, at int, v *alloca
 	for i := range c.lines {
 		l := &c.lines[i]
 		*l = changeLine{held: *p.Line(r, i)}
-		l.bucket, l.known, l.has = l.held.Bucket, true, allocator.Quantity(l.held.Units)
-		l.SKU, l.backordered = s.stock.at(l.bucket).sku(), allocator.Quantity(p.Moves.Of(uint8(at), i).Backordered)
-		if l.has == 0 { // it was taken out, and the SKU may have been deleted and made anew since
+		l.bucket = l.held.Bucket
+		l.known = true
+		l.has = allocator.Quantity(l.held.Units)
+		l.SKU = s.stock.at(l.bucket).sku()
+		l.backordered = allocator.Quantity(p.Moves.Of(uint8(at), i).Backordered)
+		if l.has == 0 {
+			// An earlier change removed the line, and the SKU may have been deleted and recreated since.
 			l.bucket, l.known = s.stock.findAgain(l.SKU)
 		}
 		if len(v.Lines) == 0 {
@@ -107,13 +120,15 @@ func (s *State) planChange(p *records.Page, r *records.Record, at int, v *alloca
 	}
 	for n, a := range v.Lines {
 		l := s.lineFor(&c, a.SKU)
-		l.wants, l.Quantity, l.inStock = a.Quantity, max(0, a.Quantity-l.has), v.InStock>>n&1 != 0
+		l.wants = a.Quantity
+		l.Quantity = max(0, a.Quantity-l.has)
+		l.inStock = v.InStock>>n&1 != 0
 	}
 	slices.SortFunc(c.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
 	return c
 }
 
-// lineFor finds the line of a SKU in a plan, or adds it.
+// findOrAddPlanLine returns the plan's line for a SKU, and adds the line if the plan has none.
 func (s *State) lineFor(c *changePlan, sku allocator.SKU) *changeLine {
 	i := slices.IndexFunc(c.lines, func(l changeLine) bool { return l.SKU == sku })
 	if i < 0 {
@@ -125,7 +140,8 @@ func (s *State) lineFor(c *changePlan, sku allocator.SKU) *changeLine {
 	return &c.lines[i]
 }
 
-// countsMore is how many more units of a line will count for the buyer of a plan; it may be negative.
+// buyerCounterDelta returns by how many units a line will change the per-buyer counter of the plan's buyer. The
+// result can be negative.
 func (s *data) countsMore(c *changePlan, l *changeLine) allocator.Quantity {
 	switch {
 	case l.held.Purchase != 0 && l.held.Purchase == s.purchases.find(&c.terms.Buyer, l.bucket):
@@ -136,7 +152,8 @@ func (s *data) countsMore(c *changePlan, l *changeLine) allocator.Quantity {
 	return 0
 }
 
-// judgeChange returns the refusal with the highest precedence over all lines, and the first line that has it.
+// validateChange returns the rejection with the highest precedence among all lines, and the index of the first line
+// that has it. It returns allocator.CodeOK if the change is valid.
 func (s *data) judgeChange(c *changePlan) (lowest allocator.Code, worst int) {
 	for i := range c.lines {
 		l := &c.lines[i]
@@ -156,9 +173,11 @@ func (s *data) judgeChange(c *changePlan) (lowest allocator.Code, worst int) {
 	return lowest, worst
 }
 
-// judgeChanged returns the refusal of one line. One that does not grow is judged only by what is new for it: more time,
-// or another buyer. Buyers' limits are counted at the shard of the buyer who reserved. If that may be another one, a line with such
-// a limit can't go to another buyer, nor can it grow afterwards.
+// validateChangeLine returns the rejection for one line, or allocator.CodeOK. A line that does not grow is
+// validated only against a longer TTL and a new buyer.
+//
+// Per-buyer limits are counted at the home shard of the buyer who reserved. If the new buyer may have another home
+// shard, a line with such a limit cannot go to that buyer, and cannot grow after the buyer has changed.
 func (s *data) judgeChanged(c *changePlan, l *changeLine) (code allocator.Code) {
 	if l.Quantity > 0 {
 		if l.held.Purchase == 0 || l.held.Purchase != s.purchases.find(&c.terms.Buyer, l.bucket) {
@@ -168,7 +187,9 @@ func (s *data) judgeChanged(c *changePlan, l *changeLine) (code allocator.Code) 
 	} else if c.asked > maxExtension(&s.stock.at(l.bucket).policy) {
 		code = allocator.CodeTTLLimitExceeded
 	}
-	if !l.known || code != allocator.CodeOK && (code < allocator.CodeBuyerLimitExceeded || c.terms.Choice && code == allocator.CodeInsufficientStock) {
+	outranksBuyerLimit := code < allocator.CodeBuyerLimitExceeded ||
+		c.terms.Choice && code == allocator.CodeInsufficientStock
+	if !l.known || code != allocator.CodeOK && outranksBuyerLimit {
 		return code
 	}
 	b := s.stock.at(l.bucket)
@@ -178,7 +199,7 @@ func (s *data) judgeChanged(c *changePlan, l *changeLine) (code allocator.Code) 
 	case b.policy.MaxPerBuyer == 0 || !c.moves && !(c.away && l.Quantity > 0):
 		return code
 	case c.here:
-		if l.Quantity == 0 { // else it was judged
+		if l.Quantity == 0 { // A line that grows was validated above.
 			l.uncounted = l.wants
 			if s.beyondBuyerLimit(&l.planned, &c.terms.Buyer, b) {
 				return allocator.CodeBuyerLimitExceeded
@@ -192,21 +213,23 @@ func (s *data) judgeChanged(c *changePlan, l *changeLine) (code allocator.Code) 
 	return allocator.CodeBuyerLimitExceeded
 }
 
-// countsAll reports whether all that a buyer has counts at this shard: it has always decided alone, and since a split still does
-// for this buyer.
+// countsAllUnitsOfBuyer reports whether this shard's per-buyer counters include all units of a buyer. That is the
+// case if the shard was the only active shard from the start, and no split has moved the buyer to another shard.
 func (s *data) countsAll(buyer *allocator.Buyer) bool {
 	return s.facts != 0 && s.cfg.InUse == 1 && s.cfg.Shard == 0 && !s.moved(&allocator.Key{}, buyer)
 }
 
-// refuseLine explains the refusal of a line, and lists all units that are missing if a transfer could bring them.
+// rejectChangeLine sets the result to the rejection of one line. If a transfer could resolve the rejection, it also
+// lists the missing units of all lines.
 func (s *State) refuseLine(code allocator.Code, c *changePlan, l *changeLine) {
 	s.refuseReserve(code, &c.terms, &l.planned)
 	why := &s.answer
 	switch {
 	case l.bound:
 		why.Requested, why.Available = l.wants, 0
-	case code == allocator.CodeBuyerLimitExceeded && l.Quantity == 0: // another buyer gets it
-		why.Requested, why.Available = l.wants, max(0, why.Limit-s.againstLimit(&l.planned, &c.terms.Buyer))
+	case code == allocator.CodeBuyerLimitExceeded && l.Quantity == 0: // The line goes to another buyer.
+		why.Requested = l.wants
+		why.Available = max(0, why.Limit-s.againstLimit(&l.planned, &c.terms.Buyer))
 	}
 	if code == allocator.CodeSKUUnknown || code == allocator.CodeInsufficientStock {
 		for i := range c.lines {
@@ -215,8 +238,9 @@ func (s *State) refuseLine(code allocator.Code, c *changePlan, l *changeLine) {
 	}
 }
 
-// moveUnits gives back what the lines don't want any more, and takes what they lack. It returns those that the
-// reservation keeps: what was taken out stays with 0 units, as far as there is room.
+// applyLineChanges releases the units of the lines that shrink, and reserves the units of the lines that grow. It
+// returns the lines that the reservation keeps. A removed line stays with zero units, unless the reservation would
+// then exceed allocator.MaxLines.
 func (s *State) moveUnits(c *changePlan, seq uint64) []changeLine {
 	for i := range c.lines {
 		if l := &c.lines[i]; l.wants < l.has {
@@ -226,7 +250,8 @@ func (s *State) moveUnits(c *changePlan, seq uint64) []changeLine {
 			s.handBack(l.bucket, l.backordered-lacks)
 			l.backordered = lacks
 		}
-		if l := &c.lines[i].held; c.moves && l.Purchase != 0 { // it was counted while the SKU had a limit
+		// The old buyer's counter includes the line if the SKU had a limit when the line was reserved.
+		if l := &c.lines[i].held; c.moves && l.Purchase != 0 {
 			s.purchases.sub(l.Purchase, allocator.Quantity(l.Units))
 			l.Purchase = 0
 		}
@@ -249,18 +274,21 @@ func (s *State) moveUnits(c *changePlan, seq uint64) []changeLine {
 	return kept
 }
 
-// takeMore takes what a line lacks.
+// reserveAdditionalUnits reserves the units by which a line grows.
 func (s *State) takeMore(l *changeLine, buyer *allocator.Buyer, seq uint64) {
 	late := s.handOut(l.bucket, l.Quantity)
 	l.backordered += late
 	s.claim(allocator.MessageHeldAhead, l.bucket, seq, late)
 	s.stock.move(l.bucket, accountAvailable, accountReserved, l.Quantity)
 	l.held.Bucket = l.bucket
-	l.held.Units, l.held.Purchase = uint32(l.wants), s.countGrown(buyer, l.held, l.Quantity)
+	counterRef := s.countGrown(buyer, l.held, l.Quantity)
+	l.held.Units = uint32(l.wants)
+	l.held.Purchase = counterRef
 }
 
-// countGrown counts more units of a line for the buyer as take does: with all that the line has, if that did not count before. It
-// returns the line's counter.
+// countGrownLineForBuyer adds the additional units of a line to the per-buyer counter, and returns the reference of
+// that counter. If the SKU has a limit and the counter did not include the line before, it adds the line's existing
+// units too.
 func (s *State) countGrown(buyer *allocator.Buyer, l records.Held, more allocator.Quantity) uint32 {
 	limited := s.stock.at(l.Bucket).policy.MaxPerBuyer != 0 && *buyer != (allocator.Buyer{})
 	switch {
@@ -276,7 +304,7 @@ func (s *State) countGrown(buyer *allocator.Buyer, l records.Held, more allocato
 	return l.Purchase
 }
 
-// writeLines stores the lines of a reservation, and counts its revision.
+// writeLines stores the lines of a reservation and increments its revision.
 func (s *State) writeLines(h records.Handle, lines []changeLine) {
 	var all [allocator.MaxLines]records.Held
 	for i := range lines {
@@ -288,7 +316,7 @@ func (s *State) writeLines(h records.Handle, lines []changeLine) {
 	s.moveBackordered(&p.Moves, uint8(h.At), lines)
 }
 
-// writeTexts stores the buyer and the reference that a change names.
+// writeBuyerAndReference stores the buyer and the reference of a reservation, if a change replaces either of them.
 func (s *State) writeTexts(h records.Handle, v *allocator.Change, c *changePlan) {
 	if !c.moves && !v.HasReference {
 		return

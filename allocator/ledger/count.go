@@ -2,16 +2,17 @@ package ledger
 
 import "stockade/allocator"
 
-// A count corrects what is on hand. It is compared with what was booked when it was made (journal.go), and not with what is
-// on hand now, so that units may come and go meanwhile, and a repetition changes nothing:
+// An inventory count corrects the on-hand stock. The count is compared with the book inventory at the time of counting
+// (movements.go), not with the current on-hand stock. Stock can therefore move in the meantime, and a repeated count
+// changes nothing:
 //
-//	on hand == booked + counted
+//	on hand == book inventory + bucket.countCorrection
 //
-// When fewer units are there than are held and sold, the count takes all that are for sale, and the SKU owes the
-// rest. The policy then says so to all shards: what comes free there goes to the anchor, and there it pays that before
-// anything is sold.
+// If a count finds fewer units than are reserved and committed, it removes all available units, and the remainder is
+// a shortfall. allocator.Policy.Short then tells all shards to send freed units to the anchor, where the units cover
+// the shortfall before anything is sold.
 
-// count is a Count.
+// applyInventoryCount applies an allocator.Count. It ignores a count that is older than the last one.
 func (s *State) count(v *allocator.Count) {
 	no, ok := s.stocked(v.SKU)
 	if !ok {
@@ -23,7 +24,7 @@ func (s *State) count(v *allocator.Count) {
 		s.refuseSKU(allocator.CodeCountTooOld, v.SKU)
 		return
 	}
-	if b := s.stock.at(no); v.At == 0 || at >= b.countedAt { // else there is a later count
+	if b := s.stock.at(no); v.At == 0 || at >= b.countedAt { // Otherwise, a later count is in effect.
 		change, ok := s.counts(no, v, at)
 		if !ok {
 			return
@@ -43,7 +44,8 @@ func (s *State) count(v *allocator.Count) {
 	s.showCounted(no)
 }
 
-// recall has other shards send back what they have pulled of a SKU that was short already, when a count misses units.
+// recallPulledUnits makes other shards send their pulled units back when a count leaves a shortfall. It is needed
+// only if allocator.Policy.Short is already set, because setting that flag sends the policy anyway.
 func (s *State) recall(no uint32) {
 	b := s.stock.at(no)
 	if s.facts == 0 || s.homes == 1 || !b.policy.Short || s.missing(b) == 0 || s.outboxesFull() {
@@ -52,11 +54,11 @@ func (s *State) recall(no uint32) {
 	if s.usesRules6() {
 		s.sendPolicy(no)
 	} else {
-		s.announce(no, b.policy) // also sets the update time
+		s.announce(no, b.policy) // This also sets the update time.
 	}
 }
 
-// AfterCount is how many units of a SKU would be on hand after a count that says when it was made.
+// OnHandAfterCount predicts how many units of a SKU would be on hand after an inventory count that states its time.
 func (s *data) AfterCount(sku allocator.SKU, c allocator.Counted) allocator.Quantity {
 	no, known := s.stock.find(sku)
 	if !known {
@@ -69,13 +71,14 @@ func (s *data) AfterCount(sku allocator.SKU, c allocator.Counted) allocator.Quan
 	return max(0, c.Units+b.booked()-s.bookedAt(no, at))
 }
 
-// showCounted adds to the answer what there is of a SKU.
+// setCountResult adds the version and the stock levels of a SKU to the result.
 func (s *State) showCounted(no uint32) {
 	s.showVersion(no)
 	s.answer.Stock = s.stockOf(s.stock.at(no))
 }
 
-// counts is by how much a count at some time corrects what is booked. It refuses what can't be.
+// computeCountCorrection returns by how many units an inventory count at the given time changes the on-hand stock. If
+// the count cannot be applied, it sets a rejection and returns false.
 func (s *State) counts(no uint32, v *allocator.Count, at allocator.Millis) (change allocator.Quantity, ok bool) {
 	booked := v.Booked
 	switch {
@@ -94,26 +97,30 @@ func (s *State) counts(no uint32, v *allocator.Count, at allocator.Millis) (chan
 	if change > 0 && s.beyondOnHand(no, change) {
 		return 0, false
 	}
-	owed, available := b.short-b.policy.BackorderLimit-change, b.accounts[accountAvailable]
-	if owed > available && v.Left.SKU != v.SKU { // other shards may have them
+	owed := b.short - b.policy.BackorderLimit - change
+	available := b.accounts[accountAvailable]
+	if owed > available && v.Left.SKU != v.SKU { // Other shards may have the units.
 		s.belowReserved(allocator.Shortage{SKU: v.SKU, Requested: owed, Available: available, Known: true})
 		return 0, false
 	}
 	return change, true
 }
 
-// correct changes what counts add to what is booked. When units are missing it takes those that are for sale, and the SKU owes
-// the rest.
+// applyCountCorrection changes the on-hand stock without changing the book inventory. Missing units reduce the
+// available units first, and the remainder becomes a shortfall.
 func (s *State) correct(no uint32, change allocator.Quantity) {
 	b := s.stock.at(no)
-	owed, available := b.short-b.policy.BackorderLimit-change, b.accounts[accountAvailable]
+	owed := b.short - b.policy.BackorderLimit - change
+	available := b.accounts[accountAvailable]
 	s.stock.adjust(no, -min(owed, available))
 	b = s.stock.edit(no)
-	b.counted, b.short = b.counted+change, b.policy.BackorderLimit+max(0, owed-available)
+	b.counted += change
+	b.short = b.policy.BackorderLimit + max(0, owed-available)
 }
 
-// settle pays what a SKU owes with units that came free, or has more of them sold ahead, and gives the rest to who waits.
-// Other shards send theirs to the anchor.
+// reconcileBucket decides where the available units of a bucket go after a change. At the anchor, it covers the
+// shortfall, applies the backorder limit, serves the waitlist and the backorder tickets, and updates
+// allocator.Policy.Short. Any other shard sends its surplus to the anchor if the SKU keeps its stock there.
 func (s *State) settle(no uint32) {
 	s.letGo(no)
 	b := s.stock.at(no)
@@ -137,21 +144,26 @@ func (s *State) settle(no uint32) {
 	}
 }
 
-// settleAway is settle for a shard that is not the anchor.
+// reconcileNonAnchorBucket sends a bucket's surplus to the anchor. It then caps notInStock and pulledUnits, which
+// count subsets of the available units.
 func (s *State) settleAway(no uint32) {
 	s.sendSurplusToAnchor(no, s.freedKinds())
 	b := s.stock.at(no)
 	free := b.accounts[accountAvailable]
 	if b.short > free || b.pulled > free {
 		b = s.stock.edit(no)
-		b.short, b.pulled = min(b.short, free), min(b.pulled, free)
+		b.short = min(b.short, free)
+		b.pulled = min(b.pulled, free)
 	}
 }
 
-// settleTouched settles all SKUs of which the command at hand has changed something.
+// reconcileTouchedBuckets reconciles the buckets that the current command has changed. It skips ordinary SKUs,
+// which have no shortfall, backorders or waitlist and are not deleted.
 func (s *State) settleTouched() {
 	for _, no := range s.stock.touched {
-		if b := s.stock.at(no); b.policy.Short || b.policy.Deleted || b.short != 0 || b.policy.BackorderLimit != 0 || b.listed || b.kept != 0 || b.backlog != 0 {
+		b := s.stock.at(no)
+		if b.policy.Short || b.policy.Deleted || b.short != 0 || b.policy.BackorderLimit != 0 ||
+			b.listed || b.kept != 0 || b.backlog != 0 {
 			s.settle(no)
 		}
 	}

@@ -6,19 +6,22 @@ import (
 	"stockade/allocator"
 )
 
-// The bucket of a deleted SKU stays, because reservations, receipts and flows refer to it by its number. Its name
-// leads to it no longer, and whatever comes free or comes back there leaves the house. A SKU that is made anew
-// gets another bucket and inherits nothing. Messages between shards may be older than that, so they say of which
-// SKU they are by the name and by Policy.Born.
+// The bucket of a deleted SKU stays, because reservations, receipts and flows refer to it by its number. A lookup
+// by name no longer finds the bucket, and all units that are freed or returned there are written off.
+//
+// A recreated SKU of the same name is a new incarnation. It gets another bucket and inherits nothing. A message
+// between shards can be older than the deletion, so it identifies its SKU by the name and by the incarnation, which
+// is allocator.Policy.Born.
 
-// made is what keeps SKUs of the same name apart.
+// deletedSKUMaxima contains the highest versions and the highest incarnation of the SKUs that were deleted at this
+// anchor. A new SKU starts above them, so that it cannot be confused with a deleted SKU of the same name.
 type made struct {
-	version uint64           // the highest of a policy that was deleted here
-	public  uint64           // the highest public version of them
-	born    allocator.Millis // the latest of them
+	version uint64
+	public  uint64
+	born    allocator.Millis
 }
 
-// deleteSKU ends a SKU that is on sale nowhere.
+// deleteSKU deletes a SKU whose sale is paused or has ended.
 func (s *State) deleteSKU(v *allocator.DeleteSKU) {
 	no, ok := s.anchored(v.SKU)
 	if !ok {
@@ -33,7 +36,7 @@ func (s *State) deleteSKU(v *allocator.DeleteSKU) {
 	case !policy.Paused && !policy.Ended(s.clock.now):
 		s.refuseSKU(allocator.CodeSKUOnSale, v.SKU)
 		return
-	case first < end && s.stock.at(no).there() > 0: // they are to go back
+	case first < end && s.stock.at(no).there() > 0: // Units must move back to another SKU.
 		s.refuseSKU(allocator.CodePreconditionFailed, v.SKU)
 		return
 	case s.outboxesFull():
@@ -50,13 +53,16 @@ func (s *State) deleteSKU(v *allocator.DeleteSKU) {
 	s.tellSKU(allocator.EventSKUDeleted, no, 0, "")
 }
 
+// observe raises the maxima to include the policy of a deleted SKU.
 func (m *made) note(p allocator.Policy) {
-	m.version, m.born = max(m.version, p.Version), max(m.born, p.Born)
+	m.version = max(m.version, p.Version)
+	m.born = max(m.born, p.Born)
 	m.public = max(m.public, p.PublicVersion())
 }
 
-// next gives a new SKU its first version and the time by which it is told from earlier ones. Until something was
-// deleted all SKUs have version 1 and no such time.
+// nextVersionAndIncarnation returns the first version and the incarnation for a new SKU. Until the first SKU is
+// deleted, every new SKU has version 1 and incarnation 0. Afterwards, the incarnation is normally the creation
+// time.
 func (m made) next(now allocator.Millis) (version uint64, born allocator.Millis) {
 	if m.version == 0 {
 		return 1, 0
@@ -64,13 +70,17 @@ func (m made) next(now allocator.Millis) (version uint64, born allocator.Millis)
 	return m.version + 1, max(now, m.born+1)
 }
 
-// deleted is the policy of a SKU that was deleted.
+// markedDeleted returns a copy of a policy that marks its SKU as deleted.
 func deleted(p allocator.Policy) allocator.Policy {
-	p.Paused, p.Deleted, p.Watch, p.Short = true, true, false, false
+	p.Paused = true
+	p.Deleted = true
+	p.Watch = false
+	p.Short = false
 	return p
 }
 
-// bucketFor finds the bucket that a message is for, or opens it, and takes over a newer policy.
+// findOrCreateBucket returns the bucket of the SKU incarnation that a message or command names, and creates the
+// bucket if needed. It also adopts the given policy if that is newer.
 func (s *State) bucketFor(sku allocator.SKU, policy allocator.Policy) uint32 {
 	no, known := s.stock.findBorn(sku, policy.Born)
 	if !known {
@@ -80,7 +90,8 @@ func (s *State) bucketFor(sku allocator.SKU, policy allocator.Policy) uint32 {
 	return no
 }
 
-// openFor opens the bucket that a message is for. Of two SKUs of the same name the older one was deleted.
+// createBucketFromMessage creates a bucket with a policy that was received from another shard. If another
+// incarnation of the SKU has a bucket, it marks the older of the two as deleted.
 func (s *State) openFor(sku allocator.SKU, policy allocator.Policy) uint32 {
 	live, twice := s.stock.find(sku)
 	no := s.stock.open(sku, allocator.Anchor(sku, s.cfg.InUse) == s.cfg.Shard, s.clock.now)
@@ -95,7 +106,8 @@ func (s *State) openFor(sku allocator.SKU, policy allocator.Policy) uint32 {
 	return no
 }
 
-// bury has the units of a deleted SKU leave the house.
+// writeOffDeletedStock removes the available units and the safety stock of a deleted SKU, by counting them as
+// shipped.
 func (s *State) bury(no uint32) {
 	for _, account := range [...]account{accountAvailable, accountSafety} {
 		if q := s.stock.at(no).accounts[account]; q > 0 {

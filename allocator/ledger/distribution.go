@@ -4,11 +4,11 @@ import "stockade/allocator"
 
 // The anchor's leader uses these reads to distribute stock to other shards. See shard/leader/DESIGN.md.
 
-// RemoteBuckets returns the number of buckets in other shards that have exchanged units with the SKUs that this shard
-// anchors. The number never decreases, because buckets are never freed.
+// RemoteBucketCount returns the number of buckets in other shards that have exchanged units with the SKUs that this
+// shard anchors. The number never decreases, because buckets are never freed.
 func (s *State) RemoteBuckets() int { return s.stock.anchoredFlows }
 
-// HasExchanged reports whether this shard has ever sent units of a SKU to a peer, or received any from it.
+// HasTransferredWith reports whether this shard has ever sent units of a SKU to a peer, or received any from it.
 func (s *State) HasExchanged(sku allocator.SKU, peer allocator.ShardID) bool {
 	no, known := s.stock.find(sku)
 	if !known {
@@ -24,5 +24,5 @@ func (s *State) HasExchanged(sku allocator.SKU, peer allocator.ShardID) bool {
 	return false
 }
 
-// Unacknowledged returns the number of messages in the outbox for a shard.
+// UnacknowledgedMessages returns the number of messages in the outbox for a shard.
 func (s *State) Unacknowledged(to allocator.ShardID) int { return s.outboxes[to].len() }

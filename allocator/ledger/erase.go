@@ -5,11 +5,12 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// erasePages is how many pages one command looks through: for some milliseconds.
+// pagesPerEraseCommand is the number of pages that one erase command scans, which takes a few milliseconds.
 const erasePages = 128
 
-// eraseBuyer forgets who a buyer is: in reservations, in the answers that are kept for repetitions, in receipts and limits.
-// What he has bought stays sold. Each command looks through a part of everything, so that no other waits for long.
+// eraseBuyer removes a buyer's identity from reservations, stored results, receipts and per-buyer counters. The
+// buyer's purchases stay sold. An erasure is split into several commands, each of which scans one part of the data,
+// so that other commands are not delayed for long.
 func (s *State) eraseBuyer(v *allocator.EraseBuyer) {
 	if v.Parts == 0 {
 		pages := max(s.records.Pages(), len(s.records.Receipts.Pages), s.purchases.entries.Len()/records.PerPage)
@@ -29,10 +30,11 @@ func (s *State) eraseBuyer(v *allocator.EraseBuyer) {
 	}
 }
 
-// erasePurchases takes a buyer out of the limits.
+// eraseBuyerCounters resets the buyer's per-buyer counters in the part of the data that the command selects.
 func (s *State) erasePurchases(v *allocator.EraseBuyer) {
-	for first := int(v.Part) * records.PerPage; first < s.purchases.entries.Len(); first += int(v.Parts) * records.PerPage {
-		for no := first; no < min(first+records.PerPage, s.purchases.entries.Len()); no++ {
+	numCounters := s.purchases.entries.Len()
+	for first := int(v.Part) * records.PerPage; first < numCounters; first += int(v.Parts) * records.PerPage {
+		for no := first; no < min(first+records.PerPage, numCounters); no++ {
 			if s.purchases.entries.At(uint32(no)).buyer == v.Buyer {
 				s.purchases.reset(uint32(no) + 1)
 			}

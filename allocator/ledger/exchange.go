@@ -8,11 +8,14 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// An exchange is a sale and a return in one step, within an order that has not left the house: what it takes is judged like the
-// lines of a change, and what it gives up is returned. A line that grows counts as sold from then on, as an order does that has got its last
-// unit (preorder.go): else the new units would have left with everything that was sold before.
+// An exchange atomically sells and returns units within a confirmed reservation that still has unshipped units. The
+// added units are validated like the lines of a change, and the removed units are treated as a return.
+//
+// A line that grows counts as sold at the time of the exchange, like a pre-order that receives its last unit
+// (preorder.go). Otherwise, the new units would fall under an earlier shipment cutoff and count as shipped.
 
-// exchange carries out an Exchange. Refusals are recorded as those of a change.
+// exchange applies an allocator.Exchange, and reports whether the outcome is final. Rejections are stored under the
+// idempotency key for the same reason as in change.
 func (s *State) exchange(v *allocator.Exchange) (final bool) {
 	if s.droppedRecord(v.ID) && s.records.Receipts.Dropped(v.ID.Seq) {
 		s.answer.Code = allocator.CodeReturnPeriodOver
@@ -40,7 +43,8 @@ func (s *State) exchange(v *allocator.Exchange) (final bool) {
 	return true
 }
 
-// chooseGivenUp notes what an exchange returns of each line.
+// selectExchangedUnits selects the unshipped units that an exchange removes from each line. If the request is
+// invalid, it sets a rejection and returns false.
 func (s *State) chooseGivenUp(t *sale, asked []allocator.Line) bool {
 	if !t.inHouse() {
 		s.answer.Code = allocator.CodeReservationShipped
@@ -49,33 +53,46 @@ func (s *State) chooseGivenUp(t *sale, asked []allocator.Line) bool {
 	return len(asked) == 0 || s.chooseBack(t, &allocator.Return{Lines: asked, From: allocator.FromUnshipped})
 }
 
-// planExchange is planChange for a sale. The lines that it has had keep their order among the new ones.
+// planExchange compares a sale with an exchange command. The lines of the plan are sorted by SKU, so the existing
+// lines keep their relative order.
 func (s *State) planExchange(t *sale, v *allocator.Exchange) (c changePlan) {
-	c.terms.Buyer, c.terms.Choice, c.here = t.buyer, v.Choice, s.countsAll(&t.buyer)
+	c.terms.Buyer = t.buyer
+	c.terms.Choice = v.Choice
+	c.here = s.countsAll(&t.buyer)
 	c.away = t.away && !c.here
 	c.lines = s.changed[:t.n]
 	for i, sold := range t.all() {
 		l := &c.lines[i]
 		*l = changeLine{wants: allocator.Quantity(*sold.units) - sold.take, was: i + 1}
-		l.SKU, l.bucket, l.known, l.has = s.stock.at(sold.bucket).sku(), sold.bucket, true, allocator.Quantity(*sold.units)
-		if l.has == 0 { // as in a change
+		l.SKU = s.stock.at(sold.bucket).sku()
+		l.bucket = sold.bucket
+		l.known = true
+		l.has = allocator.Quantity(*sold.units)
+		if l.has == 0 { // The SKU may have been deleted and recreated since the line was emptied.
 			l.bucket, l.known = s.stock.findAgain(l.SKU)
 		}
 		if sold.purchase != nil {
 			l.held.Purchase = *sold.purchase
-		} else if slot := s.purchases.find(&t.buyer, sold.bucket); slot != 0 && s.purchases.entries.At(slot-1).forgotten >= l.has {
-			l.held.Purchase = slot // else the buyer's count was reset since
+			continue
+		}
+		// A receipt does not refer to a counter. A counter with fewer purged units than the line was reset after the sale.
+		slot := s.purchases.find(&t.buyer, sold.bucket)
+		if slot != 0 && s.purchases.entries.At(slot-1).forgotten >= l.has {
+			l.held.Purchase = slot
 		}
 	}
 	for n, a := range v.Lines {
 		l := s.lineFor(&c, a.SKU)
-		l.wants, l.Quantity, l.inStock = l.wants+a.Quantity, a.Quantity, v.InStock>>n&1 != 0
+		l.wants += a.Quantity
+		l.Quantity = a.Quantity
+		l.inStock = v.InStock>>n&1 != 0
 	}
 	slices.SortFunc(c.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
 	return c
 }
 
-// judgeExchange is judgeChange, and what only a sale can meet: its lines are never dropped, and its SKUs may have been deleted.
+// validateExchange is like validateChange, with two more checks for a sale. The sale can become too large, because
+// its lines are never dropped. Its SKUs can also have been deleted.
 func (s *data) judgeExchange(c *changePlan) (lowest allocator.Code, worst int) {
 	for i := range c.lines {
 		switch l := &c.lines[i]; {
@@ -89,16 +106,19 @@ func (s *data) judgeExchange(c *changePlan) (lowest allocator.Code, worst int) {
 	return s.judgeChange(c)
 }
 
-// makeRoom gives a sale the lines of a plan, the new ones without units.
+// rewriteSaleLines replaces the lines of a sale with the lines of a plan, and returns the updated sale. Existing
+// lines keep their units, and new lines start with zero units.
 func (s *State) makeRoom(t *sale, lines []changeLine) *sale {
 	var all [allocator.MaxLines]records.Held
 	first, _ := t.moves.Search(t.place, 0)
 	for i := range lines {
-		if all[i].Bucket = lines[i].bucket; lines[i].was == 0 {
+		all[i].Bucket = lines[i].bucket
+		if lines[i].was == 0 {
 			continue
 		}
 		old := &t.lines[lines[i].was-1]
-		if all[i].Units = *old.units; old.purchase != nil {
+		all[i].Units = *old.units
+		if old.purchase != nil {
 			all[i].Purchase = *old.purchase
 		}
 		if lines[i].Quantity == 0 {
@@ -119,21 +139,26 @@ func (s *State) makeRoom(t *sale, lines []changeLine) *sale {
 	return s.saleOfRecord(t.id, t.record)
 }
 
-// sellMore sells the units that the lines of a plan lack. It returns the sale as it is then.
+// sellAdditionalUnits commits the units that an exchange adds to each line, and returns the updated sale.
 func (s *State) sellMore(t *sale, c *changePlan) *sale {
 	was := t.mark()
 	for i := range t.all() {
-		l, more, m := &t.lines[i], c.lines[i].Quantity, s.move(t, i)
+		l := &t.lines[i]
+		more := c.lines[i].Quantity
+		m := s.move(t, i)
 		if m.Waits() {
 			s.stock.backlogOf(l.bucket).house -= allocator.Quantity(*l.units) - l.away
 		}
-		if m.Order = was | records.OrderExchanged; more == 0 {
+		m.Order = was | records.OrderExchanged
+		if more == 0 {
 			continue
 		}
-		s.stock.backlogOf(l.bucket) // The backlog is part of the replicated state, even if it stays empty.
+		s.stock.backlogOf(l.bucket) // The queues are part of the replicated state, even if they stay empty.
 		late := s.handOut(l.bucket, more)
-		m.All, m.Ready = false, max(s.clock.now, 1)
-		m.Shipped, m.Backordered = uint32(l.away)+m.Back, m.Backordered+uint32(late)
+		m.All = false
+		m.Ready = max(s.clock.now, 1)
+		m.Shipped = uint32(l.away) + m.Back
+		m.Backordered += uint32(late)
 		s.stock.move(l.bucket, accountAvailable, accountCommitted, more)
 		s.claim(allocator.MessageSoldAhead, l.bucket, t.id.Seq, late)
 		s.countMore(t, l, more)
@@ -146,11 +171,13 @@ func (s *State) sellMore(t *sale, c *changePlan) *sale {
 	return t
 }
 
-// countMore counts units for the buyer of a sale that a line is about to get.
+// countAddedSaleUnitsForBuyer adds the units that a sale's line is about to gain to the per-buyer counter. It skips
+// a receipt that the limit backfill has yet to count.
 func (s *State) countMore(t *sale, l *saleLine, more allocator.Quantity) {
 	limited := s.stock.at(l.bucket).policy.MaxPerBuyer != 0 && t.buyer != (allocator.Buyer{})
 	if l.purchase != nil {
-		*l.purchase = s.countGrown(&t.buyer, records.Held{Bucket: l.bucket, Units: *l.units, Purchase: *l.purchase}, more)
+		line := records.Held{Bucket: l.bucket, Units: *l.units, Purchase: *l.purchase}
+		*l.purchase = s.countGrown(&t.buyer, line, more)
 	} else if limited && !s.recount.reaches(l.bucket, (t.id.Seq-1)/records.PerPage) {
 		s.countForgotten(&t.buyer, l.bucket, more)
 	}

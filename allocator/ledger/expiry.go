@@ -5,8 +5,8 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// expireDue expires overdue reservations in the order of (time, id), up to the
-// limit for one stamp.
+// expireOverdueReservations expires overdue reservations in the order of expiry time and ID, up to the limit for
+// one timestamp.
 func (s *State) expireDue() error {
 	for s.clock.expired < s.cfg.ExpiryPerStamp {
 		h, at, ok := s.records.NextExpiry()
@@ -21,6 +21,7 @@ func (s *State) expireDue() error {
 	return nil
 }
 
+// expire ends a reservation or waitlist entry that was due to expire at the given time, and releases its units.
 func (s *State) expire(h records.Handle, at allocator.Millis) error {
 	kind := allocator.EventExpired
 	if _, r := s.records.At(h); r.Status == allocator.StatusWaiting {
@@ -37,8 +38,9 @@ func (s *State) expire(h records.Handle, at allocator.Millis) error {
 	return s.stock.checkTouched()
 }
 
-// releaseDue drops pages of records past their retention, and of receipts past the time for returns, up to
-// a limit per stamp.
+// purgeExpiredPages purges the pages of records whose retention period has ended, and the pages of receipts whose
+// return window has ended, up to the limit for one timestamp. It keeps a page of receipts that contains an unfilled
+// pre-order.
 func (s *State) releaseDue() {
 	for s.clock.released < releasesPerStamp {
 		slot, at, ok := s.records.NextRelease()
@@ -61,8 +63,8 @@ func (s *State) releaseDue() {
 	}
 }
 
-// NextDue is the next time at which Begin has something to do, always later than
-// Now; false if there is none.
+// NextDueTime returns the next time at which Begin has work to do, which is always later than Now. It returns false
+// if no work is scheduled.
 func (s *data) NextDue() (allocator.Millis, bool) {
 	due := allocator.MaxMoment
 	if _, at, ok := s.records.NextExpiry(); ok {
@@ -80,7 +82,8 @@ func (s *data) NextDue() (allocator.Millis, bool) {
 	if s.waits.due != 0 {
 		due = min(due, s.waits.due)
 	}
-	if len(s.recount.buckets)+len(s.recount.waiting) > 0 || s.behind && s.clock.allotted == allotsPerStamp {
+	backfillPending := len(s.recount.buckets)+len(s.recount.waiting) > 0
+	if backfillPending || s.behind && s.clock.allotted == allotsPerStamp {
 		due = s.clock.now
 	}
 	return max(due, s.clock.now+1), due != allocator.MaxMoment

@@ -2,40 +2,46 @@ package ledger
 
 import "stockade/allocator"
 
-// What a shop tells is a wish or a fact. A wish, such as a reservation, is judged when it comes. A fact is true whenever it is
-// told: a parcel has left, goods came back, a delivery came in, a shelf was counted. From BeginFacts on:
+// A client sends two kinds of command. A request, such as a reservation, is validated when it arrives. A report
+// describes a physical event that has already happened: a shipment, a return, a restock, an adjustment or an
+// inventory count. A report is true no matter when it arrives. The following rules apply from format 5 on:
+//   - The idempotency key of a successful command is retained for the return window, so that the command never
+//     takes effect twice (see package records).
+//   - A report is not rejected because its key is old. A rejected report is not stored, because a later command can
+//     supply what was missing.
+//   - A report can state when the event happened (movements.go).
+//   - Units that have not arrived do not count as shipped (preorder.go).
+//   - Backorders and the waitlist receive units before new requests do (backorder_queue.go, waitlist.go).
 //
-//   - What was done is known by its key for as long as units can be returned, so that it never counts twice (records/receipts.go).
-//   - No fact is refused for its age, and a refusal of one is not kept: what was missing may be told later.
-//   - A fact may say when it happened (journal.go).
-//   - What has not come can't have left (preorder.go), and who waits goes first (backlog.go, waitlist.go).
-//
-// Before that replicas of older versions may apply the same log, so that all of it depends on facts.
+// Before format 5 is enabled, replicas of older releases may apply the same log. Each of these rules therefore
+// checks format5Since.
 
-// beginFacts has the shard go by this. Of keys from before the retention nobody knows any more whether they were used, here or at
-// another shard, unless the shard is new.
+// enableFormat5 switches the shard to the rules of format 5. Unless the shard is new, keys from before the
+// retention period may already have been used and purged, here or in another shard, so it marks them as uncertain.
 func (s *State) beginFacts() {
 	if s.facts != 0 {
 		return
 	}
 	s.startReceipts()
-	if s.facts = 1; s.Applied() > 0 {
+	s.facts = 1
+	if s.Applied() > 0 {
 		s.facts = max(1, s.clock.now)
 		s.restored = max(s.restored, s.clock.now-s.cfg.Retention)
 	}
 	for no := range uint32(s.stock.buckets.Len()) {
-		s.reportGone(no, 0) // what has gathered while a message without a time is on its way
+		// Report the shipments that accumulated behind a message without a time.
+		s.reportGone(no, 0)
 	}
 	s.beginBacklogs()
 	for no := range uint32(s.stock.buckets.Len()) {
 		if b := s.stock.at(no); b.anchor && (b.listed || b.short != 0 || b.backlog != 0) {
-			s.settle(no) // who waits may get more from now on
+			s.settle(no) // Under the new rules, waiting buyers may be entitled to more units.
 		}
 	}
 }
 
-// needsFacts reports whether a command says something that is newer than BeginFacts, such as when something has happened. It may come
-// before that.
+// requiresFormat5 reports whether a command uses a feature of format 5, such as the time of a physical event. Such
+// a command can arrive before allocator.BeginFacts.
 func needsFacts(c allocator.Command) bool {
 	switch c := c.(type) {
 	case *allocator.Ship:
@@ -62,16 +68,21 @@ func needsFacts(c allocator.Command) bool {
 	return false
 }
 
-// Facts reports whether the shard goes by facts.go.
+// UsesFormat5 reports whether the shard applies the rules of format 5 or a later format.
 func (s *data) Facts() bool { return s.facts != 0 }
 
-// tellsFact reports whether a keyed command tells a fact.
+// reportsPhysicalEvent reports whether commands of a kind describe an event that has already happened in the
+// warehouse.
 func tellsFact(k allocator.Kind) bool {
-	return k == allocator.KindReturn || k == allocator.KindShip || k == allocator.KindRestock || k == allocator.KindAdjust || k == allocator.KindCount
+	return k == allocator.KindReturn || k == allocator.KindShip || k == allocator.KindRestock ||
+		k == allocator.KindAdjust || k == allocator.KindCount
 }
 
-// forgotten reports whether an unknown key may have been used before, by the time when it was made; 0: it
-// does not tell. A change of a cart has no receipt, and a late duplicate would undo a newer one.
+// keyMayHaveBeenPurged reports whether an unknown idempotency key is so old that it may have been used and purged.
+// keyTime is the creation time in the key, or zero if the key has none.
+//
+// The key of a change expires with the retention period in every format, because a change leaves no receipt, and a
+// delayed duplicate would undo a newer change.
 func (s *data) forgotten(kind allocator.Kind, keyTime allocator.Millis) bool {
 	if kind == allocator.KindRestock || kind == allocator.KindAdjust || kind == allocator.KindMoveStock {
 		// Only the keys that were purged before format 5 are in doubt. If a restored backup lacks one of these

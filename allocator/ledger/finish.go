@@ -7,9 +7,11 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// lookup finds a reservation by its id. If there is none, it sets the answer and
-// ok is false.
-func (s *State) lookup(id allocator.ReservationID) (h records.Handle, p *records.Page, r *records.Record, ok bool) {
+// findReservationOrReject returns the record of a reservation. If there is no record, it sets a rejection and returns
+// false.
+func (s *State) lookup(
+	id allocator.ReservationID,
+) (h records.Handle, p *records.Page, r *records.Record, ok bool) {
 	if id.Shard == s.cfg.Shard {
 		h, ok = s.records.ByID(id.Seq)
 	}
@@ -28,7 +30,8 @@ func (s *State) lookup(id allocator.ReservationID) (h records.Handle, p *records
 	return h, p, r, false
 }
 
-// soldBefore is a sale that has only a receipt; nil: there is none, or only returns and shipments go by it.
+// receiptOnlySale returns a sale whose record has been replaced by a receipt, or nil if there is no such sale. It
+// always returns nil before format 5, where only returns and shipments use receipts.
 func (s *State) soldBefore(id allocator.ReservationID) *sale {
 	if s.facts == 0 {
 		return nil
@@ -36,13 +39,18 @@ func (s *State) soldBefore(id allocator.ReservationID) *sale {
 	return s.saleOfReceipt(id)
 }
 
-// show adds the current state of a reservation to the answer.
+// setReservationResult adds the current state of a reservation to the result.
 func (s *State) show(h records.Handle) {
 	p, r := s.records.At(h)
 	v := &s.answer.Reservation
 	*v = allocator.Reservation{
-		ID: allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.At)}, Status: r.Status, Lines: s.linesOf(p, r),
-		Created: p.Created(r), Expires: p.Expires(h.At), Ended: r.Ended, Revision: p.Revision(r),
+		ID:       allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.At)},
+		Status:   r.Status,
+		Lines:    s.linesOf(p, r),
+		Created:  p.Created(r),
+		Expires:  p.Expires(h.At),
+		Ended:    r.Ended,
+		Revision: p.Revision(r),
 	}
 	v.BuyerID, v.Reference = p.TextsOf(r)
 	s.showMoves(p.Moves, uint8(h.At), v.Lines)
@@ -52,11 +60,12 @@ func (s *State) show(h records.Handle) {
 	v.Shipped = s.movedLines[0][:0]
 	for i, line := range v.Lines {
 		l := p.Line(r, i)
-		v.Shipped = addUnits(v.Shipped, line.SKU, s.stock.shipped(l.Bucket, l.Units, r.Ended, p.Moves.Of(uint8(h.At), i)))
+		shipped := s.stock.shipped(l.Bucket, l.Units, r.Ended, p.Moves.Of(uint8(h.At), i))
+		v.Shipped = addUnits(v.Shipped, line.SKU, shipped)
 	}
 }
 
-// linesOf returns the lines of a record, in s.lines.
+// linesOf returns the lines of a record. The result uses s.lineBuf, so the next call overwrites it.
 func (s *State) linesOf(p *records.Page, r *records.Record) []allocator.Line {
 	lines := s.lines[:r.Lines]
 	for i := range lines {
@@ -71,13 +80,13 @@ func (s *State) refuse(code allocator.Code, h records.Handle) {
 	s.show(h)
 }
 
-// replayed answers a command that was done before.
+// setReplayResult marks the result as a replay, and adds the current state of the reservation.
 func (s *State) replayed(h records.Handle) {
 	s.answer.Replayed = true
 	s.show(h)
 }
 
-// chooseOf is choose for a reservation.
+// selectReservationUnits calls selectUnits for the lines of a reservation, and fills in their buckets.
 func (s *State) chooseOf(h records.Handle, asked []allocator.Line) ([]planned, bool) {
 	p, r := s.records.At(h)
 	lines, ok := s.choose(s.linesOf(p, r), asked)
@@ -90,9 +99,9 @@ func (s *State) chooseOf(h records.Handle, asked []allocator.Line) ([]planned, b
 	return lines, ok
 }
 
-// choose puts the quantities that a command names into s.plan, in the order of
-// the lines of a reservation that has these units; without any it takes all of
-// them. It refuses quantities beyond that.
+// selectUnits returns the quantity that a command requests from each line of a reservation, in the order of the
+// reservation's lines. An empty request selects all units. If the command requests more units than a line has,
+// selectUnits sets a rejection and returns false. The result uses s.linePlanBuf.
 func (s *State) choose(has, asked []allocator.Line) ([]planned, bool) {
 	lines := s.plan[:len(has)]
 	for i := range lines {
@@ -116,13 +125,13 @@ func (s *State) choose(has, asked []allocator.Line) ([]planned, bool) {
 	return lines, true
 }
 
-// exceeds refuses a line for more than a reservation has.
+// rejectExcessQuantity rejects a command that names more units of a SKU than the reservation has.
 func (s *State) exceeds(asked allocator.Line, has allocator.Quantity) {
 	s.answer.Code = allocator.CodeLinesExceedReservation
 	s.explain(asked.SKU, asked.Quantity, has)
 }
 
-// lineOf finds the line of a SKU, or -1.
+// indexOfSKU returns the index of a SKU's line, or -1 if there is no such line.
 func lineOf(lines []planned, sku allocator.SKU) int {
 	for i := range lines {
 		if lines[i].SKU == sku {
@@ -132,7 +141,7 @@ func lineOf(lines []planned, sku allocator.SKU) int {
 	return -1
 }
 
-// confirm sells what a reservation holds, or a part of it.
+// confirm commits all or some of the units of a reservation, and releases the rest.
 func (s *State) confirm(v *allocator.Confirm) {
 	if t := s.soldBefore(v.ID); t != nil {
 		s.confirmAgain(t, v)
@@ -181,34 +190,42 @@ func (s *State) confirm(v *allocator.Confirm) {
 	s.end(h, allocator.StatusConfirmed)
 }
 
-// confirmAgain repeats the answer to the confirmation of a sale. It refuses one that names other lines than were sold, and one of
-// which everything has come back: who gets a 200 takes the money. After an exchange only a larger one can be told from the first.
+// replayConfirm sets the result for a confirmation of a reservation that is already confirmed. The result is
+// normally a replay.
+//
+// It rejects a confirmation that names other quantities than were sold. After an exchange, the original quantities
+// are unknown, so it rejects only larger ones. It also rejects the confirmation if all units have been returned,
+// because a client that sees a success would capture the payment.
 func (s *State) confirmAgain(t *sale, v *allocator.Confirm) {
 	asked := v.Lines
 	s.showSale(t)
-	left, named, others, exact := false, 0, t.part && len(asked) == 0, t.mark()&records.OrderExchanged == 0
+	hasUnits := false
+	numMatched := 0
+	differs := t.part && len(asked) == 0
+	neverExchanged := t.mark()&records.OrderExchanged == 0
 	for i, l := range t.all() {
 		sold := allocator.Quantity(*l.units + t.moves.Of(t.place, i).Returned)
 		at := slices.IndexFunc(asked, func(a allocator.Line) bool { return a.SKU == s.stock.at(l.bucket).sku() })
-		if left = left || *l.units > 0; at >= 0 {
-			named++
-			others = others || asked[at].Quantity > sold || exact && asked[at].Quantity < sold
+		hasUnits = hasUnits || *l.units > 0
+		if at >= 0 {
+			numMatched++
+			differs = differs || asked[at].Quantity > sold || neverExchanged && asked[at].Quantity < sold
 		} else {
-			others = others || exact && len(asked) > 0 && sold > 0
+			differs = differs || neverExchanged && len(asked) > 0 && sold > 0
 		}
 	}
-	others = others || v.IfMatch != 0 && v.IfMatch != max(1, t.revision)
+	differs = differs || v.IfMatch != 0 && v.IfMatch != max(1, t.revision)
 	switch {
-	case !left:
+	case !hasUnits:
 		s.answer.Code = allocator.CodeReservationCanceled
-	case others || named < len(asked):
+	case differs || numMatched < len(asked):
 		s.answer.Code = allocator.CodeReservationConfirmed
 	default:
 		s.answer.Replayed = true
 	}
 }
 
-// notePart notes that a reservation sells less than it holds.
+// flagPartialConfirm sets records.FlagPart if a confirmation commits fewer units than the reservation has.
 func (s *State) notePart(p *records.Page, r *records.Record, sold []planned) {
 	for i := range sold {
 		if s.facts != 0 && sold[i].Quantity < allocator.Quantity(p.Line(r, i).Units) {
@@ -217,7 +234,8 @@ func (s *State) notePart(p *records.Page, r *records.Record, sold []planned) {
 	}
 }
 
-// end finishes a reservation and adds it to the answer.
+// endReservation gives a reservation its final status and adds the reservation to the result. A confirmed
+// reservation with backordered units becomes a pre-order.
 func (s *State) end(h records.Handle, status allocator.Status) {
 	s.records.Finish(h, status, s.clock.now)
 	if p := s.records.Page(h.Slot); status == allocator.StatusConfirmed && len(p.Moves) > 0 && s.facts != 0 {
@@ -227,8 +245,8 @@ func (s *State) end(h records.Handle, status allocator.Status) {
 	s.show(h)
 }
 
-// putBack makes units of a line available again. rest is how many of the line's
-// units still count for its buyer.
+// releaseLineUnits makes q units of a line available again, and subtracts them from the per-buyer counter. rest is
+// the number of the line's units that still count for the buyer.
 func (s *State) putBack(l *records.Held, from account, q, rest allocator.Quantity) {
 	if q != 0 {
 		s.stock.move(l.Bucket, from, accountAvailable, q)
@@ -241,19 +259,20 @@ func (s *State) putBack(l *records.Held, from account, q, rest allocator.Quantit
 	}
 }
 
-// retake sells an expired reservation if all limits allow it. If only units are
-// missing, a transfer may bring them. A final refusal is recorded: a delayed
-// duplicate must not sell what the client believes to be lost.
+// confirmExpired confirms an expired reservation by taking its units again, if the policies and limits allow that.
+// If only units are missing, the result lists them, because a transfer may bring them. A final rejection is stored
+// in the record, so that a delayed duplicate cannot sell units after the client has seen a failure.
 func (s *State) retake(h records.Handle, lines []planned, left allocator.Left) {
 	p, r := s.records.At(h)
 	buyer := p.BuyerOf(r)
-	allowed, paused := r.Flags&records.FlagRefused == 0, (*planned)(nil)
+	allowed := r.Flags&records.FlagRefused == 0
+	var paused *planned
 	for i := range lines {
 		if l := &lines[i]; l.Quantity != 0 {
 			b := s.stock.at(l.bucket)
 			s.stock.countBeside(l, lines)
-			resumes := s.facts != 0 && !b.policy.Deleted
-			allowed = allowed && b.policy.LateConfirm == allocator.LateConfirmRetake && (!s.paused(b) || resumes) &&
+			mayResume := s.facts != 0 && !b.policy.Deleted
+			allowed = allowed && b.policy.LateConfirm == allocator.LateConfirmRetake && (!s.paused(b) || mayResume) &&
 				!s.beyondBuyerLimit(l, &buyer, b)
 			if s.paused(b) && paused == nil {
 				paused = l
@@ -264,7 +283,7 @@ func (s *State) retake(h records.Handle, lines []planned, left allocator.Left) {
 	if !allowed || paused != nil {
 		s.answer.Shortages = s.answer.Shortages[:0]
 	}
-	if allowed && paused != nil { // the same may be sent again
+	if allowed && paused != nil { // This rejection is not final, so the client can retry.
 		s.refuse(allocator.CodeSKUPaused, h)
 		s.answer.SKU = paused.SKU
 		return
@@ -299,9 +318,10 @@ func (s *State) cancel(id allocator.ReservationID) {
 	switch {
 	case r.Status == allocator.StatusConfirmed:
 		s.refuse(allocator.CodeReservationConfirmed, h)
-	case r.Status == allocator.StatusExpired && s.facts != 0: // else a late payment could still sell it
+	case r.Status == allocator.StatusExpired && s.facts != 0:
+		// Cancel the expired reservation, because a late confirmation could otherwise still sell its units.
 		s.end(h, allocator.StatusCanceled)
-		s.records.EndedBy[allocator.StatusCanceled]-- // it ended before
+		s.records.EndedBy[allocator.StatusCanceled]-- // It already counts as expired.
 		s.answer.Replayed = true
 	case r.Status == allocator.StatusCanceled, r.Status == allocator.StatusExpired:
 		s.replayed(h)
@@ -315,8 +335,8 @@ func (s *State) cancel(id allocator.ReservationID) {
 	}
 }
 
-// putBackAll makes all units of an open reservation available again. Its lines
-// keep their quantities, for display and for a late confirm.
+// releaseAllUnits makes all units of an open reservation available again. The lines keep their quantities, for
+// display and for a late confirmation.
 func (s *State) putBackAll(h records.Handle) {
 	page := s.records.Edit(h.Slot)
 	r := &page.Records[h.At]
@@ -352,8 +372,9 @@ func (s *State) extend(v *allocator.Extend) {
 	s.show(h)
 }
 
-// holdLonger has an open reservation live for some time from now, or for as long as its SKUs allow. It reports whether that is longer
-// than before. A refusal would be wrong for a repetition that comes later.
+// extendExpiry moves the expiry of an open reservation to ttl from now, and reports whether the expiry became
+// later. It caps the expiry at the SKUs' allocator.Policy.MaxHold instead of rejecting the command, because a later
+// retry of a successful extension must not fail.
 func (s *State) holdLonger(h records.Handle, ttl allocator.Millis) bool {
 	p, r := s.records.At(h)
 	until := s.clock.now + ttl

@@ -2,35 +2,40 @@ package ledger
 
 import "stockade/allocator"
 
-// keepReceipts has sales leave receipts from now on, and sets how long units can be returned.
+// setReturnWindow sets how long sold units can be returned. From the first call on, a sale leaves a receipt when
+// its record is purged.
 func (s *State) keepReceipts(span allocator.Millis) {
 	t := &s.records.Receipts
 	if t.Keep == 0 {
-		t.From, t.Settled = s.records.Last(), max(0, s.clock.now-s.cfg.Retention)
+		t.From = s.records.Last()
+		t.Settled = max(0, s.clock.now-s.cfg.Retention)
 		s.beginSupply()
 	}
 	t.Keep = span
-	s.clock.released = releasesPerStamp // what is due by it goes at the next stamp, however commands are batched
+	// Defer further purges to the next timestamp, so that the state does not depend on how commands are batched.
+	s.clock.released = releasesPerStamp
 }
 
-// startReceipts is for commands that are newer than receipts, and may come before the first KeepReceipts: what
-// they change is in snapshots only together with receipts. So is what messages from other shards tell of deleted SKUs.
+// ensureReceiptsEnabled enables receipts with the longest return window, unless they are enabled already. A command
+// or message that uses a feature of format 4 must call it, because it can arrive before the first
+// allocator.KeepReceipts. Snapshots contain the fields of format 4 only if receipts are enabled.
 func (s *State) startReceipts() {
 	if s.records.Receipts.Keep == 0 {
 		s.keepReceipts(allocator.MaxReturnsFor)
 	}
 }
 
-// ReturnsFor is how long sold units can be returned; 0: for as long as they count as sold, since there are
-// no receipts yet.
+// ReturnWindow returns how long sold units can be returned. It returns 0 if receipts are not enabled yet, in which
+// case returns have no time limit.
 func (s *data) ReturnsFor() allocator.Millis { return s.records.Receipts.Keep }
 
-// returnsOver reports whether the time for returns of a sale is over.
+// returnWindowExpired reports whether a return window that started at the given time has ended.
 func (s *data) returnsOver(ended allocator.Millis) bool {
 	return s.records.Receipts.Keep != 0 && ended+s.records.Receipts.Keep < s.clock.now
 }
 
-// dropRecords drops a page. What it has sold stays in receipts, or else in totals.
+// purgeRecordPage purges a page of records. The sold units remain in receipts or, if receipts are not enabled, only
+// in the totals of their buckets.
 func (s *State) dropRecords(slot uint32) {
 	p, receipts := s.records.Page(slot), s.records.Receipts.Keep != 0
 	for i := range p.Count {
@@ -48,10 +53,11 @@ func (s *State) dropRecords(slot uint32) {
 			}
 		}
 	}
-	s.records.Drop(slot, s.facts != 0, func(bucket uint32) allocator.Millis { return s.stock.at(bucket).shippedBefore })
+	shipmentCutoff := func(bucket uint32) allocator.Millis { return s.stock.at(bucket).shippedBefore }
+	s.records.Drop(slot, s.facts != 0, shipmentCutoff)
 }
 
-// dropReceipts drops a page. What it has sold can't be returned any more.
+// purgeReceiptPage purges a page of receipts. The units of those sales can no longer be returned.
 func (s *State) dropReceipts(at int) {
 	p := s.records.Receipts.Pages[at]
 	for i := range p.Receipts {
@@ -59,7 +65,8 @@ func (s *State) dropReceipts(at int) {
 			r := &p.Receipts[i]
 			m := p.Moves.Of(r.Place, j)
 			house := allocator.Quantity(l.Units) - s.stock.away(l.Bucket, l.Units, p.EndedAt(r), m)
-			if s.stock.forget(l.Bucket, house); m.Waits() {
+			s.stock.forget(l.Bucket, house)
+			if m.Waits() {
 				s.stock.backlogs.Edit(s.stock.at(l.Bucket).backlog-1, s.stock.epoch).house -= house
 			}
 		}

@@ -6,20 +6,24 @@ import (
 	"stockade/allocator"
 )
 
-// SKUs with the same Policy.Group share the limit for buyers: the sizes of a product, and its places. Each SKU keeps its own counters
-// (purchase.go), and they are added up when a line is judged. So a group holds from the moment in which it is set, and a reservation
-// costs one look for each SKU of it.
+// SKUs with the same allocator.Policy.Group form a limit group and share one per-buyer limit. Examples are the
+// sizes or the locations of one product. Each SKU keeps its own counters (buyer_counters.go), and validation adds
+// them up. A group therefore takes effect as soon as it is set, and a reservation costs one lookup for each SKU in
+// the group.
 
-// grouped reports whether the SKU shares a limit.
+// inLimitGroup reports whether a SKU shares its per-buyer limit with a group.
 func grouped(p *allocator.Policy) bool { return p.MaxPerBuyer != 0 && p.Group[0] != 0 && !p.Deleted }
 
-// regroup keeps the lists of the groups' buckets, when one gets another policy. They are no part of the state.
+// updateLimitGroups updates the bucket lists of the limit groups when a bucket's policy changes. The lists are
+// derived from the policies, and are not part of a snapshot.
 func (s *stock) regroup(no uint32, before, after *allocator.Policy) {
 	if grouped(before) == grouped(after) && before.Group == after.Group {
 		return
 	}
 	if grouped(before) {
-		if s.groups[before.Group] = slices.DeleteFunc(s.groups[before.Group], func(o uint32) bool { return o == no }); len(s.groups[before.Group]) == 0 {
+		members := slices.DeleteFunc(s.groups[before.Group], func(member uint32) bool { return member == no })
+		s.groups[before.Group] = members
+		if len(members) == 0 {
 			delete(s.groups, before.Group)
 		}
 	}
@@ -29,7 +33,7 @@ func (s *stock) regroup(no uint32, before, after *allocator.Policy) {
 	}
 }
 
-// sameLimit reports whether the units of another line count for the limit of one.
+// inSameLimitGroup reports whether two different lines count against the same per-buyer limit.
 func (s *stock) sameLimit(l, other *planned) bool {
 	if l == other || !l.known || !other.known {
 		return false
@@ -38,7 +42,8 @@ func (s *stock) sameLimit(l, other *planned) bool {
 	return grouped(p) && grouped(o) && p.Group == o.Group
 }
 
-// countBeside notes for a line what the other lines of its request take of the same limit.
+// sumOtherLinesInGroup sets l.groupUnitsInOtherLines to the units that the other lines of the request take from the
+// same limit group.
 func (s *stock) countBeside(l *planned, all []planned) {
 	l.beside = 0
 	for i := 0; l.known && grouped(&s.at(l.bucket).policy) && i < len(all); i++ {
@@ -48,7 +53,8 @@ func (s *stock) countBeside(l *planned, all []planned) {
 	}
 }
 
-// boughtBeside is what counts for a buyer of the other SKUs that share the limit of one.
+// buyerUnitsInRestOfGroup returns how many units a buyer has reserved or bought of the other SKUs in a bucket's
+// limit group.
 func (s *data) boughtBeside(buyer *allocator.Buyer, no uint32) (units allocator.Quantity) {
 	p := &s.stock.at(no).policy
 	if !grouped(p) {

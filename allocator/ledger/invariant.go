@@ -7,10 +7,9 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// CheckInvariants checks all redundant data: sums over records against buckets
-// and counters, indexes against their targets, queues against what is due. It
-// reads the whole state: about a second for ten million reservations. It fails
-// with ErrInvariant.
+// CheckInvariants verifies all redundant data. It compares the sums over records with the buckets and counters, the
+// indexes with their targets, and the queues with the due times. It reads the whole state, which takes about a
+// second for ten million reservations. It returns ErrInvariant if it finds a mismatch.
 func (s *data) CheckInvariants() error {
 	if err := s.records.Check(); err != nil {
 		return broken("%v", err)
@@ -32,16 +31,17 @@ func (s *data) CheckInvariants() error {
 	return nil
 }
 
-// recordSums are sums over the records and receipts in memory.
+// recordSums contains sums over all records and receipts. The slices are indexed by bucket number, except for
+// buyerUnits.
 type recordSums struct {
 	stock     *stock
-	reserved  []allocator.Quantity // by bucket
-	committed []allocator.Quantity // by bucket
-	away      []allocator.Quantity // by bucket: sold, and shipped
-	ahead     []allocator.Quantity // by bucket: the part of committed that is of pre-orders
-	lacking   []allocator.Quantity // by bucket: held or sold, and not come
-	purchased []allocator.Quantity // by counter
-	odd       bool                 // more was shipped of a line than sold
+	reserved  []allocator.Quantity
+	committed []allocator.Quantity
+	away      []allocator.Quantity // Sold units that were shipped.
+	ahead     []allocator.Quantity // The part of committed that belongs to unfilled pre-orders.
+	lacking   []allocator.Quantity // Reserved or sold units that have not arrived.
+	purchased []allocator.Quantity // Indexed by per-buyer counter.
+	odd       bool                 // A line has impossible shipped or backordered quantities.
 }
 
 func (s *data) sumRecords() recordSums {
@@ -69,7 +69,7 @@ func broken(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrInvariant, fmt.Sprintf(format, args...))
 }
 
-// checkBuckets checks every bucket, its name, its flows, and the totals.
+// checkBuckets verifies every bucket, its entry in the name index, its flows, and the totals over all buckets.
 func (s *data) checkBuckets() error {
 	var accounts [accountCount]allocator.Quantity
 	flows, anchoredFlows := 0, 0
@@ -85,7 +85,8 @@ func (s *data) checkBuckets() error {
 			return broken("bucket for SKU %s: anchor flag is wrong (%v)", b.sku(), b.anchor)
 		}
 		if b.short < 0 || !b.anchor && (b.short > b.accounts[accountAvailable] || b.counted|b.elsewhere != 0) {
-			return broken("bucket for SKU %s: shortfall %d, counted %d, shipped from other shards %d, anchor %v", b.sku(), b.short, b.counted, b.elsewhere, b.anchor)
+			return broken("bucket for SKU %s: shortfall %d, counted %d, shipped from other shards %d, anchor %v",
+				b.sku(), b.short, b.counted, b.elsewhere, b.anchor)
 		}
 		n, err := s.checkFlows(no, b)
 		if err != nil {
@@ -100,7 +101,8 @@ func (s *data) checkBuckets() error {
 		}
 	}
 	if accounts != s.stock.accounts || flows != s.stock.flows.Len() || s.stock.byName.Len() != s.stock.buckets.Len() {
-		return broken("count mismatch: totals %v (expected %v), flows %d (expected %d), names %d (expected %d)", s.stock.accounts, accounts,
+		return broken("count mismatch: totals %v (expected %v), flows %d (expected %d), names %d (expected %d)",
+			s.stock.accounts, accounts,
 			flows, s.stock.flows.Len(), s.stock.byName.Len(), s.stock.buckets.Len())
 	}
 	if anchoredFlows != s.stock.anchoredFlows {
@@ -109,7 +111,8 @@ func (s *data) checkBuckets() error {
 	return nil
 }
 
-// checkFlows checks that a bucket's flows are in order and add up.
+// checkFlows verifies that a bucket's flows are sorted and add up to the bucket's totals. It returns the number of
+// flows.
 func (s *data) checkFlows(no uint32, b *bucket) (n int, err error) {
 	var sent, acked, received allocator.Quantity
 	peer := -1
@@ -118,8 +121,11 @@ func (s *data) checkFlows(no uint32, b *bucket) (n int, err error) {
 		if f.bucket != no || int(f.peer) <= peer || int(f.peer) >= s.cfg.Shards || min(f.sent-f.acked, f.acked, f.received) < 0 {
 			return n, broken("bucket for SKU %s: invalid flow with shard %d after shard %d: %+v", b.sku(), f.peer, peer, *f)
 		}
-		peer, next = int(f.peer), f.next
-		sent, acked, received = sent+f.sent, acked+f.acked, received+f.received
+		peer = int(f.peer)
+		next = f.next
+		sent += f.sent
+		acked += f.acked
+		received += f.received
 	}
 	if sent != b.sent || sent-acked != b.inTransit || received != b.received {
 		return n, broken("bucket for SKU %s: flows total %d sent, %d acknowledged and %d received, expected %d, %d and %d",
@@ -128,7 +134,7 @@ func (s *data) checkFlows(no uint32, b *bucket) (n int, err error) {
 	return n, nil
 }
 
-// checkOutboxes adds up what is in transit.
+// checkOutboxes verifies that the units in the outboxes equal the units that the buckets count as in transit.
 func (s *data) checkOutboxes() error {
 	transit := make([]allocator.Quantity, s.stock.buckets.Len())
 	total := allocator.Quantity(0)
@@ -154,7 +160,7 @@ func (s *data) checkOutboxes() error {
 	return nil
 }
 
-// addReceipts adds what the receipts say was sold.
+// addReceipts adds the sold lines of all receipts to the sums.
 func (sums *recordSums) addReceipts(t *records.Receipts) {
 	for _, p := range t.Pages {
 		for i := range p.Receipts {
@@ -166,12 +172,13 @@ func (sums *recordSums) addReceipts(t *records.Receipts) {
 	}
 }
 
-// sell adds a sold line.
+// addSoldLine adds one line of a sale to the sums.
 func (sums *recordSums) sell(bucket, units uint32, sold allocator.Millis, m records.Move) {
 	away := sums.stock.away(bucket, units, sold, m)
 	if m.Waits() {
 		sums.ahead[bucket] += allocator.Quantity(units) - away
-		sums.odd = sums.odd || allocator.Quantity(m.Backordered) > allocator.Quantity(units)-away || sums.stock.at(bucket).backlog == 0
+		tooManyBackordered := allocator.Quantity(m.Backordered) > allocator.Quantity(units)-away
+		sums.odd = sums.odd || tooManyBackordered || sums.stock.at(bucket).backlog == 0
 	}
 	sums.lacking[bucket] += allocator.Quantity(m.Backordered)
 	sums.committed[bucket] += allocator.Quantity(units) - away
@@ -196,7 +203,8 @@ func (sums *recordSums) add(p *records.Page, at int) {
 	}
 }
 
-// checkHolds compares the buckets with the records.
+// checkBucketsAgainstRecords verifies that each bucket's reserved, committed and shipped units match the records
+// and receipts.
 func (s *data) checkHolds(sums *recordSums) error {
 	if sums.odd {
 		return broken("a reservation has more units shipped than confirmed")
@@ -205,7 +213,8 @@ func (s *data) checkHolds(sums *recordSums) error {
 		b := s.stock.at(uint32(no))
 		if b.accounts[accountReserved] != sums.reserved[no]+allocator.Quantity(b.kept) || b.forgotten < 0 ||
 			b.accounts[accountCommitted] != sums.committed[no]+b.forgotten || b.gone < sums.away[no]+b.forgottenAway {
-			return broken("bucket for SKU %s: reserved %d, committed %d (%d purged), shipped %d (%d purged), but the records total %d reserved, %d committed and %d shipped",
+			return broken("bucket for SKU %s: reserved %d, committed %d (%d purged), shipped %d (%d purged), "+
+				"but the records total %d reserved, %d committed and %d shipped",
 				b.sku(), b.accounts[accountReserved], b.accounts[accountCommitted], b.forgotten, b.gone, b.forgottenAway,
 				sums.reserved[no], sums.committed[no], sums.away[no])
 		}
@@ -213,7 +222,7 @@ func (s *data) checkHolds(sums *recordSums) error {
 	return nil
 }
 
-// checkPurchases compares the buyers' counters with the records.
+// checkBuyerCounters verifies that the per-buyer counters match the records, their index and their free list.
 func (s *data) checkPurchases(sums *recordSums) error {
 	used, reset := 0, 0
 	buyers := s.purchases.countBuyers()
@@ -252,22 +261,27 @@ func (s *data) checkPurchases(sums *recordSums) error {
 	return nil
 }
 
-// checkBacklogs compares what is kept of pre-orders with the records. A shard that sells alone has all that were promised.
+// checkBackorderQueues verifies that the backorder totals match the records. If an anchor has never transferred a
+// SKU, its own reservations must account for all issued backorders.
 func (s *data) checkBacklogs(sums *recordSums) error {
 	backlogs := 0
 	for no := range uint32(s.stock.buckets.Len()) {
 		b := s.stock.at(no)
-		if alone := s.facts != 0 && b.anchor && b.flows == 0 && !b.policy.Deleted; alone && b.promised != sums.lacking[no] {
-			return broken("bucket for SKU %s: %d units backordered, but the records total %d", b.sku(), b.promised, sums.lacking[no])
+		alone := s.facts != 0 && b.anchor && b.flows == 0 && !b.policy.Deleted
+		if alone && b.promised != sums.lacking[no] {
+			return broken("bucket for SKU %s: %d units backordered, but the records total %d",
+				b.sku(), b.promised, sums.lacking[no])
 		}
 		if b.backlog == 0 {
 			continue
 		}
-		if backlogs++; int(b.backlog) > s.stock.backlogs.Len() {
+		backlogs++
+		if int(b.backlog) > s.stock.backlogs.Len() {
 			return broken("bucket for SKU %s: backlog %d does not exist", b.sku(), b.backlog)
 		}
 		if l := s.stock.backlogs.At(b.backlog - 1); l.bucket != no || l.house != sums.ahead[no] {
-			return broken("bucket for SKU %s: its backlog names bucket %d and %d units, but the records total %d", b.sku(), l.bucket, l.house, sums.ahead[no])
+			return broken("bucket for SKU %s: its backlog names bucket %d and %d units, but the records total %d",
+				b.sku(), l.bucket, l.house, sums.ahead[no])
 		}
 	}
 	if backlogs != s.stock.backlogs.Len() {
@@ -276,7 +290,8 @@ func (s *data) checkBacklogs(sums *recordSums) error {
 	return nil
 }
 
-// checkLists checks that whoever waits is counted, and has a place on the SKU's list if that is here.
+// checkWaitlists verifies that every waiting reservation is counted in its bucket. If this shard anchors the SKU,
+// the reservation must also be on the SKU's waitlist.
 func (s *data) checkLists() error {
 	waiting, total := make([]uint32, s.stock.buckets.Len()), 0
 	listed := make(map[ticket]bool)
@@ -315,10 +330,12 @@ func (s *data) checkLists() error {
 	return nil
 }
 
-// checkLoans checks what SKUs are to give back to others.
+// checkAllocations verifies that every allocation is unique, has units, and belongs to an existing SKU that this
+// shard anchors.
 func (s *data) checkLoans() error {
 	for i, l := range s.loans {
-		if b := s.stock.at(l.bucket); !b.anchor || b.policy.Deleted || l.units <= 0 || s.loans.find(l.bucket, l.home, l.at) != i {
+		b := s.stock.at(l.bucket)
+		if !b.anchor || b.policy.Deleted || l.units <= 0 || s.loans.find(l.bucket, l.home, l.at) != i {
 			return broken("bucket for SKU %s: invalid temporary allocation %+v", b.sku(), l)
 		}
 	}

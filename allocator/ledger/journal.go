@@ -7,29 +7,30 @@ import (
 	"stockade/allocator"
 )
 
-// Somebody counts a shelf at eight, and tells it at ten. What has come and gone meanwhile is right all the same, because a SKU's
-// anchor keeps for three days by how much what is booked has changed, and when:
+// An inventory count can be reported hours after the shelf was counted. To account for the stock movements in between,
+// a SKU's anchor logs every change of the book inventory with its time, for three days:
 //
-//	on hand == what was counted + what has changed since
+//	on hand == the counted units + the movements since the count
 //
-// So a count needs only its time. And what happened before the last count was in it: when that is told later, it changes what is
-// booked, and not what is on hand.
+// A count therefore only needs to state its time. Conversely, the last count already includes every movement that
+// happened before it. If such a movement is reported late, it changes the book inventory but not the on-hand stock.
 //
-// Other shards keep in the same way what the anchor was not told yet.
+// A non-anchor shard uses the same log for the movements that it has not sent to the anchor yet.
 
-// booking is by how much what is booked of a SKU has changed at a time.
+// stockMovement is the change of a SKU's book inventory at one time.
 type booking struct {
 	units allocator.Quantity
 	at    allocator.Millis
 }
 
-// journal has the bookings of a SKU by their time. It is copied before it is written in a new epoch.
+// movementLog contains the stock movements of a SKU, sorted by time. Views share the entries, so the first write in
+// a new epoch copies them.
 type journal struct {
 	all   []booking
 	epoch uint64
 }
 
-// journalOf returns the journal of a bucket for writing.
+// editMovementLog returns the movement log of a bucket for writing, and creates the log if needed.
 func (s *stock) journalOf(no uint32) *journal {
 	b := s.edit(no)
 	if b.journal == 0 {
@@ -37,12 +38,13 @@ func (s *stock) journalOf(no uint32) *journal {
 	}
 	j := s.journals.Edit(b.journal-1, s.epoch)
 	if j.epoch != s.epoch {
-		j.all, j.epoch = slices.Clone(j.all), s.epoch
+		j.all = slices.Clone(j.all)
+		j.epoch = s.epoch
 	}
 	return j
 }
 
-// bookings are those of a SKU, the oldest first.
+// movements returns the logged stock movements of a bucket, oldest first.
 func (s *stock) bookings(no uint32) []booking {
 	if b := s.at(no); b.journal != 0 {
 		return s.journals.At(b.journal - 1).all
@@ -50,12 +52,16 @@ func (s *stock) bookings(no uint32) []booking {
 	return nil
 }
 
-// after returns the place of the first booking later than a time.
+// firstMovementAfter returns the index of the first movement that is later than the given time, or len(all) if
+// there is none.
 func after(all []booking, at allocator.Millis) int {
-	i, _ := slices.BinarySearchFunc(all, at, func(b booking, at allocator.Millis) int { return cmp.Or(cmp.Compare(b.at, at), -1) })
+	i, _ := slices.BinarySearchFunc(all, at, func(b booking, at allocator.Millis) int {
+		return cmp.Or(cmp.Compare(b.at, at), -1) // An equal time counts as earlier.
+	})
 	return i
 }
 
+// add inserts a movement, or merges it into the entry with the same time.
 func (j *journal) add(at allocator.Millis, units allocator.Quantity) {
 	i := after(j.all, at)
 	if i > 0 && j.all[i-1].at == at {
@@ -65,7 +71,8 @@ func (j *journal) add(at allocator.Millis, units allocator.Quantity) {
 	j.all = slices.Insert(j.all, i, booking{units, at})
 }
 
-// A journal has one entry for each millisecond with a movement. These limits bound its memory and the work of a count.
+// A movement log has one entry for each millisecond with a movement. These limits bound its memory and the work of
+// an inventory count.
 const (
 	// exactBookings is the number of newest entries that always keep their exact time.
 	exactBookings = 1 << 16
@@ -74,7 +81,7 @@ const (
 	maxBookings = 6 * exactBookings
 )
 
-// addBooking adds a movement to the journal of a bucket, and keeps the journal within maxBookings.
+// appendToMovementLog adds a movement to the log of a bucket, and keeps the log within maxMovements.
 func (s *State) addBooking(no uint32, at allocator.Millis, units allocator.Quantity) {
 	j := s.stock.journalOf(no)
 	previousLen := len(j.all)
@@ -105,8 +112,11 @@ func (j *journal) mergeSeconds(countedAt allocator.Millis) {
 	j.all = merged
 }
 
-// goods tells that units of a SKU have come into the house or left it, and when; 0: now.
-func (s *State) goods(kind allocator.EventKind, no uint32, change allocator.Quantity, at allocator.Millis, reference string) {
+// recordStockMovement emits the event for a change of a SKU's book inventory, and logs the change at the given time. A
+// zero time means now. If the last inventory count already included the movement, the on-hand stock stays as counted.
+func (s *State) goods(
+	kind allocator.EventKind, no uint32, change allocator.Quantity, at allocator.Millis, reference string,
+) {
 	s.tellSKU(kind, no, change, reference)
 	if s.facts == 0 || change == 0 {
 		return
@@ -119,30 +129,35 @@ func (s *State) goods(kind allocator.EventKind, no uint32, change allocator.Quan
 	}
 }
 
-// ownUnits is for units that a SKU has got for good: what it had of others before does not take them along when it goes back.
+// capOverdueAllocations runs after a SKU has received units permanently. It caps the SKU's overdue allocations at
+// the units that were available before, so that the new units do not move back to the source SKU.
 func (s *State) ownUnits(no uint32, units allocator.Quantity) {
 	if s.facts != 0 && units > 0 {
 		s.loans.keepOff(no, s.clock.now, max(0, s.stock.at(no).there()-units))
 	}
 }
 
-// counted reports whether the last count of a SKU has seen what happened at a time; 0: now.
+// includedInLastCount reports whether a movement at the given time happened before the SKU's last inventory count.
+// It returns false for a zero time, which means now.
 func (s *data) counted(no uint32, at allocator.Millis) bool {
 	return at != 0 && s.movementTime(no, at) <= s.stock.at(no).countedAt
 }
 
-// dropBookings drops those of a SKU that no count can need any more.
+// pruneMovementLog removes the movements of a SKU that are too old for any inventory count to need them.
 func (s *State) dropBookings(no uint32) {
 	if old := after(s.stock.bookings(no), s.clock.now-allocator.CountableFor-1); old > 0 {
 		j := s.stock.journalOf(no)
-		if j.all = j.all[old:]; len(j.all) == 0 {
+		j.all = j.all[old:]
+		if len(j.all) == 0 {
 			j.all = nil
 		}
 	}
 }
 
-// dropRested does that for SKUs of which nothing comes or goes, one after the other: each second has its own. Other shards keep what
-// their SKU's anchor was not told yet. Pages that were spared for pre-orders go in the same way.
+// pruneIdleData removes expired data that no command would touch. Each second of log time selects one bucket in
+// turn, whose movement log is pruned. Non-anchor buckets are skipped, because their logs contain unsent movements.
+// In the same way, each second selects one page of receipts that was kept for a pre-order, which is purged if it is
+// no longer needed.
 func (s *State) dropRested() {
 	if s.facts == 0 || s.stock.buckets.Len() == 0 {
 		return
@@ -153,15 +168,16 @@ func (s *State) dropRested() {
 		s.dropBookings(no)
 	}
 	if t := &s.records.Receipts; t.Spared > 0 {
-		if at := int(second % allocator.Millis(t.Spared)); s.returnsOver(t.Pages[at].LastEnded) && !s.waitsForUnits(t.Pages[at]) {
+		at := int(second % allocator.Millis(t.Spared))
+		if s.returnsOver(t.Pages[at].LastEnded) && !s.waitsForUnits(t.Pages[at]) {
 			s.dropReceipts(at)
 		}
 	}
 }
 
-// notBefore returns the time of a shipment or return of units that were sold at the given time. Zero means now. The
-// rules of format 5 raise an earlier time to that of the sale. Later rules accept it, because a shipment can leave
-// before its order is confirmed.
+// clampToSaleTime returns the time to record for a shipment or return of units that were sold at the given time.
+// Zero means now. The rules of format 5 raise an earlier time to that of the sale. Later rules accept it, because a
+// shipment can leave before its order is confirmed.
 func (s *data) notBefore(sold, at allocator.Millis) allocator.Millis {
 	if at == 0 || s.usesRules6() {
 		return at
@@ -209,7 +225,7 @@ func (s *data) countTime(no uint32, at allocator.Millis) allocator.Millis {
 	return latest
 }
 
-// bookedAt is what was booked of a SKU at a time.
+// bookInventoryAt returns the book inventory that a SKU had at the given time.
 func (s *data) bookedAt(no uint32, at allocator.Millis) allocator.Quantity {
 	booked, all := s.stock.at(no).booked(), s.stock.bookings(no)
 	for _, b := range all[after(all, at):] {
@@ -218,7 +234,8 @@ func (s *data) bookedAt(no uint32, at allocator.Millis) allocator.Quantity {
 	return booked
 }
 
-// mostBooked is the most that a SKU can have had as booked: all that came in, or more if that went again lately.
+// maxPastBookInventory returns an upper bound for the book inventory that a SKU can have had. The bound is the
+// total of all incoming units, or the peak in the movement log if that is higher.
 func (s *data) mostBooked(no uint32) allocator.Quantity {
 	b := s.stock.at(no)
 	booked := b.booked()

@@ -7,25 +7,29 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// Keyed operations (Return, Ship, PutSKU, Restock, Adjust, Count, MoveStock) leave a finished record. So a retry
-// gets the first answer again, and another body under the same key is refused, as for
-// reservations. What was done leaves a receipt when the record is dropped: see records/receipts.go.
+// A command with an idempotency key (such as a change, return, shipment, restock or count) leaves a record with its
+// result. A retry gets that result again, and a different request with the same key is rejected, as for
+// reservations. When the record is purged, a successful command other than a change leaves a receipt (see package
+// records).
 
-// keyed is what makes a command idempotent.
+// idempotentOp identifies a command with an idempotency key, and the SKU or reservation that the command changes.
 type keyed struct {
 	kind    allocator.Kind
-	key     allocator.Key // zero: none
+	key     allocator.Key // Zero if the command has no key.
 	body    allocator.Fingerprint
-	keyTime allocator.Millis // creation time in the key; 0: it does not tell
-	sku     allocator.SKU    // that it changes; empty: it is about a reservation
-	repeat  bool             // only repeat the first answer
+	keyTime allocator.Millis // The creation time in the key, or zero if the key contains none.
+	sku     allocator.SKU    // Empty if the command changes a reservation.
+	repeat  bool             // Replay a stored result, but reject the command if the key is new.
 
-	id allocator.ReservationID // that it is about; zero: it is about a SKU
+	id allocator.ReservationID // Zero if the command changes a SKU.
 }
 
-// once does what a command says, unless its key was used before or is too old for anybody to know that. do reports whether
-// the answer is final. Final refusals are recorded too: a delayed duplicate must not make the change after the client was told
-// that it failed. But a fact that was refused may become true later, and is told again with its key.
+// applyIdempotently calls apply, unless the key was used before or is too old to tell. apply reports whether its
+// result is final. A final result is stored under the key.
+//
+// Final rejections are stored too, because a delayed duplicate must not take effect after the client has seen a
+// failure. The exception is the report of a physical event, which can become valid later and is then retried with
+// the same key.
 func (s *State) once(k keyed, do func() (final bool)) error {
 	if s.repeatKeyed(&k) {
 		return nil
@@ -44,12 +48,16 @@ func (s *State) once(k keyed, do func() (final bool)) error {
 	return s.recordKeyed(&k)
 }
 
-// finalize reports whether the answer is final. A lack of units is final if the command has a
-// Left for the SKU; then it removes the shortages. A full outbox is never final.
+// finalizeResult reports whether the current result is final. A rejection for missing units is not final, because a
+// transfer may bring them. If the leader has attached the cluster-wide stock of a missing SKU in left, no transfer
+// can help. finalizeResult then removes the shortages from the result, which makes it final. A rejection for a full
+// outbox is never final.
 func (s *State) finalize(left allocator.Left) bool {
 	a := &s.answer
-	if at := slices.IndexFunc(a.Shortages, func(short allocator.Shortage) bool { return short.SKU == left.SKU }); at >= 0 {
-		requested, ahead := a.Shortages[at].Requested, allocator.Quantity(0) // ahead: units that may be sold before they are there; see lacks
+	at := slices.IndexFunc(a.Shortages, func(short allocator.Shortage) bool { return short.SKU == left.SKU })
+	if at >= 0 {
+		requested := a.Shortages[at].Requested
+		ahead := allocator.Quantity(0) // Available units that are not in stock. See rejectIfNotEnoughInStock.
 		if a.Code == allocator.CodeBelowReserved {
 			ahead = requested - a.Requested
 		}
@@ -59,7 +67,8 @@ func (s *State) finalize(left allocator.Left) bool {
 	return len(a.Shortages) == 0 && a.Code != allocator.CodeOutboxFull
 }
 
-// repeatKeyed answers a known key, and reports whether it was known.
+// replayIfKeyKnown reports whether the key was used before. If so, it sets the result to a replay, or to a
+// rejection if the request differs. A key that was used for a deleted SKU is released and counts as new.
 func (s *State) repeatKeyed(k *keyed) bool {
 	if k.key == (allocator.Key{}) {
 		return false
@@ -80,15 +89,17 @@ func (s *State) repeatKeyed(k *keyed) bool {
 		s.answer.Code = allocator.CodeKeyReused
 		return true
 	}
-	s.repeats, s.repeating = p.AnswerOf(r), true
+	s.repeats = p.AnswerOf(r)
+	s.repeating = true
 	return true
 }
 
-// repeatDone is repeatKeyed for what has only a receipt: the answer is what there is now.
+// replayFromOperationReceipt is like replayIfKeyKnown for a key that has only a receipt. A receipt does not store
+// the result, so the replay shows the current state.
 func (s *State) repeatDone(k *keyed, h records.Handle) bool {
 	d := s.records.DoneAt(h)
 	switch {
-	case d == nil: // a sale has the key
+	case d == nil: // The key belongs to a sale.
 	case d.Bucket != 0 && s.stock.at(d.Bucket-1).policy.Deleted:
 		s.records.DisownDone(h)
 		return false
@@ -101,7 +112,8 @@ func (s *State) repeatDone(k *keyed, h records.Handle) bool {
 	return true
 }
 
-// DoneWith gives the body of the operation on a SKU that a key would repeat; 0: there is none.
+// FingerprintForKey returns the request fingerprint of the SKU operation that used a key. It returns 0 if there is
+// no such operation, or if the SKU was deleted.
 func (s *data) DoneWith(key allocator.Key) allocator.Fingerprint {
 	h, _, seen := s.records.Find(&key)
 	var bucket uint32
@@ -120,7 +132,7 @@ func (s *data) DoneWith(key allocator.Key) allocator.Fingerprint {
 	return body
 }
 
-// showDone adds to the answer what there is now of what a keyed operation was about.
+// setResultFromCurrentState adds the current state of the operation's SKU or reservation to the result.
 func (s *State) showDone(k *keyed) {
 	if k.sku != "" {
 		if no, ok := s.stock.find(k.sku); ok && k.kind == allocator.KindCount {
@@ -134,13 +146,14 @@ func (s *State) showDone(k *keyed) {
 		s.showSale(t)
 	} else if h, _, _, ok := s.lookup(k.id); ok {
 		s.show(h)
-	} else { // its receipt went before that of what was done later
+	} else { // The sale's receipt was purged before the receipt of this later operation.
 		s.answer.Code = allocator.CodeOK
 		s.answer.Reservation = allocator.Reservation{ID: k.id, Status: allocator.StatusConfirmed}
 	}
 }
 
-// recordKeyed stores the current answer under its key.
+// storeResultUnderKey stores the current result in a new record under the operation's key. It does nothing if the
+// operation has no key.
 func (s *State) recordKeyed(k *keyed) error {
 	if k.key == (allocator.Key{}) {
 		return nil

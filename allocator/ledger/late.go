@@ -6,12 +6,13 @@ import (
 	"stockade/allocator"
 )
 
-// Units stay sold after the record of their reservation is dropped. What was sold
-// before there were receipts is kept as totals per bucket and per buyer: such a
-// return can't be checked against its reservation, but it never takes units from
-// one that has a record or a receipt. See records/receipts.go.
+// Units stay sold after the record and the receipt of their sale are purged. They then exist only in totals per
+// bucket and per buyer. The same is true for sales from before format 4, which never had receipts. A command for
+// such a sale cannot be validated against its reservation, but it never takes units from a sale that has a record
+// or a receipt.
 
-// returnLate returns units of a sale that has neither a record nor a receipt.
+// returnWithoutReceipt handles a return for a sale that has neither a record nor a receipt, and reports whether the
+// outcome is final. It rejects the return unless the sale may be from before receipts were enabled.
 func (s *State) returnLate(v *allocator.Return) (final bool) {
 	switch {
 	case s.records.Receipts.Dropped(v.ID.Seq):
@@ -27,8 +28,9 @@ func (s *State) returnLate(v *allocator.Return) (final bool) {
 	return s.returnForgotten(v)
 }
 
-// returnForgotten returns units sold before there were receipts. It can't check
-// which reservation sold them, only that as many are sold and forgotten.
+// returnUnitsSoldBeforeReceipts returns units that were sold before receipts were enabled, and reports whether the
+// outcome is final. It cannot check which reservation bought the units, only that the bucket has that many purged
+// sold units.
 func (s *State) returnForgotten(v *allocator.Return) (final bool) {
 	lines := s.plan[:len(v.Lines)]
 	for i, asked := range v.Lines {
@@ -42,12 +44,14 @@ func (s *State) returnForgotten(v *allocator.Return) (final bool) {
 			s.exceeds(asked, has)
 			return v.From == allocator.FromShipped
 		}
-		lines[i].bucket, lines[i].Quantity = no, asked.Quantity
+		lines[i].bucket = no
+		lines[i].Quantity = asked.Quantity
 	}
 	for i := range lines {
 		l := &lines[i]
 		b := s.stock.edit(l.bucket)
-		away := min(l.Quantity, returnable(v.From, b.forgottenAway, b.forgottenAway)) // either all of them were shipped, or none
+		// Shipped units are returned first, unless the command asks for unshipped units.
+		away := min(l.Quantity, returnable(v.From, b.forgottenAway, b.forgottenAway))
 		b.forgottenAway -= away
 		b.forgotten -= l.Quantity - away
 		s.purchases.returnLate(&v.Buyer, l.bucket, l.Quantity)
@@ -58,8 +62,9 @@ func (s *State) returnForgotten(v *allocator.Return) (final bool) {
 	return true
 }
 
-// shipForgotten has units leave the house that were sold so long ago that their receipt is gone: pre-orders, say. What is not
-// said can't be known any more, and there is only a check that as many were sold and have not left.
+// shipWithoutReceipt ships units of a sale whose receipt has been purged, and reports whether the outcome is final.
+// The sale's lines are unknown, so the command must name them. The only check is that the bucket has that many
+// purged units that are not shipped yet.
 func (s *State) shipForgotten(v *allocator.Ship) (final bool) {
 	if s.facts == 0 || len(v.Lines) == 0 {
 		s.answer.Code = allocator.CodeReturnPeriodOver
@@ -78,7 +83,9 @@ func (s *State) shipForgotten(v *allocator.Ship) (final bool) {
 	for _, l := range v.Lines {
 		no, _ := s.stock.find(l.SKU)
 		b := s.stock.edit(no)
-		b.forgotten, b.forgottenAway, b.shipping = b.forgotten-l.Quantity, b.forgottenAway+l.Quantity, true
+		b.forgotten -= l.Quantity
+		b.forgottenAway += l.Quantity
+		b.shipping = true
 		s.stock.leave(no, accountCommitted, l.Quantity)
 		s.reportGone(no, v.At)
 	}
@@ -87,28 +94,31 @@ func (s *State) shipForgotten(v *allocator.Ship) (final bool) {
 	return true
 }
 
-// countBuyer returns what counts against a buyer's limit, and resets it if asked
-// to.
+// readOrResetBuyerCount sets the result to the units that count against a buyer's limit for a SKU and its limit
+// group. It also resets the counters if the command asks for that.
 func (s *State) countBuyer(v *allocator.CountBuyer) {
 	if s.moved(&allocator.Key{}, &v.Buyer) {
 		s.answer.Code = allocator.CodeMoved
 		return
 	}
-	buckets, counted := s.stock.groups[v.Group], allocator.Quantity(0)
-	if no, known := s.stock.find(v.SKU); known && !slices.Contains(buckets, no) { // else nothing was ever sold here
+	buckets := s.stock.groups[v.Group]
+	counted := allocator.Quantity(0)
+	// If this shard has no bucket of the SKU, it has never sold any of its units.
+	if no, known := s.stock.find(v.SKU); known && !slices.Contains(buckets, no) {
 		buckets = append([]uint32{no}, buckets...)
 	}
 	for _, no := range buckets {
 		slot := s.purchases.find(&v.Buyer, no)
-		if counted += s.purchases.units(slot); v.Reset && slot != 0 {
+		counted += s.purchases.units(slot)
+		if v.Reset && slot != 0 {
 			s.purchases.reset(slot)
 		}
 	}
 	s.answer.Granted = counted
 }
 
-// deriveForgotten recomputes the forgotten units after a restore: all sold units
-// without a record or a receipt.
+// recomputePurgedUnits derives the purged units of buckets and per-buyer counters after a snapshot was read. These
+// are all sold units that the records and receipts do not account for.
 func (s *State) deriveForgotten() {
 	sums := s.sumRecords()
 	for no, sold := range sums.committed {

@@ -9,15 +9,17 @@ import (
 	"stockade/allocator"
 )
 
-// Names has the buckets that a shard anchors in the order of their names, so that a list costs what it shows. It is kept beside a
-// state and is no part of it: names never change and buckets stay, so it only has to be extended. The zero value has none. A value
-// never changes, and may be read by many goroutines.
+// SKUIndex lists the buckets that a shard anchors, sorted by SKU name, so that the cost of a listing depends only
+// on its length. The caller keeps the index beside the state. Names never change and buckets are never removed, so
+// the index only needs to be extended. The zero value is an empty index. An index is immutable and safe for
+// concurrent use.
 type Names struct {
 	sorted  []uint32
-	buckets int // so many of the state were looked at
+	buckets int // The index covers the buckets with numbers below this.
 }
 
-// Of gives the names of a view, which must be of the same state as all views before, and not older.
+// ExtendedTo returns an index that also contains the buckets added up to view v. The view must come from the same
+// state as all earlier views, and must not be older than them.
 func (n Names) Of(v *View) Names {
 	var added []uint32
 	for no := n.buckets; no < v.stock.buckets.Len(); no++ {
@@ -25,47 +27,59 @@ func (n Names) Of(v *View) Names {
 			added = append(added, uint32(no))
 		}
 	}
-	if n.buckets = v.stock.buckets.Len(); added == nil {
+	n.buckets = v.stock.buckets.Len()
+	if added == nil {
 		return n
 	}
 	slices.SortFunc(added, func(a, b uint32) int { return cmp.Compare(v.name(a), v.name(b)) })
-	all, rest := make([]uint32, 0, len(n.sorted)+len(added)), n.sorted
+	all := make([]uint32, 0, len(n.sorted)+len(added))
+	rest := n.sorted
 	for _, no := range added {
 		at := v.search(rest, v.name(no))
-		all, rest = append(append(all, rest[:at]...), no), rest[at:]
+		all = append(all, rest[:at]...)
+		all = append(all, no)
+		rest = rest[at:]
 	}
 	all = append(all, rest...)
 	n.sorted = all
 	return n
 }
 
-// Peek is the state as a view that is only valid until it changes, and whether names that are of this state have all of it.
+// UnfrozenView returns a view of the live state, which is valid only until the state changes. It also reports
+// whether index n, which must come from this state, covers all buckets.
 func (s *State) Peek(n Names) (*View, bool) {
 	return (*View)(&s.data), n.buckets == s.stock.buckets.Len()
 }
 
 func (v *View) name(no uint32) allocator.SKU { return v.stock.buckets.At(no).sku() }
 
-// search gives the place of the first bucket whose name is not before one.
+// searchByName returns the index of the first bucket in sorted whose SKU name is not less than name.
 func (v *View) search(sorted []uint32, name allocator.SKU) int {
-	at, _ := slices.BinarySearchFunc(sorted, name, func(no uint32, name allocator.SKU) int { return cmp.Compare(v.name(no), name) })
+	at, _ := slices.BinarySearchFunc(sorted, name, func(no uint32, name allocator.SKU) int {
+		return cmp.Compare(v.name(no), name)
+	})
 	return at
 }
 
-// Listed is a SKU of a view. It is only valid until the next one.
+// SKURow gives access to one SKU while View.SKUs iterates. It is valid only until the next iteration.
 type Listed struct {
 	view *View
 	*bucket
 }
 
-// SKUs iterates in order over those anchored at this shard whose names begin with prefix and follow after. names must be Of the view.
+// SKUs iterates in name order over the SKUs that this shard anchors. It selects the names that start with prefix
+// and sort after after. The index must have been extended to this view.
 func (v *View) SKUs(names Names, prefix string, after allocator.SKU) iter.Seq[Listed] {
 	return func(yield func(Listed) bool) {
-		for some := range slices.Chunk(names.sorted[v.search(names.sorted, max(after, allocator.SKU(prefix))):], warmBuckets) {
-			v.warm(some)
-			for _, no := range some {
+		start := v.search(names.sorted, max(after, allocator.SKU(prefix)))
+		for chunk := range slices.Chunk(names.sorted[start:], warmBuckets) {
+			v.warm(chunk)
+			for _, no := range chunk {
 				b := v.stock.buckets.At(no)
-				if !strings.HasPrefix(string(b.sku()), prefix) || b.sku() > after && !b.policy.Deleted && !yield(Listed{v, b}) {
+				if !strings.HasPrefix(string(b.sku()), prefix) {
+					return
+				}
+				if b.sku() > after && !b.policy.Deleted && !yield(Listed{v, b}) {
 					return
 				}
 			}
@@ -73,16 +87,22 @@ func (v *View) SKUs(names Names, prefix string, after allocator.SKU) iter.Seq[Li
 	}
 }
 
-const warmBuckets = 34 // three times that is a usual page and the row behind it
+// prefetchChunkSize is the number of buckets that a listing prefetches at once. Three chunks cover the usual page of
+// 100 rows and the row that follows it.
+const warmBuckets = 34
 
-// warm reads buckets and their metadata into the cache. In the order of their names they lie all over the memory, and the processor waits for many
-// at once only if nothing else comes between.
+// prefetchBuckets loads buckets and their metadata into the CPU cache. In name order, buckets are scattered across
+// memory, and the CPU overlaps the cache misses only in a tight loop. The result is meaningless, but keeps the
+// compiler from removing the reads.
 //
 //go:noinline
 func (v *View) warm(buckets []uint32) (sum int64) {
 	for _, no := range buckets {
 		b := v.stock.buckets.At(no)
-		sum += int64(b.policy.Version) + int64(b.policy.SaleEnds+b.policy.Born+b.created) + int64(b.accounts[0]+b.deposited+b.gone+b.short) + int64(b.nameLen+b.name[31])
+		sum += int64(b.policy.Version)
+		sum += int64(b.policy.SaleEnds + b.policy.Born + b.created)
+		sum += int64(b.accounts[0] + b.deposited + b.gone + b.short)
+		sum += int64(b.nameLen + b.name[31])
 	}
 	for _, no := range buckets {
 		if text := (Listed{v, v.stock.buckets.At(no)}).Metadata(); len(text) > 0 {
@@ -92,16 +112,16 @@ func (v *View) warm(buckets []uint32) (sum int64) {
 	return sum
 }
 
-// SKU is the name, in the memory of the view.
+// SKU returns the SKU's name, which shares the memory of the view.
 func (l Listed) SKU() allocator.SKU { return l.sku() }
 
-// Policy must not be changed.
+// Policy returns the SKU's policy. The caller must not modify it.
 func (l Listed) Policy() *allocator.Policy { return &l.policy }
 
-// Available is what this shard has for sale.
+// Available returns the available units in this shard's bucket.
 func (l Listed) Available() allocator.Quantity { return l.accounts[accountAvailable] }
 
-// Metadata must not be changed.
+// Metadata returns the SKU's metadata. The caller must not modify it.
 func (l Listed) Metadata() []byte {
 	if l.metadata == 0 {
 		return nil
@@ -109,9 +129,13 @@ func (l Listed) Metadata() []byte {
 	return *l.view.stock.metadata.At(l.metadata - 1)
 }
 
-// Summary is the row of a list.
+// Summary returns a copy of the SKU's policy and stock levels for a listing.
 func (l Listed) Summary() allocator.SKUSummary {
 	return allocator.SKUSummary{
-		SKU: l.sku().Clone(), Policy: l.policy, Created: l.created, Updated: l.updated, SKUStock: (*data)(l.view).stockOf(l.bucket),
+		SKU:      l.sku().Clone(),
+		Policy:   l.policy,
+		Created:  l.created,
+		Updated:  l.updated,
+		SKUStock: (*data)(l.view).stockOf(l.bucket),
 	}
 }

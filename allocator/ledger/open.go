@@ -7,7 +7,8 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// allows reports whether the reservation at a place may be chosen, by what became of its lines. That costs less than to read it.
+// matchesPreorderFilter reports whether the reservation at an index of a page matches a pre-order filter. It reads
+// only the progress of the first line, which is cheaper than reading the reservation.
 func allows(c allocator.Preorders, all records.Moves, place uint8) bool {
 	if c == 0 {
 		return true
@@ -16,7 +17,8 @@ func allows(c allocator.Preorders, all records.Moves, place uint8) bool {
 	return first.Order&records.OrderAhead != 0 && first.Waits() == (c == allocator.PreordersWaiting)
 }
 
-// OfKey gives the reservation that was made with the filter's Key, if the filter allows it.
+// FindReservationByKey returns the reservation that was created with the filter's idempotency key. It returns nil
+// if there is none, or if the reservation does not match the rest of the filter.
 func (s *data) OfKey(f allocator.OpenFilter) (found []allocator.Reservation) {
 	h, _, ok := s.records.Find(&f.Key)
 	if !ok {
@@ -31,11 +33,11 @@ func (s *data) OfKey(f allocator.OpenFilter) (found []allocator.Reservation) {
 	return nil
 }
 
-// Open lists up to limit reservations, the oldest first. It looks at the pages that may have any:
-// some milliseconds for a hundred thousand.
+// SearchReservations returns up to limit reservations that match a filter, oldest first. It scans every page that
+// can contain a match, which takes a few milliseconds per hundred thousand reservations.
 func (v *View) Open(f allocator.OpenFilter, limit int) (found []allocator.Reservation) {
 	sold := v.records.Receipts.Pages
-	// Receipts are listed only to who asks for some: there may be millions.
+	// There can be millions of receipts, so they are searched only for a filter by buyer or for pre-orders.
 	if f.Buyer == (allocator.Buyer{}) && f.Preorders == 0 || !f.Sold && !f.Ended {
 		sold = nil
 	}
@@ -59,14 +61,17 @@ func (v *View) Open(f allocator.OpenFilter, limit int) (found []allocator.Reserv
 	return found[:min(len(found), limit)]
 }
 
-// pick adds the reservation at a place of a page, if the filter allows it.
+// appendRecordIfMatches appends the reservation at an index of a record page to found, if it matches the filter.
 func (s *stock) pick(
 	found []allocator.Reservation, f *allocator.OpenFilter, shard allocator.ShardID, p *records.Page, at int,
 ) []allocator.Reservation {
 	r := &p.Records[at]
-	if r.Kind != allocator.KindReserve || !r.Status.Open() && !f.Ended && !(f.Sold && r.Status == allocator.StatusConfirmed) ||
+	statusMatches := r.Status.Open() || f.Ended || f.Sold && r.Status == allocator.StatusConfirmed
+	if r.Kind != allocator.KindReserve || !statusMatches ||
 		f.Before != 0 && p.Created(r) > f.Before ||
-		f.Key != (allocator.Key{}) && r.Key != f.Key || p.Seq(at) <= f.After || !allows(f.Preorders, p.Moves, uint8(at)) {
+		f.Key != (allocator.Key{}) && r.Key != f.Key ||
+		p.Seq(at) <= f.After ||
+		!allows(f.Preorders, p.Moves, uint8(at)) {
 		return found
 	}
 	buyer, reference := p.TextsOf(r)
@@ -84,13 +89,18 @@ func (s *stock) pick(
 	return append(found, s.reservation(p, allocator.ReservationID{Shard: shard, Seq: p.Seq(at)}, at))
 }
 
-// pickReceipt is pick for a sale that has only a receipt.
+// appendReceiptIfMatches appends the sale at an index of a receipt page to found, if it matches the filter.
 func (s *stock) pickReceipt(
 	found []allocator.Reservation, f *allocator.OpenFilter, shard allocator.ShardID, p *records.ReceiptPage, at int,
 ) []allocator.Reservation {
 	r := &p.Receipts[at]
-	if !f.Sold && !f.Ended || f.Reference != "" || f.Before != 0 && p.CreatedAt(r) > f.Before || f.Key != (allocator.Key{}) && r.Key != f.Key ||
-		f.Buyer != (allocator.Buyer{}) && r.Buyer != f.Buyer || p.Seq(r) <= f.After || !allows(f.Preorders, p.Moves, r.Place) {
+	if !f.Sold && !f.Ended ||
+		f.Reference != "" ||
+		f.Before != 0 && p.CreatedAt(r) > f.Before ||
+		f.Key != (allocator.Key{}) && r.Key != f.Key ||
+		f.Buyer != (allocator.Buyer{}) && r.Buyer != f.Buyer ||
+		p.Seq(r) <= f.After ||
+		!allows(f.Preorders, p.Moves, r.Place) {
 		return found
 	}
 	var lines chosenLines
@@ -103,7 +113,8 @@ func (s *stock) pickReceipt(
 	return append(found, s.receipt(p, shard, at))
 }
 
-// chosenLines is what a filter finds in the lines of a reservation.
+// lineMatches collects whether any line of a reservation has the filter's SKU, and whether any line has unshipped
+// units.
 type chosenLines struct{ named, inHouse bool }
 
 func (c *chosenLines) add(f *allocator.OpenFilter, s *stock, l records.ReceiptLine, sold allocator.Millis, m records.Move) {
@@ -111,21 +122,31 @@ func (c *chosenLines) add(f *allocator.OpenFilter, s *stock, l records.ReceiptLi
 	c.inHouse = c.inHouse || allocator.Quantity(l.Units) > s.away(l.Bucket, l.Units, sold, m)
 }
 
+// satisfy reports whether the collected lines match the filter. A pre-order filter requires unshipped units.
 func (c *chosenLines) fit(f *allocator.OpenFilter) bool {
 	return c.named && (c.inHouse || f.Preorders == 0)
 }
 
-// reservation is the record at a place of the page, as others read it.
+// reservationFromRecord converts the record at an index of a page to a reservation that shares no memory with the
+// state.
 func (s *stock) reservation(p *records.Page, id allocator.ReservationID, at int) allocator.Reservation {
 	r := &p.Records[at]
 	buyerID, reference := p.TextsOf(r)
 	res := allocator.Reservation{
-		ID: id, Status: r.Status, Lines: make([]allocator.Line, 0, r.Lines), BuyerID: strings.Clone(buyerID), Reference: strings.Clone(reference),
-		Created: p.Created(r), Expires: p.Expires(at), Ended: r.Ended, Revision: p.Revision(r), Ready: p.Moves.ReadyAt(uint8(at)),
+		ID:        id,
+		Status:    r.Status,
+		Lines:     make([]allocator.Line, 0, r.Lines),
+		BuyerID:   strings.Clone(buyerID),
+		Reference: strings.Clone(reference),
+		Created:   p.Created(r),
+		Expires:   p.Expires(at),
+		Ended:     r.Ended,
+		Revision:  p.Revision(r),
+		Ready:     p.Moves.ReadyAt(uint8(at)),
 	}
 	sold := r.Ended
 	if r.Status != allocator.StatusConfirmed {
-		sold = allocator.MaxMoment // nothing of it can have left
+		sold = allocator.MaxMoment // No shipment cutoff applies to an unconfirmed reservation.
 	}
 	for i := range int(r.Lines) {
 		l := p.Line(r, i)
@@ -134,7 +155,8 @@ func (s *stock) reservation(p *records.Page, id allocator.ReservationID, at int)
 	return res
 }
 
-// Outlived counts the sales that were made before a time, and are still known.
+// CountSalesBefore returns the number of sales that were confirmed before the given time and still have a record or
+// a receipt.
 func (v *View) Outlived(before allocator.Millis) (sales int) {
 	for _, p := range v.records.Receipts.Pages {
 		for i := range p.Receipts {

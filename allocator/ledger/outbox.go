@@ -2,26 +2,31 @@ package ledger
 
 import "stockade/allocator"
 
-// MaxOutbox limits the messages waiting for one destination, to a megabyte each,
-// so that an hour's outage of a shard does not fill the others' memory. Beyond
-// it transfers and policy changes are refused with CodeOutboxFull. What has left the house is told all the
-// same, which is one message for each SKU at most, and so are units that go back because a SKU was deleted, and what was sold ahead.
-// Returned shipments are sent regardless of the limit too, one message for each returned line.
+// MaxOutboxMessages limits the messages that wait for one destination shard to about 1.5 MiB, so that a long outage
+// of that shard does not exhaust the memory of the others. When an outbox is full, transfers and policy changes are
+// rejected with allocator.CodeOutboxFull.
+//
+// The following messages are sent regardless of the limit:
+//   - shipment reports, with at most one batch per SKU
+//   - moved units that go back because their target SKU was deleted
+//   - messages about backordered units
+//   - returned shipments, with one message per returned line
 const MaxOutbox = 65536
 
-// outboxChunk messages share an allocation of 6 KiB.
+// outboxChunkSize is the number of messages that share one memory allocation of 6 KiB.
 const outboxChunk = 256
 
-// outboxEntry is a message in an outbox. Its policy is read from the bucket at
-// delivery.
+// outboxEntry is the stored form of a message in an outbox. The SKU and its policy are read from the bucket when
+// the message is delivered.
 type outboxEntry struct {
-	quantity allocator.Quantity // as in a Message
-	ticket   uint64
+	quantity allocator.Quantity // See allocator.Message.Quantity.
+	ticket   uint64             // A reservation's sequence number, a time, or the source and due time of a move.
 	bucket   uint32
-	kind     allocator.MessageKind // 0: units, or without any the policy only
+	// Zero means a transfer of units, or only the policy if quantity is zero.
+	kind allocator.MessageKind
 }
 
-// units is how many units the message moves.
+// units returns the number of units that the message transfers, which is zero for a notification.
 func (l *outboxEntry) units() allocator.Quantity {
 	if l.kind.Word() {
 		return 0
@@ -29,10 +34,10 @@ func (l *outboxEntry) units() allocator.Quantity {
 	return l.quantity
 }
 
-// outbox holds the messages to one shard that it has not acknowledged, numbered
-// acked+1..sent. Entries never change, so a frozen copy can share all memory.
+// outbox contains the messages to one shard that the shard has not acknowledged yet. They have the sequence numbers
+// acked+1 to sent. Entries never change, so a frozen copy can share all memory.
 type outbox struct {
-	chunks []*[outboxChunk]outboxEntry // the first holds the number acked+1
+	chunks []*[outboxChunk]outboxEntry // The first chunk contains message acked+1.
 	sent   uint64
 	acked  uint64
 }
@@ -41,15 +46,16 @@ func (o *outbox) len() int { return int(o.sent - o.acked) }
 
 func (o *outbox) full() bool { return o.len() >= MaxOutbox }
 
-// crowded reports whether messages should wait that can, so that there is room for transfers and policies.
+// halfFull reports whether the outbox has reached half of its limit. Messages that can wait are then deferred, to
+// leave room for transfers and policies.
 func (o *outbox) crowded() bool { return o.len() >= MaxOutbox/2 }
 
-// toAnchor is the outbox for the shard that anchors a SKU.
+// outboxToAnchor returns the outbox for the anchor shard of a bucket's SKU.
 func (s *data) toAnchor(b *bucket) *outbox {
 	return &s.outboxes[allocator.Anchor(b.sku(), s.cfg.InUse)]
 }
 
-// at returns the entry with a number in acked+1..sent.
+// at returns the entry with a sequence number from acked+1 to sent.
 func (o *outbox) at(seq uint64) outboxEntry {
 	return o.chunks[(seq-1)/outboxChunk-o.acked/outboxChunk][(seq-1)%outboxChunk]
 }

@@ -8,14 +8,17 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// A reservation that is sold while it lacks units is a pre-order:
+// A reservation that is confirmed while it has backordered units is a pre-order. It is unfilled until its last unit
+// arrives.
 //
-//   - What has not come can't have left, and an order goes out as a whole. So all its lines count as sold when its last unit has come:
-//     for what leaves with all that was sold before a time, and for the time for returns.
-//   - An event tells then that it can go out.
-//   - Its receipt stays for as long as it lacks units, however long that is.
+//   - Units that have not arrived cannot have shipped, and an order ships as a whole. All lines of a pre-order
+//     therefore count as sold when its last unit arrives. That time applies to the shipment cutoff and to the
+//     return window.
+//   - At that time, an event reports that the order is ready to ship.
+//   - The receipt of a pre-order is kept for as long as the pre-order is unfilled.
 
-// sellAhead makes a pre-order of a sale that lacks units.
+// createPreorder turns a sale with backordered units into a pre-order, and requests a ticket for each backordered
+// line. It has no effect on other sales.
 func (s *State) sellAhead(t *sale) {
 	s.markAhead(t)
 	for i, l := range t.all() {
@@ -23,24 +26,27 @@ func (s *State) sellAhead(t *sale) {
 	}
 }
 
-// markAhead is sellAhead without the tickets.
+// markAsPreorder marks all lines of a sale as waiting for units, if any line has backordered units. It requests no
+// tickets.
 func (s *State) markAhead(t *sale) {
 	if t.lacks() < 0 {
 		return
 	}
 	for i, l := range t.all() {
 		m := s.move(t, i)
-		m.All, m.Order, m.Ready = s.stock.leftWithAll(l.bucket, t.sold, *m), m.Order|records.OrderAhead, records.NotYet
+		m.All = s.stock.leftWithAll(l.bucket, t.sold, *m)
+		m.Order |= records.OrderAhead
+		m.Ready = records.NotYet
 		s.stock.backlogOf(l.bucket).house += allocator.Quantity(*l.units) - l.away
 	}
 }
 
-// lacking is how many units of a line have not come.
+// backorderedUnits returns the number of a line's units that have not arrived.
 func (t *sale) lacking(line int) allocator.Quantity {
 	return allocator.Quantity(t.moves.Of(t.place, line).Backordered)
 }
 
-// lacks finds a line of which units have not come; -1: there is none.
+// firstBackorderedLine returns the index of the first line with backordered units, or -1 if there is none.
 func (t *sale) lacks() int {
 	for i := range t.n {
 		if t.lacking(i) > 0 {
@@ -50,7 +56,8 @@ func (t *sale) lacks() int {
 	return -1
 }
 
-// lineOfTicket finds the line of a SKU in what is held or sold; nil: there is none any more.
+// findLineForTicket returns the open or confirmed reservation with sequence number seq, and the index of its line
+// for a bucket. It returns nil if the reservation has ended otherwise, was purged, or has no such line.
 func (s *State) lineOfTicket(no uint32, seq uint64) (t *sale, line int) {
 	id := allocator.ReservationID{Shard: s.cfg.Shard, Seq: seq}
 	if h, ok := s.records.ByID(seq); !ok {
@@ -66,7 +73,8 @@ func (s *State) lineOfTicket(no uint32, seq uint64) (t *sale, line int) {
 	return nil, 0
 }
 
-// fill gives a reservation units that have come, and returns how many of them it needed.
+// fillBackorder gives units that have arrived to a reservation's backordered line, and returns how many of them the
+// line needed.
 func (s *State) fill(no uint32, seq uint64, units allocator.Quantity) allocator.Quantity {
 	t, i := s.lineOfTicket(no, seq)
 	if t == nil || t.lacking(i) == 0 {
@@ -78,7 +86,8 @@ func (s *State) fill(no uint32, seq uint64, units allocator.Quantity) allocator.
 	return units
 }
 
-// noteReady is for a sale that may be a pre-order which lacks nothing any more.
+// markPreorderReadyIfFilled marks a pre-order as ready to ship if it no longer has backordered units, and queues
+// its event. It has no effect on other sales.
 func (s *State) noteReady(t *sale) {
 	if !t.moves.Of(t.place, 0).Waits() || t.lacks() >= 0 {
 		return
@@ -94,8 +103,11 @@ func (s *State) noteReady(t *sale) {
 	s.ready = append(s.ready, t.id)
 }
 
-// lessInHouse is for a line of which units are about to leave, or to be for sale again. Who gives up units gives up first
-// what has not come. What leaves is what was there: more than that is believed, and the next delivery pays for it. noteReady must follow.
+// reducePreorderUnshipped updates line i of an unfilled pre-order before some of its units are shipped or released.
+// The caller must call markPreorderReadyIfFilled afterwards.
+//
+// Released units reduce the backordered units first. Units that leave the warehouse reduce the in-stock units
+// first. A shipment of more units than have arrived is accepted, and the next restock covers the difference.
 func (s *State) lessInHouse(t *sale, i int, units allocator.Quantity, leave bool) {
 	l := &t.lines[i]
 	if !t.moves.Of(t.place, i).Waits() {
@@ -112,11 +124,12 @@ func (s *State) lessInHouse(t *sale, i int, units allocator.Quantity, leave bool
 	s.noteBackordered(t.moves, t.place, i, t.lacking(i)-late)
 }
 
-// tellReady adds the events of pre-orders that lack nothing any more, and of which something is to go out. That uses s.answer.
+// emitPreorderReadyEvents emits an event for each pre-order that was just filled and has units to ship. It
+// overwrites s.result.
 func (s *State) tellReady() {
 	for _, id := range s.ready {
 		t, _ := s.findSale(id, true)
-		if t.inHouse() && t.lacks() < 0 { // an exchange may have taken others that it lacks
+		if t.inHouse() && t.lacks() < 0 { // An exchange may have added other backordered units.
 			s.newAnswer()
 			s.showSale(t)
 			s.tellAnswer(allocator.EventReady)
@@ -125,7 +138,7 @@ func (s *State) tellReady() {
 	s.ready = s.ready[:0]
 }
 
-// waitsForUnits reports whether a page has the receipt of a pre-order for which units may still come.
+// hasUnfilledPreorder reports whether a page has the receipt of a pre-order for which units may still arrive.
 func (s *data) waitsForUnits(p *records.ReceiptPage) bool {
 	return s.facts != 0 && slices.ContainsFunc(p.Moves, func(m records.Move) bool {
 		if m.Backordered == 0 {
@@ -136,15 +149,17 @@ func (s *data) waitsForUnits(p *records.ReceiptPage) bool {
 	})
 }
 
-// marked is a line with backordered units.
+// backorderedLine identifies a reservation line that has backordered units.
 type marked struct {
 	seq    uint64
 	sold   bool
-	at     allocator.Millis // when, if so
+	at     allocator.Millis // Meaningful only if confirmed is true.
 	bucket uint32
 }
 
-// beginBacklogs gives tickets to all lines that were marked before BeginFacts. Their marks never fell, so most are served at once.
+// issueTicketsForLegacyBackorders gives tickets to all lines that were backordered before format 5 was enabled.
+// Older formats did not reduce a line's backordered units when stock arrived, so most of these tickets are served
+// at once.
 func (s *State) beginBacklogs() {
 	promised := make([]allocator.Quantity, s.stock.buckets.Len())
 	for _, l := range s.allMarked() {
@@ -167,7 +182,7 @@ func (s *State) beginBacklogs() {
 	}
 }
 
-// allMarked lists them by the time of their sale.
+// listBackorderedLines returns all lines with backordered units, sorted by the time of their sale.
 func (s *data) allMarked() (all []marked) {
 	for _, p := range s.records.All() {
 		for i := range p.Moves {

@@ -7,33 +7,33 @@ import (
 	"stockade/allocator"
 )
 
-// Preview reads commands, and predicts the outcome of a Reserve without applying it. It holds the
-// memory that this takes, so each goroutine needs its own; several may read one
-// state concurrently. To clear that memory for each command would take longer than to read a Reserve.
+// Preview decodes commands and predicts the outcome of a reservation without applying it. It reuses its buffers,
+// because clearing them for each command would take longer than decoding the command. Each goroutine therefore
+// needs its own Preview, but several of them may read one state concurrently.
 //
-// Leaders use it for SKUs that are sold out or have waiting requests. A request
-// that would be refused for lack of units need not enter the log, but a retry
-// must, to get the first answer.
+// Leaders use a Preview for SKUs that are sold out or have waiting requests. A request that would be rejected for
+// lack of units need not enter the log. A retry must enter it, to get the original result.
 type Preview struct {
 	request allocator.Decoder
-	reserve *allocator.Reserve // what Read has read
+	reserve *allocator.Reserve // The command that DecodeReserve decoded last.
 	plan    [allocator.MaxLines]planned
 }
 
-// Outlook is what a Preview predicts.
+// Prediction is the expected outcome of a reserve command.
 type Outlook struct {
-	// Seen: the key was used before, and its first answer will be repeated.
+	// KeySeen is true if the idempotency key was used before, so that the command would replay its original result.
 	Seen bool
-	// Code is this shard's outcome if the key is new.
+	// Code is the outcome at this shard if the key is new.
 	Code allocator.Code
-	// Composed is the SKU that has components, with CodeSKUComposed.
+	// BundleSKU names the bundle in the request if Code is allocator.CodeSKUComposed.
 	Composed allocator.SKU
 }
 
-// Inspect checks that b is a valid command, like DecodeCommand, but
-// allocates nothing. A valid command can be applied; an invalid one in the log
-// would stop every replica. It returns the first SKU of a Reserve, which points
-// into b; nil for other commands. It fails with ErrCommand.
+// ValidateCommand checks that b is a valid command, like allocator.DecodeCommand, but allocates nothing. An invalid
+// command in the log would stop every replica.
+//
+// For a reserve command, it returns the first SKU, which shares memory with b. For other commands, it returns an
+// empty SKU. It returns allocator.ErrCommand if b is invalid.
 func (p *Preview) Inspect(b []byte) (sku allocator.SKU, err error) {
 	c, err := p.request.Read(b)
 	if r, ok := c.(*allocator.Reserve); ok {
@@ -42,8 +42,8 @@ func (p *Preview) Inspect(b []byte) (sku allocator.SKU, err error) {
 	return "", err
 }
 
-// Read decodes a Reserve, which the other methods are about as long as cmd does not change; false for other
-// commands and invalid bytes.
+// DecodeReserve decodes a reserve command for Predict, Lines and SKUs. The caller must not modify cmd while it uses
+// those methods. DecodeReserve returns false for other commands and for invalid bytes.
 func (p *Preview) Read(cmd []byte) bool {
 	if allocator.CommandKind(cmd) != allocator.KindReserve {
 		return false
@@ -53,11 +53,12 @@ func (p *Preview) Read(cmd []byte) bool {
 	return err == nil
 }
 
-// Reserve predicts what the command would meet now. The state's log time is that of its last entry, which may be long
-// ago: now reports whether a sale has ended since.
+// Predict returns the outcome that the decoded command would have now. It uses now to detect a sale window that has
+// ended, because the state's log time is that of its last entry, which may be long ago.
 func (p *Preview) Reserve(s *State, now allocator.Millis) (o Outlook) {
 	v := p.reserve
-	if _, _, o.Seen = s.records.Find(&v.Key); o.Seen {
+	_, _, o.Seen = s.records.Find(&v.Key)
+	if o.Seen {
 		return o
 	}
 	if s.moved(&v.Key, &v.Buyer) {
@@ -71,11 +72,14 @@ func (p *Preview) Reserve(s *State, now allocator.Millis) (o Outlook) {
 	lines := p.plan[:len(v.Lines)]
 	for i := range lines {
 		l := &lines[i]
-		l.Line, l.purchase, l.inStock = v.Lines[i], 0, v.InStock>>i&1 != 0
+		l.Line = v.Lines[i]
+		l.purchase = 0
+		l.inStock = v.InStock>>i&1 != 0
 		l.bucket, l.known = s.stock.find(l.SKU)
 	}
 	code, worst := s.judgeAll(v, lines)
-	if o.Code = code; code == allocator.CodeSKUComposed {
+	o.Code = code
+	if code == allocator.CodeSKUComposed {
 		o.Composed = lines[worst].SKU.Clone()
 	}
 	if (o.Code == allocator.CodeOK || o.Code > allocator.CodeSaleNotOpen) && s.ended(lines, now) {
@@ -84,7 +88,7 @@ func (p *Preview) Reserve(s *State, now allocator.Millis) (o Outlook) {
 	return o
 }
 
-// ended reports whether the sale of some line is over by now.
+// anySaleEnded reports whether the sale window of any line's SKU has ended at the given time.
 func (s *data) ended(lines []planned, now allocator.Millis) bool {
 	for i := range lines {
 		if l := &lines[i]; l.known && s.stock.at(l.bucket).policy.Ended(now) {
@@ -94,7 +98,7 @@ func (s *data) ended(lines []planned, now allocator.Millis) bool {
 	return false
 }
 
-// Lines copies the lines of the command.
+// Lines returns a copy of the lines of the decoded command.
 func (p *Preview) Lines() []allocator.Line {
 	lines := slices.Clone(p.reserve.Lines)
 	for i := range lines {
@@ -103,7 +107,8 @@ func (p *Preview) Lines() []allocator.Line {
 	return lines
 }
 
-// SKUs iterates over the SKUs and quantities of the command. The names point into it: who keeps one must copy it.
+// SKUs iterates over the SKUs and quantities of the decoded command. The names share memory with the command, so a
+// caller that retains one must clone it.
 func (p *Preview) SKUs() iter.Seq2[allocator.SKU, allocator.Quantity] {
 	return func(yield func(allocator.SKU, allocator.Quantity) bool) {
 		for _, l := range p.reserve.Lines {

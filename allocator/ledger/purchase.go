@@ -5,24 +5,27 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// purchase counts what one buyer holds and has bought of one SKU. It outlives
-// the reservations' records, because a limit applies to the whole sale, and is
-// freed at zero.
+// buyerCounter counts the units of one SKU that one buyer has reserved or bought, for the per-buyer limit. It
+// outlives the records of the reservations, because the limit applies to the whole sale. A counter is freed when it
+// reaches zero.
 type purchase struct {
-	buyer     allocator.Buyer // zero after a reset: see purchases.reset
+	buyer     allocator.Buyer // Zero after a reset. See buyerCounters.reset.
 	units     allocator.Quantity
-	forgotten allocator.Quantity // the part of units whose reservations' records were dropped
+	forgotten allocator.Quantity // The part of units whose records were purged.
 	bucket    uint32
-	next      uint32 // while free: the next free entry, plus one
+	next      uint32 // In a free counter: the next free counter's index plus one.
 }
 
-// purchases holds the counters of all (buyer, SKU) pairs that have a limit.
+// buyerCounters contains a counter for each pair of a buyer and a SKU with a per-buyer limit. Its methods identify
+// a counter by a reference, which is the counter's index plus one. Zero means that there is no counter.
 type purchases struct {
 	entries container.Paged[purchase]
 	byPair  container.Index
-	free    uint32 // first free entry, plus one; 0: none
+	free    uint32 // The head of the list of free counters.
 	epoch   uint64
-	buyers  map[allocator.Buyer]uint32 // for how many SKUs each has units; nil: the cluster was not split
+
+	// skuCountByBuyer contains the number of SKUs of which each buyer has units. It is nil unless the cluster was split.
+	buyers map[allocator.Buyer]uint32
 }
 
 func newPurchases() purchases { return purchases{byPair: container.NewIndex()} }
@@ -33,7 +36,7 @@ func hashPurchase(buyer *allocator.Buyer, bucket uint32) uint64 {
 	return container.HashKey(buyer) ^ container.Fold(uint64(bucket)+container.HashSeed, container.HashFirst)
 }
 
-// find returns the number of a pair's counter plus one, or 0.
+// find returns the reference of the counter for a buyer and a bucket, or 0 if there is none.
 func (p *purchases) find(buyer *allocator.Buyer, bucket uint32) uint32 {
 	probe := p.byPair.Probe(hashPurchase(buyer, bucket))
 	for no, ok := probe.Next(); ok; no, ok = probe.Next() {
@@ -51,13 +54,12 @@ func (p *purchases) units(slot uint32) allocator.Quantity {
 	return p.entries.At(slot - 1).units
 }
 
-// counts reports whether there is a counter at slot that its buyer leads to.
+// isActive reports whether ref refers to a counter that has not been reset.
 func (p *purchases) counts(slot uint32) bool {
 	return slot != 0 && p.entries.At(slot-1).buyer != (allocator.Buyer{})
 }
 
-// add adds units to the counter at slot, or to a new one if slot is 0, and
-// returns its slot.
+// add adds units to a counter and returns its reference. It creates the counter if ref is 0.
 func (p *purchases) add(slot uint32, buyer *allocator.Buyer, bucket uint32, q allocator.Quantity) uint32 {
 	if slot == 0 {
 		slot = p.open(buyer, bucket)
@@ -79,10 +81,11 @@ func (p *purchases) open(buyer *allocator.Buyer, bucket uint32) uint32 {
 	return no + 1
 }
 
-// sub subtracts units from a counter and frees it at zero.
+// subtract removes units from a counter, and frees the counter if it reaches zero.
 func (p *purchases) sub(slot uint32, q allocator.Quantity) {
 	e := p.entries.Edit(slot-1, p.epoch)
-	if e.units -= q; e.units > 0 {
+	e.units -= q
+	if e.units > 0 {
 		return
 	}
 	if e.buyer != (allocator.Buyer{}) {
@@ -93,8 +96,8 @@ func (p *purchases) sub(slot uint32, q allocator.Quantity) {
 	p.free = slot
 }
 
-// forget counts units as forgotten, because the record that refers to the
-// counter is dropped.
+// markPurged records that q units of a counter no longer have a record. If the counter was reset, it removes the
+// units instead.
 func (p *purchases) forget(slot uint32, q allocator.Quantity) {
 	e := p.entries.Edit(slot-1, p.epoch)
 	if e.buyer == (allocator.Buyer{}) {
@@ -104,8 +107,8 @@ func (p *purchases) forget(slot uint32, q allocator.Quantity) {
 	e.forgotten += q
 }
 
-// returnLate subtracts forgotten units from a buyer's counter, as many as it
-// has.
+// subtractPurgedUnits removes up to q purged units from a buyer's counter, for the return of a sale that has no
+// record.
 func (p *purchases) returnLate(buyer *allocator.Buyer, bucket uint32, q allocator.Quantity) {
 	slot := p.find(buyer, bucket)
 	if slot == 0 {
@@ -117,18 +120,19 @@ func (p *purchases) returnLate(buyer *allocator.Buyer, bucket uint32, q allocato
 	p.sub(slot, q)
 }
 
-// reset starts a buyer's count again at zero. Records may still refer to the old
-// counter, so it stays until they are gone, but can't be found by its buyer.
+// reset restarts a buyer's count at zero. Records may still refer to the old counter, so the counter stays until
+// they are purged, but find no longer returns it.
 func (p *purchases) reset(slot uint32) {
 	e := p.entries.Edit(slot-1, p.epoch)
 	p.byPair.Remove(hashPurchase(&e.buyer, e.bucket), slot-1)
 	p.has(&e.buyer, ^uint32(0))
 	q := e.forgotten
-	e.buyer, e.forgotten = allocator.Buyer{}, 0
+	e.buyer = allocator.Buyer{}
+	e.forgotten = 0
 	p.sub(slot, q)
 }
 
-// bytes estimates the memory of the counters.
+// estimateMemory returns the approximate number of bytes that the counters use.
 func (p *purchases) bytes() int64 {
 	const entryBytes = 40
 	return int64(p.entries.Cap())*entryBytes + p.byPair.Bytes()

@@ -5,8 +5,8 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// Reservation looks up a reservation; false if there is none or its retention is
-// over.
+// Reservation returns the reservation with the given ID. It returns false if the reservation does not exist or its
+// record has been purged.
 func (s *data) Reservation(id allocator.ReservationID) (allocator.Reservation, bool) {
 	if id.Shard != s.cfg.Shard {
 		return allocator.Reservation{}, false
@@ -22,8 +22,8 @@ func (s *data) Reservation(id allocator.ReservationID) (allocator.Reservation, b
 	return s.stock.reservation(p, id, h.At), true
 }
 
-// Sale is Reservation also for what was sold and has only a receipt. That has no texts and, of a sale before BeginFacts, as the
-// time when it was made that of the sale.
+// ReservationOrReceipt is like Reservation, but also finds a sale that has only a receipt. Such a sale has no buyer
+// ID and no reference. If it is from before format 5, its creation time is the time of its confirmation.
 func (s *data) Sale(id allocator.ReservationID) (allocator.Reservation, bool) {
 	r, ok := s.Reservation(id)
 	if ok || id.Shard != s.cfg.Shard || id.Seq == 0 {
@@ -36,17 +36,24 @@ func (s *data) Sale(id allocator.ReservationID) (allocator.Reservation, bool) {
 	return s.stock.receipt(s.records.Receipts.Pages[page], id.Shard, at), true
 }
 
-// receipt is a sale without a record, as others read it.
+// reservationFromReceipt converts the receipt at an index of a page to a reservation that shares no memory with the
+// state.
 func (s *stock) receipt(p *records.ReceiptPage, shard allocator.ShardID, at int) allocator.Reservation {
 	r := &p.Receipts[at]
 	sold := p.EndedAt(r)
 	res := allocator.Reservation{
-		ID: allocator.ReservationID{Shard: shard, Seq: p.Seq(r)}, Status: allocator.StatusConfirmed,
-		Created: p.CreatedAt(r), Expires: sold, Ended: sold, Revision: uint64(r.Revision), Ready: p.Moves.ReadyAt(r.Place),
+		ID:       allocator.ReservationID{Shard: shard, Seq: p.Seq(r)},
+		Status:   allocator.StatusConfirmed,
+		Created:  p.CreatedAt(r),
+		Expires:  sold,
+		Ended:    sold,
+		Revision: uint64(r.Revision),
+		Ready:    p.Moves.ReadyAt(r.Place),
 	}
 	for i, l := range p.LinesOf(r) {
 		m := p.Moves.Of(r.Place, i)
-		if !m.Waits() { // marks from before BeginFacts never fell
+		// Before format 5, the backordered units were not reduced when stock arrived.
+		if !m.Waits() {
 			m.Backordered = 0
 		}
 		s.addLine(&res, l.Bucket, l.Units, sold, m)
@@ -54,7 +61,7 @@ func (s *stock) receipt(p *records.ReceiptPage, shard allocator.ShardID, at int)
 	return res
 }
 
-// addLine adds a line of what was sold at a time, with what became of it.
+// appendLineWithProgress adds a line to r, together with the line's shipped, returned and backordered units.
 func (s *stock) addLine(r *allocator.Reservation, bucket, units uint32, sold allocator.Millis, m records.Move) {
 	sku := s.buckets.At(bucket).sku().Clone()
 	r.Lines = append(r.Lines, allocator.Line{SKU: sku, Quantity: allocator.Quantity(units)})
@@ -63,8 +70,9 @@ func (s *stock) addLine(r *allocator.Reservation, bucket, units uint32, sold all
 	r.Backordered = addUnits(r.Backordered, sku, m.Backordered)
 }
 
-// FirstOf gives the reservation that was made with the key of an encoded Reserve, as it was first answered but for its
-// lines, or what is left of it (see Reservation.Receipt); false if there is none.
+// OriginalReservation returns the reservation that was created with the idempotency key of an encoded reserve
+// command. The reservation has its current lines and its original expiry. For a sale without a record, it returns
+// the contents of the receipt. It returns false if the key created no reservation.
 func (s *data) FirstOf(cmd []byte) (first allocator.Reservation, ok bool) {
 	key, ok := allocator.ReserveKey(cmd)
 	if !ok {
@@ -100,25 +108,26 @@ func (s *data) SKUs() []allocator.SKU {
 	return all
 }
 
-// Bucket reports everything this shard knows of a SKU.
+// Bucket returns everything that this shard knows about a SKU.
 func (s *data) Bucket(sku allocator.SKU) allocator.BucketReport {
 	report, no := s.level(sku)
 	report.Vector = s.Vector()
 	if report.Known {
-		report.Metadata, report.Outbox = s.stock.metadataOf(no), s.inTransit(no)
+		report.Metadata = s.stock.metadataOf(no)
+		report.Outbox = s.inTransit(no)
 		report.Loans = s.Loans(sku, allocator.MaxMoment)
 	}
 	return report
 }
 
-// Level reports what other shards need to trade a SKU with this one: Bucket
-// without outbox, vector and metadata, which only an audit needs.
+// Level returns the data that other shards need to transfer units of a SKU to or from this shard. It is like
+// Bucket, but omits the outbox, the transfer vector, the metadata and the allocations.
 func (s *data) Level(sku allocator.SKU) allocator.BucketReport {
 	report, _ := s.level(sku)
 	return report
 }
 
-// Metadata is what the SKU's anchor keeps with it.
+// Metadata returns a copy of a SKU's metadata, which only the anchor stores. It returns nil if there is none.
 func (s *data) Metadata(sku allocator.SKU) []byte {
 	if no, ok := s.stock.find(sku); ok {
 		return s.stock.metadataOf(no)
@@ -126,7 +135,7 @@ func (s *data) Metadata(sku allocator.SKU) []byte {
 	return nil
 }
 
-// level is Level that also returns the number of the bucket.
+// levelAndBucketNo is like Level, but also returns the SKU's bucket number.
 func (s *data) level(sku allocator.SKU) (report allocator.BucketReport, no uint32) {
 	report = allocator.BucketReport{
 		Shard: s.cfg.Shard, Shards: s.homes, SKU: sku,
@@ -135,18 +144,21 @@ func (s *data) level(sku allocator.SKU) (report allocator.BucketReport, no uint3
 	no, ok := s.stock.find(sku)
 	if ok {
 		s.stock.report(no, &report)
-		report.Counting, report.Facts, report.Missing = s.counting(no), s.facts != 0, s.missing(s.stock.at(no))
+		report.Counting = s.counting(no)
+		report.Facts = s.facts != 0
+		report.Missing = s.missing(s.stock.at(no))
 	}
 	return report, no
 }
 
-// Knows reports whether this shard has a bucket of a SKU.
+// HasBucket reports whether this shard has a bucket of a SKU.
 func (s *data) Knows(sku allocator.SKU) bool {
 	_, ok := s.stock.find(sku)
 	return ok
 }
 
-// Sales tells what this shard knows of the sales of a SKU.
+// ShipmentState reports whether this shard has shippable units of a SKU, and whether a client has ever reported a
+// shipment of the SKU.
 func (s *data) Sales(sku allocator.SKU) (known allocator.Sales) {
 	if no, ok := s.stock.find(sku); ok {
 		b := s.stock.at(no)
@@ -155,7 +167,7 @@ func (s *data) Sales(sku allocator.SKU) (known allocator.Sales) {
 	return known
 }
 
-// Available is how many units of a SKU are for sale in this shard.
+// Available returns the available units of a SKU in this shard.
 func (s *data) Available(sku allocator.SKU) allocator.Quantity {
 	no, ok := s.stock.find(sku)
 	if !ok {
@@ -164,12 +176,12 @@ func (s *data) Available(sku allocator.SKU) allocator.Quantity {
 	return s.stock.at(no).accounts[accountAvailable]
 }
 
-// LevelMark identifies the state of a SKU's level: equal marks mean that nothing
-// in it has changed.
+// LevelFingerprint summarizes a SKU's stock level in one shard. Equal fingerprints mean that the level has not
+// changed.
 type LevelMark struct {
 	shards    int
 	known     bool
-	version   uint64 // of the policy
+	version   uint64 // The policy version.
 	accounts  [accountCount]allocator.Quantity
 	stocked   allocator.Quantity
 	sent      allocator.Quantity
@@ -177,10 +189,11 @@ type LevelMark struct {
 	received  allocator.Quantity
 }
 
-// SamePolicy reports whether both marks have the same policy version.
+// SamePolicy reports whether both fingerprints have the same policy version.
 func (m LevelMark) SamePolicy(o LevelMark) bool { return m.known == o.known && m.version == o.version }
 
-// LevelMark costs a fraction of Level, to find out whether it has changed.
+// LevelFingerprint returns the fingerprint of a SKU's level. It is much cheaper than Level, so callers use it to
+// detect changes.
 func (s *data) LevelMark(sku allocator.SKU) LevelMark {
 	no, ok := s.stock.find(sku)
 	if !ok {
@@ -193,15 +206,27 @@ func (s *data) LevelMark(sku allocator.SKU) LevelMark {
 	}
 }
 
-// report fills in a bucket's own data, without metadata.
+// fillReport copies a bucket's fields and flows into r. It omits the metadata.
 func (s *stock) report(no uint32, r *allocator.BucketReport) {
 	b := s.at(no)
-	r.Known, r.Anchor, r.Policy, r.Created, r.Updated = true, b.anchor, b.policy, b.created, b.updated
-	r.Deposited, r.Adjusted, r.Gone, r.Elsewhere, r.Shipping = b.deposited, b.adjusted, b.gone, b.elsewhere, b.shipping
+	r.Known = true
+	r.Anchor = b.anchor
+	r.Policy = b.policy
+	r.Created = b.created
+	r.Updated = b.updated
+	r.Deposited = b.deposited
+	r.Adjusted = b.adjusted
+	r.Gone = b.gone
+	r.Elsewhere = b.elsewhere
+	r.Shipping = b.shipping
 	r.LastPause = b.lastPause
-	r.Counted, r.Short, r.Waiting = b.counted, b.short, int(b.waiting)
-	r.Available, r.Reserved = b.accounts[accountAvailable], b.accounts[accountReserved]
-	r.Committed, r.Safety = b.accounts[accountCommitted], b.accounts[accountSafety]
+	r.Counted = b.counted
+	r.Short = b.short
+	r.Waiting = int(b.waiting)
+	r.Available = b.accounts[accountAvailable]
+	r.Reserved = b.accounts[accountReserved]
+	r.Committed = b.accounts[accountCommitted]
+	r.Safety = b.accounts[accountSafety]
 	for next := b.flows; next != 0; {
 		f := s.flows.At(next - 1)
 		r.Flows = append(r.Flows, allocator.Flow{Peer: f.peer, Sent: f.sent, Acked: f.acked, Received: f.received})
@@ -217,8 +242,8 @@ func (s *stock) metadataOf(no uint32) []byte {
 	return append([]byte(nil), *s.metadata.At(b.metadata - 1)...)
 }
 
-// inTransit lists the messages with units of a bucket. It only searches outboxes
-// to peers that ever got some.
+// listInTransit returns the unacknowledged messages that carry units of a bucket. It searches only the outboxes of
+// peers to which the bucket has ever sent units.
 func (s *data) inTransit(no uint32) (all []allocator.InTransit) {
 	b := s.stock.at(no)
 	if b.inTransit == 0 {
@@ -226,7 +251,8 @@ func (s *data) inTransit(no uint32) (all []allocator.InTransit) {
 	}
 	for next := b.flows; next != 0; {
 		f := s.stock.flows.At(next - 1)
-		if next = f.next; f.sent == 0 {
+		next = f.next
+		if f.sent == 0 {
 			continue
 		}
 		box := &s.outboxes[f.peer]
@@ -239,9 +265,9 @@ func (s *data) inTransit(no uint32) (all []allocator.InTransit) {
 	return all
 }
 
-// Outbox returns up to limit messages to a shard with numbers above after, with
-// current policies, and the number of the first; 0 if there are none.
-// Acknowledged messages are gone.
+// Outbox returns up to limit unacknowledged messages for a shard whose sequence numbers are greater than after. The
+// messages carry the current policies. The second result is the sequence number of the first message, or 0 if there
+// are no messages.
 func (s *data) Outbox(to allocator.ShardID, after uint64, limit int) ([]allocator.Message, uint64) {
 	if int(to) >= len(s.outboxes) || limit <= 0 {
 		return nil, 0
@@ -261,13 +287,16 @@ func (s *data) Outbox(to allocator.ShardID, after uint64, limit int) ([]allocato
 	return messages, after + 1
 }
 
+// buildMessage converts an outbox entry to the message that is delivered.
 func (s *data) message(l outboxEntry) allocator.Message {
 	b := s.stock.at(l.bucket)
 	m := allocator.Message{Kind: l.kind, SKU: b.sku().Clone(), Quantity: l.quantity, Policy: b.policy, Ticket: l.ticket}
 	switch {
 	case l.kind == allocator.MessageMoved:
 		from := s.stock.at(uint32(l.ticket))
-		m.Ticket, m.From, m.BackAt = uint64(from.policy.Born), from.sku().Clone(), allocator.Millis(l.ticket>>32)*allocator.BackAtUnit
+		m.Ticket = uint64(from.policy.Born)
+		m.From = from.sku().Clone()
+		m.BackAt = allocator.Millis(l.ticket>>32) * allocator.BackAtUnit
 	case l.kind.Word():
 		m.Policy = allocator.Policy{Born: b.policy.Born}
 	case l.kind == 0 && l.quantity > 0:
@@ -278,7 +307,7 @@ func (s *data) message(l outboxEntry) allocator.Message {
 	return m
 }
 
-// Destinations lists the shards with waiting messages, ascending.
+// OutboxDestinations returns the shards for which there are unacknowledged messages, in ascending order.
 func (s *data) Destinations() []allocator.ShardID {
 	var all []allocator.ShardID
 	for i := range s.outboxes {
@@ -289,7 +318,8 @@ func (s *data) Destinations() []allocator.ShardID {
 	return all
 }
 
-// Vector gives the numbers of the last messages exchanged with every shard.
+// TransferVector returns the sequence numbers of the last messages that were sent to, acknowledged by and received
+// from each shard.
 func (s *data) Vector() allocator.Vector {
 	n := len(s.outboxes)
 	all := make([]uint64, 3*n)
@@ -301,20 +331,27 @@ func (s *data) Vector() allocator.Vector {
 	return v
 }
 
-// Stats returns the shard's totals. It is cheap: only the lengths of the
-// outboxes are summed up.
+// Stats returns the shard's totals for metrics. It is cheap, because it reads neither buckets nor records.
 func (s *data) Stats() allocator.Stats {
 	all, open := s.records.Count()
 	st := allocator.Stats{
-		SKUs: s.stock.buckets.Len(), InTransit: s.stock.transit, Live: open - s.stock.waiting, Waiting: s.stock.waiting, Records: all,
-		Receipts: s.records.Receipts.Count(),
-		Bytes:    s.stock.bytes() + s.records.Bytes() + s.purchases.bytes() + s.bulkJobs.memory(),
-		EndedBy:  s.records.EndedBy, Retaken: s.records.Retaken,
-		Transfers: s.stock.sends, UnitsSent: s.stock.sent, Purchases: s.purchases.byPair.Len(),
+		SKUs:      s.stock.buckets.Len(),
+		Available: s.stock.accounts[accountAvailable],
+		Reserved:  s.stock.accounts[accountReserved],
+		Committed: s.stock.accounts[accountCommitted],
+		Safety:    s.stock.accounts[accountSafety],
+		InTransit: s.stock.transit,
+		Live:      open - s.stock.waiting,
+		Waiting:   s.stock.waiting,
+		Records:   all,
+		Receipts:  s.records.Receipts.Count(),
+		Bytes:     s.stock.bytes() + s.records.Bytes() + s.purchases.bytes() + s.bulkJobs.memory(),
+		EndedBy:   s.records.EndedBy,
+		Retaken:   s.records.Retaken,
+		Transfers: s.stock.sends,
+		UnitsSent: s.stock.sent,
+		Purchases: s.purchases.byPair.Len(),
 	}
-	accounts := &s.stock.accounts
-	st.Available, st.Reserved, st.Committed, st.Safety =
-		accounts[accountAvailable], accounts[accountReserved], accounts[accountCommitted], accounts[accountSafety]
 	for i := range s.outboxes {
 		st.OutboxLen += s.outboxes[i].len()
 	}
@@ -324,13 +361,15 @@ func (s *data) Stats() allocator.Stats {
 	return st
 }
 
-// Vector is the transfer vector of the state that the view shows.
+// TransferVector returns the transfer vector of the frozen state.
 func (v *View) Vector() allocator.Vector { return (*data)(v).Vector() }
 
-// Exchanged visits the units of each SKU that this shard sent to others, in messages up to the ones
-// that they have taken in, and the units that it has taken in. A pair of SKU and peer may come more
-// than once, and counts with the sum.
-func (s *data) Exchanged(taken []uint64, visit func(sku allocator.SKU, peer allocator.ShardID, sent, received allocator.Quantity)) {
+// VisitTransferTotals calls visit with the units of each SKU that this shard has sent to and received from each peer.
+// peerReceivedSeq contains the last message that each peer has received from this shard, and later messages do not
+// count as sent. visit can be called more than once for a SKU and peer, so the caller must add up the quantities.
+func (s *data) Exchanged(
+	taken []uint64, visit func(sku allocator.SKU, peer allocator.ShardID, sent, received allocator.Quantity),
+) {
 	for no := range uint32(s.stock.buckets.Len()) {
 		b := s.stock.at(no)
 		for next := b.flows; next != 0; {
@@ -348,7 +387,7 @@ func (s *data) Exchanged(taken []uint64, visit func(sku allocator.SKU, peer allo
 	}
 }
 
-// Anchored counts the SKUs that are anchored here, and their units on hand in the whole cluster.
+// AnchoredTotals returns the number of SKUs that this shard anchors, and their on-hand units in the whole cluster.
 func (s *data) Anchored() (skus int, onHand allocator.Quantity) {
 	for no := range uint32(s.stock.buckets.Len()) {
 		if b := s.stock.at(no); b.anchor && !b.policy.Deleted {

@@ -8,37 +8,44 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// When a SKU gets a limit for buyers, what they hold and have bought already counts too. Until then nothing did. So a
-// shard looks through its counters, receipts and records, some at each stamp, so that no command waits for long.
-// Meanwhile it drops none of them. What it has of buyers whom another shard decides since a split does not count.
-// When a SKU with a limit is deleted, it forgets their counters in the same way.
+// When a SKU gets a per-buyer limit, the units that buyers have already reserved or bought must count against it. A
+// SKU without a limit has no counters, so the shard backfills them by scanning its counters, receipts and records.
+// It scans a limited number of pages at each timestamp, so that no command is delayed for long, and purges no
+// expired pages in the meantime. It skips buyers whom a split has moved to another shard.
+//
+// When a SKU with a limit is deleted, the same scan frees its counters.
 
-// recountPerStamp limits the pages that are looked through at one stamp: 65,000 records.
+// maxBackfillPagesPerTimestamp limits the pages that a backfill scans at one timestamp, to about 65,000 records.
 const recountPerStamp = 256
 
-// recount is a look through everything, for all SKUs that need one.
+// limitBackfill is the progress of the scan that builds the per-buyer counters. One scan covers all SKUs that were
+// pending when it started.
 type recount struct {
-	buckets []uint32 // that are counted; ascending, as the next
-	waiting []uint32 // for the next look
+	buckets []uint32 // The buckets that the current scan covers, sorted.
+	waiting []uint32 // The buckets for the next scan, sorted.
 	part    uint64
-	next    uint64 // the page that is next in the part
-	until   uint64 // the first page of records that did not exist when it began
+	next    uint64 // The next page to scan in the current phase.
+	until   uint64 // The first page of records that did not exist when the scan started.
 
-	pages []uint64 // the numbers of the records' pages from next on; nil: not listed yet. No part of the state
+	// remainingRecordPages caches the numbers of the record pages from nextPage on. It is nil until they are listed, and
+	// is not part of a snapshot.
+	pages []uint64
 }
 
-// The parts of a recount, in their order.
+// These are the phases of a limit backfill, in order.
 const (
-	recountCounters uint64 = iota // forget what they have of receipts
+	recountCounters uint64 = iota // Removes the purged units, which the next phase counts again.
 	recountReceipts
 	recountRecords
 	recountEnd
 )
 
-// limited has the buyers of a SKU counted if it had no limit before, or is deleted. That begins with the next stamp,
-// however commands are batched.
+// scheduleLimitBackfill schedules a backfill for a SKU that has just received a per-buyer limit, or that was
+// deleted with one. The backfill starts at the next timestamp, so that the state does not depend on how commands
+// are batched.
 func (s *State) limited(no uint32, before allocator.Quantity) {
-	if p := &s.stock.at(no).policy; before != 0 && !p.Deleted || p.MaxPerBuyer == 0 || s.records.Receipts.Keep == 0 {
+	p := &s.stock.at(no).policy
+	if before != 0 && !p.Deleted || p.MaxPerBuyer == 0 || s.records.Receipts.Keep == 0 {
 		return
 	}
 	if at, there := slices.BinarySearch(s.recount.waiting, no); !there {
@@ -47,14 +54,15 @@ func (s *State) limited(no uint32, before allocator.Quantity) {
 	s.clock.recounted = recountPerStamp
 }
 
-// counting reports whether the buyers of a SKU are not all counted yet.
+// limitBackfillPending reports whether the per-buyer counters of a SKU are still incomplete.
 func (s *data) counting(no uint32) bool {
 	_, now := slices.BinarySearch(s.recount.buckets, no)
 	_, later := slices.BinarySearch(s.recount.waiting, no)
 	return now || later
 }
 
-// countBuyers goes on with the recount. It reports whether there is nothing left to count.
+// advanceLimitBackfill continues the backfill up to the work limit of the timestamp. It reports whether no backfill
+// remains.
 func (s *State) countBuyers() bool {
 	c := &s.recount
 	for ; s.clock.recounted < recountPerStamp; s.clock.recounted++ {
@@ -76,10 +84,12 @@ func (s *State) countBuyers() bool {
 		if more {
 			continue
 		}
-		if c.part == recountCounters { // of deleted SKUs that was all
+		if c.part == recountCounters { // Deleted SKUs need only the first phase.
 			c.buckets = slices.DeleteFunc(c.buckets, func(no uint32) bool { return s.stock.at(no).policy.Deleted })
 		}
-		if c.part, c.next = c.part+1, 0; c.part == recountEnd || len(c.buckets) == 0 {
+		c.part++
+		c.next = 0
+		if c.part == recountEnd || len(c.buckets) == 0 {
 			*c = recount{waiting: c.waiting}
 		}
 	}
@@ -91,13 +101,14 @@ func (c *recount) has(bucket uint32) bool {
 	return ok
 }
 
-// reaches reports whether what a page of receipts has of a SKU is still to be counted.
+// willVisitReceiptPage reports whether the current scan has yet to count a bucket's units in the given page of
+// receipts.
 func (c *recount) reaches(bucket uint32, page uint64) bool {
 	return c.has(bucket) && (c.part < recountReceipts || c.part == recountReceipts && page >= c.next)
 }
 
-// forgetCounted takes off some counters what they have of earlier receipts, which are counted next. Those of deleted
-// SKUs it resets.
+// backfillClearCounterPage removes the purged units from one page of counters, because the next phase counts the
+// receipts again. It resets the counters of deleted SKUs. It returns false if no page was left.
 func (s *State) forgetCounted(c *recount) (more bool) {
 	t := &s.purchases
 	from := int(c.next) * records.PerPage
@@ -118,7 +129,8 @@ func (s *State) forgetCounted(c *recount) (more bool) {
 	return from < t.entries.Len()
 }
 
-// countReceipts counts what a page of receipts has.
+// backfillReceiptPage adds the next page of receipts to the per-buyer counters. It returns false if no page was
+// left.
 func (s *State) countReceipts(c *recount) (more bool) {
 	at, _ := s.records.Receipts.Search(c.next)
 	if at == len(s.records.Receipts.Pages) {
@@ -140,7 +152,8 @@ func (s *State) countReceipts(c *recount) (more bool) {
 	return true
 }
 
-// countRecords counts what a page of records has and did not count.
+// backfillRecordPage adds the lines in the next page of records to the per-buyer counters, unless they are counted
+// already. It returns false if no page was left.
 func (s *State) countRecords(c *recount) (more bool) {
 	if c.pages == nil {
 		c.pages = s.records.Numbers(c.next, c.until)
@@ -149,7 +162,8 @@ func (s *State) countRecords(c *recount) (more bool) {
 		return false
 	}
 	number := c.pages[0]
-	c.pages, c.next = c.pages[1:], number+1
+	c.pages = c.pages[1:]
+	c.next = number + 1
 	slot, _ := s.records.SlotOf(number)
 	p := s.records.Page(slot)
 	for i := range p.Count {
@@ -169,7 +183,7 @@ func (s *State) countRecords(c *recount) (more bool) {
 			p = s.records.Edit(slot)
 			r = &p.Records[i]
 			l := p.Line(r, j)
-			if l.Purchase != 0 { // it counted until a reset
+			if l.Purchase != 0 { // The line refers to a counter that was reset.
 				s.purchases.sub(l.Purchase, allocator.Quantity(l.Units))
 			}
 			l.Purchase = s.countFor(&buyer, l.Bucket, allocator.Quantity(l.Units))
@@ -178,20 +192,22 @@ func (s *State) countRecords(c *recount) (more bool) {
 	return true
 }
 
-// countFor adds units to what a buyer has of a SKU, and returns the counter.
+// addToBuyerCounter adds units to a buyer's counter for a bucket, and returns the counter's reference.
 func (s *State) countFor(buyer *allocator.Buyer, bucket uint32, units allocator.Quantity) uint32 {
 	return s.purchases.add(s.purchases.find(buyer, bucket), buyer, bucket, units)
 }
 
-// countForgotten is countFor for units that have only a receipt.
+// addPurgedUnitsToBuyerCounter is like addToBuyerCounter for units of a sale that has only a receipt.
 func (s *State) countForgotten(buyer *allocator.Buyer, bucket uint32, units allocator.Quantity) {
 	s.purchases.entries.Edit(s.countFor(buyer, bucket, units)-1, s.purchases.epoch).forgotten += units
 }
 
-// freeze is for a view.
+// freeze returns a copy for a View.
 func (c *recount) freeze() recount {
 	frozen := *c
-	frozen.buckets, frozen.waiting, frozen.pages = slices.Clone(c.buckets), slices.Clone(c.waiting), nil
+	frozen.buckets = slices.Clone(c.buckets)
+	frozen.waiting = slices.Clone(c.waiting)
+	frozen.pages = nil
 	return frozen
 }
 
@@ -208,7 +224,9 @@ func (c *recount) writeTo(w *container.Writer, done int) {
 func (r reader) recount(s *State) {
 	c := &s.recount
 	s.clock.recounted = int(r.UpTo(recountPerStamp, "recounts"))
-	c.part, c.next, c.until = r.UpTo(recountEnd-1, "recount phase"), r.UpTo(allocator.MaxSeq, "page number"), r.UpTo(allocator.MaxSeq, "page number")
+	c.part = r.UpTo(recountEnd-1, "recount phase")
+	c.next = r.UpTo(allocator.MaxSeq, "page number")
+	c.until = r.UpTo(allocator.MaxSeq, "page number")
 	for _, list := range [...]*[]uint32{&c.buckets, &c.waiting} {
 		for n := r.UpTo(uint64(s.stock.buckets.Len()), "recount SKU count"); n > 0 && r.Err == nil; n-- {
 			no := uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket"))

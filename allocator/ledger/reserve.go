@@ -8,29 +8,31 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// tokenSkew is how much the clocks of routers and shards may differ where a purchase token must be younger than
-// its SKU: who deletes a SKU and makes it anew takes longer.
+// maxTokenClockSkew is the clock difference between routers and shards that is tolerated when checking that a
+// purchase token was issued after its SKU was created. Deleting and recreating a SKU takes longer than this.
 const tokenSkew = allocator.Millis(1000)
 
-// planned is one line of a Reserve or a late Confirm, with data collected before
-// anything changes.
+// linePlan is one line of a command that takes units, together with the data that validation collects before anything
+// is modified.
 type planned struct {
 	allocator.Line
-	known    bool
+	known    bool // This shard has a bucket of the SKU.
 	bucket   uint32
-	purchase uint32 // the buyer's counter, plus one; 0: none yet
+	purchase uint32 // The reference of the per-buyer counter, or zero if there is none yet.
 
-	beside allocator.Quantity // how many more will count for its buyer's limit by the other lines; see group.go
+	// groupUnitsInOtherLines is the number of units that the command's other lines add to the same limit group.
+	beside allocator.Quantity
 
-	inStock     bool               // it takes only units that are there
-	backordered allocator.Quantity // units that were not there when they were taken
+	inStock     bool               // The line must not be backordered.
+	backordered allocator.Quantity // The units that were not in stock when the line took them.
 
-	// Of a line that a change lets grow. The quantity comes on top.
-	has       allocator.Quantity // what the reservation holds already
-	uncounted allocator.Quantity // the part of it that does not count for the buyer yet
+	// These fields are set for a line that a change or an exchange increases. Quantity is the increase.
+	has       allocator.Quantity // The units that the line already has.
+	uncounted allocator.Quantity // The part of oldQuantity that the per-buyer counter does not include yet.
 }
 
-// reserve holds units of all lines, or refuses. Of a Wait holds is the TTL, which begins when units come, and else 0.
+// reserve reserves the units of all lines atomically, or rejects the command. A non-zero offerTTL makes the command
+// join a waitlist instead, and is the TTL that starts when units are offered.
 func (s *State) reserve(v *allocator.Reserve, holds allocator.Millis) error {
 	h, place, seen := s.records.Find(&v.Key)
 	if seen {
@@ -48,7 +50,9 @@ func (s *State) reserve(v *allocator.Reserve, holds allocator.Millis) error {
 	lines := s.plan[:len(v.Lines)]
 	for i := range lines {
 		p := &lines[i]
-		p.Line, p.purchase, p.inStock = v.Lines[i], 0, v.InStock>>i&1 != 0
+		p.Line = v.Lines[i]
+		p.purchase = 0
+		p.inStock = v.InStock>>i&1 != 0
 		p.bucket, p.known = s.stock.findAgain(p.SKU)
 	}
 	code, worst := s.judgeAll(v, lines)
@@ -63,17 +67,20 @@ func (s *State) reserve(v *allocator.Reserve, holds allocator.Millis) error {
 	return s.hold(v, &place, lines)
 }
 
-// answerReserved sets the answer for a new reservation.
+// setNewReservationResult sets the result to a new reservation with the lines and texts of the command.
 func (s *State) answerReserved(v *allocator.Reserve, seq uint64, created, ttl allocator.Millis) {
 	r := &s.answer.Reservation
 	r.ID = allocator.ReservationID{Shard: s.cfg.Shard, Seq: seq}
 	r.Status = allocator.StatusReserved
-	r.Lines, r.BuyerID, r.Reference = v.Lines, v.BuyerID, v.Reference
-	r.Created, r.Expires = created, created+ttl
+	r.Lines = v.Lines
+	r.BuyerID = v.BuyerID
+	r.Reference = v.Reference
+	r.Created = created
+	r.Expires = created + ttl
 }
 
-// judgeAll returns the refusal with the highest precedence over all lines, and
-// the first line that has it.
+// validateLines returns the rejection with the highest precedence among all lines, and the index of the first line
+// that has it. It returns allocator.CodeOK if all lines are valid.
 func (s *data) judgeAll(t *allocator.Reserve, lines []planned) (lowest allocator.Code, worst int) {
 	for i := range lines {
 		s.stock.countBeside(&lines[i], lines)
@@ -85,8 +92,9 @@ func (s *data) judgeAll(t *allocator.Reserve, lines []planned) (lowest allocator
 	return lowest, worst
 }
 
-// judge returns the refusal of one line. The cases are in the order of the
-// codes, but with Choice a lack of units comes before the limits.
+// validateLine returns the rejection for one line, or allocator.CodeOK. The cases follow the precedence of the
+// codes, with one exception. If the request has alternative SKUs, insufficient stock takes precedence over the
+// limits.
 func (s *data) judge(t *allocator.Reserve, p *planned) allocator.Code {
 	if !p.known {
 		return s.unknown(p.SKU)
@@ -120,8 +128,8 @@ func (s *data) judge(t *allocator.Reserve, p *planned) allocator.Code {
 	return allocator.CodeInsufficientStock
 }
 
-// unknown is the refusal for a SKU without a bucket here. Only the anchor knows
-// that a SKU does not exist.
+// codeForUnknownSKU returns the rejection for a SKU that has no bucket in this shard. Only the anchor knows that a
+// SKU does not exist.
 func (s *data) unknown(sku allocator.SKU) allocator.Code {
 	if allocator.Anchor(sku, s.cfg.InUse) == s.cfg.Shard {
 		return allocator.CodeSKUNotFound
@@ -129,9 +137,9 @@ func (s *data) unknown(sku allocator.SKU) allocator.Code {
 	return allocator.CodeSKUUnknown
 }
 
-// beyondBuyerLimit reports whether a line exceeds what its buyer may still take, which
-// is nothing here when another shard counts that.
-// It stores the buyer's counter in p.
+// exceedsBuyerLimit reports whether a line would exceed its buyer's limit. That is always the case if a split has
+// moved the buyer's counters to another shard. As a side effect, it stores the reference of the buyer's counter in
+// line.
 func (s *data) beyondBuyerLimit(p *planned, buyer *allocator.Buyer, b *bucket) bool {
 	if b.policy.MaxPerBuyer == 0 || *buyer == (allocator.Buyer{}) {
 		return false
@@ -140,11 +148,13 @@ func (s *data) beyondBuyerLimit(p *planned, buyer *allocator.Buyer, b *bucket) b
 	return s.againstLimit(p, buyer)+p.uncounted+p.Quantity > b.policy.MaxPerBuyer || s.moved(&allocator.Key{}, buyer)
 }
 
-// againstLimit is what counts against the limit of a line, beside what that takes. Its counter must be known.
+// unitsAlreadyCountedForLimit returns the units that count against a line's per-buyer limit, excluding the units
+// that the line itself takes. line.counterRef must be set.
 func (s *data) againstLimit(p *planned, buyer *allocator.Buyer) allocator.Quantity {
 	return s.purchases.units(p.purchase) + s.boughtBeside(buyer, p.bucket) + p.beside
 }
 
+// rejectReserve sets the result to the rejection of a line, with the limit and quantities that explain it.
 func (s *State) refuseReserve(code allocator.Code, t *allocator.Reserve, p *planned) {
 	s.refuseSKU(code, p.SKU)
 	if !p.known {
@@ -169,8 +179,7 @@ func (s *State) refuseReserve(code allocator.Code, t *allocator.Reserve, p *plan
 	}
 }
 
-// addShortages lists every line that lacks units, if a transfer could remove the
-// refusal.
+// addShortages adds every line that lacks units to the result, if a transfer could resolve the rejection.
 func (s *State) addShortages(code allocator.Code, lines []planned) {
 	if code != allocator.CodeSKUUnknown && code != allocator.CodeInsufficientStock {
 		return
@@ -180,7 +189,7 @@ func (s *State) addShortages(code allocator.Code, lines []planned) {
 	}
 }
 
-// addShortage lists a line if not all its units are here.
+// addShortage adds a line to the result's shortages if this shard has too few available units for it.
 func (s *State) addShortage(p *planned) {
 	available := allocator.Quantity(0)
 	if p.known {
@@ -191,10 +200,17 @@ func (s *State) addShortage(p *planned) {
 		available = b.accounts[accountAvailable]
 	}
 	if p.Quantity > available {
-		s.answer.Shortages = append(s.answer.Shortages, allocator.Shortage{SKU: p.SKU, Requested: p.Quantity, Available: available, Known: p.known})
+		s.answer.Shortages = append(s.answer.Shortages, allocator.Shortage{
+			SKU:       p.SKU,
+			Requested: p.Quantity,
+			Available: available,
+			Known:     p.known,
+		})
 	}
 }
 
+// createReservation stores a validated reservation and reserves its units. probe is the position in the key index
+// at which the lookup of the command's key ended.
 func (s *State) hold(v *allocator.Reserve, place *container.Probe, lines []planned) error {
 	if err := s.roomForRecord(); err != nil {
 		return err
@@ -222,12 +238,15 @@ func (s *State) hold(v *allocator.Reserve, place *container.Probe, lines []plann
 	return nil
 }
 
-// newReservation adds the record of a reservation, without its lines.
+// addReservationRecord adds the record of a new reservation. The caller must add the lines.
 func (s *State) newReservation(
 	v *allocator.Reserve, place *container.Probe, ttl allocator.Millis, lines int,
 ) (records.Handle, *records.Page, *records.Record) {
 	h, page, r := s.records.Add(place, &v.Key, v.Body, s.clock.now)
-	r.Kind, r.Status, r.TTL, r.Lines = allocator.KindReserve, allocator.StatusReserved, uint32(ttl), uint8(lines)
+	r.Kind = allocator.KindReserve
+	r.Status = allocator.StatusReserved
+	r.TTL = uint32(ttl)
+	r.Lines = uint8(lines)
 	if v.Choice {
 		r.Flags |= records.FlagChosen
 	}
@@ -235,7 +254,7 @@ func (s *State) newReservation(
 	return h, page, r
 }
 
-// roomForRecord fails when no more records can be made.
+// checkRecordCapacity returns ErrSequenceExhausted if no more records can be created.
 func (s *data) roomForRecord() error {
 	if s.records.Full() {
 		return ErrFull
@@ -243,8 +262,8 @@ func (s *data) roomForRecord() error {
 	return nil
 }
 
-// holdTime is the reservation's lifetime: as requested, or else the shortest
-// default, but at most the SKUs' limits.
+// reservationTTL returns the TTL that the command requests. If there is none, it returns the shortest default TTL
+// of the SKUs, capped at their limits.
 func (s *data) holdTime(v *allocator.Reserve, lines []planned) allocator.Millis {
 	if v.TTL != 0 {
 		return v.TTL
@@ -257,14 +276,16 @@ func (s *data) holdTime(v *allocator.Reserve, lines []planned) allocator.Millis 
 	return ttl
 }
 
-// take moves a line's available units to another account.
+// takeAvailableUnits moves a line's units from the available account to another account, and returns the line as a
+// record stores it.
 func (s *State) take(p *planned, buyer *allocator.Buyer, to account) records.Held {
 	p.backordered = s.handOut(p.bucket, p.Quantity)
 	s.stock.move(p.bucket, accountAvailable, to, p.Quantity)
 	return s.heldBy(p, buyer)
 }
 
-// heldBy is a line as its record has it. It counts for the buyer if the SKU has a limit now.
+// buildAndCountRecordLine returns a line as a record stores it. If the SKU has a per-buyer limit, it also adds the
+// line's units to the buyer's counter.
 func (s *State) heldBy(p *planned, buyer *allocator.Buyer) records.Held {
 	l := records.Held{Bucket: p.bucket, Units: uint32(p.Quantity)}
 	if s.stock.at(p.bucket).policy.MaxPerBuyer != 0 && *buyer != (allocator.Buyer{}) {
@@ -280,10 +301,10 @@ func defaultTTL(p *allocator.Policy) allocator.Millis {
 	return p.DefaultTTL
 }
 
-// maxTTL is the longest time for which units can be taken.
+// maxTTL returns the longest TTL with which units of a SKU can be reserved.
 func maxTTL(p *allocator.Policy) allocator.Millis {
 	return min(maxExtension(p), cmp.Or(p.MaxHold, allocator.MaxTTL))
 }
 
-// maxExtension is the longest time that can be asked for units that are held; see holdLonger.
+// maxExtensionTTL returns the longest TTL that an extension can request. See extendExpiry.
 func maxExtension(p *allocator.Policy) allocator.Millis { return cmp.Or(p.MaxTTL, allocator.MaxTTL) }

@@ -5,7 +5,8 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// repeatReserve replays the result of a Reserve or Wait whose key is known.
+// replayReserve replays the result of a command that created a reservation or a waitlist entry with the same key.
+// It rejects the command if the request differs.
 func (s *State) repeatReserve(v *allocator.Reserve, h records.Handle, waits bool) {
 	if s.records.Page(h.Slot) == nil {
 		s.repeatSold(v, h, waits)
@@ -35,8 +36,9 @@ func (s *State) repeatReserve(v *allocator.Reserve, h records.Handle, waits bool
 	s.showStatusNow(r.Status)
 }
 
-// neverOffered reports whether a waitlist entry is still waiting, or has ended without an offer. FlagRefused alone does
-// not show that, because a rejected late confirmation sets it too. An offer also replaces the expiry.
+// neverOffered reports whether a waitlist entry is still waiting, or has ended without an offer.
+// records.FlagRefused alone does not show that, because a rejected late confirmation sets it too. An offer also
+// replaces the expiry.
 func neverOffered(p *records.Page, at int) bool {
 	r := &p.Records[at]
 	endedWaiting := r.Flags&records.FlagRefused != 0 && p.Expires(at) == p.Created(r)+MaxWait
@@ -52,7 +54,7 @@ func (s *data) mayDifferFromRequest(r *records.Record) bool {
 	return r.Status == allocator.StatusConfirmed && s.usesRules6()
 }
 
-// repeatSold is repeatReserve for a sale that has only a receipt.
+// replayReserveFromReceipt is like replayReserve for a sale that has only a receipt.
 func (s *State) repeatSold(v *allocator.Reserve, h records.Handle, waits bool) {
 	id := allocator.ReservationID{Shard: s.cfg.Shard, Seq: s.records.SeqLeft(h)}
 	page, at, ok := s.records.Receipts.Find(id.Seq)
@@ -64,7 +66,9 @@ func (s *State) repeatSold(v *allocator.Reserve, h records.Handle, waits bool) {
 	s.showSale(t)
 	s.answer.Replayed = true
 	replay := &s.answer.Reservation
-	replay.Status, replay.Ended, replay.Reference = allocator.StatusReserved, 0, v.Reference
+	replay.Status = allocator.StatusReserved
+	replay.Ended = 0
+	replay.Reference = v.Reference
 	if t.buyer == v.Buyer { // Otherwise the buyer was changed, and a receipt does not store the new buyer's ID.
 		replay.BuyerID = v.BuyerID
 	}

@@ -2,7 +2,8 @@ package ledger
 
 import "stockade/allocator"
 
-// giveBack returns units of a sold reservation. They are for sale again, unless they are written off.
+// applyReturn returns units of a sale, and reports whether the outcome is final. The units become available again,
+// unless they are written off.
 func (s *State) giveBack(v *allocator.Return) (final bool) {
 	if v.From != allocator.FromEither || v.WriteOff {
 		s.startReceipts()
@@ -16,7 +17,8 @@ func (s *State) giveBack(v *allocator.Return) (final bool) {
 	}
 	if !s.chooseBack(t, v) {
 		s.showSale(t)
-		return v.From == allocator.FromShipped // else a delayed duplicate would return them once they are shipped
+		// This rejection is final, or a delayed duplicate would return the units once they have shipped.
+		return v.From == allocator.FromShipped
 	}
 	s.takeBack(t, v.WriteOff, s.notBefore(t.sold, v.At))
 	s.showSale(t)
@@ -28,12 +30,14 @@ func (s *State) giveBack(v *allocator.Return) (final bool) {
 	return true
 }
 
-// chooseBack splits what a return names into units that were shipped and others. It refuses more than there
-// is, and if both are possible and the return does not say which.
+// selectReturnedUnits selects the shipped and the unshipped units that a return takes from each line. It sets a
+// rejection and returns false if the return names more units than a line has. It does the same if a line has both
+// kinds of units and the return does not say which kind it means.
 func (s *State) chooseBack(t *sale, v *allocator.Return) bool {
 	has := s.lines[:t.n]
 	for i, l := range t.all() {
-		has[i] = allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: returnable(v.From, allocator.Quantity(*l.units), l.away)}
+		quantity := returnable(v.From, allocator.Quantity(*l.units), l.away)
+		has[i] = allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: quantity}
 	}
 	back, ok := s.choose(has, v.Lines)
 	if !ok {
@@ -57,7 +61,7 @@ func (s *State) chooseBack(t *sale, v *allocator.Return) bool {
 	return true
 }
 
-// returnable is how many units a return may take, of those that are sold, of which some are away.
+// returnableUnits returns how many of a line's sold units a return can take, given how many of them were shipped.
 func returnable(f allocator.ReturnFrom, units, away allocator.Quantity) allocator.Quantity {
 	switch f {
 	case allocator.FromShipped:
@@ -68,7 +72,7 @@ func returnable(f allocator.ReturnFrom, units, away allocator.Quantity) allocato
 	return units
 }
 
-// takeBack carries out what chooseBack has chosen.
+// returnSelectedUnits applies the return of the units that selectReturnedUnits has selected.
 func (s *State) takeBack(t *sale, writeOff bool, at allocator.Millis) {
 	for i := range t.all() {
 		l := &t.lines[i]
@@ -79,7 +83,8 @@ func (s *State) takeBack(t *sale, writeOff bool, at allocator.Millis) {
 		released := s.notArrived(t, i, writeOff)
 		s.lessInHouse(t, i, l.take-released, writeOff)
 		s.lessInHouse(t, i, released, false)
-		if *l.units -= uint32(q); s.facts == 0 {
+		*l.units -= uint32(q)
+		if s.facts == 0 {
 			s.handBack(l.bucket, s.giveUp(t.moves, t.place, i, q, allocator.Quantity(*l.units)))
 		}
 		s.uncount(t, l, q)
@@ -105,7 +110,7 @@ func (s *data) notArrived(t *sale, line int, writeOff bool) allocator.Quantity {
 	return max(0, l.take-arrived)
 }
 
-// taken lists what the command at hand has returned or shipped of a sale.
+// selectedLines lists the units of a sale that the current command has returned or shipped.
 func (s *data) taken(t *sale) (lines []allocator.Line) {
 	for _, l := range t.all() {
 		if q := l.take + l.takeAway; q > 0 {
@@ -115,7 +120,7 @@ func (s *data) taken(t *sale) (lines []allocator.Line) {
 	return lines
 }
 
-// uncount takes returned units off what counts against the buyer's limit.
+// subtractReturnFromBuyerCounter removes returned units from the per-buyer counter.
 func (s *State) uncount(t *sale, l *saleLine, q allocator.Quantity) {
 	switch {
 	case l.purchase == nil:

@@ -4,14 +4,14 @@ import "stockade/allocator"
 
 // The rules of format 6 differ from those of format 5 as follows:
 //
-//   - Counts and stock movements are compared in milliseconds, and a movement may precede its sale (journal.go). Pending
-//     movements go to the anchor in batches (ship.go).
+//   - Counts and stock movements are compared in milliseconds, and a movement may precede its sale (movements.go).
+//     Pending movements go to the anchor in batches (ship.go).
 //   - Units whose status depends on the whole SKU go through the anchor (anchor_stock.go).
 //   - Internal changes of a policy do not affect its public version (sku.go).
 //   - A replay shows the current lines of a confirmed reservation (reserve_replay.go).
 //   - TTL limits shorten a changed reservation (change.go) and an immediate offer (waitlist.go).
 //   - A write-off releases the units that have not arrived (returns.go).
-//   - A page of records is closed after one retention period (records/table.go).
+//   - A page of records is closed after one retention period (package records).
 //   - The ledger stores bulk jobs, and the data that guards their undo (bulkjobs.go, undo.go).
 
 // Rules returns the version of the rules by which the shard applies commands.

@@ -6,19 +6,21 @@ import (
 	"stockade/allocator"
 )
 
-// SalesTurn is the newest that the shard knows.
+// SalesGeneration returns the highest generation of the cluster-wide stop of sales that the shard has applied. Each
+// stop and each resume starts a new generation.
 func (s *data) SalesTurn() allocator.SalesTurn { return s.turnOfSales }
 
-// paused reports whether the sale of a SKU is paused, alone or with all.
+// isPaused reports whether a SKU is paused, either by its own policy or because all sales are stopped.
 func (s *data) paused(b *bucket) bool { return b.policy.Paused || s.turnOfSales.Stopped() }
 
-// setSales stops or resumes. What has come meanwhile goes to those who wait first.
+// setSalesGeneration stops or resumes all sales, unless the shard has already applied the same or a later
+// generation. After a resume, the units that arrived in the meantime go to the waitlists first.
 func (s *State) setSales(turn allocator.SalesTurn) {
 	if turn <= s.turnOfSales {
 		return
 	}
 	s.turnOfSales = turn
-	for _, l := range slices.Clone(s.waits.lists) { // serving one may remove it
+	for _, l := range slices.Clone(s.waits.lists) { // Serving a waitlist can remove it.
 		s.settle(l.bucket)
 	}
 }

@@ -5,11 +5,12 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// What is shipped leaves the books of the shard that sold it. The SKU's anchor, which answers for what is in
-// the house, hears of it by message: each says by how much the total has changed. At most one batch of
-// messages per SKU is in the outbox, so that an unreachable anchor does not fill it.
+// Shipped units leave the accounts of the shard that sold them. The SKU's anchor tracks the on-hand stock, so other
+// shards send it a message with each change of their shipped total. An outbox contains at most one batch of these
+// messages per SKU, so that it does not fill up while the anchor is unreachable.
 
-// ship has sold units of a reservation leave the house: what it names, or all that are left.
+// ship marks the named units of a sale as shipped, or all remaining units if the command names none. It reports
+// whether the outcome is final.
 func (s *State) ship(v *allocator.Ship) (final bool) {
 	s.startReceipts()
 	if s.droppedRecord(v.ID) && s.records.Receipts.Dropped(v.ID.Seq) {
@@ -43,25 +44,30 @@ func (s *State) ship(v *allocator.Ship) (final bool) {
 	return true
 }
 
-// chooseShipped notes what a command ships of each line. Of a line that has left with everything, a parcel tells nothing new.
+// selectShippedUnits selects the units that a shipment takes from each line. It selects none from a line that
+// already counts as shipped because of the shipment cutoff. If the request is invalid, it sets a rejection and
+// returns false.
 func (s *State) chooseShipped(t *sale, asked []allocator.Line) bool {
-	if i := t.lacks(); i >= 0 && len(asked) == 0 && s.facts != 0 { // else a repetition would ship what has come since
+	// A shipment of an unfilled pre-order must name its lines. Otherwise, a retry would ship units that arrived since.
+	if i := t.lacks(); i >= 0 && len(asked) == 0 && s.facts != 0 {
 		s.answer.Code = allocator.CodeReservationBackordered
 		s.explain(s.stock.at(t.lines[i].bucket).sku(), t.lacking(i), 0)
 		return false
 	}
 	has := s.lines[:t.n]
-	known := func(i int) bool {
+	coveredByCutoff := func(i int) bool {
 		return s.facts != 0 && s.stock.leftWithAll(t.lines[i].bucket, t.sold, t.moves.Of(t.place, i))
 	}
 	for i, l := range t.all() {
-		if has[i] = (allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: allocator.Quantity(*l.units)}); !known(i) {
+		has[i] = allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: allocator.Quantity(*l.units)}
+		if !coveredByCutoff(i) {
 			has[i].Quantity -= l.away
 		}
 	}
 	chosen, ok := s.choose(has, asked)
 	for i := range chosen {
-		if t.lines[i].take = chosen[i].Quantity; known(i) {
+		t.lines[i].take = chosen[i].Quantity
+		if coveredByCutoff(i) {
 			t.lines[i].take = 0
 		}
 	}
@@ -84,8 +90,9 @@ func (s *State) shipLine(t *sale, i int) {
 	}
 }
 
-// reportGone tells how much of a SKU has left the house, and when; 0: now. At its anchor that is an event, and else a message
-// to that.
+// reportShippedUnits reports how a bucket's shipped total has changed since the last report. The anchor records a
+// stock movement, and any other shard sends a message to the anchor. at is the time of the change, and zero means
+// now.
 func (s *State) reportGone(no uint32, at allocator.Millis) {
 	b := s.stock.at(no)
 	change := b.gone - b.told
@@ -135,9 +142,9 @@ func (s *State) noteGone(no uint32, change allocator.Quantity, at allocator.Mill
 	}
 }
 
-// awaitsAcknowledgment reports whether the outbox has a message of the bucket's last batch of movements. Every
-// acknowledged message clears the bucket's telling flag. A batch is contiguous, so its remainder is then at the head
-// of the outbox.
+// shipmentBatchUnacknowledged reports whether the outbox has a message of the bucket's last batch of movements.
+// Every acknowledged message clears the bucket's shipmentReportInFlight flag. A batch is contiguous, so its
+// remainder is then at the head of the outbox.
 func (s *data) awaitsAcknowledgment(no uint32) bool {
 	b := s.stock.at(no)
 	box := s.toAnchor(b)
@@ -154,9 +161,11 @@ func (s *State) tellGone(no uint32, l outboxEntry) {
 	s.toAnchor(b).push(l)
 }
 
-// hearGone takes a message of reportGone at the anchor.
+// onShipmentMessage records at the anchor that another shard has shipped units. A negative change means that
+// shipped units were returned.
 func (s *State) hearGone(no uint32, change allocator.Quantity, at allocator.Millis) {
-	if s.startReceipts(); at != 0 {
+	s.startReceipts()
+	if at != 0 {
 		s.beginFacts()
 	}
 	b := s.stock.edit(no)
@@ -167,22 +176,24 @@ func (s *State) hearGone(no uint32, change allocator.Quantity, at allocator.Mill
 	s.goods(allocator.EventSKUShipped, no, -change, at, "")
 }
 
-// shipSold has all units of a SKU leave the house that this shard sold before a time. That is noted once for
-// all: there may be millions of them.
+// shipUnitsSoldBefore marks all units of a SKU as shipped that this shard sold before a cutoff time. It stores the
+// cutoff once in the bucket, because there may be millions of such sales.
 func (s *State) shipSold(v *allocator.ShipSold) {
 	no, known := s.stock.find(v.SKU)
 	if !known {
-		return // nothing was ever sold here
+		return // This shard has never sold the SKU.
 	}
 	s.startReceipts()
-	before := min(v.Before, s.clock.now) // what is sold from now on has not left
+	before := min(v.Before, s.clock.now) // The cutoff must not cover future sales.
 	q := s.takeUnshipped(no, before)
 	b := s.stock.edit(no)
 	if before > s.records.Receipts.Settled {
 		q += b.forgotten
-		b.forgottenAway, b.forgotten = b.forgottenAway+b.forgotten, 0
+		b.forgottenAway += b.forgotten
+		b.forgotten = 0
 	}
-	b.shipping, b.shippedBefore = true, max(b.shippedBefore, before)
+	b.shipping = true
+	b.shippedBefore = max(b.shippedBefore, before)
 	s.stock.leave(no, accountCommitted, q)
 	s.reportGone(no, s.notBefore(before, v.At))
 }
@@ -207,8 +218,8 @@ func (s *State) takeUnshipped(no uint32, before allocator.Millis) allocator.Quan
 	return units
 }
 
-// away is how much of a sold line is not in the house: what was told of its reservation or, if everything that
-// was sold until then has left, all of it.
+// netShippedUnits returns the units of a sold line that were shipped and not returned. That is all units if the
+// shipment cutoff covers the line, and otherwise the units that were reported for its reservation.
 func (s *stock) away(bucket, units uint32, sold allocator.Millis, m records.Move) allocator.Quantity {
 	if s.leftWithAll(bucket, sold, m) {
 		return allocator.Quantity(units)
@@ -216,12 +227,13 @@ func (s *stock) away(bucket, units uint32, sold allocator.Millis, m records.Move
 	return allocator.Quantity(m.Shipped) - allocator.Quantity(m.Back)
 }
 
-// leftWithAll reports whether a line has left with everything that was sold until some time.
+// shippedByCutoff reports whether a line counts as shipped because it was sold before the bucket's shipment cutoff.
 func (s *stock) leftWithAll(bucket uint32, sold allocator.Millis, m records.Move) bool {
 	return m.All || max(sold, m.Ready) < s.at(bucket).shippedBefore
 }
 
-// shipped is how much of a sold line was shipped in all.
+// grossShippedUnits returns the units of a sold line that were ever shipped, including those that were returned
+// afterwards.
 func (s *stock) shipped(bucket, units uint32, sold allocator.Millis, m records.Move) uint32 {
 	return uint32(s.away(bucket, units, sold, m)) + m.Back
 }

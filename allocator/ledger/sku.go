@@ -2,8 +2,8 @@ package ledger
 
 import "stockade/allocator"
 
-// anchored finds the bucket of a SKU that this shard anchors. If there is none,
-// it sets the answer and ok is false.
+// findAnchoredOrReject returns the bucket of a SKU that this shard anchors. If there is none, it sets a rejection
+// and returns false.
 func (s *State) anchored(sku allocator.SKU) (no uint32, ok bool) {
 	if no, ok = s.stock.find(sku); ok && s.stock.at(no).anchor {
 		return no, true
@@ -12,7 +12,7 @@ func (s *State) anchored(sku allocator.SKU) (no uint32, ok bool) {
 	return 0, false
 }
 
-// stocked is anchored for a SKU that has stock of its own.
+// findStockedSKUOrReject is like findAnchoredOrReject, but also rejects a bundle, which has no stock of its own.
 func (s *State) stocked(sku allocator.SKU) (no uint32, ok bool) {
 	if no, ok = s.anchored(sku); ok && s.stock.at(no).policy.Composed {
 		s.refuseSKU(allocator.CodeSKUComposed, sku)
@@ -26,15 +26,16 @@ func (s *State) refuseSKU(code allocator.Code, sku allocator.SKU) {
 	s.explain(sku, 0, 0)
 }
 
-// belowReserved refuses for a lack of units that a transfer could bring.
+// rejectBelowReserved rejects a command that needs more available units than the bucket has. It lists the shortage,
+// because a transfer could bring the units.
 func (s *State) belowReserved(short allocator.Shortage) {
 	s.answer.Code = allocator.CodeBelowReserved
 	s.explain(short.SKU, short.Requested, short.Available)
 	s.answer.Shortages = append(s.answer.Shortages, short)
 }
 
-// putSKU creates a SKU or replaces its policy. A shard that is not the anchor
-// answers "not found": otherwise the SKU would have two owners.
+// putSKU creates a SKU or replaces its policy. A shard that is not the anchor rejects the command as "not found",
+// because the SKU would otherwise have two owners.
 func (s *State) putSKU(v *allocator.PutSKU) {
 	no, exists := s.stock.find(v.SKU)
 	switch {
@@ -44,7 +45,8 @@ func (s *State) putSKU(v *allocator.PutSKU) {
 		s.refuseSKU(allocator.CodePreconditionFailed, v.SKU)
 	case exists && v.HasOnHand:
 		s.refuseSKU(allocator.CodeSKUExists, v.SKU)
-	case exists && s.stock.at(no).policy.Composed != v.Policy.Composed: // what there is of it would be lost
+	// Turning a SKU into a bundle or back would lose its stock or its components.
+	case exists && s.stock.at(no).policy.Composed != v.Policy.Composed:
 		s.refuseSKU(allocator.CodeSKUComposed, v.SKU)
 	case exists:
 		s.replacePolicy(no, v)
@@ -53,8 +55,8 @@ func (s *State) putSKU(v *allocator.PutSKU) {
 	}
 }
 
-// createSKU opens the bucket with a deposit, from which the safety stock is
-// taken first.
+// createSKU creates the bucket of a new SKU and deposits the initial stock. The safety stock is taken from that
+// deposit first.
 func (s *State) createSKU(v *allocator.PutSKU) {
 	safety := v.Policy.SafetyStock
 	if safety > v.OnHand {
@@ -67,10 +69,14 @@ func (s *State) createSKU(v *allocator.PutSKU) {
 	}
 	no := s.stock.open(v.SKU, true, s.clock.now)
 	policy := v.Policy
-	policy.Paused, policy.Short, policy.Deleted = v.Paused, false, false
+	policy.Paused = v.Paused
+	policy.Short = false
+	policy.Deleted = false
 	policy.Version, policy.Born = s.stock.deleted.next(s.clock.now)
-	policy.InternalChanges = s.stock.deleted.version - s.stock.deleted.public // The public version continues without them.
-	if s.stock.setPolicy(no, policy); policy.Born != 0 {                      // others may still have one of that name
+	// The public version continues from the highest public version of the deleted SKUs.
+	policy.InternalChanges = s.stock.deleted.version - s.stock.deleted.public
+	s.stock.setPolicy(no, policy)
+	if policy.Born != 0 { // Other shards may still have an earlier incarnation of the SKU.
 		s.announce(no, policy)
 	}
 	s.stock.deposit(no, v.OnHand)
@@ -87,8 +93,8 @@ func (s *State) createSKU(v *allocator.PutSKU) {
 	s.tellSKU(allocator.EventSKUCreated, no, v.OnHand, "")
 }
 
-// replacePolicy makes a new version of the policy. It keeps Paused, so that a
-// change of the policy does not resume the sale by accident.
+// replacePolicy creates a new version of a SKU's policy. It keeps the paused state, so that a policy change does
+// not resume the sale by accident.
 func (s *State) replacePolicy(no uint32, v *allocator.PutSKU) {
 	b := s.stock.at(no)
 	more := v.Policy.SafetyStock - b.accounts[accountSafety]
@@ -100,8 +106,11 @@ func (s *State) replacePolicy(no uint32, v *allocator.PutSKU) {
 		return
 	}
 	policy := v.Policy
-	policy.Version, policy.Paused, policy.Short = b.policy.Version+1, b.policy.Paused, b.policy.Short
-	policy.Deleted, policy.Born = false, b.policy.Born
+	policy.Version = b.policy.Version + 1
+	policy.Paused = b.policy.Paused
+	policy.Short = b.policy.Short
+	policy.Deleted = false
+	policy.Born = b.policy.Born
 	policy.InternalChanges = b.policy.InternalChanges
 	s.stock.move(no, accountAvailable, accountSafety, more)
 	s.stock.describe(no, v.Metadata)
@@ -110,7 +119,7 @@ func (s *State) replacePolicy(no uint32, v *allocator.PutSKU) {
 	if policy.LowAt > 0 || policy.BackorderLimit > 0 || b.short > 0 {
 		s.startReceipts()
 	}
-	s.settle(no) // it may change the version once more
+	s.settle(no) // This can change the version again.
 	s.showVersion(no)
 }
 
@@ -132,7 +141,8 @@ func (s *State) setPaused(v *allocator.SetPaused) {
 		s.refuseSKU(allocator.CodeOutboxFull, v.SKU)
 		return
 	}
-	policy.Version, policy.Paused = policy.Version+1, v.Paused
+	policy.Version++
+	policy.Paused = v.Paused
 	if s.usesRules6() {
 		s.stock.edit(no).lastPause = allocator.PauseChange{Version: policy.PublicVersion(), Job: v.Job}
 	}
@@ -140,7 +150,8 @@ func (s *State) setPaused(v *allocator.SetPaused) {
 	s.tellSKU(allocator.EventSKUChanged, no, 0, "")
 }
 
-// outboxesFull reports whether a policy could not be sent to some shard.
+// anyOutboxFull reports whether the outbox to any active shard is full, so that a policy cannot be sent to all of
+// them.
 func (s *data) outboxesFull() bool {
 	for i := range s.outboxes[:s.homes] {
 		if s.outboxes[i].full() {
@@ -150,8 +161,7 @@ func (s *data) outboxesFull() bool {
 	return false
 }
 
-// publish stores a new policy version and sends it to every other shard in use,
-// also to those without a bucket: one may be in transit to them.
+// publishPolicyAndSetResult calls publishPolicy and adds the new version to the result.
 func (s *State) publish(no uint32, policy allocator.Policy) {
 	s.announce(no, policy)
 	s.showVersion(no)
@@ -163,8 +173,8 @@ func (s *State) showVersion(no uint32) {
 	s.answer.Version, s.answer.InternalChanges = policy.Version, policy.InternalChanges
 }
 
-// setShort changes Policy.Short and replicates the change. From format 6 on, clients cannot see the change: it does
-// not affect the public version or the update time, and it emits no event.
+// setPolicyShortFlag changes allocator.Policy.Short and replicates the change. From format 6 on, clients cannot see
+// the change: it does not affect the public version or the update time, and it emits no event.
 func (s *State) setShort(no uint32, short bool) {
 	policy := s.stock.at(no).policy
 	policy.Version++
@@ -179,7 +189,8 @@ func (s *State) setShort(no uint32, short bool) {
 	s.sendPolicy(no)
 }
 
-// announce is publish without an answer.
+// publishPolicy stores a new policy version and sends it to every other active shard. Shards without a bucket get
+// it too, because a transfer that creates the bucket may be on its way.
 func (s *State) announce(no uint32, policy allocator.Policy) {
 	before := s.stock.at(no).policy.MaxPerBuyer
 	s.stock.setPolicy(no, policy).updated = s.clock.now
@@ -218,12 +229,14 @@ func (s *State) beyondOnHand(no uint32, q allocator.Quantity) bool {
 	return true
 }
 
-// lacks refuses when fewer than q of the units for sale are there: what may be sold ahead can't be taken out.
+// rejectIfNotEnoughInStock rejects the command if fewer than q available units are in stock, and reports whether it
+// did. Units that are available only because of the backorder limit cannot be removed.
 func (s *State) lacks(no uint32, q allocator.Quantity) bool {
 	if q <= 0 {
 		return false
 	}
-	s.letGo(no) // what has gathered for a waiting list is nobody's yet
+	// Units that are set aside for the waitlist belong to no reservation yet.
+	s.letGo(no)
 	b := s.stock.at(no)
 	available := b.accounts[accountAvailable]
 	if q <= available-b.short {
@@ -239,7 +252,8 @@ func (s *State) adjust(v *allocator.Adjust) {
 	if !ok || s.rejectsUndo(no, v) {
 		return
 	}
-	if !s.counted(no, v.At) && (s.beyondOnHand(no, v.Delta) || s.lacks(no, -v.Delta)) { // else what is on hand stays as it is
+	// An adjustment that the last count already included does not change the on-hand stock, so it needs no checks.
+	if !s.counted(no, v.At) && (s.beyondOnHand(no, v.Delta) || s.lacks(no, -v.Delta)) {
 		return
 	}
 	s.stock.adjust(no, v.Delta)

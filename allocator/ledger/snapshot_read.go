@@ -10,10 +10,9 @@ import (
 // ErrSnapshot is wrapped with a reason when a snapshot is damaged, incomplete, or of another version.
 var ErrSnapshot = container.ErrSnapshot
 
-// Restore reads a state from a snapshot, which must be everything in r. It
-// allocates only as data arrives, validates every reference, and checks all
-// invariants at the end. It fails with ErrSnapshot, ErrInvariant or the error of
-// r.
+// Restore reads a state from a snapshot, which must be the entire contents of r. It allocates memory only as data
+// arrives, validates every reference, and checks all invariants at the end. On failure, it returns ErrSnapshot,
+// ErrInvariant or the error from r.
 func Restore(r io.Reader) (*State, error) {
 	in := reader{container.NewReader(r)}
 	s := in.scalars()
@@ -28,7 +27,8 @@ func Restore(r io.Reader) (*State, error) {
 		parts = append(parts, in.bulkJobs)
 	}
 	for _, part := range parts {
-		if part(s); in.Err != nil {
+		part(s)
+		if in.Err != nil {
 			return nil, in.Err
 		}
 	}
@@ -44,7 +44,7 @@ func Restore(r io.Reader) (*State, error) {
 	return s, nil
 }
 
-// reader reads the parts of a state from a snapshot.
+// snapshotReader reads the sections of a snapshot. It keeps the first error in Err.
 type reader struct{ *container.Reader }
 
 func (r reader) quantity() allocator.Quantity { return allocator.Quantity(r.U64()) }
@@ -53,7 +53,8 @@ func (r reader) moment(what string) allocator.Millis {
 	return allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), what))
 }
 
-// scalars reads the header, and all fields of fixed size.
+// readScalars reads the header and all fixed-size fields, and returns a new state with those values. It returns nil
+// if the header is invalid.
 func (r reader) scalars() *State {
 	r.Check(r.U64() == snapshotMagic, "not a snapshot")
 	r.Version = r.U64()
@@ -80,14 +81,18 @@ func (r reader) scalars() *State {
 	s.clock.now = r.moment("log time")
 	s.clock.expired = int(r.UpTo(MaxExpiryPerStamp, "expiries"))
 	s.clock.released = int(r.UpTo(releasesPerStamp, "releases"))
-	s.history.hash, s.history.count, s.history.tail = r.U64(), r.U64(), r.U64()
+	s.history.hash = r.U64()
+	s.history.count = r.U64()
+	s.history.tail = r.U64()
 	for i := range s.history.ring {
 		s.history.ring[i] = checkpoint{r.U64(), r.U64()}
 	}
 	for i := range s.records.EndedBy {
 		s.records.EndedBy[i] = r.U64()
 	}
-	s.records.Retaken, s.stock.sends, s.stock.sent = r.U64(), r.U64(), r.quantity()
+	s.records.Retaken = r.U64()
+	s.stock.sends = r.U64()
+	s.stock.sent = r.quantity()
 	if r.Version > 1 {
 		s.restored = r.moment("restore time")
 	}
@@ -105,7 +110,8 @@ func (r reader) scalars() *State {
 func (r reader) buckets(s *State) {
 	for n := r.UpTo(container.MaxIndexed, "buckets"); n > 0 && r.Err == nil; n-- {
 		var b bucket
-		if r.bucket(&b); r.Err != nil {
+		r.bucket(&b)
+		if r.Err != nil {
 			return
 		}
 		if _, twice := s.stock.findBorn(b.sku(), b.policy.Born); twice {
@@ -127,7 +133,7 @@ func (r reader) buckets(s *State) {
 	}
 }
 
-// bucket reads one bucket with its name.
+// readBucket reads one bucket, including its SKU name.
 func (r reader) bucket(b *bucket) {
 	r.Check(b.policy.ReadFixed(r.Take(allocator.PolicyBytes)), "bad policy")
 	for i := range b.accounts {
@@ -139,7 +145,8 @@ func (r reader) bucket(b *bucket) {
 	b.created, b.updated = allocator.Millis(r.U64()), allocator.Millis(r.U64())
 	b.flows, b.metadata = r.U32(), r.U32()
 	b.anchor, b.nameLen = r.Bits(1) != 0, r.U8()
-	if r.Check(b.nameLen <= allocator.MaxSKULen, "bad bucket"); r.Err != nil {
+	r.Check(b.nameLen <= allocator.MaxSKULen, "bad bucket")
+	if r.Err != nil {
 		return
 	}
 	copy(b.name[:], r.Take(int(b.nameLen)))
@@ -148,8 +155,11 @@ func (r reader) bucket(b *bucket) {
 		r.gone(b)
 	}
 	if r.Version > 3 {
-		b.countedAt, b.promised = allocator.Millis(r.U64()), r.quantity()
-		b.journal, b.backlog, b.kept = r.U32(), r.U32(), r.U32()
+		b.countedAt = allocator.Millis(r.U64())
+		b.promised = r.quantity()
+		b.journal = r.U32()
+		b.backlog = r.U32()
+		b.kept = r.U32()
 		r.Check(b.policy.ReadNewer(r.Take(int(r.U8()))), "bad policy")
 	}
 	if r.Version > 4 {
@@ -159,12 +169,23 @@ func (r reader) bucket(b *bucket) {
 	}
 }
 
-// gone reads what has left the house from a bucket.
+// readBucketV3Fields reads the bucket fields that snapshot version 3 added, mainly for shipments, counts and stock
+// alerts.
 func (r reader) gone(b *bucket) {
-	b.gone, b.told, b.elsewhere, b.forgottenAway = r.quantity(), r.quantity(), r.quantity(), r.quantity()
-	b.shippedBefore, b.counted, b.short = allocator.Millis(r.U64()), r.quantity(), r.quantity()
-	b.policy.Born, b.policy.BackorderLimit, b.pulled, b.policy.LowAt = allocator.Millis(r.U64()), r.quantity(), r.quantity(), r.quantity()
-	b.quiet, b.supply, b.shipping = allocator.Millis(r.U64()), supply(r.U8()), r.Bits(1) != 0
+	b.gone = r.quantity()
+	b.told = r.quantity()
+	b.elsewhere = r.quantity()
+	b.forgottenAway = r.quantity()
+	b.shippedBefore = allocator.Millis(r.U64())
+	b.counted = r.quantity()
+	b.short = r.quantity()
+	b.policy.Born = allocator.Millis(r.U64())
+	b.policy.BackorderLimit = r.quantity()
+	b.pulled = r.quantity()
+	b.policy.LowAt = r.quantity()
+	b.quiet = allocator.Millis(r.U64())
+	b.supply = supply(r.U8())
+	b.shipping = r.Bits(1) != 0
 	r.Check(min(b.policy.BackorderLimit, b.pulled, b.policy.LowAt) >= 0 && b.supply < supplyEnd, "bad bucket")
 }
 
@@ -172,7 +193,9 @@ func (r reader) flows(s *State) {
 	n := r.UpTo(container.MaxIndexed, "flows")
 	for i := uint64(0); i < n && r.Err == nil; i++ {
 		f := flow{sent: r.quantity(), acked: r.quantity(), received: r.quantity()}
-		f.bucket, f.next, f.peer = r.U32(), r.U32(), allocator.ShardID(r.U16())
+		f.bucket = r.U32()
+		f.next = r.U32()
+		f.peer = allocator.ShardID(r.U16())
 		r.Check(uint64(f.next) <= n, "bad flow")
 		*s.stock.flows.Edit(s.stock.flows.Grow(s.stock.epoch), s.stock.epoch) = f
 		if uint64(f.bucket) < uint64(s.stock.buckets.Len()) && s.stock.at(f.bucket).anchor {
@@ -244,7 +267,8 @@ func (r reader) outboxes(s *State) {
 			if r.Version > 2 {
 				r.letter(&l, s.stock.buckets.Len())
 			}
-			r.Check(int(l.bucket) < s.stock.buckets.Len() && (l.quantity >= 0 || l.kind.Gone() || l.kind == allocator.MessagePromised), "bad message")
+			validQuantity := l.quantity >= 0 || l.kind.Gone() || l.kind == allocator.MessagePromised
+			r.Check(int(l.bucket) < s.stock.buckets.Len() && validQuantity, "bad message")
 			if l.kind.Gone() && r.Err == nil {
 				s.stock.buckets.Edit(l.bucket, s.stock.epoch).telling = true
 			}
@@ -253,7 +277,7 @@ func (r reader) outboxes(s *State) {
 	}
 }
 
-// letter reads what kind of message it is, and its ticket.
+// readMessageKindAndTicket reads and validates the kind and the ticket of an outbox entry.
 func (r reader) letter(l *outboxEntry, n int) {
 	if r.Version > 3 {
 		kind := r.U32()
@@ -281,7 +305,7 @@ func (r reader) letter(l *outboxEntry, n int) {
 	}
 }
 
-// records reads the records and receipts, and counts who waits.
+// readRecords reads the records and receipts, and counts the waitlist entries among them.
 func (r reader) records(s *State) {
 	s.records.Read(r.Reader, s.stock.buckets.Len(), s.purchases.entries.Len())
 	for _, p := range s.records.All() {
@@ -306,7 +330,8 @@ func (r reader) loans(s *State) {
 		l := loan{bucket: uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket")), at: r.moment("time"), units: r.quantity()}
 		l.home = allocator.SKU(r.Bytes(int(r.UpTo(allocator.MaxSKULen, "SKU length"))))
 		sorted := len(s.loans) == 0 || s.loans[len(s.loans)-1].bucket <= l.bucket
-		if r.Check(sorted && l.units > 0 && allocator.ValidSKU(l.home), "bad temporary allocation"); r.Err == nil {
+		r.Check(sorted && l.units > 0 && allocator.ValidSKU(l.home), "bad temporary allocation")
+		if r.Err == nil {
 			s.loans = append(s.loans, l)
 		}
 	}
@@ -320,12 +345,14 @@ func (r reader) waitlist(s *State) {
 		if r.Version > 3 {
 			t.behind = r.moment("wait queue end time")
 		}
-		l.tickets, l.least = append(l.tickets, t), min(l.least, t.units)
+		l.tickets = append(l.tickets, t)
+		l.least = min(l.least, t.units)
 	}
 	if r.Version > 3 {
 		l.until, l.gathers = r.moment("waitlist accumulation deadline"), r.Flag()
 	}
-	if r.Check(len(l.tickets) > 0, "empty waitlist"); r.Err == nil {
+	r.Check(len(l.tickets) > 0, "empty waitlist")
+	if r.Err == nil {
 		s.stock.buckets.Edit(l.bucket, s.stock.epoch).listed = true
 		s.waits.lists = append(s.waits.lists, l)
 	}
@@ -333,7 +360,8 @@ func (r reader) waitlist(s *State) {
 
 func (r reader) ticket(s *State) ticket {
 	seq, rest := r.UpTo(allocator.MaxSeq, "sequence number"), r.U64()
-	r.Check(seq != 0 && uint32(rest) != 0 && uint32(rest) <= allocator.MaxQuantity && rest>>32 < uint64(s.cfg.Shards), "bad ticket")
+	validUnits := uint32(rest) != 0 && uint32(rest) <= allocator.MaxQuantity
+	r.Check(seq != 0 && validUnits && rest>>32 < uint64(s.cfg.Shards), "bad ticket")
 	return ticket{seq: seq, home: allocator.ShardID(rest >> 32), units: uint32(rest)}
 }
 
@@ -342,7 +370,9 @@ func (r reader) backlogs(s *State) {
 		return
 	}
 	word := r.UpTo(1<<33-1, "sales stop counter")
-	s.turnOfSales, s.behind, s.clock.allotted = allocator.SalesTurn(word>>1), word&1 != 0, int(r.UpTo(allotsPerStamp, "tickets served"))
+	s.turnOfSales = allocator.SalesTurn(word >> 1)
+	s.behind = word&1 != 0
+	s.clock.allotted = int(r.UpTo(allotsPerStamp, "tickets served"))
 	s.records.Receipts.Spared = int(r.UpTo(uint64(len(s.records.Receipts.Pages)), "pages with pre-orders"))
 	for n := r.UpTo(uint64(s.stock.buckets.Len()), "backlogs"); n > 0 && r.Err == nil; n-- {
 		l := s.stock.backlogs.Edit(s.stock.backlogs.Grow(s.stock.epoch), s.stock.epoch)
@@ -353,7 +383,8 @@ func (r reader) backlogs(s *State) {
 
 func (r reader) queue(s *State) (q queue) {
 	n := r.UpTo(container.MaxIndexed, "tickets")
-	for q.given = uint32(r.UpTo(allocator.MaxQuantity, "units")); n > 0 && r.Err == nil; n-- {
+	q.given = uint32(r.UpTo(allocator.MaxQuantity, "units"))
+	for ; n > 0 && r.Err == nil; n-- {
 		q.tickets = append(q.tickets, r.ticket(s))
 	}
 	r.Check(q.given == 0 || len(q.tickets) > 0 && q.given < q.tickets[0].units, "bad ticket")

@@ -8,27 +8,35 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// A snapshot is a sequence of little-endian fields: a header, the scalars, then
-// buckets, flows, metadata, purchases, outboxes, pages and receipts, each list
-// after its length, and an end mark. Indexes and queues are rebuilt when it is read. Equal
-// states have equal snapshots on every replica.
+// A snapshot is a sequence of little-endian fields. It starts with a header and the fixed-size fields, continues with
+// the lists in the order of View.WriteTo, and closes with an end marker. Each list is preceded by its length. Indexes
+// and expiry queues are rebuilt when the snapshot is read. Equal states have equal snapshots on every replica.
+//
+// The snapshot versions are:
+//
+//   - 1: the first version, which this release reads but does not write
+//   - 2: adds the time of the last restore (format 3)
+//   - 3: adds receipts, shipments, waitlists and allocations (format 4)
+//   - 4: adds movement logs and backorder queues (format 5)
+//   - 5: adds the rules version and bulk jobs (format 6)
 const (
 	snapshotMagic   = 0x314b4f5453 // "STOK1"
-	snapshotVersion = 5            // 4 has no rules version; 3 has no facts; 2 has no receipts, and nothing shipped; 1 has no moment of a restore, and is only read
-	snapshotEnd     = 0x444e45     // "END"
+	snapshotVersion = 5
+	snapshotEnd     = 0x444e45 // "END"
 )
 
-// Sizes of the fixed parts.
+// These are the encoded sizes of the fixed-size parts of a snapshot.
 const (
-	bucketBytes   = allocator.PolicyBytes + 8*(int(accountCount)+5+2) + 4 + 4 + 1 + 1 // plus the name
+	bucketBytes   = allocator.PolicyBytes + 8*(int(accountCount)+5+2) + 4 + 4 + 1 + 1 // The name is not included.
 	flowBytes     = 8 + 8 + 8 + 4 + 4 + 2
 	purchaseBytes = 16 + 8 + 4 + 4
-	goneBytes     = 12*8 + 2 // of a bucket, since version 3
-	letterBytes   = 8 + 4
-	countedBytes  = 2*8 + 3*4 + 1 // of a bucket, since version 4
+	goneBytes     = 12*8 + 2      // The bucket fields that version 3 added.
+	letterBytes   = 8 + 4         // An outbox entry up to version 3.
+	countedBytes  = 2*8 + 3*4 + 1 // The bucket fields that version 4 added.
 )
 
-// The kinds of an outbox's messages in version 3, as bits of their bucket's number. A ticket follows those of waiting lists, and of units of other SKUs.
+// Snapshot version 3 stores the kind of an outbox message in the high bits of its bucket number. A ticket follows the
+// waitlist messages and the messages of moves.
 const (
 	letterGone = 1 << (31 - iota)
 	letterBackordered
@@ -38,15 +46,19 @@ const (
 )
 
 var letterBits = [...]uint32{
-	allocator.MessageGone: letterGone, allocator.MessageBackordered: letterBackordered, allocator.MessageWaits: letterWaits,
-	allocator.MessageOffer: letterOffer, allocator.MessageMoved: letterMoved,
+	allocator.MessageGone:        letterGone,
+	allocator.MessageBackordered: letterBackordered,
+	allocator.MessageWaits:       letterWaits,
+	allocator.MessageOffer:       letterOffer,
+	allocator.MessageMoved:       letterMoved,
 }
 
-// WriteTo writes a snapshot for Restore. It returns the number of bytes written,
-// and the error of out.
+// WriteTo writes a snapshot that Restore can read. It returns the number of bytes written and any error from out.
 func (v *View) WriteTo(out io.Writer) (int64, error) {
 	w := container.NewWriter(out)
-	switch w.Version = snapshotVersion; { // clusters of older formats must read it
+	// Use the oldest version that can represent the state, because nodes of older releases may have to read it.
+	w.Version = snapshotVersion
+	switch {
 	case v.records.Receipts.Keep == 0:
 		w.Version = 2
 	case v.facts == 0:
@@ -77,7 +89,7 @@ func (v *View) WriteTo(out io.Writer) (int64, error) {
 
 func (v *View) writeScalars(w *container.Writer) {
 	w.Words(snapshotMagic, w.Version)
-	idle := v.cfg.Shards - v.cfg.InUse // mostly 0, as older programs know it
+	idle := v.cfg.Shards - v.cfg.InUse // This is usually 0, which is the value that older releases expect.
 	w.Words(uint64(v.cfg.Shard), uint64(v.cfg.Shards)|uint64(idle)<<32, uint64(v.cfg.Retention), uint64(v.cfg.ExpiryPerStamp))
 	w.Words(uint64(v.clock.now), uint64(v.clock.expired), uint64(v.clock.released))
 	w.Words(v.history.hash, v.history.count, v.history.tail)
@@ -101,8 +113,11 @@ func (v *View) writeStock(w *container.Writer) {
 		b.writeTo(w)
 		if w.Version > 2 {
 			w.Room(goneBytes)
-			w.Words(uint64(b.gone), uint64(b.told), uint64(b.elsewhere), uint64(b.forgottenAway), uint64(b.shippedBefore), uint64(b.counted), uint64(b.short), uint64(b.policy.Born),
-				uint64(b.policy.BackorderLimit), uint64(b.pulled), uint64(b.policy.LowAt), uint64(b.quiet))
+			w.Words(
+				uint64(b.gone), uint64(b.told), uint64(b.elsewhere), uint64(b.forgottenAway),
+				uint64(b.shippedBefore), uint64(b.counted), uint64(b.short), uint64(b.policy.Born),
+				uint64(b.policy.BackorderLimit), uint64(b.pulled), uint64(b.policy.LowAt), uint64(b.quiet),
+			)
 			w.Buf = append(w.Buf, byte(b.supply))
 			w.Bits(b.shipping)
 		}
@@ -186,7 +201,8 @@ func (w *waitlists) writeTo(out *container.Writer) {
 	for _, l := range w.lists {
 		out.Words(uint64(l.bucket), uint64(len(l.tickets)))
 		for _, t := range l.tickets {
-			if t.writeTo(out); out.Version > 3 {
+			t.writeTo(out)
+			if out.Version > 3 {
 				out.Words(uint64(t.behind))
 			}
 		}

@@ -2,29 +2,32 @@ package ledger
 
 import "stockade/allocator"
 
-// A split has more shards decide reservations than the one that did until then,
-// shard 0. That keeps what it has. From the entry on that tells it of the split,
-// a new request stays with it only if it counts units for the buyer; else
-// another home decides. What shard 0 does not know then it will never know, so
-// whoever asks may ask any of its replicas that has this entry, however old
-// (tests/model/split.pml).
+// A split activates more shards in a cluster in which only shard 0 was active. Shard 0 keeps its data. After the
+// log entry that announces the split, shard 0 processes a new request only if it is the request's new home shard,
+// or if it has per-buyer counters for the buyer.
+//
+// Shard 0 therefore never learns a key or a buyer of another home shard after that entry. The new home shard can
+// ask any replica of shard 0 that has applied the entry, however stale the replica is (see tests/model/split.pml).
 
-// Split says how many shards decide reservations, by the newest record that was
-// applied. It is not part of snapshots. Only shard 0 is told; those that sell since
-// a split know it from the start.
+// SetHomeShardCount sets the number of shards that process reservations, according to the latest cluster
+// configuration in the log. The number is not part of a snapshot. Only shard 0 needs the call, because the shards
+// that a split activates know the number from the start.
 func (s *State) Split(shards int) {
-	if s.homes = max(shards, s.cfg.InUse); s.IsSplit() && s.purchases.buyers == nil {
+	s.homes = max(shards, s.cfg.InUse)
+	if s.IsSplit() && s.purchases.buyers == nil {
 		s.purchases.buyers = s.purchases.countBuyers()
 	}
 }
 
-// moved reports whether another shard decides what a buyer asks for from now on.
+// belongsToOtherHome reports whether a split has assigned the new requests of a buyer, or of a key without a buyer,
+// to another shard.
 func (s *data) moved(key *allocator.Key, buyer *allocator.Buyer) bool {
 	return s.IsSplit() && allocator.Home(*key, *buyer, s.homes) != s.cfg.Shard && s.purchases.buyers[*buyer] == 0
 }
 
-// Decides reports whether a command is for this shard, as far as it was split, and
-// which shard is its home. Only a Reserve, a Wait or a CountBuyer can be for another one.
+// IsHomeFor reports whether this shard processes an encoded command, and returns the command's home shard. After a
+// split, a command that reserves, joins a waitlist or reads a buyer's count can belong to another shard. This shard
+// processes all other commands.
 func (s *data) Decides(cmd []byte) (here bool, home allocator.ShardID) {
 	key, buyer, ok := allocator.Origin(cmd)
 	if !ok || !s.IsSplit() {
@@ -37,7 +40,7 @@ func (s *data) Decides(cmd []byte) (here bool, home allocator.ShardID) {
 // IsSplit reports whether this shard knows that the cluster was split.
 func (s *data) IsSplit() bool { return s.homes > s.cfg.InUse }
 
-// KnowsKey reports whether a Reserve has a key that was used here.
+// HasReserveKey reports whether this shard has seen the idempotency key of an encoded reserve command.
 func (s *data) KnowsKey(cmd []byte) bool {
 	key, ok := allocator.ReserveKey(cmd)
 	if ok {
@@ -46,7 +49,7 @@ func (s *data) KnowsKey(cmd []byte) bool {
 	return ok
 }
 
-// countBuyers counts for how many SKUs each buyer has units.
+// countSKUsByBuyer returns the number of SKUs of which each buyer has units.
 func (p *purchases) countBuyers() map[allocator.Buyer]uint32 {
 	buyers := make(map[allocator.Buyer]uint32)
 	for no := range uint32(p.entries.Len()) {
@@ -57,12 +60,14 @@ func (p *purchases) countBuyers() map[allocator.Buyer]uint32 {
 	return buyers
 }
 
-// has notes that a buyer has units of one more SKU, or of one less.
+// adjustSKUCount adds delta to the number of SKUs of which a buyer has units. delta is 1, or ^uint32(0) to subtract
+// one.
 func (p *purchases) has(buyer *allocator.Buyer, one uint32) {
 	if p.buyers == nil {
 		return
 	}
-	if p.buyers[*buyer] += one; p.buyers[*buyer] == 0 {
+	p.buyers[*buyer] += one
+	if p.buyers[*buyer] == 0 {
 		delete(p.buyers, *buyer)
 	}
 }

@@ -11,38 +11,47 @@ import (
 // Config is fixed when a shard is created. It is the same on all replicas, and
 // part of every snapshot.
 type Config struct {
-	Shard          allocator.ShardID // this shard
-	Shards         int               // shards of the cluster, 1..MaxShards
-	InUse          int               // so many of them anchor SKUs, the first ones; 0: all. After a split all sell
-	Retention      allocator.Millis  // how long finished records are kept for retries; 0: DefaultRetention
-	ExpiryPerStamp int               // reservations that may expire at one stamp; 0: DefaultExpiryPerStamp
+	// Shard is the ID of this shard.
+	Shard allocator.ShardID
+	// Shards is the number of shards in the cluster, from 1 to allocator.MaxShards.
+	Shards int
+	// AnchorShards is the number of shards that anchor SKUs, starting with shard 0. Zero means all shards. Only these
+	// shards are active until a split activates the others.
+	InUse int
+	// Retention is how long the record of an ended reservation is kept for retries. Zero means
+	// allocator.DefaultRetention.
+	Retention allocator.Millis
+	// ExpiriesPerTimestamp is the maximum number of reservations that expire at one timestamp. Zero means
+	// DefaultExpiriesPerTimestamp.
+	ExpiryPerStamp int
 }
 
 const (
-	// DefaultExpiryPerStamp limits the work before a batch to about a
-	// millisecond, which still allows four million expiries a second.
+	// DefaultExpiriesPerTimestamp limits the expiry work before a batch to about a millisecond, which still allows
+	// four million expiries per second.
 	DefaultExpiryPerStamp = 4096
-	// MaxExpiryPerStamp keeps that work under half a second.
+	// MaxExpiriesPerTimestamp is the highest valid Config.ExpiriesPerTimestamp. It keeps the expiry work before a
+	// batch under half a second.
 	MaxExpiryPerStamp = 1 << 20
-	// releasesPerStamp limits the pages dropped at one stamp. It allows twice as
-	// many records as can expire there, so that memory does not grow.
+	// maxPagePurgesPerTimestamp limits the pages that are purged at one timestamp. The pages hold twice as many
+	// records as can expire at one timestamp by default, so that memory use does not grow.
 	releasesPerStamp = 32
 )
 
-// Errors of a State. After any of them except ErrConfig the state is unusable:
-// every later Begin and Apply returns the same error.
+// These are the errors of a State. After any of them except ErrConfig, the state is unusable, and every later call
+// of Begin or Apply returns the same error.
 var (
-	// ErrConfig is returned when a Config is out of its limits.
+	// ErrConfig is returned when a Config is invalid.
 	ErrConfig = errors.New("allocator: invalid configuration")
-	// ErrStamp is returned when a stamp is beyond the maximum of log time.
+	// ErrTimestamp is returned when a batch's timestamp is greater than allocator.MaxMoment.
 	ErrStamp = errors.New("allocator: invalid timestamp")
-	// ErrAudit is returned when the leader's rolling hash differs from ours.
+	// ErrHashMismatch is returned when the leader's state hash differs from this replica's.
 	ErrAudit = errors.New("allocator: replica state differs from the leader's")
-	// ErrFull is returned when there are no more numbers for records.
+	// ErrSequenceExhausted is returned when there are no more sequence numbers for records.
 	ErrFull = errors.New("allocator: sequence numbers exhausted")
 )
 
-// Validate checks c against its limits; it fails with ErrConfig.
+// Validate returns ErrConfig if a field of c is out of range.
 func (c Config) Validate() error {
 	switch {
 	case c.Shards < 1 || c.Shards > allocator.MaxShards:
@@ -59,8 +68,8 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// Fits reports whether a state of the one configuration can replace that of the other: only which shards are in use
-// may differ, because a restore changes it.
+// CompatibleWith reports whether a state with one configuration can replace a state with the other. Only
+// AnchorShards may differ, because restoring a backup can change it.
 func (c Config) Fits(o Config) bool {
 	c.InUse = o.InUse
 	return c == o
@@ -79,7 +88,9 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// homes is how many shards decide reservations when this one begins to: those in use, or else all, since a split.
+// initialHomeShards returns the number of shards that process reservations when this shard becomes active. For an
+// anchor shard, that is AnchorShards. Any other shard becomes active only through a split, which activates all
+// shards.
 func (c Config) homes() int {
 	if int(c.Shard) < c.InUse {
 		return c.InUse
@@ -87,31 +98,33 @@ func (c Config) homes() int {
 	return c.Shards
 }
 
-// State is everything one shard knows. It is not safe for concurrent use: Begin,
-// Apply, Events, Warm and Freeze need exclusive access. The other methods only read, and
-// may run concurrently with each other.
+// State is the state machine of one shard. It is not safe for concurrent use. Begin, Apply, Events, Prefetch, Freeze,
+// MarkRestored, SkipUsedIDs and SetHomeShardCount need exclusive access. The other methods only read, and may run
+// concurrently with each other.
 type State struct {
 	data
 	eventBuffer
-	broken error // what stopped this state
+	broken error // The error that made this state unusable.
 
-	// Scratch of the command at hand, kept so that nothing is allocated.
-	request      allocator.Decoder
-	answer       allocator.Result // its texts and lines point into the command, the state and what follows here
-	repeats      allocator.Kept   // stands for the answer, if repeating
+	// The remaining fields are scratch space for the current command. Reusing them avoids memory allocations.
+	request allocator.Decoder
+	// result is the result of the current command. Its texts and lines point into the command, the state and the
+	// buffers below.
+	answer       allocator.Result
+	repeats      allocator.Kept // Replaces result if replaysStoredResult is true.
 	repeating    bool
-	encoded      []byte // of an answer that is kept, or told in an event
+	encoded      []byte // Holds an encoded result that is being stored or emitted.
 	plan         [allocator.MaxLines]planned
 	lines        [allocator.MaxLines]allocator.Line
-	movedLines   [3][allocator.MaxLines]allocator.Line // see showMoves
+	movedLines   [3][allocator.MaxLines]allocator.Line // The result's shipped, returned and backordered lines.
 	sale         sale
 	changed      [2 * allocator.MaxLines]changeLine
-	offered      []records.Handle          // reservations that have waited and got an answer
-	ready        []allocator.ReservationID // pre-orders that lack nothing any more
-	prefetchSink uint64                    // keeps the compiler from removing the reads of Warm
+	offered      []records.Handle          // Entries that got an offer or were canceled, and need an event.
+	ready        []allocator.ReservationID // Pre-orders that got their last unit, and need an event.
+	prefetchSink uint64                    // Keeps the compiler from removing the reads of Prefetch.
 }
 
-// data is what a state keeps from one command to the next. Its methods only read.
+// persistentState is the part of a State that lasts from one command to the next. Its methods only read.
 type data struct {
 	cfg       Config
 	clock     clock
@@ -123,52 +136,66 @@ type data struct {
 	loans     loans
 	waits     waitlists
 	bulkJobs  bulkJobs
-	outboxes  []outbox         // by destination
-	received  []uint64         // last message taken in, by source
-	homes     int              // how many shards decide reservations, see Split
-	restored  allocator.Millis // keys from before may have been used; see Restored and beginFacts
-	facts     allocator.Millis // since when it goes by facts.go; 0: it does not, 1: from the start
-	rules     allocator.Rules  // see rules.go
-	behind    bool             // there are units for tickets that were not served yet; see allot
+	outboxes  []outbox // Indexed by destination shard.
+	received  []uint64 // The sequence number of the last message from each source shard.
+	homes     int      // The number of shards that process reservations. See SetHomeShardCount.
+
+	// keysUncertainUntil is the time up to which an unknown idempotency key may nevertheless have been used. See
+	// MarkRestored and enableFormat5.
+	restored allocator.Millis
+	// format5Since is the log time at which format 5 was enabled. It is 0 before that, and 1 if the shard has used
+	// format 5 from the start. See format5.go.
+	facts allocator.Millis
+	rules allocator.Rules // See rules.go.
+	// hasDeferredTickets is true if there are units for backorder tickets that could not be served yet. See
+	// serveBackorderTickets.
+	behind bool
 
 	turnOfSales allocator.SalesTurn
 }
 
-// clock is log time, and the work done at the current stamp.
+// logClock contains the log time, and counts the work that was done at the current timestamp. The work is limited per
+// timestamp rather than per batch, so that the state does not depend on how commands are batched.
 type clock struct {
-	now      allocator.Millis
-	expired  int
-	released int
-	allotted int
-	// recounted are the pages that a recount has looked through.
+	now       allocator.Millis
+	expired   int
+	released  int
+	allotted  int
 	recounted int
 }
 
-// New returns an empty shard. It fails with ErrConfig.
+// New returns the state of an empty shard. It returns ErrConfig if c is invalid.
 func New(c Config) (*State, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
 	c = c.withDefaults()
 	s := &State{data: data{
-		cfg: c, stock: newStock(), records: records.NewTable(c.Retention), purchases: newPurchases(),
-		outboxes: make([]outbox, c.Shards), received: make([]uint64, c.Shards), homes: c.homes(),
+		cfg:       c,
+		stock:     newStock(),
+		records:   records.NewTable(c.Retention),
+		purchases: newPurchases(),
+		outboxes:  make([]outbox, c.Shards),
+		received:  make([]uint64, c.Shards),
+		homes:     c.homes(),
 	}}
 	s.setEpoch(1)
 	return s, nil
 }
 
-// setEpoch starts a new epoch: older data is copied before it is written.
+// setEpoch starts a new copy-on-write epoch. Views may share the data of earlier epochs, so that data is copied
+// before it is modified.
 func (s *State) setEpoch(epoch uint64) {
 	s.stock.epoch, s.purchases.epoch = epoch, epoch
 	s.records.SetEpoch(epoch)
 }
 
-// Begin starts a batch with the leader's stamp in milliseconds. Log time never
-// goes back: an older stamp counts as the current one. Overdue reservations
-// expire in the order of (time, id), at most Config.ExpiryPerStamp per stamp
-// even if several batches have it; then pages past their retention are dropped.
-// An error means that the replica must stop.
+// Begin starts a batch of commands with the leader's timestamp. Log time never goes back, so an older timestamp
+// counts as the current one.
+//
+// Begin also does the work that is due. Overdue reservations expire in the order of expiry time and ID, at most
+// Config.ExpiriesPerTimestamp per timestamp, even if several batches have that timestamp. Pages whose retention
+// period has ended are then purged. If Begin returns an error, the replica must stop.
 func (s *State) Begin(stamp allocator.Millis) error {
 	if s.broken != nil {
 		return s.broken
@@ -200,10 +227,9 @@ func (s *State) Begin(stamp allocator.Millis) error {
 	return nil
 }
 
-// Apply applies one encoded command and appends the encoded Result to out. It
-// allocates only memory for new records. A business refusal is a Result. An
-// error (an invalid command, a broken invariant, a failed audit) means that the
-// replica must stop.
+// Apply applies one encoded command and appends the encoded allocator.Result to out. It allocates memory only for
+// new records. A business rejection is a result, not an error. An error means an invalid command, a violated
+// invariant or a state hash mismatch, and the replica must stop.
 func (s *State) Apply(cmd []byte, out []byte) ([]byte, error) {
 	if s.broken != nil {
 		return out, s.broken
@@ -213,7 +239,8 @@ func (s *State) Apply(cmd []byte, out []byte) ([]byte, error) {
 		return out, s.fail(err)
 	}
 	s.newAnswer()
-	s.event, s.repeating = 0, false
+	s.event = 0
+	s.repeating = false
 	if err := s.dispatch(command); err != nil {
 		return out, s.fail(err)
 	}
@@ -235,28 +262,31 @@ func (s *State) Apply(cmd []byte, out []byte) ([]byte, error) {
 	return out, nil
 }
 
-// newAnswer makes the answer an OK without parts.
+// resetResult sets s.result to an empty success at the current log time.
 func (s *State) newAnswer() {
 	shortages := s.answer.Shortages[:0]
 	s.answer = allocator.Result{}
 	s.answer.At, s.answer.Shortages = s.clock.now, shortages
 }
 
-// explain says in the answer what a refusal is about.
+// setRejectionDetails sets the SKU and the quantities that explain a rejection.
 func (s *State) explain(sku allocator.SKU, requested, available allocator.Quantity) {
-	s.answer.SKU, s.answer.Limit, s.answer.Requested, s.answer.Available = sku, 0, requested, available
+	s.answer.SKU = sku
+	s.answer.Limit = 0
+	s.answer.Requested = requested
+	s.answer.Available = available
 }
 
-// dispatch runs a command and sets s.answer.
+// dispatch applies a decoded command and sets s.result.
 func (s *State) dispatch(c allocator.Command) error {
 	s.raiseRulesFor(c)
 	switch c := c.(type) {
 	case *allocator.Reserve:
 		return s.reserve(c, 0)
 	case *allocator.Wait:
-		holds := c.TTL
-		c.TTL = 0 // which no policy limits
-		return s.reserve((*allocator.Reserve)(c), holds)
+		offerTTL := c.TTL
+		c.TTL = 0 // The policy's TTL limits must not reject the TTL of an offer.
+		return s.reserve((*allocator.Reserve)(c), offerTTL)
 	case *allocator.Turn:
 		s.turn(c.ID)
 	case *allocator.Confirm:
@@ -266,28 +296,49 @@ func (s *State) dispatch(c allocator.Command) error {
 	case *allocator.Extend:
 		s.extend(c)
 	case *allocator.Change:
-		return s.once(keyed{kind: allocator.KindChange, key: c.Key, body: c.Body, keyTime: c.KeyTime, id: c.ID}, func() bool { return s.change(c) })
+		op := keyed{kind: allocator.KindChange, key: c.Key, body: c.Body, keyTime: c.KeyTime, id: c.ID}
+		return s.once(op, func() bool { return s.change(c) })
 	case *allocator.Exchange:
-		return s.once(keyed{kind: allocator.KindExchange, key: c.Key, body: c.Body, keyTime: c.KeyTime, id: c.ID}, func() bool { return s.exchange(c) })
+		op := keyed{kind: allocator.KindExchange, key: c.Key, body: c.Body, keyTime: c.KeyTime, id: c.ID}
+		return s.once(op, func() bool { return s.exchange(c) })
 	case *allocator.Return:
-		return s.once(keyed{kind: allocator.KindReturn, key: c.Key, body: c.Body, keyTime: c.KeyTime, id: c.ID}, func() bool { return s.giveBack(c) })
+		op := keyed{kind: allocator.KindReturn, key: c.Key, body: c.Body, keyTime: c.KeyTime, id: c.ID}
+		return s.once(op, func() bool { return s.giveBack(c) })
 	case *allocator.Ship:
-		return s.once(keyed{kind: allocator.KindShip, key: c.Key, body: c.Body, keyTime: c.KeyTime, id: c.ID}, func() bool { return s.ship(c) })
+		op := keyed{kind: allocator.KindShip, key: c.Key, body: c.Body, keyTime: c.KeyTime, id: c.ID}
+		return s.once(op, func() bool { return s.ship(c) })
 	case *allocator.PutSKU:
-		k := keyed{kind: allocator.KindPutSKU, key: c.Key, body: c.Body, sku: c.SKU}
-		return s.once(k, func() bool { s.putSKU(c); return s.finalize(c.Left) })
+		op := keyed{kind: allocator.KindPutSKU, key: c.Key, body: c.Body, sku: c.SKU}
+		return s.once(op, func() bool {
+			s.putSKU(c)
+			return s.finalize(c.Left)
+		})
 	case *allocator.Restock:
-		k := keyed{kind: allocator.KindRestock, key: c.Key, body: c.Body, keyTime: c.KeyTime, sku: c.SKU}
-		return s.once(k, func() bool { s.restock(c); return s.finalize(allocator.Left{}) })
+		op := keyed{kind: allocator.KindRestock, key: c.Key, body: c.Body, keyTime: c.KeyTime, sku: c.SKU}
+		return s.once(op, func() bool {
+			s.restock(c)
+			return s.finalize(allocator.Left{})
+		})
 	case *allocator.Adjust:
-		k := keyed{kind: allocator.KindAdjust, key: c.Key, body: c.Body, keyTime: c.KeyTime, sku: c.SKU}
-		return s.once(k, func() bool { s.adjust(c); return s.finalize(c.Left) })
+		op := keyed{kind: allocator.KindAdjust, key: c.Key, body: c.Body, keyTime: c.KeyTime, sku: c.SKU}
+		return s.once(op, func() bool {
+			s.adjust(c)
+			return s.finalize(c.Left)
+		})
 	case *allocator.Count:
-		k := keyed{kind: allocator.KindCount, key: c.Key, body: c.Body, keyTime: c.KeyTime, sku: c.SKU, repeat: c.Repeat}
-		return s.once(k, func() bool { s.count(c); return s.finalize(c.Left) })
+		op := keyed{kind: allocator.KindCount, key: c.Key, body: c.Body, keyTime: c.KeyTime, sku: c.SKU}
+		op.repeat = c.Repeat
+		return s.once(op, func() bool {
+			s.count(c)
+			return s.finalize(c.Left)
+		})
 	case *allocator.MoveStock:
-		k := keyed{kind: allocator.KindMoveStock, key: c.Key, body: c.Body, keyTime: c.KeyTime, sku: c.SKU, repeat: c.Repeat}
-		return s.once(k, func() bool { s.moveStock(c); return s.finalize(c.Left) })
+		op := keyed{kind: allocator.KindMoveStock, key: c.Key, body: c.Body, keyTime: c.KeyTime, sku: c.SKU}
+		op.repeat = c.Repeat
+		return s.once(op, func() bool {
+			s.moveStock(c)
+			return s.finalize(c.Left)
+		})
 	case *allocator.SetPaused:
 		s.setPaused(c)
 	case *allocator.DeleteSKU:
@@ -322,40 +373,40 @@ func (s *State) dispatch(c allocator.Command) error {
 	return nil
 }
 
-// fail makes the state unusable.
+// fail makes the state unusable and returns err.
 func (s *State) fail(err error) error {
 	s.broken = err
 	return err
 }
 
-// Restored marks the state as that of a backup: what happened between the backup and at is missing.
-// A request with a key from before at that is not known here may have been done. The ids of the
-// reservations that are missing are not used again: their owners must not end somebody else's.
+// MarkRestored records that the state was restored from a backup at the given time. The commands between the backup
+// and that time are lost, so an unknown idempotency key from before that time may have been used. The IDs of the
+// lost reservations are skipped, so that their owners cannot confirm or cancel another buyer's reservation.
 func (s *State) Restored(at allocator.Millis) {
 	s.restored = max(at, s.clock.now)
 	s.records.SkipUsed(s.restored)
 	s.restoreBulkJobs()
-	s.turnOfSales = 0 // it was that of another cluster, or of another time
+	s.turnOfSales = 0 // The generation belongs to another cluster or to an earlier time.
 }
 
-// SkipUsedIDs leaves out the ids that another history of the shard may have given until now: one that ended
-// because most of its replicas were replaced by older copies.
+// SkipUsedIDs skips all reservation IDs that a lost part of the shard's log may have issued until now. Log entries
+// can be lost if a quorum of the replicas was replaced by older copies.
 func (s *State) SkipUsedIDs() { s.records.SkipUsed(s.clock.now) }
 
-// Now is the highest stamp so far.
+// Now returns the log time, which is the highest timestamp so far.
 func (s *data) Now() allocator.Millis { return s.clock.now }
 
-// Applied is the total number of commands applied.
+// Applied returns the total number of commands applied.
 func (s *data) Applied() uint64 { return s.history.count }
 
-// Hash is the rolling hash after those commands. It is equal on replicas that
-// applied the same commands with the same stamps, however batched. Expiries
-// since the last command are included after the next one.
+// Hash returns the state hash after the last command. It is equal on all replicas that have applied the same
+// commands with the same timestamps, however the commands were batched. Expiries since the last command enter the
+// hash with the next command.
 func (s *data) Hash() uint64 { return s.history.hash }
 
 // Config returns the configuration with defaults filled in.
 func (s *data) Config() Config { return s.cfg }
 
-// Checkpoint returns the newest stored pair of Applied and Hash, for an Audit
-// that replicas further ahead can still check; false before the first.
+// LatestHashCheckpoint returns the most recent stored pair of Applied and Hash. Replicas that are further ahead can
+// still verify such a pair. It returns false before the first checkpoint.
 func (s *data) Checkpoint() (applied, hash uint64, ok bool) { return s.history.newest() }

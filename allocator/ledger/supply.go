@@ -2,29 +2,31 @@ package ledger
 
 import "stockade/allocator"
 
-// Who orders new units wants to know when a SKU runs low, runs out, and is back. What buyers hold is not sold yet: it
-// counts as left, so that a hold that ends changes nothing. The anchor keeps what was told last, because events must
-// come once, whoever leads. What other shards have left is not in its state: its leader asks them, and proposes a
-// NoteSupply when something else is to be told.
+// Stock alerts are the events that report when a SKU runs low, sells out or is back in stock. They are based on the
+// available plus the reserved units, so that a canceled or expired reservation changes nothing.
 //
-// Where returns and sales alternate a SKU may be sold out many times a minute. So that there is more is told only some time
-// after what was told last, or when units have come in.
+// The anchor stores the level that it reported last, so that each event is emitted once, whichever replica is the
+// leader. The anchor's state does not include the units of other shards. Its leader therefore asks those shards,
+// and proposes an allocator.NoteSupply when the level has changed.
+//
+// If returns and sales alternate, a SKU can sell out many times per minute. A higher level is therefore reported
+// only after a quiet period since the last alert, or after a restock.
 
-// supply is how much is left of a SKU, as it was told last.
+// stockAlertLevel classifies how many units of a SKU are left to sell. A greater value means fewer units.
 type supply uint8
 
 const (
 	supplyGood supply = iota
 	supplyLow
 	supplyOut
-	supplyUnknown // the first look tells nothing
+	supplyUnknown // The first update sets the level without emitting an event.
 	supplyEnd
 )
 
-// supplyQuiet is how long after an event of a SKU's supply none tells that there is more.
+// alertQuietPeriod is how long after a stock alert no other alert reports a higher level.
 const supplyQuiet allocator.Millis = 60_000
 
-// supplyOf tells what so many units that are left mean.
+// alertLevelFor returns the alert level of a SKU with the given number of unsold units.
 func supplyOf(p *allocator.Policy, left allocator.Quantity) supply {
 	switch {
 	case left == 0:
@@ -35,19 +37,20 @@ func supplyOf(p *allocator.Policy, left allocator.Quantity) supply {
 	return supplyGood
 }
 
-// left is how many units here are not sold.
+// unsoldUnits returns the available plus the reserved units of a bucket.
 func (b *bucket) left() allocator.Quantity {
 	return b.accounts[accountAvailable] + b.accounts[accountReserved]
 }
 
-// turns reports whether something else is to be told when so many units are left.
+// alertDue reports whether the alert level must change now, given the SKU's number of unsold units.
 func (b *bucket) turns(left allocator.Quantity, now allocator.Millis) bool {
 	next := supplyOf(&b.policy, left)
 	return next > b.supply || next < b.supply && now >= b.quiet
 }
 
-// beginSupply takes what there is as told, when a cluster begins to tell it: what was sold out long ago is no news. What other
-// shards have is found out later.
+// initAlertLevels sets the initial alert levels when a cluster enables stock alerts, so that a SKU that sold out
+// long ago causes no event. With several active shards, the level of an empty bucket is unknown until the leader
+// has asked the other shards.
 func (s *State) beginSupply() {
 	empty := supplyOut
 	if s.cfg.InUse > 1 {
@@ -60,7 +63,7 @@ func (s *State) beginSupply() {
 	}
 }
 
-// noteSupply tells what has changed since it was told last.
+// updateStockAlertLevel stores a SKU's new alert level and emits the events for the change.
 func (s *State) noteSupply(v *allocator.NoteSupply) {
 	no, ok := s.anchored(v.SKU)
 	if !ok {
@@ -68,13 +71,13 @@ func (s *State) noteSupply(v *allocator.NoteSupply) {
 	}
 	s.startReceipts()
 	b := s.stock.at(no)
-	left := max(v.Left, b.left()) // some may have come in since the others were asked
+	left := max(v.Left, b.left()) // Units may have arrived since the leader asked the other shards.
 	if !b.turns(left, s.clock.now) {
 		return
 	}
-	was, now := b.supply, supplyOf(&b.policy, left)
+	was, newLevel := b.supply, supplyOf(&b.policy, left)
 	b = s.stock.edit(no)
-	b.supply = now
+	b.supply = newLevel
 	if was == supplyUnknown {
 		return
 	}
@@ -82,35 +85,40 @@ func (s *State) noteSupply(v *allocator.NoteSupply) {
 	if low := b.policy.LowAt; low > 0 && was == supplyGood && left <= low {
 		s.tellSKU(allocator.EventSKULow, no, left, "")
 	}
-	switch supplyOut {
-	case now:
+	if newLevel == supplyOut {
 		s.tellSKU(allocator.EventSKUSoldOut, no, 0, "")
-	case was:
+	} else if was == supplyOut {
 		s.tellSKU(allocator.EventSKUBack, no, left, "")
 	}
 }
 
-// Turned lists SKUs that are anchored here and of which something else is to be told now, unless other shards have some
-// left: most of them at most, with what is left here. It looks at limit buckets from a number on, and returns the one to go
-// on with. The state's log time is that of its last entry, which may be long ago.
-func (s *data) Turned(from, limit, most int, now allocator.Millis) (turned []allocator.Line, next int) {
+// PendingStockAlerts lists up to maxResults SKUs of this anchor whose alert level would change if no other shard had
+// units. Each line contains the SKU's unsold units in this shard. It examines maxBuckets buckets, starting at from, and
+// returns the bucket to continue with. The caller passes now, because the state's log time may be long ago.
+func (s *data) Turned(
+	from, limit, most int, now allocator.Millis,
+) (turned []allocator.Line, next int) {
 	now = max(now, s.clock.now)
 	return s.scanSupply(from, limit, most, func(b *bucket) bool { return b.turns(b.left(), now) })
 }
 
-// MayHaveRecovered is like Turned, but lists the SKUs that were last reported as low or sold out and have buckets in
-// other shards. A return can make units available there without changing the anchor's bucket.
-func (s *data) MayHaveRecovered(from, limit, most int, now allocator.Millis) (lines []allocator.Line, next int) {
+// PossiblyBackInStock is like PendingStockAlerts, but lists the SKUs that were last reported as low or sold out and
+// have buckets in other shards. A return can make units available there without changing the anchor's bucket.
+func (s *data) MayHaveRecovered(
+	from, limit, most int, now allocator.Millis,
+) (lines []allocator.Line, next int) {
 	now = max(now, s.clock.now)
 	return s.scanSupply(from, limit, most, func(b *bucket) bool {
 		return b.supply != supplyGood && b.flows != 0 && now >= b.quiet
 	})
 }
 
-// scanSupply lists up to most anchored SKUs that match, each with its unsold units in this shard. It examines limit
-// buckets, starting at from, and returns the bucket to continue with.
-func (s *data) scanSupply(from, limit, most int, matches func(*bucket) bool) (lines []allocator.Line, next int) {
-	if s.records.Receipts.Keep == 0 { // Clusters of format 3 have no supply events.
+// scanAnchoredSKUs lists up to maxResults anchored SKUs that match, each with its unsold units in this shard. It
+// examines maxBuckets buckets, starting at from, and returns the bucket to continue with.
+func (s *data) scanSupply(
+	from, limit, most int, matches func(*bucket) bool,
+) (lines []allocator.Line, next int) {
+	if s.records.Receipts.Keep == 0 { // Clusters of format 3 have no stock alerts.
 		return nil, 0
 	}
 	next = min(from+limit, s.stock.buckets.Len())
@@ -130,8 +138,8 @@ func (s *data) scanSupply(from, limit, most int, matches func(*bucket) bool) (li
 	return lines, next
 }
 
-// Turns reports whether something else is to be told now of a SKU that is anchored here, of which all shards together have so many
-// units left.
+// StockAlertDue reports whether the alert level of a SKU that this shard anchors must change now, given the unsold
+// units of all shards together.
 func (s *data) Turns(sku allocator.SKU, left allocator.Quantity, now allocator.Millis) bool {
 	no, ok := s.stock.find(sku)
 	return ok && s.stock.at(no).turns(left, max(now, s.clock.now))

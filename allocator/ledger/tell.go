@@ -35,21 +35,21 @@ func (s *State) Events() []byte {
 	return all
 }
 
-// tellOf adds an event with a reservation as it is now.
+// emitReservationEvent emits an event with the current state of a reservation. It overwrites s.result.
 func (s *State) tellOf(kind allocator.EventKind, h records.Handle) {
 	s.newAnswer()
 	s.show(h)
 	s.tellAnswer(kind)
 }
 
-// tellAnswer adds an event with the reservation in the answer.
+// emitResultAsEvent emits an event with the reservation in s.result.
 func (s *State) tellAnswer(kind allocator.EventKind) {
 	s.encoded = allocator.AppendResult(s.encoded[:0], &s.answer)
 	s.events = allocator.AppendEvent(s.events, kind, s.encoded)
 }
 
-// tellLate adds the event of the sale in the answer, of which there is no record, with the lines that were
-// returned or shipped now.
+// emitEventForPurgedSale emits the event for a return or a shipment of a sale that has no record. The event
+// contains the lines that the command returned or shipped, and the totals from s.result.
 func (s *State) tellLate(kind allocator.EventKind, id allocator.ReservationID, lines []allocator.Line) {
 	now := &s.answer.Reservation
 	a := allocator.Result{At: s.clock.now}
@@ -60,29 +60,46 @@ func (s *State) tellLate(kind allocator.EventKind, id allocator.ReservationID, l
 	s.events = allocator.AppendEvent(s.events, kind, a.AppendTo(nil))
 }
 
-// tellSKU adds the event of a SKU as it is now.
+// emitSKUEvent emits an event with the current state of a SKU.
 func (s *State) tellSKU(kind allocator.EventKind, no uint32, change allocator.Quantity, reference string) {
 	if kind.ChangesOnHand() {
 		s.stock.changeOf(no).OnHand += change
 	}
 	b := s.stock.at(no)
-	sku := allocator.SKUSummary{SKU: b.sku(), Policy: b.policy, Created: b.created, Updated: b.updated, SKUStock: s.stockOf(b)}
-	sku.Policy.Version = b.policy.PublicVersion() // events do not carry InternalChanges
-	s.events = allocator.AppendSKUEvent(s.events, &allocator.Event{Kind: kind, At: s.clock.now, SKU: sku, Change: change, Reference: reference})
+	sku := allocator.SKUSummary{
+		SKU:      b.sku(),
+		Policy:   b.policy,
+		Created:  b.created,
+		Updated:  b.updated,
+		SKUStock: s.stockOf(b),
+	}
+	sku.Policy.Version = b.policy.PublicVersion() // Events do not carry InternalChanges.
+	event := allocator.Event{Kind: kind, At: s.clock.now, SKU: sku, Change: change, Reference: reference}
+	s.events = allocator.AppendSKUEvent(s.events, &event)
 }
 
-// Events are the SKUs anchored at this shard and all reservations that it has a record of, as
-// encoded events of the kinds EventSKU and EventReservation, in pieces with their number of events. A
-// piece is valid until the next.
+// CurrentStateEvents iterates over encoded events that describe the current state. There is one allocator.EventSKU
+// for each SKU that this shard anchors, and one allocator.EventReservation for each reservation that has a record.
+// It yields the events in chunks, each with its number of events. A chunk is valid until the next iteration.
 func (v *View) Events() iter.Seq2[[]byte, int] {
 	return func(yield func([]byte, int) bool) {
-		s, n := State{data: data{cfg: v.cfg, clock: v.clock, stock: v.stock, records: v.records, facts: v.facts, rules: v.rules}}, 0
-		more := func(due bool) bool {
+		s := State{data: data{
+			cfg:     v.cfg,
+			clock:   v.clock,
+			stock:   v.stock,
+			records: v.records,
+			facts:   v.facts,
+			rules:   v.rules,
+		}}
+		n := 0
+		// flushIf yields the collected events if due is true, and reports whether the iteration continues.
+		flushIf := func(due bool) bool {
 			if !due || n == 0 {
 				return true
 			}
 			more := yield(s.events, n)
-			s.events, n = s.events[:0], 0
+			s.events = s.events[:0]
+			n = 0
 			return more
 		}
 		for no := range uint32(v.stock.buckets.Len()) {
@@ -90,7 +107,7 @@ func (v *View) Events() iter.Seq2[[]byte, int] {
 				s.tellSKU(allocator.EventSKU, no, 0, "")
 				n++
 			}
-			if !more(n == records.PerPage) {
+			if !flushIf(n == records.PerPage) {
 				return
 			}
 		}
@@ -101,10 +118,10 @@ func (v *View) Events() iter.Seq2[[]byte, int] {
 					n++
 				}
 			}
-			if !more(true) {
+			if !flushIf(true) {
 				return
 			}
 		}
-		more(true)
+		flushIf(true)
 	}
 }

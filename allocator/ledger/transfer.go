@@ -2,9 +2,8 @@ package ledger
 
 import "stockade/allocator"
 
-// transferOut is the first step of a transfer: the source gives up units. An
-// invalid destination is refused like an unknown SKU: that is a mistake of the
-// caller, which must not stop the replica.
+// transferOut is the first step of a transfer, in which the source shard moves units from its bucket to the outbox.
+// An invalid destination is rejected like an unknown SKU, because a caller's mistake must not stop the replica.
 func (s *State) transferOut(v *allocator.TransferOut) {
 	if int(v.To) >= s.cfg.Shards || v.To == s.cfg.Shard {
 		s.refuseSKU(allocator.CodeSKUNotFound, v.SKU)
@@ -28,7 +27,8 @@ func (s *State) transferOut(v *allocator.TransferOut) {
 	s.answer.Granted = grant
 }
 
-// send puts a message with units into the outbox to a peer; without any it has the policy only.
+// sendUnits moves available units into the outbox for a peer. In-stock and backordered units go in separate
+// messages. With zero units, it sends only the policy.
 func (s *State) send(no uint32, to allocator.ShardID, units allocator.Quantity, kinds unitKinds) {
 	late := s.handOut(no, units)
 	if units > 0 {
@@ -50,11 +50,11 @@ func (s *State) refuseUnknown(v *allocator.TransferOut) {
 	}
 }
 
-// transferIn is the second step: the destination accepts the messages that
-// follow the last one, skips duplicates, and refuses a gap.
+// transferIn is the second step of a transfer. The destination shard accepts the messages that follow the last
+// accepted one, skips duplicates, and rejects a gap.
 func (s *State) transferIn(v *allocator.TransferIn) {
 	if int(v.From) >= s.cfg.Shards || v.From == s.cfg.Shard {
-		s.answer.Code = allocator.CodeTransferGap // no such source
+		s.answer.Code = allocator.CodeTransferGap // The source shard does not exist.
 		return
 	}
 	last := s.received[v.From]
@@ -74,8 +74,8 @@ func (s *State) transferIn(v *allocator.TransferIn) {
 	s.answer.Through = last
 }
 
-// receive accepts one message. The anchor keeps its own policy, which is always
-// the newest.
+// receiveMessage applies one message from another shard. The anchor ignores the message's policy, because its own
+// is always the newest.
 func (s *State) receive(from allocator.ShardID, m *allocator.Message) {
 	if m.Kind.Ahead() || m.Policy.NeedsFacts() {
 		s.beginFacts()
@@ -92,7 +92,8 @@ func (s *State) receive(from allocator.ShardID, m *allocator.Message) {
 	if m.Quantity > 0 {
 		s.stock.receive(no, from, m.Quantity)
 	}
-	if m.Kind == allocator.MessageBackordered && s.facts != 0 { // from before: the anchor has not counted them
+	// Format 4 sent these units without counting them as issued.
+	if m.Kind == allocator.MessageBackordered && s.facts != 0 {
 		s.promise(no, m.Quantity)
 	}
 	if m.Kind == allocator.MessageBackordered || m.Kind.Ahead() {
@@ -110,7 +111,8 @@ func (s *State) receive(from allocator.ShardID, m *allocator.Message) {
 		s.hearGone(no, -m.Quantity, allocator.Millis(m.Ticket))
 	case m.Kind == allocator.MessagePolicy:
 		s.stock.edit(no).pulled = 0
-	case s.keepsStockAtAnchor(b) && !b.anchor && from == allocator.Anchor(m.SKU, s.cfg.InUse): // others may have sent theirs before it was
+	case s.keepsStockAtAnchor(b) && !b.anchor && from == allocator.Anchor(m.SKU, s.cfg.InUse):
+		// Only units from the anchor count as pulled. Another shard may have sent its units before the policy changed.
 		s.stock.edit(no).pulled += m.Quantity
 	}
 	if s.usesRules6() && !s.stock.at(no).policy.Deleted {
@@ -118,7 +120,7 @@ func (s *State) receive(from allocator.ShardID, m *allocator.Message) {
 	}
 }
 
-// hear takes in a message without units.
+// receiveNotification applies a message that carries neither units nor a policy.
 func (s *State) hear(from allocator.ShardID, m *allocator.Message) {
 	no, known := s.stock.findBorn(m.SKU, m.Policy.Born)
 	switch {
@@ -132,7 +134,7 @@ func (s *State) hear(from allocator.ShardID, m *allocator.Message) {
 	}
 }
 
-// follow takes over what a shard that is not the anchor hears of a policy, if that is newer.
+// adoptPolicyIfNewer stores a policy from another shard if its version is higher. It has no effect at the anchor.
 func (s *State) follow(no uint32, policy allocator.Policy) {
 	if b := s.stock.at(no); !b.anchor && policy.Version > b.policy.Version {
 		before := b.policy.MaxPerBuyer
@@ -141,7 +143,8 @@ func (s *State) follow(no uint32, policy allocator.Policy) {
 	}
 }
 
-// transferAck is the last step: the source drops acknowledged messages.
+// transferAck is the last step of a transfer, in which the source shard removes the acknowledged messages from its
+// outbox.
 func (s *State) transferAck(v *allocator.TransferAck) {
 	if int(v.To) >= s.cfg.Shards {
 		return

@@ -4,8 +4,9 @@ import "stockade/allocator"
 
 // The undo of a bulk job must not race with the job's own delayed commands, and must not override later changes.
 
-// sealKey applies a SealKey. A sealed key is recorded as an adjustment with an empty fingerprint, so a later command
-// with that key is rejected with CodeKeyReused.
+// sealKey applies an allocator.SealKey, which either reports when a key was used or makes the key unusable. A
+// sealed key is recorded as an adjustment with an empty fingerprint, so a later command with that key is rejected
+// with allocator.CodeKeyReused.
 func (s *State) sealKey(c *allocator.SealKey) error {
 	handle, _, seen := s.records.Find(&c.Key)
 	switch {

@@ -12,8 +12,8 @@ type unitChanges struct {
 	last uint32 // The bucket of the last change in the list.
 }
 
-// changeOf returns the change of a bucket for writing. The result is valid until the next call. Consecutive calls for
-// one bucket share a change, so a log entry of a flash sale needs only one.
+// editUnitChange returns the unit change of a bucket for writing. The result is valid until the next call.
+// Consecutive calls for one bucket share a change, so a log entry of a flash sale needs only one.
 func (s *stock) changeOf(no uint32) *allocator.UnitChange {
 	changes := &s.changes
 	if len(changes.list) == 0 || changes.last != no {
@@ -24,7 +24,7 @@ func (s *stock) changeOf(no uint32) *allocator.UnitChange {
 	return &changes.list[len(changes.list)-1]
 }
 
-// recordMove records a move between two accounts.
+// recordMove records for sales reports that units have moved between two accounts.
 func (s *stock) recordMove(no uint32, from, to account, q allocator.Quantity) {
 	if q == 0 || from == accountSafety || to == accountSafety {
 		return

@@ -9,59 +9,69 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// Who comes too late can wait. A Wait makes a reservation that holds nothing yet, at the buyer's home: there it has its key and counts
-// for the buyer's limit. Its place on the waiting list is at the SKU's anchor. Whatever a newcomer could have goes to the list in the
-// same step in which it came, so that nobody can take it before: see serve. While there is a list the SKU counts as short at all shards:
-// what comes free elsewhere goes to the anchor too.
+// A buyer can join the waitlist of a sold-out SKU. That creates a reservation without units at the buyer's home
+// shard, which stores the idempotency key and counts the units against the per-buyer limit. The position on the
+// waitlist is stored at the SKU's anchor.
+//
+// Units that become available go to the waitlist within the same command, so that no new request can take them
+// first (see serveWaitlist). While a waitlist exists, the SKU keeps its stock at the anchor, so units that are
+// freed in other shards go there too.
 
 const (
-	// MaxWaiting bounds the waiting list of a SKU. Each shard that decides reservations has an equal part of it. The one that
-	// did so alone before a split keeps all its places, which may be taken for weeks.
+	// MaxWaitlistEntries limits the length of a SKU's waitlist. Each active shard gets an equal share. A shard that
+	// was the only active shard before a split keeps the full limit, because its entries can last for weeks.
 	MaxWaiting = 10_000
-	// MaxWait is how long somebody stays on it.
+	// MaxWaitlistTime is how long an entry stays on a waitlist without an offer.
 	MaxWait = allocator.MaxTTL
-	// MaxGather is how long units that are too few for the first on a list wait for more.
+	// MaxSetAsideTime is how long units are set aside for the first waitlist entry while they are too few to serve
+	// it.
 	MaxGather = allocator.Millis(3600 * 1000)
-	// MaxGathered is the largest wish for which they do. Else one buyer could keep a whole delivery from being sold.
+	// MaxSetAsideQuantity is the largest waitlist entry for which units are set aside. Without the limit, one buyer
+	// could block the sale of a whole restock.
 	MaxGathered = 20
 	// immediateOffer is the time after joining a waitlist in which an offer counts as immediate. It covers the transfers
 	// that an entry in another shard than the anchor needs.
 	immediateOffer = allocator.Millis(10_000)
 )
 
-// waitlists are those of the SKUs that are anchored here.
+// waitlists contains the waitlists of the SKUs that this shard anchors.
 type waitlists struct {
-	lists []waitlist       // by bucket
-	due   allocator.Millis // when time alone changes who is served; 0: never
+	lists []waitlist       // Sorted by bucket.
+	due   allocator.Millis // When the lists must be served again, or zero if nothing is scheduled.
 }
 
+// waitlist is the waitlist of one SKU.
 type waitlist struct {
 	bucket  uint32
-	least   uint32 // nobody on it wants fewer units
+	least   uint32 // No entry requests fewer units than this.
 	tickets []wish
-	gathers bool             // nothing is for sale, so what comes is kept for the first
-	until   allocator.Millis // when what is kept goes to others; 0: nothing is
+	gathers bool             // The SKU is sold out, so incoming units are set aside for the first entry.
+	until   allocator.Millis // When the units that are set aside go to later entries, or zero if there are none.
 }
 
-// wish is a ticket on a waiting list.
+// waitlistEntry is the ticket of one reservation on a waitlist.
 type wish struct {
 	ticket
-	behind allocator.Millis // until then others are in line who came before it; see Turn
+	// blockedUntil is the time until which earlier requests in the leader's wait queue have priority over this entry.
+	// See unblockWaitlistEntry.
+	behind allocator.Millis
 }
 
-// ticket is the place of a reservation in a queue. Tickets never change, so that a view can share them.
+// ticket is the position of a reservation in a waitlist or a backorder queue. Tickets never change, so a view can
+// share them.
 type ticket struct {
-	seq   uint64 // of the reservation
+	seq   uint64 // The reservation's sequence number in its home shard.
 	units uint32
 	home  allocator.ShardID
 }
 
-// find returns the place of a SKU's list, or where it would be.
+// find returns the index of a bucket's waitlist. If there is none, it returns the insertion point and false.
 func (w *waitlists) find(no uint32) (at int, ok bool) {
 	return slices.BinarySearchFunc(w.lists, no, func(l waitlist, no uint32) int { return cmp.Compare(l.bucket, no) })
 }
 
-// put adds a ticket to the list of a SKU. One without units takes the reservation off. It reports whether there is a list then.
+// addOrRemove appends an entry to a bucket's waitlist. An entry with zero units removes its reservation from the
+// waitlist instead. It reports whether the bucket has a waitlist afterwards.
 func (w *waitlists) put(no uint32, t wish) bool {
 	at, ok := w.find(no)
 	if t.units == 0 {
@@ -75,11 +85,12 @@ func (w *waitlists) put(no uint32, t wish) bool {
 		w.lists = slices.Insert(w.lists, at, waitlist{bucket: no, least: t.units})
 	}
 	l := &w.lists[at]
-	l.tickets, l.least = append(l.tickets, t), min(l.least, t.units)
+	l.tickets = append(l.tickets, t)
+	l.least = min(l.least, t.units)
 	return true
 }
 
-// place is where a reservation stands on the list of a SKU, from 0 on; -1: nowhere.
+// position returns the zero-based position of a reservation on a bucket's waitlist, or -1 if it is not on the list.
 func (w *waitlists) place(no uint32, seq uint64, home allocator.ShardID) int {
 	at, ok := w.find(no)
 	if !ok {
@@ -88,10 +99,12 @@ func (w *waitlists) place(no uint32, seq uint64, home allocator.ShardID) int {
 	return slices.IndexFunc(w.lists[at].tickets, func(t wish) bool { return t.seq == seq && t.home == home })
 }
 
-// keep leaves two parts of a list. It reports whether there is somebody on it.
+// retainEntries replaces the entries of the waitlist at an index with first followed by rest, and deletes the
+// waitlist if it is empty. It reports whether any entries remain.
 func (w *waitlists) keep(at int, first, rest []wish) bool {
 	l := &w.lists[at]
-	if l.tickets = rest; len(first) > 0 {
+	l.tickets = rest
+	if len(first) > 0 {
 		l.tickets = slices.Concat(first, rest)
 	}
 	if len(l.tickets) > 0 {
@@ -101,13 +114,15 @@ func (w *waitlists) keep(at int, first, rest []wish) bool {
 	return false
 }
 
-// open reports whether a sale is open. It notes when one begins for which somebody waits.
+// isSaleOpenOrSchedule reports whether a SKU is on sale. If its sale starts in the future, it schedules the
+// waitlists to be served at that time.
 func (w *waitlists) open(p *allocator.Policy, now allocator.Millis) bool {
 	w.before(now, p.SaleStarts)
 	return !p.Paused && !p.Deleted && now >= p.SaleStarts && !p.Ended(now)
 }
 
-// before reports whether a time is still to come, and has the lists served again then.
+// scheduleIfFuture reports whether at is later than now. If so, it schedules the waitlists to be served at that
+// time.
 func (w *waitlists) before(now, at allocator.Millis) bool {
 	if now < at && (w.due == 0 || at < w.due) {
 		w.due = at
@@ -115,7 +130,8 @@ func (w *waitlists) before(now, at allocator.Millis) bool {
 	return now < at
 }
 
-// wait puts a buyer on the waiting list of a SKU. code is what speaks against a reservation.
+// joinWaitlist puts a buyer on the waitlist of a SKU. code is the result of validating the command as a
+// reservation. Any rejection other than insufficient stock applies here too.
 func (s *State) wait(v *allocator.Reserve, holds allocator.Millis, place *container.Probe, code allocator.Code) error {
 	p := &s.plan[0]
 	if code == allocator.CodeInsufficientStock {
@@ -134,7 +150,8 @@ func (s *State) wait(v *allocator.Reserve, holds allocator.Millis, place *contai
 	}
 	s.startReceipts()
 	h, page, r := s.newReservation(v, place, holds, 1)
-	r.Status, r.Flags = allocator.StatusWaiting, r.Flags|records.FlagWaited
+	r.Status = allocator.StatusWaiting
+	r.Flags |= records.FlagWaited
 	r.First = s.heldBy(p, &v.Buyer)
 	s.records.Opened(h, page, s.clock.now+MaxWait)
 	s.stock.wait(p.bucket, 1)
@@ -147,7 +164,8 @@ func (s *State) wait(v *allocator.Reserve, holds allocator.Millis, place *contai
 	return nil
 }
 
-// roomToWait reports whether somebody else can wait for a SKU.
+// checkWaitlistCapacity returns allocator.CodeOK if this shard can add an entry to a SKU's waitlist, and otherwise
+// the code of the rejection.
 func (s *data) roomToWait(no uint32) allocator.Code {
 	b := s.stock.at(no)
 	if int(b.waiting) >= max(1, MaxWaiting/s.cfg.homes()) {
@@ -159,13 +177,15 @@ func (s *data) roomToWait(no uint32) allocator.Code {
 	return allocator.CodeOK
 }
 
-// tellAnchor has a reservation stand on the list for some units, or with 0 no longer. Who can't be taken off it because the
-// outbox is full will be offered units, and they come back.
+// updateWaitlistAtAnchor adds a reservation to the waitlist at the SKU's anchor, or removes it if units is zero. If
+// the outbox is full, the removal is not sent. The anchor then offers units to the ended entry, and this shard
+// sends them back.
 func (s *State) tellAnchor(no uint32, seq uint64, units allocator.Quantity, behind allocator.Millis) {
 	b := s.stock.at(no)
 	if b.anchor {
 		s.waits.before(s.clock.now, behind)
-		s.stock.edit(no).listed = s.waits.put(no, wish{ticket{seq: seq, units: uint32(units), home: s.cfg.Shard}, behind})
+		entry := wish{ticket{seq: seq, units: uint32(units), home: s.cfg.Shard}, behind}
+		s.stock.edit(no).listed = s.waits.put(no, entry)
 		return
 	}
 	if box := s.toAnchor(b); !box.full() {
@@ -173,7 +193,8 @@ func (s *State) tellAnchor(no uint32, seq uint64, units allocator.Quantity, behi
 	}
 }
 
-// stopWaiting ends a reservation that nothing has come for. It can't be confirmed later as one that expired can.
+// endWaitlistEntry ends a waiting reservation that has received no offer. Unlike other expired reservations, it
+// cannot be confirmed later.
 func (s *State) stopWaiting(h records.Handle, status allocator.Status) {
 	p := s.records.Edit(h.Slot)
 	r := &p.Records[h.At]
@@ -187,8 +208,8 @@ func (s *State) stopWaiting(h records.Handle, status allocator.Status) {
 	s.records.Finish(h, status, s.clock.now)
 }
 
-// fulfil gives units that have come to the reservation that waits for them; with 0 there will be none. If it does not wait
-// any more they are for sale.
+// applyWaitlistOffer reserves offered units for a waiting reservation. An offer of zero units cancels the entry,
+// because no units will arrive. If the reservation is no longer waiting, the units stay available.
 func (s *State) fulfil(no uint32, seq uint64, units allocator.Quantity) {
 	h, ok := s.records.ByID(seq)
 	if !ok {
@@ -225,7 +246,8 @@ func (s *data) offerTTL(p *records.Page, r *records.Record) allocator.Millis {
 	return ttl
 }
 
-// tellServed adds the events of reservations that have waited and got an answer, or their units. That uses s.answer.
+// emitReadyAndOfferEvents emits the pending events of pre-orders that were filled, and of waitlist entries that got
+// an offer or were canceled. It overwrites s.result.
 func (s *State) tellServed() {
 	s.tellReady()
 	for _, h := range s.offered {
@@ -238,7 +260,8 @@ func (s *State) tellServed() {
 	s.offered = s.offered[:0]
 }
 
-// offers is how many units who waits may get: all that a newcomer could have. Before BeginFacts only those that are there.
+// offerableUnits returns the number of units that the waitlist can get, which is all available units. Before format
+// 5, it is only those that are in stock.
 func (s *data) offers(no uint32) allocator.Quantity {
 	b := s.stock.at(no)
 	if s.facts == 0 {
@@ -247,8 +270,11 @@ func (s *data) offers(no uint32) allocator.Quantity {
 	return b.accounts[accountAvailable]
 }
 
-// serve gives what is for sale of a SKU to its list, as long as the sale is open. Who came first goes first, also if that is somebody in
-// line. What comes while the SKU is sold out and is too little for the first is kept, for MaxGather at most, and then goes to those behind.
+// serveWaitlist offers the available units of a SKU to its waitlist in the order of arrival, if the SKU is on sale.
+// It stops at an entry that is blocked by an earlier request in the wait queue.
+//
+// If units arrive while the SKU is sold out and are too few for the first entry, they are set aside for at most
+// MaxSetAsideTime. After that, they go to later entries.
 func (s *State) serve(no uint32) {
 	b := s.stock.at(no)
 	if !b.listed || !s.waits.open(&b.policy, s.clock.now) || s.paused(b) {
@@ -257,10 +283,16 @@ func (s *State) serve(no uint32) {
 	at, _ := s.waits.find(no)
 	l := &s.waits.lists[at]
 	var passed []wish
-	next, least, inLine := 0, uint32(1<<32-1), false
-	for ; next < len(l.tickets) && s.offers(no) > 0 && (l.gathers || s.offers(no) >= allocator.Quantity(l.least)); next++ {
+	next := 0
+	least := uint32(1<<32 - 1)
+	inLine := false
+	for ; next < len(l.tickets); next++ {
+		if offerable := s.offers(no); offerable <= 0 || !l.gathers && offerable < allocator.Quantity(l.least) {
+			break
+		}
 		t := l.tickets[next]
-		if inLine = s.clock.now < t.behind; inLine {
+		inLine = s.clock.now < t.behind
+		if inLine {
 			break
 		}
 		units := allocator.Quantity(t.units)
@@ -271,12 +303,14 @@ func (s *State) serve(no uint32) {
 		if units > s.offers(no) && units <= MaxGathered && l.gathers {
 			s.gather(no, l)
 		}
-		passed, least = append(passed, t), min(least, t.units)
+		passed = append(passed, t)
+		least = min(least, t.units)
 	}
-	if next == len(l.tickets) { // else somebody behind may want fewer
+	if next == len(l.tickets) { // Otherwise, a later entry may request fewer units.
 		l.least = least
 	}
-	if l.gathers = s.facts != 0 && s.offers(no) == 0 || l.gathers && inLine; s.stock.at(no).kept == 0 {
+	l.gathers = s.facts != 0 && s.offers(no) == 0 || l.gathers && inLine
+	if s.stock.at(no).kept == 0 {
 		l.until = 0
 	}
 	if len(passed) < next {
@@ -284,10 +318,12 @@ func (s *State) serve(no uint32) {
 	}
 }
 
-// gather keeps all that is for sale of a SKU for the first on its list, unless the time for that is over.
+// setAsideForFirstEntry sets all available units of a SKU aside for the first entry of its waitlist, unless the
+// deadline for that has passed.
 func (s *State) gather(no uint32, l *waitlist) {
 	l.until = cmp.Or(l.until, min(s.clock.now+MaxGather, allocator.MaxMoment))
-	if l.gathers = s.waits.before(s.clock.now, l.until); l.gathers {
+	l.gathers = s.waits.before(s.clock.now, l.until)
+	if l.gathers {
 		b := s.stock.edit(no)
 		s.waits.before(s.clock.now, b.policy.SaleEnds)
 		b.kept = uint32(b.accounts[accountAvailable])
@@ -295,7 +331,8 @@ func (s *State) gather(no uint32, l *waitlist) {
 	}
 }
 
-// letGo has what was kept for sale again, until serve has looked at it.
+// releaseSetAsideUnits makes the units that were set aside for the waitlist available again. serveWaitlist then
+// decides anew where they go.
 func (s *State) letGo(no uint32) {
 	if kept := s.stock.at(no).kept; kept > 0 {
 		s.stock.setAside(no, -allocator.Quantity(kept))
@@ -303,7 +340,8 @@ func (s *State) letGo(no uint32) {
 	}
 }
 
-// turn is a Turn.
+// unblockWaitlistEntry applies an allocator.Turn, which reports that no earlier request is left in the wait queue.
+// The entry can then receive an offer.
 func (s *State) turn(id allocator.ReservationID) {
 	h, ok := s.records.ByID(id.Seq)
 	if !ok || id.Shard != s.cfg.Shard {
@@ -319,12 +357,12 @@ func (s *State) turn(id allocator.ReservationID) {
 		l := &s.waits.lists[at]
 		l.tickets = slices.Clone(l.tickets)
 		l.tickets[i].behind = 0
-		s.stock.edit(no) // settles it
+		s.stock.edit(no) // Touch the bucket, so that it is reconciled.
 	}
 }
 
-// offer sends units for a ticket to the shard of its reservation, or with 0 the word that there will be none. False: that can't
-// be sent now.
+// sendWaitlistOffer sends units to the home shard of a waitlist entry, or applies the offer directly if this shard
+// is the home. An offer of zero units cancels the entry. It returns false if the outbox is full.
 func (s *State) offer(no uint32, t ticket, units allocator.Quantity) bool {
 	if t.home == s.cfg.Shard {
 		s.fulfil(no, t.seq, units)
@@ -334,7 +372,8 @@ func (s *State) offer(no uint32, t ticket, units allocator.Quantity) bool {
 	if box.full() {
 		return false
 	}
-	if s.stock.at(no).backordered(units) > 0 { // all count as not there: those that are follow with the reservation's ticket
+	if s.stock.at(no).backordered(units) > 0 {
+		// All units of the offer count as backordered. The reservation's backorder ticket then gets those that are in stock.
 		kind = allocator.MessageOfferAhead
 		s.promise(no, units)
 	}
@@ -345,13 +384,14 @@ func (s *State) offer(no uint32, t ticket, units allocator.Quantity) bool {
 	return true
 }
 
-// serveDue serves the lists when a sale begins, or something else for which they have waited.
+// serveDueWaitlists serves all waitlists when a scheduled time has come, such as the start of a sale or the
+// deadline for units that were set aside.
 func (s *State) serveDue() error {
 	if s.waits.due == 0 || s.clock.now < s.waits.due {
 		return nil
 	}
 	s.waits.due = 0
-	for _, l := range slices.Clone(s.waits.lists) { // serving one may remove it
+	for _, l := range slices.Clone(s.waits.lists) { // Serving a waitlist can remove it.
 		s.settle(l.bucket)
 		for _, t := range l.tickets {
 			s.waits.before(s.clock.now, t.behind)
@@ -361,7 +401,7 @@ func (s *State) serveDue() error {
 	return s.stock.checkTouched()
 }
 
-// closeList tells everybody who waits for a SKU that there will be none.
+// closeWaitlist cancels all entries on the waitlist of a SKU that is being deleted.
 func (s *State) closeList(no uint32) {
 	at, ok := s.waits.find(no)
 	if !ok {
@@ -374,10 +414,12 @@ func (s *State) closeList(no uint32) {
 	}
 }
 
-// hearWaits takes a message of tellAnchor at the anchor.
+// onWaitlistMessage adds or removes a waitlist entry at the anchor, as another shard requests. It cancels a new
+// entry for a deleted SKU.
 func (s *State) hearWaits(no uint32, from allocator.ShardID, m *allocator.Message) {
 	s.startReceipts()
-	b := s.stock.edit(no) // settles it: there may be enough for who comes now
+	// Touch the bucket, so that it is reconciled. There may be enough units for the new entry.
+	b := s.stock.edit(no)
 	t := ticket{seq: m.Ticket, units: uint32(m.Quantity), home: from}
 	switch {
 	case !b.policy.Deleted:
@@ -387,7 +429,8 @@ func (s *State) hearWaits(no uint32, from allocator.ShardID, m *allocator.Messag
 	}
 }
 
-// Place is where a reservation stands on the waiting list of a SKU that is anchored here, from 1 on; 0: nowhere.
+// WaitlistPosition returns the position of a reservation on the waitlist of a SKU that this shard anchors, starting
+// at 1. It returns 0 if the reservation is not on the list.
 func (s *data) Place(sku allocator.SKU, id allocator.ReservationID) int {
 	no, ok := s.stock.find(sku)
 	if !ok {

@@ -2,17 +2,15 @@ package ledger
 
 import "stockade/allocator/internal/records"
 
-// WarmBatch is how many commands Warm handles at once.
+// PrefetchBatchSize is the maximum number of commands that Prefetch handles in one call.
 const WarmBatch = records.WarmBatch
 
-// Warm prefetches the memory that a batch of commands will use: index slots of
-// their keys, and records of their ids. With millions of records these are not
-// in the processor's cache, and fetching them one by one takes Apply longer than
-// everything else. Here the reads are independent, so that they overlap.
+// Prefetch loads the memory that a batch of commands will use into the CPU cache: the index slots of their keys and
+// the records of their IDs. With millions of records, these cache misses take longer than everything else in Apply.
+// The reads in Prefetch are independent of each other, so their cache misses overlap.
 //
-// Call it with up to WarmBatch commands before they are applied; it ignores
-// more. Commands may be invalid. It needs exclusive access like Apply, and has
-// no visible effect.
+// Call it with up to PrefetchBatchSize commands before applying them. It ignores any further commands, and
+// tolerates invalid ones. It needs exclusive access like Apply, and has no visible effect.
 func (s *State) Warm(cmds [][]byte) {
 	s.prefetchSink ^= s.records.Warm(cmds)
 }

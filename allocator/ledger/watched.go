@@ -6,7 +6,8 @@ import (
 	"stockade/allocator"
 )
 
-// setPolicy sets a bucket's policy, and updates the lists of watched SKUs and of groups, and where the bucket is found.
+// setPolicy replaces a bucket's policy and returns the bucket. It also updates the name index, the limit groups and
+// the list of watched SKUs.
 func (s *stock) setPolicy(no uint32, p allocator.Policy) *bucket {
 	b := s.edit(no)
 	before := b.hash()
@@ -20,8 +21,8 @@ func (s *stock) setPolicy(no uint32, p allocator.Policy) *bucket {
 	return b
 }
 
-// noteWatch keeps the list of watched buckets sorted by number. The list is not
-// part of the state: it follows from the policies.
+// updateWatchedList adds a bucket to the sorted list of watched buckets, or removes it. The list is derived from
+// the policies, and is not part of a snapshot.
 func (s *stock) noteWatch(no uint32, watch bool) {
 	i, found := slices.BinarySearch(s.watched, no)
 	switch {
@@ -32,16 +33,20 @@ func (s *stock) noteWatch(no uint32, watch bool) {
 	}
 }
 
-// Watched returns the watched SKUs of which this shard has a bucket, the oldest
-// buckets first, at most limit of them.
+// WatchedSKUs returns the stock levels of up to limit SKUs that have their own metric series and a bucket in this
+// shard, oldest bucket first.
 func (s *data) Watched(limit int) []allocator.Watched {
 	numbers := s.stock.watched
 	all := make([]allocator.Watched, min(len(numbers), limit))
 	for i := range all {
 		b := s.stock.at(numbers[i])
 		all[i] = allocator.Watched{
-			SKU: b.sku().Clone(), Available: b.accounts[accountAvailable], Reserved: b.accounts[accountReserved],
-			Committed: b.accounts[accountCommitted], SafetyStock: b.accounts[accountSafety], Transit: b.inTransit,
+			SKU:         b.sku().Clone(),
+			Available:   b.accounts[accountAvailable],
+			Reserved:    b.accounts[accountReserved],
+			Committed:   b.accounts[accountCommitted],
+			SafetyStock: b.accounts[accountSafety],
+			Transit:     b.inTransit,
 		}
 	}
 	return all
