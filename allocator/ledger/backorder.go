@@ -25,129 +25,133 @@ import (
 // These units go to the backordered lines (see backorder_queue.go).
 
 // backorderedPartOf returns how many units would be backordered if q available units were taken now.
-func (b *bucket) backordered(q allocator.Quantity) allocator.Quantity {
-	return max(0, min(q, b.short-b.accounts[accountAvailable]+q))
+func (b *bucket) backorderedPartOf(q allocator.Quantity) allocator.Quantity {
+	return max(0, min(q, b.notInStock-b.accounts[accountAvailable]+q))
 }
 
 // availableInStock returns the number of available units that are physically in stock.
-func (b *bucket) there() allocator.Quantity { return max(0, b.accounts[accountAvailable]-b.short) }
+func (b *bucket) availableInStock() allocator.Quantity {
+	return max(0, b.accounts[accountAvailable]-b.notInStock)
+}
 
 // deficitBeyondBackorderLimit returns by how many units the reserved and sold units exceed the stock plus the
 // backorder limit.
-func (b *bucket) owed() allocator.Quantity { return max(0, b.short-b.policy.BackorderLimit) }
+func (b *bucket) deficitBeyondBackorderLimit() allocator.Quantity {
+	return max(0, b.notInStock-b.policy.BackorderLimit)
+}
 
 // unassignedInStock returns the number of units at the anchor that are in stock and belong to no reservation. It is
 // negative if reservations have units that count as in stock but are missing.
-func (b *bucket) spare() allocator.Quantity {
-	return b.accounts[accountAvailable] + allocator.Quantity(b.kept) + b.promised - b.short
+func (b *bucket) unassignedInStock() allocator.Quantity {
+	return b.accounts[accountAvailable] + allocator.Quantity(b.setAsideUnits) + b.issuedBackorders - b.notInStock
 }
 
 // shortfall returns the number of units that count as in stock but are missing. Either an inventory count did not
 // find them, or they were reported as shipped before they arrived. Only the anchor has a shortfall.
-func (s *data) missing(b *bucket) allocator.Quantity {
+func (s *persistentState) shortfall(b *bucket) allocator.Quantity {
 	switch {
-	case !b.anchor:
+	case !b.isAnchor:
 		return 0
-	case s.facts == 0:
-		return b.owed()
+	case s.format5Since == 0:
+		return b.deficitBeyondBackorderLimit()
 	}
-	return max(0, -b.spare())
+	return max(0, -b.unassignedInStock())
 }
 
 // applyBackorderLimit adjusts the available units so that bucket.notInStock equals the backorder limit. It can only
 // remove units that are still available.
-func (s *State) lend(no uint32) {
-	b := s.stock.at(no)
-	if change := max(b.policy.BackorderLimit-b.short, -b.accounts[accountAvailable]); change != 0 {
-		s.stock.adjust(no, change)
-		s.stock.edit(no).short += change
+func (s *State) applyBackorderLimit(bucketNo uint32) {
+	b := s.stock.at(bucketNo)
+	if change := max(b.policy.BackorderLimit-b.notInStock, -b.accounts[accountAvailable]); change != 0 {
+		s.stock.adjust(bucketNo, change)
+		s.stock.edit(bucketNo).notInStock += change
 	}
 }
 
 // issueBackorderedUnits returns how many of q available units are not in stock, and counts those as issued. The
 // caller must then take the q units from the available account.
-func (s *State) handOut(no uint32, q allocator.Quantity) allocator.Quantity {
-	late := s.stock.at(no).backordered(q)
-	if late > 0 && s.facts != 0 {
-		if b := s.stock.edit(no); b.anchor {
-			b.promised += late
+func (s *State) issueBackorderedUnits(bucketNo uint32, q allocator.Quantity) allocator.Quantity {
+	backordered := s.stock.at(bucketNo).backorderedPartOf(q)
+	if backordered > 0 && s.format5Since != 0 {
+		if b := s.stock.edit(bucketNo); b.isAnchor {
+			b.issuedBackorders += backordered
 		} else {
-			b.short -= late
+			b.notInStock -= backordered
 		}
 	}
-	return late
+	return backordered
 }
 
 // releaseBackorderedUnits records that some of the units that have just become available are not in stock. It is
 // the reverse of issueBackorderedUnits.
-func (s *State) handBack(no uint32, late allocator.Quantity) {
+func (s *State) releaseBackorderedUnits(bucketNo uint32, backordered allocator.Quantity) {
 	switch {
-	case late <= 0:
-	case !s.stock.at(no).anchor:
-		s.stock.edit(no).short += late
-	case s.facts != 0:
-		s.stock.edit(no).promised -= late
+	case backordered <= 0:
+	case !s.stock.at(bucketNo).isAnchor:
+		s.stock.edit(bucketNo).notInStock += backordered
+	case s.format5Since != 0:
+		s.stock.edit(bucketNo).issuedBackorders -= backordered
 	}
 }
 
 // adjustIssuedBackorders changes bucket.issuedBackorders at the SKU's anchor, directly or by sending a message.
-func (s *State) promise(no uint32, change allocator.Quantity) {
-	switch b := s.stock.at(no); {
+func (s *State) adjustIssuedBackorders(bucketNo uint32, change allocator.Quantity) {
+	switch b := s.stock.at(bucketNo); {
 	case change == 0 || b.policy.Deleted:
-	case b.anchor:
-		s.stock.edit(no).promised += change
+	case b.isAnchor:
+		s.stock.edit(bucketNo).issuedBackorders += change
 	default:
-		s.toAnchor(b).push(outboxEntry{kind: allocator.MessagePromised, bucket: no, quantity: change})
+		s.outboxToAnchor(b).push(outboxEntry{kind: allocator.MessagePromised, bucket: bucketNo, quantity: change})
 	}
 }
 
 // setLineBackordered stores the number of backordered units of a line, and returns by how much that number has
 // decreased.
-func (s *State) noteBackordered(
-	all *records.Moves, place uint8, line int, units allocator.Quantity,
-) (less allocator.Quantity) {
-	at, ok := all.Search(place, line)
+func (s *State) setLineBackordered(
+	progress *records.Moves, indexInPage uint8, line int, units allocator.Quantity,
+) (reduction allocator.Quantity) {
+	at, ok := progress.Search(indexInPage, line)
 	if !ok && units == 0 {
 		return 0
 	}
-	before := len(*all)
-	m := all.Edit(place, line)
-	less = allocator.Quantity(m.Backordered) - units
+	before := len(*progress)
+	m := progress.Edit(indexInPage, line)
+	reduction = allocator.Quantity(m.Backordered) - units
 	m.Backordered = uint32(units)
-	if *m == (records.Move{Place: place, Line: uint8(line)}) {
-		*all = slices.Delete(*all, at, at+1)
+	if *m == (records.Move{Place: indexInPage, Line: uint8(line)}) {
+		*progress = slices.Delete(*progress, at, at+1)
 	}
-	s.records.Receipts.Moves += len(*all) - before
-	return less
+	s.records.Receipts.Moves += len(*progress) - before
+	return reduction
 }
 
 // backorderedAfterReduction returns how many units of a line remain backordered when the line releases some units
 // and keeps the rest. From format 5 on, a line releases its backordered units first.
-func (s *data) stillLacks(lacks, less, rest allocator.Quantity) allocator.Quantity {
-	if s.facts == 0 {
-		return min(lacks, rest)
+func (s *persistentState) backorderedAfterReduction(backordered, reduction, remaining allocator.Quantity) allocator.Quantity {
+	if s.format5Since == 0 {
+		return min(backordered, remaining)
 	}
-	return max(0, lacks-less)
+	return max(0, backordered-reduction)
 }
 
 // reduceLineBackordered updates the backordered units of a line that releases some units and keeps the rest. It
 // returns how many of the released units were backordered.
-func (s *State) giveUp(
-	all *records.Moves, place uint8, line int, less, rest allocator.Quantity,
-) (late allocator.Quantity) {
-	if lacks := allocator.Quantity(all.Of(place, line).Backordered); lacks > 0 {
-		return s.noteBackordered(all, place, line, s.stillLacks(lacks, less, rest))
+func (s *State) reduceLineBackordered(
+	progress *records.Moves, indexInPage uint8, line int, reduction, remaining allocator.Quantity,
+) (backordered allocator.Quantity) {
+	if backordered := allocator.Quantity(progress.Of(indexInPage, line).Backordered); backordered > 0 {
+		return s.setLineBackordered(progress, indexInPage, line, s.backorderedAfterReduction(backordered, reduction, remaining))
 	}
 	return 0
 }
 
 // rewriteBackorderedLines stores the backordered units of all lines of a reservation after a change, which may have
 // reordered the lines.
-func (s *State) moveBackordered(all *records.Moves, place uint8, lines []changeLine) {
-	before := len(*all)
-	*all = slices.DeleteFunc(*all, func(m records.Move) bool { return m.Place == place })
-	s.records.Receipts.Moves += len(*all) - before
+func (s *State) rewriteBackorderedLines(progress *records.Moves, indexInPage uint8, lines []changeLine) {
+	before := len(*progress)
+	*progress = slices.DeleteFunc(*progress, func(m records.Move) bool { return m.Place == indexInPage })
+	s.records.Receipts.Moves += len(*progress) - before
 	for i := range lines {
-		s.noteBackordered(all, place, i, lines[i].backordered)
+		s.setLineBackordered(progress, indexInPage, i, lines[i].backordered)
 	}
 }

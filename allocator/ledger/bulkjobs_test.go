@@ -134,8 +134,8 @@ func TestBulkJobsArePurged(t *testing.T) {
 
 	before := len(s.bulkJobs.all)
 	s.begin(3000 + allocator.BulkJobRetention)
-	if purged := before - len(s.bulkJobs.all); purged != bulkExpiriesPerStamp {
-		t.Errorf("one timestamp purged %d jobs, want %d", purged, bulkExpiriesPerStamp)
+	if purged := before - len(s.bulkJobs.all); purged != maxBulkPurgesPerTimestamp {
+		t.Errorf("one timestamp purged %d jobs, want %d", purged, maxBulkPurgesPerTimestamp)
 	}
 }
 

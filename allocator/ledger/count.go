@@ -13,94 +13,94 @@ import "stockade/allocator"
 // the shortfall before anything is sold.
 
 // applyInventoryCount applies an allocator.Count. It ignores a count that is older than the last one.
-func (s *State) count(v *allocator.Count) {
-	no, ok := s.stocked(v.SKU)
+func (s *State) applyInventoryCount(cmd *allocator.Count) {
+	bucketNo, ok := s.findStockedSKUOrReject(cmd.SKU)
 	if !ok {
 		return
 	}
-	s.startReceipts()
-	at := s.countTime(no, v.At)
-	if v.At != 0 && (at < s.facts || at < s.clock.now-allocator.CountableFor) {
-		s.refuseSKU(allocator.CodeCountTooOld, v.SKU)
+	s.ensureReceiptsEnabled()
+	at := s.countTime(bucketNo, cmd.At)
+	if cmd.At != 0 && (at < s.format5Since || at < s.clock.now-allocator.CountableFor) {
+		s.rejectWithSKU(allocator.CodeCountTooOld, cmd.SKU)
 		return
 	}
-	if b := s.stock.at(no); v.At == 0 || at >= b.countedAt { // Otherwise, a later count is in effect.
-		change, ok := s.counts(no, v, at)
+	if b := s.stock.at(bucketNo); cmd.At == 0 || at >= b.lastCountAt { // Otherwise, a later count is in effect.
+		change, ok := s.computeCountCorrection(bucketNo, cmd, at)
 		if !ok {
 			return
 		}
-		s.correct(no, change)
-		if v.At != 0 {
-			s.stock.edit(no).countedAt = at
+		s.applyCountCorrection(bucketNo, change)
+		if cmd.At != 0 {
+			s.stock.edit(bucketNo).lastCountAt = at
 		} else if s.usesRules6() {
-			s.stock.edit(no).bookedCountAt = s.clock.now
+			s.stock.edit(bucketNo).lastUntimedCountAt = s.clock.now
 		}
-		s.recall(no)
-		s.settle(no)
+		s.recallPulledUnits(bucketNo)
+		s.reconcileBucket(bucketNo)
 		if change != 0 {
-			s.tellSKU(allocator.EventCounted, no, change, v.Reason)
+			s.emitSKUEvent(allocator.EventCounted, bucketNo, change, cmd.Reason)
 		}
 	}
-	s.showCounted(no)
+	s.setCountResult(bucketNo)
 }
 
 // recallPulledUnits makes other shards send their pulled units back when a count leaves a shortfall. It is needed
 // only if allocator.Policy.Short is already set, because setting that flag sends the policy anyway.
-func (s *State) recall(no uint32) {
-	b := s.stock.at(no)
-	if s.facts == 0 || s.homes == 1 || !b.policy.Short || s.missing(b) == 0 || s.outboxesFull() {
+func (s *State) recallPulledUnits(bucketNo uint32) {
+	b := s.stock.at(bucketNo)
+	if s.format5Since == 0 || s.numHomeShards == 1 || !b.policy.Short || s.shortfall(b) == 0 || s.anyOutboxFull() {
 		return
 	}
 	if s.usesRules6() {
-		s.sendPolicy(no)
+		s.sendPolicyToActiveShards(bucketNo)
 	} else {
-		s.announce(no, b.policy) // This also sets the update time.
+		s.publishPolicy(bucketNo, b.policy) // This also sets the update time.
 	}
 }
 
 // OnHandAfterCount predicts how many units of a SKU would be on hand after an inventory count that states its time.
-func (s *data) AfterCount(sku allocator.SKU, c allocator.Counted) allocator.Quantity {
-	no, known := s.stock.find(sku)
+func (s *persistentState) AfterCount(sku allocator.SKU, c allocator.Counted) allocator.Quantity {
+	bucketNo, known := s.stock.find(sku)
 	if !known {
 		return c.Units
 	}
-	b, at := s.stock.at(no), s.countTime(no, c.At)
-	if at < b.countedAt {
+	b, at := s.stock.at(bucketNo), s.countTime(bucketNo, c.At)
+	if at < b.lastCountAt {
 		return b.onHand()
 	}
-	return max(0, c.Units+b.booked()-s.bookedAt(no, at))
+	return max(0, c.Units+b.bookInventory()-s.bookInventoryAt(bucketNo, at))
 }
 
 // setCountResult adds the version and the stock levels of a SKU to the result.
-func (s *State) showCounted(no uint32) {
-	s.showVersion(no)
-	s.answer.Stock = s.stockOf(s.stock.at(no))
+func (s *State) setCountResult(bucketNo uint32) {
+	s.setVersionResult(bucketNo)
+	s.result.Stock = s.stockLevelsOf(s.stock.at(bucketNo))
 }
 
 // computeCountCorrection returns by how many units an inventory count at the given time changes the on-hand stock. If
 // the count cannot be applied, it sets a rejection and returns false.
-func (s *State) counts(no uint32, v *allocator.Count, at allocator.Millis) (change allocator.Quantity, ok bool) {
-	booked := v.Booked
+func (s *State) computeCountCorrection(bucketNo uint32, cmd *allocator.Count, at allocator.Millis) (change allocator.Quantity, ok bool) {
+	booked := cmd.Booked
 	switch {
-	case v.At != 0:
-		booked = s.bookedAt(no, at)
-	case s.facts != 0:
-		if most := s.mostBooked(no); booked > most {
-			s.answer.Code = allocator.CodeBookedTooHigh
-			s.explain(v.SKU, booked, 0)
-			s.answer.Limit = most
+	case cmd.At != 0:
+		booked = s.bookInventoryAt(bucketNo, at)
+	case s.format5Since != 0:
+		if most := s.maxPastBookInventory(bucketNo); booked > most {
+			s.result.Code = allocator.CodeBookedTooHigh
+			s.setRejectionDetails(cmd.SKU, booked, 0)
+			s.result.Limit = most
 			return 0, false
 		}
 	}
-	b := s.stock.at(no)
-	change = v.Counted - booked - b.counted
-	if change > 0 && s.beyondOnHand(no, change) {
+	b := s.stock.at(bucketNo)
+	change = cmd.Counted - booked - b.countCorrection
+	if change > 0 && s.rejectIfExceedsMaxOnHand(bucketNo, change) {
 		return 0, false
 	}
-	owed := b.short - b.policy.BackorderLimit - change
+	deficit := b.notInStock - b.policy.BackorderLimit - change
 	available := b.accounts[accountAvailable]
-	if owed > available && v.Left.SKU != v.SKU { // Other shards may have the units.
-		s.belowReserved(allocator.Shortage{SKU: v.SKU, Requested: owed, Available: available, Known: true})
+	if deficit > available && cmd.Left.SKU != cmd.SKU { // Other shards may have the units.
+		s.rejectBelowReserved(allocator.Shortage{SKU: cmd.SKU, Requested: deficit, Available: available, Known: true})
 		return 0, false
 	}
 	return change, true
@@ -108,63 +108,63 @@ func (s *State) counts(no uint32, v *allocator.Count, at allocator.Millis) (chan
 
 // applyCountCorrection changes the on-hand stock without changing the book inventory. Missing units reduce the
 // available units first, and the remainder becomes a shortfall.
-func (s *State) correct(no uint32, change allocator.Quantity) {
-	b := s.stock.at(no)
-	owed := b.short - b.policy.BackorderLimit - change
+func (s *State) applyCountCorrection(bucketNo uint32, change allocator.Quantity) {
+	b := s.stock.at(bucketNo)
+	deficit := b.notInStock - b.policy.BackorderLimit - change
 	available := b.accounts[accountAvailable]
-	s.stock.adjust(no, -min(owed, available))
-	b = s.stock.edit(no)
-	b.counted += change
-	b.short = b.policy.BackorderLimit + max(0, owed-available)
+	s.stock.adjust(bucketNo, -min(deficit, available))
+	b = s.stock.edit(bucketNo)
+	b.countCorrection += change
+	b.notInStock = b.policy.BackorderLimit + max(0, deficit-available)
 }
 
 // reconcileBucket decides where the available units of a bucket go after a change. At the anchor, it covers the
 // shortfall, applies the backorder limit, serves the waitlist and the backorder tickets, and updates
 // allocator.Policy.Short. Any other shard sends its surplus to the anchor if the SKU keeps its stock there.
-func (s *State) settle(no uint32) {
-	s.letGo(no)
-	b := s.stock.at(no)
+func (s *State) reconcileBucket(bucketNo uint32) {
+	s.releaseSetAsideUnits(bucketNo)
+	b := s.stock.at(bucketNo)
 	if b.policy.Deleted {
-		s.bury(no)
+		s.writeOffDeletedStock(bucketNo)
 	}
 	switch {
-	case !b.anchor:
-		s.settleAway(no)
+	case !b.isAnchor:
+		s.reconcileNonAnchorBucket(bucketNo)
 		return
 	case b.policy.Deleted:
 		return
 	}
-	s.lend(no)
-	s.serve(no)
-	s.allot(no)
-	b = s.stock.at(no)
-	short := b.owed() > 0 || s.homes > 1 && (b.listed || s.stock.queued(b) || s.missing(b) > 0)
-	if b.policy.Short != short && !s.outboxesFull() {
-		s.setShort(no, short)
+	s.applyBackorderLimit(bucketNo)
+	s.serveWaitlist(bucketNo)
+	s.serveBackorderTickets(bucketNo)
+	b = s.stock.at(bucketNo)
+	short := b.deficitBeyondBackorderLimit() > 0 || s.numHomeShards > 1 && (b.hasWaitlist || s.stock.hasBackorderTickets(b) || s.shortfall(b) > 0)
+	if b.policy.Short != short && !s.anyOutboxFull() {
+		s.setPolicyShortFlag(bucketNo, short)
 	}
 }
 
 // reconcileNonAnchorBucket sends a bucket's surplus to the anchor. It then caps notInStock and pulledUnits, which
 // count subsets of the available units.
-func (s *State) settleAway(no uint32) {
-	s.sendSurplusToAnchor(no, s.freedKinds())
-	b := s.stock.at(no)
+func (s *State) reconcileNonAnchorBucket(bucketNo uint32) {
+	s.sendSurplusToAnchor(bucketNo, s.messageKindsForFreedUnits())
+	b := s.stock.at(bucketNo)
 	free := b.accounts[accountAvailable]
-	if b.short > free || b.pulled > free {
-		b = s.stock.edit(no)
-		b.short = min(b.short, free)
-		b.pulled = min(b.pulled, free)
+	if b.notInStock > free || b.pulledUnits > free {
+		b = s.stock.edit(bucketNo)
+		b.notInStock = min(b.notInStock, free)
+		b.pulledUnits = min(b.pulledUnits, free)
 	}
 }
 
 // reconcileTouchedBuckets reconciles the buckets that the current command has changed. It skips ordinary SKUs,
 // which have no shortfall, backorders or waitlist and are not deleted.
-func (s *State) settleTouched() {
-	for _, no := range s.stock.touched {
-		b := s.stock.at(no)
-		if b.policy.Short || b.policy.Deleted || b.short != 0 || b.policy.BackorderLimit != 0 ||
-			b.listed || b.kept != 0 || b.backlog != 0 {
-			s.settle(no)
+func (s *State) reconcileTouchedBuckets() {
+	for _, bucketNo := range s.stock.touched {
+		b := s.stock.at(bucketNo)
+		if b.policy.Short || b.policy.Deleted || b.notInStock != 0 || b.policy.BackorderLimit != 0 ||
+			b.hasWaitlist || b.setAsideUnits != 0 || b.backorderQueuesRef != 0 {
+			s.reconcileBucket(bucketNo)
 		}
 	}
 }

@@ -321,7 +321,7 @@ func (h *house) extend() {
 func (h *house) checkLimits() {
 	for i := range byte(buyers) {
 		for _, sku := range daySKUs {
-			who := purchase{allocator.Buyer{i + 1}, sku}
+			who := buyerCounter{allocator.Buyer{i + 1}, sku}
 			has, limit := h.has(who, false), h.limits[sku]
 			if all := h.hasOf(who.buyer, sku, false); limit > 0 && all > limit && has > h.bought[who] {
 				h.failf(string(sku), "buyer %d has %d and may have %d", who.buyer[0], all, limit)
@@ -333,7 +333,7 @@ func (h *house) checkLimits() {
 
 // has is how many units a buyer holds and has bought, with those that can't be returned any more or without. They count
 // only while there is a limit.
-func (h *house) has(who purchase, old bool) (units allocator.Quantity) {
+func (h *house) has(who buyerCounter, old bool) (units allocator.Quantity) {
 	for _, o := range h.orders {
 		switch {
 		case o.ids == nil || o.buyer != who.buyer:

@@ -14,7 +14,7 @@ import (
 	"stockade/allocator"
 )
 
-// sellAhead changes how many units may be sold before they are there.
+// createPreorder changes how many units may be sold before they are there.
 func (h *house) sellAhead() {
 	sku := h.drawSKU()
 	h.ahead[sku] = []allocator.Quantity{0, 4, 12}[h.rnd.IntN(3)]

@@ -18,7 +18,7 @@ func (h *house) group() {
 	h.setPolicy("shirt", fmt.Sprint("shirt shares its limit: ", h.shared))
 }
 
-// sameLimit adds up the units that count for the limit of a SKU.
+// inSameLimitGroup adds up the units that count for the limit of a SKU.
 func (h *house) sameLimit(sku allocator.SKU, all units) allocator.Quantity {
 	if h.shared && sku != "mug" && min(h.limits["outlet"], h.limits["shirt"]) > 0 {
 		return all["outlet"] + all["shirt"]
@@ -30,7 +30,7 @@ func (h *house) sameLimit(sku allocator.SKU, all units) allocator.Quantity {
 func (h *house) hasOf(buyer allocator.Buyer, sku allocator.SKU, old bool) allocator.Quantity {
 	all := units{}
 	for _, other := range daySKUs {
-		all[other] = h.has(purchase{buyer, other}, old)
+		all[other] = h.has(buyerCounter{buyer, other}, old)
 	}
 	return h.sameLimit(sku, all)
 }

@@ -100,7 +100,7 @@ type house struct {
 	ahead  units                           // that may be sold before they are there
 	ready  map[allocator.ReservationID]int // events
 	sales  []*shopOrder                    // in their order
-	bought map[purchase]allocator.Quantity
+	bought map[buyerCounter]allocator.Quantity
 	facts  []*fact
 	orders []*shopOrder
 	done   []deed // what was accepted, but for reservations
@@ -130,7 +130,7 @@ func TestDays(t *testing.T) {
 func openHouse(t testing.TB, seed uint64, shards int) *house {
 	h := &house{
 		TB: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, uint64(shards))), now: 1_800_000_000_000,
-		shelf: units{}, sold: units{}, limits: units{}, ahead: units{}, ready: map[allocator.ReservationID]int{}, bought: map[purchase]allocator.Quantity{},
+		shelf: units{}, sold: units{}, limits: units{}, ahead: units{}, ready: map[allocator.ReservationID]int{}, bought: map[buyerCounter]allocator.Quantity{},
 	}
 	for i := range shards {
 		s, err := ledger.New(ledger.Config{Shard: allocator.ShardID(i), Shards: shards})

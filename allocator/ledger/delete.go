@@ -15,63 +15,63 @@ import (
 
 // deletedSKUMaxima contains the highest versions and the highest incarnation of the SKUs that were deleted at this
 // anchor. A new SKU starts above them, so that it cannot be confused with a deleted SKU of the same name.
-type made struct {
-	version uint64
-	public  uint64
-	born    allocator.Millis
+type deletedSKUMaxima struct {
+	maxVersion       uint64
+	maxPublicVersion uint64
+	maxIncarnation   allocator.Millis
 }
 
 // deleteSKU deletes a SKU whose sale is paused or has ended.
-func (s *State) deleteSKU(v *allocator.DeleteSKU) {
-	no, ok := s.anchored(v.SKU)
+func (s *State) deleteSKU(cmd *allocator.DeleteSKU) {
+	bucketNo, ok := s.findAnchoredOrReject(cmd.SKU)
 	if !ok {
 		return
 	}
-	policy := s.stock.at(no).policy
-	first, end := s.loans.of(no)
+	policy := s.stock.at(bucketNo).policy
+	first, end := s.allocations.rangeForBucket(bucketNo)
 	switch {
-	case v.IfMatch != 0 && v.IfMatch != policy.PublicVersion():
-		s.refuseSKU(allocator.CodePreconditionFailed, v.SKU)
+	case cmd.IfMatch != 0 && cmd.IfMatch != policy.PublicVersion():
+		s.rejectWithSKU(allocator.CodePreconditionFailed, cmd.SKU)
 		return
 	case !policy.Paused && !policy.Ended(s.clock.now):
-		s.refuseSKU(allocator.CodeSKUOnSale, v.SKU)
+		s.rejectWithSKU(allocator.CodeSKUOnSale, cmd.SKU)
 		return
-	case first < end && s.stock.at(no).there() > 0: // Units must move back to another SKU.
-		s.refuseSKU(allocator.CodePreconditionFailed, v.SKU)
+	case first < end && s.stock.at(bucketNo).availableInStock() > 0: // Units must move back to another SKU.
+		s.rejectWithSKU(allocator.CodePreconditionFailed, cmd.SKU)
 		return
-	case s.outboxesFull():
-		s.refuseSKU(allocator.CodeOutboxFull, v.SKU)
+	case s.anyOutboxFull():
+		s.rejectWithSKU(allocator.CodeOutboxFull, cmd.SKU)
 		return
 	}
-	s.startReceipts()
+	s.ensureReceiptsEnabled()
 	policy.Version++
-	s.stock.deleted.note(policy)
-	s.closeList(no)
-	s.closeBacklog(no)
-	s.publish(no, deleted(policy))
-	s.loans = slices.Delete(s.loans, first, end)
-	s.tellSKU(allocator.EventSKUDeleted, no, 0, "")
+	s.stock.deletedMaxima.observe(policy)
+	s.closeWaitlist(bucketNo)
+	s.dropBackorderTickets(bucketNo)
+	s.publishPolicyAndSetResult(bucketNo, markedDeleted(policy))
+	s.allocations = slices.Delete(s.allocations, first, end)
+	s.emitSKUEvent(allocator.EventSKUDeleted, bucketNo, 0, "")
 }
 
 // observe raises the maxima to include the policy of a deleted SKU.
-func (m *made) note(p allocator.Policy) {
-	m.version = max(m.version, p.Version)
-	m.born = max(m.born, p.Born)
-	m.public = max(m.public, p.PublicVersion())
+func (m *deletedSKUMaxima) observe(p allocator.Policy) {
+	m.maxVersion = max(m.maxVersion, p.Version)
+	m.maxIncarnation = max(m.maxIncarnation, p.Born)
+	m.maxPublicVersion = max(m.maxPublicVersion, p.PublicVersion())
 }
 
 // nextVersionAndIncarnation returns the first version and the incarnation for a new SKU. Until the first SKU is
 // deleted, every new SKU has version 1 and incarnation 0. Afterwards, the incarnation is normally the creation
 // time.
-func (m made) next(now allocator.Millis) (version uint64, born allocator.Millis) {
-	if m.version == 0 {
+func (m deletedSKUMaxima) nextVersionAndIncarnation(now allocator.Millis) (version uint64, incarnation allocator.Millis) {
+	if m.maxVersion == 0 {
 		return 1, 0
 	}
-	return m.version + 1, max(now, m.born+1)
+	return m.maxVersion + 1, max(now, m.maxIncarnation+1)
 }
 
 // markedDeleted returns a copy of a policy that marks its SKU as deleted.
-func deleted(p allocator.Policy) allocator.Policy {
+func markedDeleted(p allocator.Policy) allocator.Policy {
 	p.Paused = true
 	p.Deleted = true
 	p.Watch = false
@@ -81,37 +81,37 @@ func deleted(p allocator.Policy) allocator.Policy {
 
 // findOrCreateBucket returns the bucket of the SKU incarnation that a message or command names, and creates the
 // bucket if needed. It also adopts the given policy if that is newer.
-func (s *State) bucketFor(sku allocator.SKU, policy allocator.Policy) uint32 {
-	no, known := s.stock.findBorn(sku, policy.Born)
+func (s *State) findOrCreateBucket(sku allocator.SKU, policy allocator.Policy) uint32 {
+	bucketNo, known := s.stock.findIncarnation(sku, policy.Born)
 	if !known {
-		no = s.openFor(sku, policy)
+		bucketNo = s.createBucketFromMessage(sku, policy)
 	}
-	s.follow(no, policy)
-	return no
+	s.adoptPolicyIfNewer(bucketNo, policy)
+	return bucketNo
 }
 
 // createBucketFromMessage creates a bucket with a policy that was received from another shard. If another
 // incarnation of the SKU has a bucket, it marks the older of the two as deleted.
-func (s *State) openFor(sku allocator.SKU, policy allocator.Policy) uint32 {
-	live, twice := s.stock.find(sku)
-	no := s.stock.open(sku, allocator.Anchor(sku, s.cfg.InUse) == s.cfg.Shard, s.clock.now)
-	s.stock.setPolicy(no, policy)
-	if twice {
+func (s *State) createBucketFromMessage(sku allocator.SKU, policy allocator.Policy) uint32 {
+	live, nameInUse := s.stock.find(sku)
+	bucketNo := s.stock.createBucket(sku, allocator.Anchor(sku, s.cfg.InUse) == s.cfg.Shard, s.clock.now)
+	s.stock.setPolicy(bucketNo, policy)
+	if nameInUse {
 		older := live
 		if policy.Born < s.stock.at(live).policy.Born {
-			older = no
+			older = bucketNo
 		}
-		s.stock.setPolicy(older, deleted(s.stock.at(older).policy))
+		s.stock.setPolicy(older, markedDeleted(s.stock.at(older).policy))
 	}
-	return no
+	return bucketNo
 }
 
 // writeOffDeletedStock removes the available units and the safety stock of a deleted SKU, by counting them as
 // shipped.
-func (s *State) bury(no uint32) {
+func (s *State) writeOffDeletedStock(bucketNo uint32) {
 	for _, account := range [...]account{accountAvailable, accountSafety} {
-		if q := s.stock.at(no).accounts[account]; q > 0 {
-			s.stock.leave(no, account, q)
+		if q := s.stock.at(bucketNo).accounts[account]; q > 0 {
+			s.stock.markShipped(bucketNo, account, q)
 		}
 	}
 }

@@ -6,20 +6,20 @@ import "stockade/allocator"
 
 // RemoteBucketCount returns the number of buckets in other shards that have exchanged units with the SKUs that this
 // shard anchors. The number never decreases, because buckets are never freed.
-func (s *State) RemoteBuckets() int { return s.stock.anchoredFlows }
+func (s *State) RemoteBuckets() int { return s.stock.numAnchoredFlows }
 
 // HasTransferredWith reports whether this shard has ever sent units of a SKU to a peer, or received any from it.
 func (s *State) HasExchanged(sku allocator.SKU, peer allocator.ShardID) bool {
-	no, known := s.stock.find(sku)
+	bucketNo, known := s.stock.find(sku)
 	if !known {
 		return false
 	}
-	for next := s.stock.at(no).flows; next != 0; {
+	for next := s.stock.at(bucketNo).firstFlowRef; next != 0; {
 		f := s.stock.flows.At(next - 1)
 		if f.peer == peer {
 			return true
 		}
-		next = f.next
+		next = f.nextRef
 	}
 	return false
 }

@@ -16,169 +16,169 @@ import (
 
 // exchange applies an allocator.Exchange, and reports whether the outcome is final. Rejections are stored under the
 // idempotency key for the same reason as in change.
-func (s *State) exchange(v *allocator.Exchange) (final bool) {
-	if s.droppedRecord(v.ID) && s.records.Receipts.Dropped(v.ID.Seq) {
-		s.answer.Code = allocator.CodeReturnPeriodOver
+func (s *State) exchange(cmd *allocator.Exchange) (final bool) {
+	if s.recordWasPurged(cmd.ID) && s.records.Receipts.Dropped(cmd.ID.Seq) {
+		s.result.Code = allocator.CodeReturnPeriodOver
 		return false
 	}
-	t, final := s.findSale(v.ID, true)
-	if t == nil || s.periodOver(t) {
+	sale, final := s.findSaleOrReject(cmd.ID, true)
+	if sale == nil || s.rejectIfReturnWindowExpired(sale) {
 		return final
 	}
-	if !s.chooseGivenUp(t, v.InsteadOf) {
-		s.showSale(t)
+	if !s.selectExchangedUnits(sale, cmd.InsteadOf) {
+		s.setSaleResult(sale)
 		return true
 	}
-	c := s.planExchange(t, v)
-	if code, worst := s.judgeExchange(&c); code != allocator.CodeOK {
-		s.showSale(t)
-		s.answer.Code = code
-		s.refuseLine(code, &c, &c.lines[worst])
-		return s.finalize(v.Left) && !v.Choice && code != allocator.CodeSKUComposed
+	plan := s.planExchange(sale, cmd)
+	if code, lineIndex := s.validateExchange(&plan); code != allocator.CodeOK {
+		s.setSaleResult(sale)
+		s.result.Code = code
+		s.rejectChangeLine(code, &plan, &plan.lines[lineIndex])
+		return s.finalizeResult(cmd.Left) && !cmd.Choice && code != allocator.CodeSKUComposed
 	}
-	s.takeBack(t, false, 0)
-	t = s.sellMore(s.makeRoom(t, c.lines), &c)
-	s.showSale(t)
-	s.event = allocator.EventExchanged
+	s.returnSelectedUnits(sale, false, 0)
+	sale = s.sellAdditionalUnits(s.rewriteSaleLines(sale, plan.lines), &plan)
+	s.setSaleResult(sale)
+	s.commandEvent = allocator.EventExchanged
 	return true
 }
 
 // selectExchangedUnits selects the unshipped units that an exchange removes from each line. If the request is
 // invalid, it sets a rejection and returns false.
-func (s *State) chooseGivenUp(t *sale, asked []allocator.Line) bool {
-	if !t.inHouse() {
-		s.answer.Code = allocator.CodeReservationShipped
+func (s *State) selectExchangedUnits(sale *saleRef, requested []allocator.Line) bool {
+	if !sale.hasUnshippedUnits() {
+		s.result.Code = allocator.CodeReservationShipped
 		return false
 	}
-	return len(asked) == 0 || s.chooseBack(t, &allocator.Return{Lines: asked, From: allocator.FromUnshipped})
+	return len(requested) == 0 || s.selectReturnedUnits(sale, &allocator.Return{Lines: requested, From: allocator.FromUnshipped})
 }
 
 // planExchange compares a sale with an exchange command. The lines of the plan are sorted by SKU, so the existing
 // lines keep their relative order.
-func (s *State) planExchange(t *sale, v *allocator.Exchange) (c changePlan) {
-	c.terms.Buyer = t.buyer
-	c.terms.Choice = v.Choice
-	c.here = s.countsAll(&t.buyer)
-	c.away = t.away && !c.here
-	c.lines = s.changed[:t.n]
-	for i, sold := range t.all() {
-		l := &c.lines[i]
-		*l = changeLine{wants: allocator.Quantity(*sold.units) - sold.take, was: i + 1}
+func (s *State) planExchange(sale *saleRef, cmd *allocator.Exchange) (plan changePlan) {
+	plan.asReserve.Buyer = sale.buyer
+	plan.asReserve.Choice = cmd.Choice
+	plan.buyerCountedHere = s.countsAllUnitsOfBuyer(&sale.buyer)
+	plan.buyerCountedElsewhere = sale.buyerCountedElsewhere && !plan.buyerCountedHere
+	plan.lines = s.changeLineBuf[:sale.numLines]
+	for i, sold := range sale.lines() {
+		l := &plan.lines[i]
+		*l = changeLine{newQuantity: allocator.Quantity(*sold.units) - sold.selectedUnshipped, oldIndexPlusOne: i + 1}
 		l.SKU = s.stock.at(sold.bucket).sku()
 		l.bucket = sold.bucket
-		l.known = true
-		l.has = allocator.Quantity(*sold.units)
-		if l.has == 0 { // The SKU may have been deleted and recreated since the line was emptied.
-			l.bucket, l.known = s.stock.findAgain(l.SKU)
+		l.hasBucket = true
+		l.oldQuantity = allocator.Quantity(*sold.units)
+		if l.oldQuantity == 0 { // The SKU may have been deleted and recreated since the line was emptied.
+			l.bucket, l.hasBucket = s.stock.findCached(l.SKU)
 		}
-		if sold.purchase != nil {
-			l.held.Purchase = *sold.purchase
+		if sold.counterRef != nil {
+			l.recordLine.Purchase = *sold.counterRef
 			continue
 		}
 		// A receipt does not refer to a counter. A counter with fewer purged units than the line was reset after the sale.
-		slot := s.purchases.find(&t.buyer, sold.bucket)
-		if slot != 0 && s.purchases.entries.At(slot-1).forgotten >= l.has {
-			l.held.Purchase = slot
+		counterRef := s.buyerCounters.find(&sale.buyer, sold.bucket)
+		if counterRef != 0 && s.buyerCounters.entries.At(counterRef-1).purgedUnits >= l.oldQuantity {
+			l.recordLine.Purchase = counterRef
 		}
 	}
-	for n, a := range v.Lines {
-		l := s.lineFor(&c, a.SKU)
-		l.wants += a.Quantity
+	for n, a := range cmd.Lines {
+		l := s.findOrAddPlanLine(&plan, a.SKU)
+		l.newQuantity += a.Quantity
 		l.Quantity = a.Quantity
-		l.inStock = v.InStock>>n&1 != 0
+		l.requireInStock = cmd.InStock>>n&1 != 0
 	}
-	slices.SortFunc(c.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
-	return c
+	slices.SortFunc(plan.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
+	return plan
 }
 
 // validateExchange is like validateChange, with two more checks for a sale. The sale can become too large, because
 // its lines are never dropped. Its SKUs can also have been deleted.
-func (s *data) judgeExchange(c *changePlan) (lowest allocator.Code, worst int) {
-	for i := range c.lines {
-		switch l := &c.lines[i]; {
+func (s *persistentState) validateExchange(plan *changePlan) (firstCode allocator.Code, lineIndex int) {
+	for i := range plan.lines {
+		switch l := &plan.lines[i]; {
 		case l.Quantity == 0:
-		case len(c.lines) > allocator.MaxLines || l.wants > allocator.MaxQuantity:
+		case len(plan.lines) > allocator.MaxLines || l.newQuantity > allocator.MaxQuantity:
 			return allocator.CodeReservationFull, i
-		case l.known && s.stock.at(l.bucket).policy.Deleted:
+		case l.hasBucket && s.stock.at(l.bucket).policy.Deleted:
 			return allocator.CodeSKUNotFound, i
 		}
 	}
-	return s.judgeChange(c)
+	return s.validateChange(plan)
 }
 
 // rewriteSaleLines replaces the lines of a sale with the lines of a plan, and returns the updated sale. Existing
 // lines keep their units, and new lines start with zero units.
-func (s *State) makeRoom(t *sale, lines []changeLine) *sale {
+func (s *State) rewriteSaleLines(sale *saleRef, lines []changeLine) *saleRef {
 	var all [allocator.MaxLines]records.Held
-	first, _ := t.moves.Search(t.place, 0)
+	first, _ := sale.lineProgress.Search(sale.indexInPage, 0)
 	for i := range lines {
 		all[i].Bucket = lines[i].bucket
-		if lines[i].was == 0 {
+		if lines[i].oldIndexPlusOne == 0 {
 			continue
 		}
-		old := &t.lines[lines[i].was-1]
+		old := &sale.lineBuf[lines[i].oldIndexPlusOne-1]
 		all[i].Units = *old.units
-		if old.purchase != nil {
-			all[i].Purchase = *old.purchase
+		if old.counterRef != nil {
+			all[i].Purchase = *old.counterRef
 		}
 		if lines[i].Quantity == 0 {
 			all[i].Bucket = old.bucket
 		}
 	}
-	for at := first; at < len(*t.moves) && (*t.moves)[at].Place == t.place; at++ {
-		m := &(*t.moves)[at]
-		m.Line = uint8(slices.IndexFunc(lines, func(l changeLine) bool { return l.was == int(m.Line)+1 }))
+	for at := first; at < len(*sale.lineProgress) && (*sale.lineProgress)[at].Place == sale.indexInPage; at++ {
+		m := &(*sale.lineProgress)[at]
+		m.Line = uint8(slices.IndexFunc(lines, func(l changeLine) bool { return l.oldIndexPlusOne == int(m.Line)+1 }))
 	}
-	if t.late {
-		s.records.Receipts.ReplaceLines(t.id.Seq, all[:len(lines)])
-		return s.saleOfReceipt(t.id)
+	if sale.receiptOnly {
+		s.records.Receipts.ReplaceLines(sale.id.Seq, all[:len(lines)])
+		return s.saleFromReceipt(sale.id)
 	}
-	p := s.records.Edit(t.record.Slot)
-	r := &p.Records[t.record.At]
+	p := s.records.Edit(sale.record.Slot)
+	r := &p.Records[sale.record.At]
 	s.records.ReplaceLines(p, r, all[:len(lines)], p.Revision(r))
-	return s.saleOfRecord(t.id, t.record)
+	return s.saleFromRecord(sale.id, sale.record)
 }
 
 // sellAdditionalUnits commits the units that an exchange adds to each line, and returns the updated sale.
-func (s *State) sellMore(t *sale, c *changePlan) *sale {
-	was := t.mark()
-	for i := range t.all() {
-		l := &t.lines[i]
-		more := c.lines[i].Quantity
-		m := s.move(t, i)
+func (s *State) sellAdditionalUnits(sale *saleRef, plan *changePlan) *saleRef {
+	orderFlags := sale.orderFlags()
+	for i := range sale.lines() {
+		l := &sale.lineBuf[i]
+		added := plan.lines[i].Quantity
+		m := s.editLineProgress(sale, i)
 		if m.Waits() {
-			s.stock.backlogOf(l.bucket).house -= allocator.Quantity(*l.units) - l.away
+			s.stock.editBackorderQueues(l.bucket).preorderUnshipped -= allocator.Quantity(*l.units) - l.shipped
 		}
-		m.Order = was | records.OrderExchanged
-		if more == 0 {
+		m.Order = orderFlags | records.OrderExchanged
+		if added == 0 {
 			continue
 		}
-		s.stock.backlogOf(l.bucket) // The queues are part of the replicated state, even if they stay empty.
-		late := s.handOut(l.bucket, more)
+		s.stock.editBackorderQueues(l.bucket) // The queues are part of the replicated state, even if they stay empty.
+		backordered := s.issueBackorderedUnits(l.bucket, added)
 		m.All = false
 		m.Ready = max(s.clock.now, 1)
-		m.Shipped = uint32(l.away) + m.Back
-		m.Backordered += uint32(late)
-		s.stock.move(l.bucket, accountAvailable, accountCommitted, more)
-		s.claim(allocator.MessageSoldAhead, l.bucket, t.id.Seq, late)
-		s.countMore(t, l, more)
-		*l.units += uint32(more)
+		m.Shipped = uint32(l.shipped) + m.Back
+		m.Backordered += uint32(backordered)
+		s.stock.move(l.bucket, accountAvailable, accountCommitted, added)
+		s.requestBackorderTicket(allocator.MessageSoldAhead, l.bucket, sale.id.Seq, backordered)
+		s.countAddedSaleUnitsForBuyer(sale, l, added)
+		*l.units += uint32(added)
 	}
-	if t.last != nil {
-		*t.last = max(*t.last, s.clock.now)
+	if sale.pageLastEnded != nil {
+		*sale.pageLastEnded = max(*sale.pageLastEnded, s.clock.now)
 	}
-	s.markAhead(t)
-	return t
+	s.markAsPreorder(sale)
+	return sale
 }
 
 // countAddedSaleUnitsForBuyer adds the units that a sale's line is about to gain to the per-buyer counter. It skips
 // a receipt that the limit backfill has yet to count.
-func (s *State) countMore(t *sale, l *saleLine, more allocator.Quantity) {
-	limited := s.stock.at(l.bucket).policy.MaxPerBuyer != 0 && t.buyer != (allocator.Buyer{})
-	if l.purchase != nil {
-		line := records.Held{Bucket: l.bucket, Units: *l.units, Purchase: *l.purchase}
-		*l.purchase = s.countGrown(&t.buyer, line, more)
-	} else if limited && !s.recount.reaches(l.bucket, (t.id.Seq-1)/records.PerPage) {
-		s.countForgotten(&t.buyer, l.bucket, more)
+func (s *State) countAddedSaleUnitsForBuyer(sale *saleRef, l *saleLine, added allocator.Quantity) {
+	limited := s.stock.at(l.bucket).policy.MaxPerBuyer != 0 && sale.buyer != (allocator.Buyer{})
+	if l.counterRef != nil {
+		line := records.Held{Bucket: l.bucket, Units: *l.units, Purchase: *l.counterRef}
+		*l.counterRef = s.countGrownLineForBuyer(&sale.buyer, line, added)
+	} else if limited && !s.limitBackfill.willVisitReceiptPage(l.bucket, (sale.id.Seq-1)/records.PerPage) {
+		s.addPurgedUnitsToBuyerCounter(&sale.buyer, l.bucket, added)
 	}
 }

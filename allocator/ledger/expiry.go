@@ -7,8 +7,8 @@ import (
 
 // expireOverdueReservations expires overdue reservations in the order of expiry time and ID, up to the limit for
 // one timestamp.
-func (s *State) expireDue() error {
-	for s.clock.expired < s.cfg.ExpiryPerStamp {
+func (s *State) expireOverdueReservations() error {
+	for s.clock.numExpired < s.cfg.ExpiryPerStamp {
 		h, at, ok := s.records.NextExpiry()
 		if !ok || at > s.clock.now {
 			return nil
@@ -16,7 +16,7 @@ func (s *State) expireDue() error {
 		if err := s.expire(h, at); err != nil {
 			return err
 		}
-		s.clock.expired++
+		s.clock.numExpired++
 	}
 	return nil
 }
@@ -25,47 +25,47 @@ func (s *State) expireDue() error {
 func (s *State) expire(h records.Handle, at allocator.Millis) error {
 	kind := allocator.EventExpired
 	if _, r := s.records.At(h); r.Status == allocator.StatusWaiting {
-		s.stopWaiting(h, allocator.StatusExpired)
+		s.endWaitlistEntry(h, allocator.StatusExpired)
 		kind = allocator.EventUnlisted
 	} else {
-		s.putBackAll(h)
+		s.releaseAllUnits(h)
 		s.records.Finish(h, allocator.StatusExpired, s.clock.now)
 	}
-	s.history.expired(at, s.records.Page(h.Slot).Seq(h.At))
-	s.tellOf(kind, h)
-	s.settleTouched()
-	s.tellServed()
+	s.stateHash.addExpiry(at, s.records.Page(h.Slot).Seq(h.At))
+	s.emitReservationEvent(kind, h)
+	s.reconcileTouchedBuckets()
+	s.emitReadyAndOfferEvents()
 	return s.stock.checkTouched()
 }
 
 // purgeExpiredPages purges the pages of records whose retention period has ended, and the pages of receipts whose
 // return window has ended, up to the limit for one timestamp. It keeps a page of receipts that contains an unfilled
 // pre-order.
-func (s *State) releaseDue() {
-	for s.clock.released < releasesPerStamp {
+func (s *State) purgeExpiredPages() {
+	for s.clock.numPagesPurged < maxPagePurgesPerTimestamp {
 		slot, at, ok := s.records.NextRelease()
 		if !ok || at > s.clock.now {
 			break
 		}
-		s.dropRecords(slot)
-		s.clock.released++
+		s.purgeRecordPage(slot)
+		s.clock.numPagesPurged++
 	}
-	for s.clock.released < releasesPerStamp {
+	for s.clock.numPagesPurged < maxPagePurgesPerTimestamp {
 		if at, ok := s.records.Receipts.Due(); !ok || at > s.clock.now {
 			return
 		}
-		if t := &s.records.Receipts; s.waitsForUnits(t.Pages[t.Spared]) {
-			t.Spared++
+		if receipts := &s.records.Receipts; s.hasUnfilledPreorder(receipts.Pages[receipts.Spared]) {
+			receipts.Spared++
 		} else {
-			s.dropReceipts(t.Spared)
+			s.purgeReceiptPage(receipts.Spared)
 		}
-		s.clock.released++
+		s.clock.numPagesPurged++
 	}
 }
 
 // NextDueTime returns the next time at which Begin has work to do, which is always later than Now. It returns false
 // if no work is scheduled.
-func (s *data) NextDue() (allocator.Millis, bool) {
+func (s *persistentState) NextDue() (allocator.Millis, bool) {
 	due := allocator.MaxMoment
 	if _, at, ok := s.records.NextExpiry(); ok {
 		due = min(due, at)
@@ -79,11 +79,11 @@ func (s *data) NextDue() (allocator.Millis, bool) {
 	if at, ok := s.records.Receipts.Due(); ok {
 		due = min(due, at)
 	}
-	if s.waits.due != 0 {
-		due = min(due, s.waits.due)
+	if s.waitlists.nextDueAt != 0 {
+		due = min(due, s.waitlists.nextDueAt)
 	}
-	backfillPending := len(s.recount.buckets)+len(s.recount.waiting) > 0
-	if backfillPending || s.behind && s.clock.allotted == allotsPerStamp {
+	backfillPending := len(s.limitBackfill.activeBuckets)+len(s.limitBackfill.pendingBuckets) > 0
+	if backfillPending || s.hasDeferredTickets && s.clock.numTicketsServed == maxTicketsPerTimestamp {
 		due = s.clock.now
 	}
 	return max(due, s.clock.now+1), due != allocator.MaxMoment

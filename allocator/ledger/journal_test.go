@@ -13,8 +13,8 @@ func runLines(t *testing.T, sc *script, lines ...string) (output string) {
 	for _, line := range lines {
 		output = sc.line(line)
 		for _, s := range sc.shards {
-			if s.broken != nil {
-				t.Fatalf("%q stopped the shard: %v", line, s.broken)
+			if s.fatalErr != nil {
+				t.Fatalf("%q stopped the shard: %v", line, s.fatalErr)
 			}
 		}
 	}
@@ -23,19 +23,19 @@ func runLines(t *testing.T, sc *script, lines ...string) (output string) {
 
 func TestJournalLengthIsBounded(t *testing.T) {
 	t.Parallel()
-	const start, movements = 1_000_000, maxBookings + 100
+	const start, movements = 1_000_000, maxMovements + 100
 	sc := &script{shards: map[int]*State{}}
 	runLines(t, sc, "cluster", "begin 2000000", "rules to=6", "put a key=p on_hand=0", "counted a key=c n=0 at=1000500")
 	s := sc.state()
 	for i := range allocator.Millis(movements) {
-		s.addBooking(0, start+i, 1)
+		s.appendToMovementLog(0, start+i, 1)
 	}
-	if got := len(s.stock.bookings(0)); got >= maxBookings {
-		t.Errorf("the journal has %d entries, want fewer than %d", got, maxBookings)
+	if got := len(s.stock.movements(0)); got >= maxMovements {
+		t.Errorf("the journal has %d entries, want fewer than %d", got, maxMovements)
 	}
 	// The last count, the end of any second, and a recent time still divide the movements exactly.
-	for _, at := range []allocator.Millis{start + 500, start + 7999, start + movements - exactBookings} {
-		got := s.stock.at(0).booked() - s.bookedAt(0, at)
+	for _, at := range []allocator.Millis{start + 500, start + 7999, start + movements - numExactMovements} {
+		got := s.stock.at(0).bookInventory() - s.bookInventoryAt(0, at)
 		if want := allocator.Quantity(start + movements - 1 - at); got != want {
 			t.Errorf("%d units moved after %d, want %d", got, at, want)
 		}

@@ -245,7 +245,7 @@ func (w *world) ship() {
 	w.do(w.at(id), c)
 }
 
-// shipSold says that what was sold has left: everything so far, or what was sold before a reservation with a record.
+// shipUnitsSoldBefore says that what was sold has left: everything so far, or what was sold before a reservation with a record.
 func (w *world) shipSold() {
 	shard, sku := w.pick(len(w.shards), "shard"), w.drawSKU()
 	m := w.shards[shard].model
@@ -283,7 +283,7 @@ func (w *world) returnLate() {
 	w.do(w.at(id), c)
 }
 
-// keepReceipts begins to keep receipts, or changes how long units can be returned.
+// setReturnWindow begins to keep receipts, or changes how long units can be returned.
 func (w *world) keepReceipts() {
 	span := rapid.SampledFrom([]allocator.Millis{60_000, 3000, 1}).Draw(w.T, "returnsFor")
 	w.do(w.pick(len(w.shards), "shard"), &allocator.KeepReceipts{For: span})
@@ -463,14 +463,14 @@ func (w *world) pause() {
 	w.do(w.anchor(sku), &allocator.SetPaused{SKU: sku, Paused: w.pick(4, "paused") == 3})
 }
 
-// noteSupply does what a leader does: with what other shards have, if it knows that.
+// updateStockAlertLevel does what a leader does: with what other shards have, if it knows that.
 func (w *world) noteSupply() {
 	shard := w.pick(len(w.shards), "shard")
 	m := w.shards[shard]
 	turned, _ := m.real.Turned(0, 100, 100, m.real.Now())
 	for _, l := range turned {
 		b := m.model.buckets[l.SKU]
-		if b == nil || l.Quantity != b.Available+b.Reserved || supplyOf(b.Policy, l.Quantity) == b.supply {
+		if b == nil || l.Quantity != b.Available+b.Reserved || alertLevelFor(b.Policy, l.Quantity) == b.supply {
 			w.Fatalf("shard %d: %+v is to be told of %+v", shard, l, b)
 		}
 		w.do(shard, &allocator.NoteSupply{SKU: l.SKU, Left: l.Quantity + allocator.Quantity(w.pick(3, "elsewhere"))})

@@ -10,24 +10,24 @@ import (
 	"stockade/allocator"
 )
 
-// handOut is how many of the units that were just taken are not there: the first ones are.
+// issueBackorderedUnits is how many of the units that were just taken are not there: the first ones are.
 func (m *model) handOut(b *modelBucket, taken allocator.Quantity) allocator.Quantity {
-	late := min(taken, max(0, b.Short-b.Available))
+	backordered := min(taken, max(0, b.Short-b.Available))
 	if m.facts != 0 {
-		m.handBack(b, -late)
+		m.handBack(b, -backordered)
 	}
-	return late
+	return backordered
 }
 
-func (m *model) handBack(b *modelBucket, late allocator.Quantity) {
+func (m *model) handBack(b *modelBucket, backordered allocator.Quantity) {
 	if !b.Anchor {
-		b.Short += late
+		b.Short += backordered
 	} else if m.facts != 0 {
-		b.promised -= late
+		b.promised -= backordered
 	}
 }
 
-// toAnchor sends a message without units.
+// outboxToAnchor sends a message without units.
 func (m *model) toAnchor(b *modelBucket, kind allocator.MessageKind, qty allocator.Quantity, seq uint64) {
 	m.send(int(allocator.Anchor(b.SKU, m.cfg.Shards)), modelMessage{kind: kind, sku: m.nameOf(b), name: b.SKU, qty: qty, ticket: seq})
 }
@@ -53,21 +53,21 @@ func (b *modelBucket) missing() allocator.Quantity {
 	return max(0, -b.spare())
 }
 
-// giveUp is for a line that puts some units on sale again, and keeps the rest.
+// reduceLineBackordered is for a line that puts some units on sale again, and keeps the rest.
 func (m *model) giveUp(h *modelHold, sku allocator.SKU, less, rest allocator.Quantity) {
-	late := max(0, h.backordered[sku]-rest)
+	backordered := max(0, h.backordered[sku]-rest)
 	if m.facts != 0 {
-		late = min(less, h.backordered[sku])
+		backordered = min(less, h.backordered[sku])
 	}
-	m.handBack(m.buckets[h.sku(sku)], late)
-	m.lackLess(h, sku, late)
+	m.handBack(m.buckets[h.sku(sku)], backordered)
+	m.lackLess(h, sku, backordered)
 }
 
 // believe is for a line that has fewer units in the house: no more than these can be still to come.
 func (m *model) believe(h *modelHold, sku allocator.SKU, house allocator.Quantity) {
-	if late := h.backordered[sku] - house; late > 0 && m.facts != 0 {
-		m.promise(m.buckets[h.sku(sku)], -late)
-		m.lackLess(h, sku, late)
+	if backordered := h.backordered[sku] - house; backordered > 0 && m.facts != 0 {
+		m.promise(m.buckets[h.sku(sku)], -backordered)
+		m.lackLess(h, sku, backordered)
 	}
 }
 
@@ -96,7 +96,7 @@ func (m *model) claim(kind allocator.MessageKind, h *modelHold, sku allocator.SK
 	}
 }
 
-// sellAhead makes a pre-order of a sale that lacks units.
+// createPreorder makes a pre-order of a sale that lacks units.
 func (m *model) sellAhead(h *modelHold) {
 	_, h.ahead = h.lacks()
 	for _, l := range h.Lines {
@@ -146,7 +146,7 @@ func (m *model) hearAhead(b *modelBucket, from allocator.ShardID, msg allocator.
 	}
 }
 
-// beginBacklogs gives tickets to all who were marked before facts.
+// issueTicketsForLegacyBackorders gives tickets to all who were marked before facts.
 func (m *model) beginBacklogs() {
 	promised := map[*modelBucket]allocator.Quantity{}
 	all := slices.Concat(m.holds, slices.Collect(maps.Values(m.receipts)))

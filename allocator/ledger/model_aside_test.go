@@ -79,7 +79,7 @@ func (m *model) moveTo(from, to *modelBucket, units allocator.Quantity, backAt a
 	m.send(int(peer), modelMessage{kind: allocator.MessageMoved, sku: to.SKU, name: to.SKU, qty: units, from: from.SKU, ticket: uint64(from.Policy.Born), backAt: backAt})
 }
 
-// turnBack sends home what was on its way to a SKU that was deleted.
+// returnMovedUnitsToSource sends home what was on its way to a SKU that was deleted.
 func (m *model) turnBack(b *modelBucket, msg allocator.Message) {
 	if home := m.buckets[msg.From]; home != nil && home.Policy.Born == allocator.Millis(msg.Ticket) {
 		m.moveTo(b, home, msg.Quantity, 0)

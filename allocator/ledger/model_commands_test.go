@@ -131,7 +131,7 @@ func (m *model) judgeBuyer(v *verdict, buyer allocator.Buyer, l allocator.Line, 
 	if limit == 0 || buyer == (allocator.Buyer{}) {
 		return
 	}
-	has := m.bought[purchase{buyer, l.SKU}] + uncounted
+	has := m.bought[buyerCounter{buyer, l.SKU}] + uncounted
 	if has+l.Quantity > limit {
 		v.refuse(allocator.Result{Code: allocator.CodeBuyerLimitExceeded, SKU: l.SKU,
 			Limit: limit, Requested: l.Quantity, Available: max(0, limit-has)})
@@ -163,7 +163,7 @@ func (m *model) take(h *modelHold, l allocator.Line) {
 func (m *model) countLine(h *modelHold, l allocator.Line) {
 	h.counted[l.SKU] = h.buyer != (allocator.Buyer{}) && m.buckets[l.SKU].Policy.MaxPerBuyer > 0
 	if h.counted[l.SKU] {
-		m.bought[purchase{h.buyer, l.SKU}] += l.Quantity
+		m.bought[buyerCounter{h.buyer, l.SKU}] += l.Quantity
 	}
 }
 
@@ -177,7 +177,7 @@ func (h *modelHold) choose(lines []allocator.Line) (map[allocator.SKU]allocator.
 	return h.chooseOf(held, lines)
 }
 
-// chooseOf is choose when only a part of the units may be taken.
+// selectReservationUnits is choose when only a part of the units may be taken.
 func (h *modelHold) chooseOf(held map[allocator.SKU]allocator.Quantity, lines []allocator.Line) (map[allocator.SKU]allocator.Quantity, *allocator.Result) {
 	if len(lines) == 0 {
 		return held, nil
@@ -472,10 +472,10 @@ func (m *model) grow(h *modelHold, lines []allocator.Line) {
 		}
 		b.Available -= l.Quantity - has
 		b.Reserved += l.Quantity - has
-		late := m.handOut(b, l.Quantity-has)
-		h.backordered[l.SKU] += late
-		m.claim(allocator.MessageHeldAhead, h, l.SKU, late)
-		switch who := (purchase{h.buyer, l.SKU}); {
+		backordered := m.handOut(b, l.Quantity-has)
+		h.backordered[l.SKU] += backordered
+		m.claim(allocator.MessageHeldAhead, h, l.SKU, backordered)
+		switch who := (buyerCounter{h.buyer, l.SKU}); {
 		case h.counted[l.SKU]:
 			m.bought[who] += l.Quantity - has
 		case h.buyer != (allocator.Buyer{}) && b.Policy.MaxPerBuyer > 0:
@@ -489,14 +489,14 @@ func (m *model) grow(h *modelHold, lines []allocator.Line) {
 }
 
 // uncountOnce takes units off a buyer's count, as far as those of reservations without a record count.
-func (m *model) uncountOnce(who purchase, qty allocator.Quantity) {
+func (m *model) uncountOnce(who buyerCounter, qty allocator.Quantity) {
 	counted := min(qty, m.boughtOnce[who])
 	m.boughtOnce[who] -= counted
 	m.bought[who] -= counted
 }
 
 func (m *model) countBuyer(c *allocator.CountBuyer) allocator.Result {
-	who := purchase{c.Buyer, c.SKU}
+	who := buyerCounter{c.Buyer, c.SKU}
 	r := allocator.Result{Granted: m.bought[who]}
 	if c.Reset {
 		delete(m.bought, who)
@@ -518,8 +518,8 @@ func (m *model) eraseBuyer(c *allocator.EraseBuyer, got allocator.Result) alloca
 		}
 	}
 	for _, sku := range slices.Collect(maps.Keys(m.buckets)) {
-		delete(m.bought, purchase{c.Buyer, sku})
-		delete(m.boughtOnce, purchase{c.Buyer, sku})
+		delete(m.bought, buyerCounter{c.Buyer, sku})
+		delete(m.boughtOnce, buyerCounter{c.Buyer, sku})
 	}
 	for _, h := range slices.Concat(m.holds, slices.Collect(maps.Values(m.receipts))) {
 		if h.buyer == c.Buyer {

@@ -149,9 +149,9 @@ func (m *model) sold(id allocator.ReservationID) allocator.Result {
 	return allocator.Result{Code: allocator.CodeReservationNotFound}
 }
 
-// confirmAgain answers a confirmation of what was sold.
+// replayConfirm answers a confirmation of what was sold.
 func (m *model) confirmAgain(h *modelHold, c *allocator.Confirm, r allocator.Result) allocator.Result {
-	asked := c.Lines
+	requested := c.Lines
 	if m.facts == 0 {
 		r.Replayed = true
 		return r
@@ -167,7 +167,7 @@ func (m *model) confirmAgain(h *modelHold, c *allocator.Confirm, r allocator.Res
 	switch {
 	case back:
 		r.Code = allocator.CodeReservationCanceled
-	case c.IfMatch != 0 && c.IfMatch != max(1, h.Revision), len(asked) > 0 && !slices.Equal(asked, sold), len(asked) == 0 && h.part:
+	case c.IfMatch != 0 && c.IfMatch != max(1, h.Revision), len(requested) > 0 && !slices.Equal(requested, sold), len(requested) == 0 && h.part:
 		r.Code = allocator.CodeReservationConfirmed
 	default:
 		r.Code, r.Replayed = allocator.CodeOK, true
@@ -175,13 +175,13 @@ func (m *model) confirmAgain(h *modelHold, c *allocator.Confirm, r allocator.Res
 	return r
 }
 
-// countsAll reports whether all that a buyer has counts at this shard.
+// countsAllUnitsOfBuyer reports whether all that a buyer has counts at this shard.
 func (m *model) countsAll() bool { return m.facts != 0 && m.cfg.Shards == 1 }
 
 // elsewhere reports whether another shard counts what the buyer of a reservation has.
 func (m *model) elsewhere(h *modelHold) bool { return h.moved && !m.countsAll() }
 
-// notBefore is when something has happened to what was sold; 0: now.
+// clampToSaleTime is when something has happened to what was sold; 0: now.
 func notBefore(sold, at allocator.Millis) allocator.Millis {
 	if at == 0 {
 		return 0
@@ -229,7 +229,7 @@ func (m *model) counted(b *modelBucket, at allocator.Millis) bool {
 	return at != 0 && b.countedAt != 0 && m.secondOf(at) <= allocator.Quantity(b.countedAt/1000)
 }
 
-// bookedAt is what was booked at the end of a second.
+// bookInventoryAt is what was booked at the end of a second.
 func (b *modelBucket) bookedAt(second allocator.Quantity) allocator.Quantity {
 	booked := b.stock().Booked
 	for _, c := range b.booked {

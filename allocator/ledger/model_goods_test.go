@@ -45,7 +45,7 @@ func (m *model) overNow(h *modelHold, got allocator.Result) bool {
 		return false
 	}
 	ends := max(h.Ended, h.shippedAt, h.ready) + m.returnsFor
-	if late := h.shippedAt > 0 || m.receipts[h.ID] != nil; late && got.Code != allocator.CodeReturnPeriodOver {
+	if backordered := h.shippedAt > 0 || m.receipts[h.ID] != nil; backordered && got.Code != allocator.CodeReturnPeriodOver {
 		ends += 1000
 	}
 	return m.returnsFor != 0 && ends < m.now
@@ -99,7 +99,7 @@ func (m *model) dropped(h *modelHold, got allocator.Result) (r allocator.Result,
 	return allocator.Result{Code: got.Code, Reservation: got.Reservation}, mayBe && got.Code == allocator.CodeReturnPeriodOver
 }
 
-// chooseBack says how much a return takes of each line in the house, and how much of what was shipped.
+// selectReturnedUnits says how much a return takes of each line in the house, and how much of what was shipped.
 func (h *modelHold) chooseBack(c *allocator.Return) (house, away map[allocator.SKU]allocator.Quantity, refusal *allocator.Result) {
 	has := map[allocator.SKU]allocator.Quantity{}
 	for _, l := range h.Lines {
@@ -143,7 +143,7 @@ func (m *model) takeBack(h *modelHold, house, away map[allocator.SKU]allocator.Q
 		}
 		m.returned(h.sku(l.SKU), house[l.SKU], away[l.SKU], c.WriteOff, notBefore(h.sold, c.At))
 		if m.receipts[h.ID] != nil {
-			m.uncountOnce(purchase{h.buyer, h.sku(l.SKU)}, qty)
+			m.uncountOnce(buyerCounter{h.buyer, h.sku(l.SKU)}, qty)
 		} else {
 			m.uncount(h, l.SKU, qty)
 		}
@@ -192,7 +192,7 @@ func (m *model) returnOld(c *allocator.Return) allocator.Result {
 		m.soldOnce[l.SKU] -= l.Quantity
 		m.awayOnce[l.SKU] -= away
 		m.returned(l.SKU, l.Quantity-away, away, c.WriteOff, c.At)
-		m.uncountOnce(purchase{c.Buyer, l.SKU}, l.Quantity)
+		m.uncountOnce(buyerCounter{c.Buyer, l.SKU}, l.Quantity)
 	}
 	return allocator.Result{Reservation: allocator.Reservation{ID: c.ID, Status: allocator.StatusConfirmed}}
 }
@@ -240,7 +240,7 @@ func (m *model) ship(c *allocator.Ship, got allocator.Result) allocator.Result {
 	return show(r)
 }
 
-// shipForgotten ships units whose receipt is gone. Of how many that is so only the answer shows, and the oldest go first.
+// shipWithoutReceipt ships units whose receipt is gone. Of how many that is so only the answer shows, and the oldest go first.
 func (m *model) shipForgotten(c *allocator.Ship, got allocator.Result) allocator.Result {
 	if got.Code != allocator.CodeOK {
 		return allocator.Result{Code: got.Code, SKU: got.SKU, Requested: got.Requested, Available: min(got.Available, got.Requested-1)}
@@ -286,7 +286,7 @@ func (m *model) leave(h *modelHold, sku allocator.SKU, qty allocator.Quantity, a
 	m.reportGone(b, at)
 }
 
-// shipSold is for times that are not within a second of a sale without a record, of which only the second is known.
+// shipUnitsSoldBefore is for times that are not within a second of a sale without a record, of which only the second is known.
 func (m *model) shipSold(c *allocator.ShipSold) allocator.Result {
 	b := m.buckets[c.SKU]
 	if b == nil {
@@ -320,7 +320,7 @@ func (b *modelBucket) gone(qty allocator.Quantity) {
 	b.Gone += qty
 }
 
-// reportGone tells the anchor what has left the house, and when; 0: now.
+// reportShippedUnits tells the anchor what has left the house, and when; 0: now.
 func (m *model) reportGone(b *modelBucket, at allocator.Millis) {
 	units := b.Gone - b.told
 	switch {
@@ -470,11 +470,11 @@ func (m *model) bury(b *modelBucket) {
 	m.soldOnce[buried], m.awayOnce[buried] = m.soldOnce[name], m.awayOnce[name]
 	delete(m.soldOnce, name)
 	delete(m.awayOnce, name)
-	for _, all := range []map[purchase]allocator.Quantity{m.bought, m.boughtOnce} {
+	for _, all := range []map[buyerCounter]allocator.Quantity{m.bought, m.boughtOnce} {
 		for who, qty := range maps.Clone(all) {
 			if who.sku == name {
 				delete(all, who)
-				all[purchase{who.buyer, buried}] = qty
+				all[buyerCounter{who.buyer, buried}] = qty
 			}
 		}
 	}

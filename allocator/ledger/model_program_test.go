@@ -291,8 +291,8 @@ func (w *world) checkSale(m *member, h *modelHold) {
 		want.Revision = 0
 	}
 	want.Created, want.Expires, want.Ended = got.Created, got.Ended, got.Ended
-	late := got.Ended - h.Ended
-	if ok == h.gone || ok && (!sameReservation(got, want) || late < 0 || late > 999 || h.keyed && got.Created != h.Created) {
+	backordered := got.Ended - h.Ended
+	if ok == h.gone || ok && (!sameReservation(got, want) || backordered < 0 || backordered > 999 || h.keyed && got.Created != h.Created) {
 		w.Fatalf("sale %v, gone %v:\n got %+v, %v\nwant %+v", h.ID, h.gone, got, ok, want)
 	}
 }

@@ -72,7 +72,7 @@ func (m *model) createSKU(c *allocator.PutSKU) allocator.Result {
 		m.startReceipts()
 	}
 	if m.returnsFor != 0 {
-		b.supply = supplyOf(p, b.Available+p.BackorderLimit)
+		b.supply = alertLevelFor(p, b.Available+p.BackorderLimit)
 	}
 	return allocator.Result{Version: p.Version, Created: true}
 }
@@ -141,8 +141,8 @@ func (m *model) setPaused(c *allocator.SetPaused) allocator.Result {
 	return allocator.Result{Version: b.Policy.Version}
 }
 
-// supplyOf is 0 while there is enough of a SKU, 1 when it runs low, and 2 when nothing is left. A 3 is of a SKU that has not been looked at.
-func supplyOf(p allocator.Policy, left allocator.Quantity) int {
+// alertLevelFor is 0 while there is enough of a SKU, 1 when it runs low, and 2 when nothing is left. A 3 is of a SKU that has not been looked at.
+func alertLevelFor(p allocator.Policy, left allocator.Quantity) int {
 	if left == 0 {
 		return 2
 	}
@@ -158,7 +158,7 @@ func (m *model) noteSupply(c *allocator.NoteSupply) allocator.Result {
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU}
 	}
 	m.startReceipts()
-	if now := supplyOf(b.Policy, max(c.Left, b.Available+b.Reserved)); now > b.supply || now < b.supply && m.now >= b.quiet {
+	if now := alertLevelFor(b.Policy, max(c.Left, b.Available+b.Reserved)); now > b.supply || now < b.supply && m.now >= b.quiet {
 		if b.supply != 3 {
 			b.quiet = m.now + 60_000
 		}
@@ -216,15 +216,15 @@ func (m *model) transferOut(c *allocator.TransferOut) allocator.Result {
 	case grant > 0:
 		b.Available -= grant
 		b.sent[c.To] += grant
-		late, kind := m.handOut(b, grant), allocator.MessageAhead
+		backordered, kind := m.handOut(b, grant), allocator.MessageAhead
 		if m.facts == 0 {
 			kind = allocator.MessageBackordered
 		}
-		if grant > late {
-			m.send(int(c.To), modelMessage{kind: allocator.MessageUnits, sku: c.SKU, name: c.SKU, qty: grant - late})
+		if grant > backordered {
+			m.send(int(c.To), modelMessage{kind: allocator.MessageUnits, sku: c.SKU, name: c.SKU, qty: grant - backordered})
 		}
-		if late > 0 {
-			m.send(int(c.To), modelMessage{kind: kind, sku: c.SKU, name: c.SKU, qty: late})
+		if backordered > 0 {
+			m.send(int(c.To), modelMessage{kind: kind, sku: c.SKU, name: c.SKU, qty: backordered})
 		}
 		m.stats.Transfers++
 		m.stats.UnitsSent += grant

@@ -15,8 +15,8 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// purchase is what a buyer limit counts: one buyer, one SKU.
-type purchase struct {
+// buyerCounter is what a buyer limit counts: one buyer, one SKU.
+type buyerCounter struct {
 	buyer allocator.Buyer
 	sku   allocator.SKU
 }
@@ -104,12 +104,12 @@ type model struct {
 	buckets map[allocator.SKU]*modelBucket
 	holds   []*modelHold // by id
 	keys    map[allocator.Key]*modelRecord
-	bought  map[purchase]allocator.Quantity
+	bought  map[buyerCounter]allocator.Quantity
 	// Units sold by reservations whose records are gone, and how many of them
 	// count against buyers' limits.
 	soldOnce   map[allocator.SKU]allocator.Quantity
 	awayOnce   map[allocator.SKU]allocator.Quantity // the part of them that was shipped
-	boughtOnce map[purchase]allocator.Quantity
+	boughtOnce map[buyerCounter]allocator.Quantity
 	receipts   map[allocator.ReservationID]*modelHold // sold, without a record
 	returnsFor allocator.Millis                       // 0: no receipts yet
 	deleted    uint64                                 // the highest version of a SKU that was deleted
@@ -129,11 +129,11 @@ func newModel(cfg ledger.Config) *model {
 		cfg:     cfg,
 		buckets: map[allocator.SKU]*modelBucket{},
 		keys:    map[allocator.Key]*modelRecord{},
-		bought:  map[purchase]allocator.Quantity{},
+		bought:  map[buyerCounter]allocator.Quantity{},
 
 		soldOnce:   map[allocator.SKU]allocator.Quantity{},
 		awayOnce:   map[allocator.SKU]allocator.Quantity{},
-		boughtOnce: map[purchase]allocator.Quantity{},
+		boughtOnce: map[buyerCounter]allocator.Quantity{},
 		receipts:   map[allocator.ReservationID]*modelHold{},
 		outbox:     make([][]modelMessage, cfg.Shards),
 		vector: allocator.Vector{
@@ -176,7 +176,7 @@ func (m *model) begin(stamp allocator.Millis, has func(allocator.ReservationID) 
 // recount counts what buyers had of a SKU before it got a limit, and nothing of one that was deleted.
 func (m *model) recount(sku allocator.SKU, has func(allocator.ReservationID) bool) {
 	if m.buckets[sku].Policy.Deleted {
-		mine := func(who purchase, _ allocator.Quantity) bool { return who.sku == sku }
+		mine := func(who buyerCounter, _ allocator.Quantity) bool { return who.sku == sku }
 		maps.DeleteFunc(m.bought, mine)
 		maps.DeleteFunc(m.boughtOnce, mine)
 		for _, h := range m.holds {
@@ -192,15 +192,15 @@ func (m *model) recount(sku allocator.SKU, has func(allocator.ReservationID) boo
 	}
 	for id, h := range m.receipts {
 		if units := heldOf(h.Lines, sku); h.buyer != (allocator.Buyer{}) && h.sku(sku) == sku && has(id) {
-			m.bought[purchase{h.buyer, sku}] += units
-			m.boughtOnce[purchase{h.buyer, sku}] += units
+			m.bought[buyerCounter{h.buyer, sku}] += units
+			m.boughtOnce[buyerCounter{h.buyer, sku}] += units
 		}
 	}
 	for _, h := range m.holds {
 		open := h.open() || h.Status == allocator.StatusConfirmed
 		if units := heldOf(h.Lines, sku); open && units > 0 && h.sku(sku) == sku && h.buyer != (allocator.Buyer{}) && !h.counted[sku] && !m.elsewhere(h) {
 			h.counted[sku] = true
-			m.bought[purchase{h.buyer, sku}] += units
+			m.bought[buyerCounter{h.buyer, sku}] += units
 		}
 	}
 }
@@ -241,7 +241,7 @@ func (m *model) release(h *modelHold) {
 
 func (m *model) uncount(h *modelHold, sku allocator.SKU, qty allocator.Quantity) {
 	if h.counted[sku] {
-		m.bought[purchase{h.buyer, h.sku(sku)}] -= qty
+		m.bought[buyerCounter{h.buyer, h.sku(sku)}] -= qty
 	}
 }
 
@@ -488,7 +488,7 @@ func (m *model) remember(h *modelHold) {
 			m.soldOnce[h.sku(l.SKU)] += l.Quantity
 		}
 		if h.counted[l.SKU] {
-			m.boughtOnce[purchase{h.buyer, h.sku(l.SKU)}] += l.Quantity
+			m.boughtOnce[buyerCounter{h.buyer, h.sku(l.SKU)}] += l.Quantity
 		}
 	}
 }

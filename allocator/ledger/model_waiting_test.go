@@ -44,7 +44,7 @@ func (m *model) wait(c *allocator.Wait, id allocator.ReservationID) allocator.Re
 	return allocator.Result{Reservation: h.view()}
 }
 
-// tellAnchor has a reservation stand on the list for some units; 0: no longer.
+// updateWaitlistAtAnchor has a reservation stand on the list for some units; 0: no longer.
 func (m *model) tellAnchor(b *modelBucket, t modelTicket) {
 	if b.Anchor {
 		b.enlist(t)
@@ -95,7 +95,7 @@ func (m *model) hearWaits(b *modelBucket, from allocator.ShardID, msg allocator.
 	}
 }
 
-// stopWaiting ends a reservation for which nothing has come.
+// endWaitlistEntry ends a reservation for which nothing has come.
 func (m *model) stopWaiting(h *modelHold, s allocator.Status) {
 	l := h.Lines[0]
 	b := m.buckets[h.sku(l.SKU)]

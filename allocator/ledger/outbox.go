@@ -14,7 +14,7 @@ import "stockade/allocator"
 const MaxOutbox = 65536
 
 // outboxChunkSize is the number of messages that share one memory allocation of 6 KiB.
-const outboxChunk = 256
+const outboxChunkSize = 256
 
 // outboxEntry is the stored form of a message in an outbox. The SKU and its policy are read from the bucket when
 // the message is delivered.
@@ -37,7 +37,7 @@ func (l *outboxEntry) units() allocator.Quantity {
 // outbox contains the messages to one shard that the shard has not acknowledged yet. They have the sequence numbers
 // acked+1 to sent. Entries never change, so a frozen copy can share all memory.
 type outbox struct {
-	chunks []*[outboxChunk]outboxEntry // The first chunk contains message acked+1.
+	chunks []*[outboxChunkSize]outboxEntry // The first chunk contains message acked+1.
 	sent   uint64
 	acked  uint64
 }
@@ -48,24 +48,24 @@ func (o *outbox) full() bool { return o.len() >= MaxOutbox }
 
 // halfFull reports whether the outbox has reached half of its limit. Messages that can wait are then deferred, to
 // leave room for transfers and policies.
-func (o *outbox) crowded() bool { return o.len() >= MaxOutbox/2 }
+func (o *outbox) halfFull() bool { return o.len() >= MaxOutbox/2 }
 
 // outboxToAnchor returns the outbox for the anchor shard of a bucket's SKU.
-func (s *data) toAnchor(b *bucket) *outbox {
+func (s *persistentState) outboxToAnchor(b *bucket) *outbox {
 	return &s.outboxes[allocator.Anchor(b.sku(), s.cfg.InUse)]
 }
 
 // at returns the entry with a sequence number from acked+1 to sent.
 func (o *outbox) at(seq uint64) outboxEntry {
-	return o.chunks[(seq-1)/outboxChunk-o.acked/outboxChunk][(seq-1)%outboxChunk]
+	return o.chunks[(seq-1)/outboxChunkSize-o.acked/outboxChunkSize][(seq-1)%outboxChunkSize]
 }
 
 func (o *outbox) push(l outboxEntry) {
-	at := int(o.sent/outboxChunk - o.acked/outboxChunk)
+	at := int(o.sent/outboxChunkSize - o.acked/outboxChunkSize)
 	if at == len(o.chunks) {
-		o.chunks = append(o.chunks, new([outboxChunk]outboxEntry))
+		o.chunks = append(o.chunks, new([outboxChunkSize]outboxEntry))
 	}
-	o.chunks[at][o.sent%outboxChunk] = l
+	o.chunks[at][o.sent%outboxChunkSize] = l
 	o.sent++
 }
 
@@ -73,7 +73,7 @@ func (o *outbox) push(l outboxEntry) {
 func (o *outbox) pop() outboxEntry {
 	l := o.at(o.acked + 1)
 	o.acked++
-	if o.acked%outboxChunk == 0 {
+	if o.acked%outboxChunkSize == 0 {
 		o.chunks = o.chunks[1:]
 	}
 	return l

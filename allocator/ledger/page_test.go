@@ -18,7 +18,7 @@ func TestShapes(t *testing.T) {
 		of   any
 		size uintptr
 	}{
-		{records.Record{}, 64}, {records.Held{}, 12}, {bucket{}, 560}, {flow{}, 40}, {purchase{}, 40}, {outboxEntry{}, 24},
+		{records.Record{}, 64}, {records.Held{}, 12}, {bucket{}, 560}, {transferFlow{}, 40}, {buyerCounter{}, 40}, {outboxEntry{}, 24},
 	} {
 		typ := reflect.TypeOf(c.of)
 		if typ.Size() != c.size {
@@ -188,7 +188,7 @@ func TestPageOfLongAgo(t *testing.T) {
 // however often it is repeated, and the rest later.
 func TestReleaseIsBounded(t *testing.T) {
 	c := newTestShard(t)
-	const pages = 3 * releasesPerStamp
+	const pages = 3 * maxPagePurgesPerTimestamp
 	for range pages * records.PerPage {
 		c.ok(&allocator.Cancel{ID: c.reserve(1000)})
 	}
@@ -201,11 +201,11 @@ func TestReleaseIsBounded(t *testing.T) {
 		}
 	}
 	at(c.Now()+100, pages)
-	at(c.Now()+1, pages-releasesPerStamp)
+	at(c.Now()+1, pages-maxPagePurgesPerTimestamp)
 	if due, ok := c.NextDue(); !ok || due != c.Now()+1 {
 		t.Errorf("next due %d, %v at %d", due, ok, c.Now())
 	}
-	at(c.Now()+1, pages-2*releasesPerStamp)
+	at(c.Now()+1, pages-2*maxPagePurgesPerTimestamp)
 	at(c.Now()+1, 0)
 	if due, ok := c.NextDue(); ok {
 		t.Errorf("next due %d with nothing left", due)
@@ -261,7 +261,7 @@ func TestOutboxGoesRound(t *testing.T) {
 			}
 		}
 	}
-	if most := o.len()/outboxChunk + 2; len(o.chunks) > most {
+	if most := o.len()/outboxChunkSize + 2; len(o.chunks) > most {
 		t.Errorf("%d chunks for %d messages", len(o.chunks), o.len())
 	}
 	for seq := frozen.acked + 1; seq <= frozen.sent; seq++ {
@@ -272,7 +272,7 @@ func TestOutboxGoesRound(t *testing.T) {
 }
 
 func TestPurchasesComeAndGo(t *testing.T) {
-	p := newPurchases()
+	p := newBuyerCounters()
 	p.epoch = 1
 	slots := map[uint32]allocator.Quantity{}
 	for i := range byte(200) {
@@ -281,7 +281,7 @@ func TestPurchasesComeAndGo(t *testing.T) {
 	}
 	for slot := range slots {
 		if slot%2 == 0 {
-			p.sub(slot, 5)
+			p.subtract(slot, 5)
 			delete(slots, slot)
 		}
 	}
@@ -293,8 +293,8 @@ func TestPurchasesComeAndGo(t *testing.T) {
 		}
 		slots[slot] = 3
 	}
-	if p.entries.Len() != 300 || p.byPair.Len() != 300 {
-		t.Errorf("%d entries, %d in use, want 300", p.entries.Len(), p.byPair.Len())
+	if p.entries.Len() != 300 || p.byBuyerAndBucket.Len() != 300 {
+		t.Errorf("%d entries, %d in use, want 300", p.entries.Len(), p.byBuyerAndBucket.Len())
 	}
 	for slot, units := range slots {
 		e := p.entries.At(slot - 1)

@@ -19,37 +19,37 @@ import (
 
 // createPreorder turns a sale with backordered units into a pre-order, and requests a ticket for each backordered
 // line. It has no effect on other sales.
-func (s *State) sellAhead(t *sale) {
-	s.markAhead(t)
-	for i, l := range t.all() {
-		s.claim(allocator.MessageSoldAhead, l.bucket, t.id.Seq, t.lacking(i))
+func (s *State) createPreorder(sale *saleRef) {
+	s.markAsPreorder(sale)
+	for i, l := range sale.lines() {
+		s.requestBackorderTicket(allocator.MessageSoldAhead, l.bucket, sale.id.Seq, sale.backorderedUnits(i))
 	}
 }
 
 // markAsPreorder marks all lines of a sale as waiting for units, if any line has backordered units. It requests no
 // tickets.
-func (s *State) markAhead(t *sale) {
-	if t.lacks() < 0 {
+func (s *State) markAsPreorder(sale *saleRef) {
+	if sale.firstBackorderedLine() < 0 {
 		return
 	}
-	for i, l := range t.all() {
-		m := s.move(t, i)
-		m.All = s.stock.leftWithAll(l.bucket, t.sold, *m)
+	for i, l := range sale.lines() {
+		m := s.editLineProgress(sale, i)
+		m.All = s.stock.shippedByCutoff(l.bucket, sale.soldAt, *m)
 		m.Order |= records.OrderAhead
 		m.Ready = records.NotYet
-		s.stock.backlogOf(l.bucket).house += allocator.Quantity(*l.units) - l.away
+		s.stock.editBackorderQueues(l.bucket).preorderUnshipped += allocator.Quantity(*l.units) - l.shipped
 	}
 }
 
 // backorderedUnits returns the number of a line's units that have not arrived.
-func (t *sale) lacking(line int) allocator.Quantity {
-	return allocator.Quantity(t.moves.Of(t.place, line).Backordered)
+func (sale *saleRef) backorderedUnits(line int) allocator.Quantity {
+	return allocator.Quantity(sale.lineProgress.Of(sale.indexInPage, line).Backordered)
 }
 
 // firstBackorderedLine returns the index of the first line with backordered units, or -1 if there is none.
-func (t *sale) lacks() int {
-	for i := range t.n {
-		if t.lacking(i) > 0 {
+func (sale *saleRef) firstBackorderedLine() int {
+	for i := range sale.numLines {
+		if sale.backorderedUnits(i) > 0 {
 			return i
 		}
 	}
@@ -58,16 +58,16 @@ func (t *sale) lacks() int {
 
 // findLineForTicket returns the open or confirmed reservation with sequence number seq, and the index of its line
 // for a bucket. It returns nil if the reservation has ended otherwise, was purged, or has no such line.
-func (s *State) lineOfTicket(no uint32, seq uint64) (t *sale, line int) {
+func (s *State) findLineForTicket(bucketNo uint32, seq uint64) (sale *saleRef, line int) {
 	id := allocator.ReservationID{Shard: s.cfg.Shard, Seq: seq}
 	if h, ok := s.records.ByID(seq); !ok {
-		t = s.saleOfReceipt(id)
+		sale = s.saleFromReceipt(id)
 	} else if _, r := s.records.At(h); r.Status == allocator.StatusReserved || r.Status == allocator.StatusConfirmed {
-		t = s.saleOfRecord(id, h)
+		sale = s.saleFromRecord(id, h)
 	}
-	if t != nil {
-		if line = slices.IndexFunc(t.all(), func(l saleLine) bool { return l.bucket == no }); line >= 0 {
-			return t, line
+	if sale != nil {
+		if line = slices.IndexFunc(sale.lines(), func(l saleLine) bool { return l.bucket == bucketNo }); line >= 0 {
+			return sale, line
 		}
 	}
 	return nil, 0
@@ -75,32 +75,32 @@ func (s *State) lineOfTicket(no uint32, seq uint64) (t *sale, line int) {
 
 // fillBackorder gives units that have arrived to a reservation's backordered line, and returns how many of them the
 // line needed.
-func (s *State) fill(no uint32, seq uint64, units allocator.Quantity) allocator.Quantity {
-	t, i := s.lineOfTicket(no, seq)
-	if t == nil || t.lacking(i) == 0 {
+func (s *State) fillBackorder(bucketNo uint32, seq uint64, units allocator.Quantity) allocator.Quantity {
+	sale, i := s.findLineForTicket(bucketNo, seq)
+	if sale == nil || sale.backorderedUnits(i) == 0 {
 		return 0
 	}
-	units = min(units, t.lacking(i))
-	s.noteBackordered(t.moves, t.place, i, t.lacking(i)-units)
-	s.noteReady(t)
+	units = min(units, sale.backorderedUnits(i))
+	s.setLineBackordered(sale.lineProgress, sale.indexInPage, i, sale.backorderedUnits(i)-units)
+	s.markPreorderReadyIfFilled(sale)
 	return units
 }
 
 // markPreorderReadyIfFilled marks a pre-order as ready to ship if it no longer has backordered units, and queues
 // its event. It has no effect on other sales.
-func (s *State) noteReady(t *sale) {
-	if !t.moves.Of(t.place, 0).Waits() || t.lacks() >= 0 {
+func (s *State) markPreorderReadyIfFilled(sale *saleRef) {
+	if !sale.lineProgress.Of(sale.indexInPage, 0).Waits() || sale.firstBackorderedLine() >= 0 {
 		return
 	}
-	for i, l := range t.all() {
-		m := s.move(t, i)
-		s.stock.backlogOf(l.bucket).house -= allocator.Quantity(*l.units) - s.stock.away(l.bucket, *l.units, t.sold, *m)
+	for i, l := range sale.lines() {
+		m := s.editLineProgress(sale, i)
+		s.stock.editBackorderQueues(l.bucket).preorderUnshipped -= allocator.Quantity(*l.units) - s.stock.netShippedUnits(l.bucket, *l.units, sale.soldAt, *m)
 		m.Ready = max(s.clock.now, 1)
 	}
-	if t.last != nil {
-		*t.last = max(*t.last, s.clock.now)
+	if sale.pageLastEnded != nil {
+		*sale.pageLastEnded = max(*sale.pageLastEnded, s.clock.now)
 	}
-	s.ready = append(s.ready, t.id)
+	s.readyPreorders = append(s.readyPreorders, sale.id)
 }
 
 // reducePreorderUnshipped updates line i of an unfilled pre-order before some of its units are shipped or released.
@@ -108,39 +108,39 @@ func (s *State) noteReady(t *sale) {
 //
 // Released units reduce the backordered units first. Units that leave the warehouse reduce the in-stock units
 // first. A shipment of more units than have arrived is accepted, and the next restock covers the difference.
-func (s *State) lessInHouse(t *sale, i int, units allocator.Quantity, leave bool) {
-	l := &t.lines[i]
-	if !t.moves.Of(t.place, i).Waits() {
+func (s *State) reducePreorderUnshipped(sale *saleRef, i int, units allocator.Quantity, leavesWarehouse bool) {
+	l := &sale.lineBuf[i]
+	if !sale.lineProgress.Of(sale.indexInPage, i).Waits() {
 		return
 	}
-	s.stock.backlogOf(l.bucket).house -= units
-	late := min(units, t.lacking(i))
-	if leave {
-		late = max(0, units-(allocator.Quantity(*l.units)-l.away-t.lacking(i)))
-		s.promise(l.bucket, -late)
+	s.stock.editBackorderQueues(l.bucket).preorderUnshipped -= units
+	backordered := min(units, sale.backorderedUnits(i))
+	if leavesWarehouse {
+		backordered = max(0, units-(allocator.Quantity(*l.units)-l.shipped-sale.backorderedUnits(i)))
+		s.adjustIssuedBackorders(l.bucket, -backordered)
 	} else {
-		s.handBack(l.bucket, late)
+		s.releaseBackorderedUnits(l.bucket, backordered)
 	}
-	s.noteBackordered(t.moves, t.place, i, t.lacking(i)-late)
+	s.setLineBackordered(sale.lineProgress, sale.indexInPage, i, sale.backorderedUnits(i)-backordered)
 }
 
 // emitPreorderReadyEvents emits an event for each pre-order that was just filled and has units to ship. It
 // overwrites s.result.
-func (s *State) tellReady() {
-	for _, id := range s.ready {
-		t, _ := s.findSale(id, true)
-		if t.inHouse() && t.lacks() < 0 { // An exchange may have added other backordered units.
-			s.newAnswer()
-			s.showSale(t)
-			s.tellAnswer(allocator.EventReady)
+func (s *State) emitPreorderReadyEvents() {
+	for _, id := range s.readyPreorders {
+		sale, _ := s.findSaleOrReject(id, true)
+		if sale.hasUnshippedUnits() && sale.firstBackorderedLine() < 0 { // An exchange may have added other backordered units.
+			s.resetResult()
+			s.setSaleResult(sale)
+			s.emitResultAsEvent(allocator.EventReady)
 		}
 	}
-	s.ready = s.ready[:0]
+	s.readyPreorders = s.readyPreorders[:0]
 }
 
 // hasUnfilledPreorder reports whether a page has the receipt of a pre-order for which units may still arrive.
-func (s *data) waitsForUnits(p *records.ReceiptPage) bool {
-	return s.facts != 0 && slices.ContainsFunc(p.Moves, func(m records.Move) bool {
+func (s *persistentState) hasUnfilledPreorder(p *records.ReceiptPage) bool {
+	return s.format5Since != 0 && slices.ContainsFunc(p.Moves, func(m records.Move) bool {
 		if m.Backordered == 0 {
 			return false
 		}
@@ -150,45 +150,45 @@ func (s *data) waitsForUnits(p *records.ReceiptPage) bool {
 }
 
 // backorderedLine identifies a reservation line that has backordered units.
-type marked struct {
-	seq    uint64
-	sold   bool
-	at     allocator.Millis // Meaningful only if confirmed is true.
-	bucket uint32
+type backorderedLine struct {
+	seq       uint64
+	confirmed bool
+	soldAt    allocator.Millis // Meaningful only if confirmed is true.
+	bucket    uint32
 }
 
 // issueTicketsForLegacyBackorders gives tickets to all lines that were backordered before format 5 was enabled.
 // Older formats did not reduce a line's backordered units when stock arrived, so most of these tickets are served
 // at once.
-func (s *State) beginBacklogs() {
+func (s *State) issueTicketsForLegacyBackorders() {
 	promised := make([]allocator.Quantity, s.stock.buckets.Len())
-	for _, l := range s.allMarked() {
-		t, i := s.lineOfTicket(l.bucket, l.seq)
-		if !l.sold {
-			s.claim(allocator.MessageHeldAhead, l.bucket, l.seq, t.lacking(i))
-		} else if !t.moves.Of(t.place, i).Waits() {
-			for j, line := range t.all() {
-				s.noteBackordered(t.moves, t.place, j, min(t.lacking(j), allocator.Quantity(*line.units)-line.away))
+	for _, l := range s.listBackorderedLines() {
+		sale, i := s.findLineForTicket(l.bucket, l.seq)
+		if !l.confirmed {
+			s.requestBackorderTicket(allocator.MessageHeldAhead, l.bucket, l.seq, sale.backorderedUnits(i))
+		} else if !sale.lineProgress.Of(sale.indexInPage, i).Waits() {
+			for j, line := range sale.lines() {
+				s.setLineBackordered(sale.lineProgress, sale.indexInPage, j, min(sale.backorderedUnits(j), allocator.Quantity(*line.units)-line.shipped))
 			}
-			s.sellAhead(t)
+			s.createPreorder(sale)
 		}
-		promised[l.bucket] += t.lacking(i)
+		promised[l.bucket] += sale.backorderedUnits(i)
 	}
-	for no, units := range promised {
-		if b := s.stock.at(uint32(no)); !b.anchor {
-			units += b.short
+	for bucketNo, units := range promised {
+		if b := s.stock.at(uint32(bucketNo)); !b.isAnchor {
+			units += b.notInStock
 		}
-		s.promise(uint32(no), units)
+		s.adjustIssuedBackorders(uint32(bucketNo), units)
 	}
 }
 
 // listBackorderedLines returns all lines with backordered units, sorted by the time of their sale.
-func (s *data) allMarked() (all []marked) {
+func (s *persistentState) listBackorderedLines() (all []backorderedLine) {
 	for _, p := range s.records.All() {
 		for i := range p.Moves {
 			if m := p.Moves[i]; m.Backordered > 0 {
 				r := &p.Records[m.Place]
-				all = append(all, marked{p.Seq(int(m.Place)), r.Sold(), r.Ended, p.Line(r, int(m.Line)).Bucket})
+				all = append(all, backorderedLine{p.Seq(int(m.Place)), r.Sold(), r.Ended, p.Line(r, int(m.Line)).Bucket})
 			}
 		}
 	}
@@ -197,12 +197,12 @@ func (s *data) allMarked() (all []marked) {
 			if m.Backordered > 0 {
 				at, _ := p.Search(m.Place)
 				r := &p.Receipts[at]
-				all = append(all, marked{p.Seq(r), true, p.EndedAt(r), p.LinesOf(r)[m.Line].Bucket})
+				all = append(all, backorderedLine{p.Seq(r), true, p.EndedAt(r), p.LinesOf(r)[m.Line].Bucket})
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b marked) int {
-		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.seq, b.seq), cmp.Compare(a.bucket, b.bucket))
+	slices.SortFunc(all, func(a, b backorderedLine) int {
+		return cmp.Or(cmp.Compare(a.soldAt, b.soldAt), cmp.Compare(a.seq, b.seq), cmp.Compare(a.bucket, b.bucket))
 	})
 	return all
 }

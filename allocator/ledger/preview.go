@@ -14,9 +14,9 @@ import (
 // Leaders use a Preview for SKUs that are sold out or have waiting requests. A request that would be rejected for
 // lack of units need not enter the log. A retry must enter it, to get the original result.
 type Preview struct {
-	request allocator.Decoder
-	reserve *allocator.Reserve // The command that DecodeReserve decoded last.
-	plan    [allocator.MaxLines]planned
+	decoder     allocator.Decoder
+	reserve     *allocator.Reserve // The command that DecodeReserve decoded last.
+	linePlanBuf [allocator.MaxLines]linePlan
 }
 
 // Prediction is the expected outcome of a reserve command.
@@ -35,7 +35,7 @@ type Outlook struct {
 // For a reserve command, it returns the first SKU, which shares memory with b. For other commands, it returns an
 // empty SKU. It returns allocator.ErrCommand if b is invalid.
 func (p *Preview) Inspect(b []byte) (sku allocator.SKU, err error) {
-	c, err := p.request.Read(b)
+	c, err := p.decoder.Read(b)
 	if r, ok := c.(*allocator.Reserve); ok {
 		return r.Lines[0].SKU, nil
 	}
@@ -48,50 +48,50 @@ func (p *Preview) Read(cmd []byte) bool {
 	if allocator.CommandKind(cmd) != allocator.KindReserve {
 		return false
 	}
-	c, err := p.request.Read(cmd)
+	c, err := p.decoder.Read(cmd)
 	p.reserve, _ = c.(*allocator.Reserve)
 	return err == nil
 }
 
 // Predict returns the outcome that the decoded command would have now. It uses now to detect a sale window that has
 // ended, because the state's log time is that of its last entry, which may be long ago.
-func (p *Preview) Reserve(s *State, now allocator.Millis) (o Outlook) {
-	v := p.reserve
-	_, _, o.Seen = s.records.Find(&v.Key)
-	if o.Seen {
-		return o
+func (p *Preview) Reserve(s *State, now allocator.Millis) (prediction Outlook) {
+	cmd := p.reserve
+	_, _, prediction.Seen = s.records.Find(&cmd.Key)
+	if prediction.Seen {
+		return prediction
 	}
-	if s.moved(&v.Key, &v.Buyer) {
-		o.Code = allocator.CodeMoved
-		return o
+	if s.belongsToOtherHome(&cmd.Key, &cmd.Buyer) {
+		prediction.Code = allocator.CodeMoved
+		return prediction
 	}
-	if s.forgotten(allocator.KindReserve, v.KeyTime) {
-		o.Code = allocator.CodeKeyExpired
-		return o
+	if s.keyMayHaveBeenPurged(allocator.KindReserve, cmd.KeyTime) {
+		prediction.Code = allocator.CodeKeyExpired
+		return prediction
 	}
-	lines := p.plan[:len(v.Lines)]
+	lines := p.linePlanBuf[:len(cmd.Lines)]
 	for i := range lines {
 		l := &lines[i]
-		l.Line = v.Lines[i]
-		l.purchase = 0
-		l.inStock = v.InStock>>i&1 != 0
-		l.bucket, l.known = s.stock.find(l.SKU)
+		l.Line = cmd.Lines[i]
+		l.counterRef = 0
+		l.requireInStock = cmd.InStock>>i&1 != 0
+		l.bucket, l.hasBucket = s.stock.find(l.SKU)
 	}
-	code, worst := s.judgeAll(v, lines)
-	o.Code = code
+	code, lineIndex := s.validateLines(cmd, lines)
+	prediction.Code = code
 	if code == allocator.CodeSKUComposed {
-		o.Composed = lines[worst].SKU.Clone()
+		prediction.Composed = lines[lineIndex].SKU.Clone()
 	}
-	if (o.Code == allocator.CodeOK || o.Code > allocator.CodeSaleNotOpen) && s.ended(lines, now) {
-		o.Code = allocator.CodeSaleNotOpen
+	if (prediction.Code == allocator.CodeOK || prediction.Code > allocator.CodeSaleNotOpen) && s.anySaleEnded(lines, now) {
+		prediction.Code = allocator.CodeSaleNotOpen
 	}
-	return o
+	return prediction
 }
 
 // anySaleEnded reports whether the sale window of any line's SKU has ended at the given time.
-func (s *data) ended(lines []planned, now allocator.Millis) bool {
+func (s *persistentState) anySaleEnded(lines []linePlan, now allocator.Millis) bool {
 	for i := range lines {
-		if l := &lines[i]; l.known && s.stock.at(l.bucket).policy.Ended(now) {
+		if l := &lines[i]; l.hasBucket && s.stock.at(l.bucket).policy.Ended(now) {
 			return true
 		}
 	}

@@ -7,7 +7,7 @@ import (
 
 // Reservation returns the reservation with the given ID. It returns false if the reservation does not exist or its
 // record has been purged.
-func (s *data) Reservation(id allocator.ReservationID) (allocator.Reservation, bool) {
+func (s *persistentState) Reservation(id allocator.ReservationID) (allocator.Reservation, bool) {
 	if id.Shard != s.cfg.Shard {
 		return allocator.Reservation{}, false
 	}
@@ -19,12 +19,12 @@ func (s *data) Reservation(id allocator.ReservationID) (allocator.Reservation, b
 	if r.Kind != allocator.KindReserve {
 		return allocator.Reservation{}, false
 	}
-	return s.stock.reservation(p, id, h.At), true
+	return s.stock.reservationFromRecord(p, id, h.At), true
 }
 
 // ReservationOrReceipt is like Reservation, but also finds a sale that has only a receipt. Such a sale has no buyer
 // ID and no reference. If it is from before format 5, its creation time is the time of its confirmation.
-func (s *data) Sale(id allocator.ReservationID) (allocator.Reservation, bool) {
+func (s *persistentState) Sale(id allocator.ReservationID) (allocator.Reservation, bool) {
 	r, ok := s.Reservation(id)
 	if ok || id.Shard != s.cfg.Shard || id.Seq == 0 {
 		return r, ok
@@ -33,12 +33,12 @@ func (s *data) Sale(id allocator.ReservationID) (allocator.Reservation, bool) {
 	if !ok {
 		return r, false
 	}
-	return s.stock.receipt(s.records.Receipts.Pages[page], id.Shard, at), true
+	return s.stock.reservationFromReceipt(s.records.Receipts.Pages[page], id.Shard, at), true
 }
 
 // reservationFromReceipt converts the receipt at an index of a page to a reservation that shares no memory with the
 // state.
-func (s *stock) receipt(p *records.ReceiptPage, shard allocator.ShardID, at int) allocator.Reservation {
+func (s *stock) reservationFromReceipt(p *records.ReceiptPage, shard allocator.ShardID, at int) allocator.Reservation {
 	r := &p.Receipts[at]
 	sold := p.EndedAt(r)
 	res := allocator.Reservation{
@@ -56,24 +56,24 @@ func (s *stock) receipt(p *records.ReceiptPage, shard allocator.ShardID, at int)
 		if !m.Waits() {
 			m.Backordered = 0
 		}
-		s.addLine(&res, l.Bucket, l.Units, sold, m)
+		s.appendLineWithProgress(&res, l.Bucket, l.Units, sold, m)
 	}
 	return res
 }
 
 // appendLineWithProgress adds a line to r, together with the line's shipped, returned and backordered units.
-func (s *stock) addLine(r *allocator.Reservation, bucket, units uint32, sold allocator.Millis, m records.Move) {
+func (s *stock) appendLineWithProgress(r *allocator.Reservation, bucket, units uint32, sold allocator.Millis, m records.Move) {
 	sku := s.buckets.At(bucket).sku().Clone()
 	r.Lines = append(r.Lines, allocator.Line{SKU: sku, Quantity: allocator.Quantity(units)})
-	r.Shipped = addUnits(r.Shipped, sku, s.shipped(bucket, units, sold, m))
-	r.Returned = addUnits(r.Returned, sku, m.Returned)
-	r.Backordered = addUnits(r.Backordered, sku, m.Backordered)
+	r.Shipped = appendNonZeroLine(r.Shipped, sku, s.grossShippedUnits(bucket, units, sold, m))
+	r.Returned = appendNonZeroLine(r.Returned, sku, m.Returned)
+	r.Backordered = appendNonZeroLine(r.Backordered, sku, m.Backordered)
 }
 
 // OriginalReservation returns the reservation that was created with the idempotency key of an encoded reserve
 // command. The reservation has its current lines and its original expiry. For a sale without a record, it returns
 // the contents of the receipt. It returns false if the key created no reservation.
-func (s *data) FirstOf(cmd []byte) (first allocator.Reservation, ok bool) {
+func (s *persistentState) FirstOf(cmd []byte) (first allocator.Reservation, ok bool) {
 	key, ok := allocator.ReserveKey(cmd)
 	if !ok {
 		return first, false
@@ -92,16 +92,16 @@ func (s *data) FirstOf(cmd []byte) (first allocator.Reservation, ok bool) {
 	if r.Kind != allocator.KindReserve {
 		return first, false
 	}
-	first = s.stock.reservation(p, allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.At)}, h.At)
+	first = s.stock.reservationFromRecord(p, allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.At)}, h.At)
 	first.Expires = first.Created + allocator.Millis(r.TTL)
 	return first, true
 }
 
 // SKUs lists the SKUs of which this shard has a bucket, the oldest bucket first.
-func (s *data) SKUs() []allocator.SKU {
+func (s *persistentState) SKUs() []allocator.SKU {
 	var all []allocator.SKU
-	for no := range uint32(s.stock.buckets.Len()) {
-		if b := s.stock.at(no); !b.policy.Deleted {
+	for bucketNo := range uint32(s.stock.buckets.Len()) {
+		if b := s.stock.at(bucketNo); !b.policy.Deleted {
 			all = append(all, b.sku().Clone())
 		}
 	}
@@ -109,12 +109,12 @@ func (s *data) SKUs() []allocator.SKU {
 }
 
 // Bucket returns everything that this shard knows about a SKU.
-func (s *data) Bucket(sku allocator.SKU) allocator.BucketReport {
-	report, no := s.level(sku)
+func (s *persistentState) Bucket(sku allocator.SKU) allocator.BucketReport {
+	report, bucketNo := s.levelAndBucketNo(sku)
 	report.Vector = s.Vector()
 	if report.Known {
-		report.Metadata = s.stock.metadataOf(no)
-		report.Outbox = s.inTransit(no)
+		report.Metadata = s.stock.metadataOf(bucketNo)
+		report.Outbox = s.listInTransit(bucketNo)
 		report.Loans = s.Loans(sku, allocator.MaxMoment)
 	}
 	return report
@@ -122,58 +122,58 @@ func (s *data) Bucket(sku allocator.SKU) allocator.BucketReport {
 
 // Level returns the data that other shards need to transfer units of a SKU to or from this shard. It is like
 // Bucket, but omits the outbox, the transfer vector, the metadata and the allocations.
-func (s *data) Level(sku allocator.SKU) allocator.BucketReport {
-	report, _ := s.level(sku)
+func (s *persistentState) Level(sku allocator.SKU) allocator.BucketReport {
+	report, _ := s.levelAndBucketNo(sku)
 	return report
 }
 
 // Metadata returns a copy of a SKU's metadata, which only the anchor stores. It returns nil if there is none.
-func (s *data) Metadata(sku allocator.SKU) []byte {
-	if no, ok := s.stock.find(sku); ok {
-		return s.stock.metadataOf(no)
+func (s *persistentState) Metadata(sku allocator.SKU) []byte {
+	if bucketNo, ok := s.stock.find(sku); ok {
+		return s.stock.metadataOf(bucketNo)
 	}
 	return nil
 }
 
 // levelAndBucketNo is like Level, but also returns the SKU's bucket number.
-func (s *data) level(sku allocator.SKU) (report allocator.BucketReport, no uint32) {
+func (s *persistentState) levelAndBucketNo(sku allocator.SKU) (report allocator.BucketReport, bucketNo uint32) {
 	report = allocator.BucketReport{
-		Shard: s.cfg.Shard, Shards: s.homes, SKU: sku,
-		Stamp: s.clock.now, Applied: s.history.count, Hash: s.history.hash,
+		Shard: s.cfg.Shard, Shards: s.numHomeShards, SKU: sku,
+		Stamp: s.clock.now, Applied: s.stateHash.numCommands, Hash: s.stateHash.hash,
 	}
-	no, ok := s.stock.find(sku)
+	bucketNo, ok := s.stock.find(sku)
 	if ok {
-		s.stock.report(no, &report)
-		report.Counting = s.counting(no)
-		report.Facts = s.facts != 0
-		report.Missing = s.missing(s.stock.at(no))
+		s.stock.fillReport(bucketNo, &report)
+		report.Counting = s.limitBackfillPending(bucketNo)
+		report.Facts = s.format5Since != 0
+		report.Missing = s.shortfall(s.stock.at(bucketNo))
 	}
-	return report, no
+	return report, bucketNo
 }
 
 // HasBucket reports whether this shard has a bucket of a SKU.
-func (s *data) Knows(sku allocator.SKU) bool {
+func (s *persistentState) Knows(sku allocator.SKU) bool {
 	_, ok := s.stock.find(sku)
 	return ok
 }
 
 // ShipmentState reports whether this shard has shippable units of a SKU, and whether a client has ever reported a
 // shipment of the SKU.
-func (s *data) Sales(sku allocator.SKU) (known allocator.Sales) {
-	if no, ok := s.stock.find(sku); ok {
-		b := s.stock.at(no)
-		known = allocator.Sales{Unshipped: s.stock.mayHaveLeft(b) > 0, Shipping: b.shipping}
+func (s *persistentState) Sales(sku allocator.SKU) (known allocator.Sales) {
+	if bucketNo, ok := s.stock.find(sku); ok {
+		b := s.stock.at(bucketNo)
+		known = allocator.Sales{Unshipped: s.stock.shippableUnits(b) > 0, Shipping: b.hasShipments}
 	}
 	return known
 }
 
 // Available returns the available units of a SKU in this shard.
-func (s *data) Available(sku allocator.SKU) allocator.Quantity {
-	no, ok := s.stock.find(sku)
+func (s *persistentState) Available(sku allocator.SKU) allocator.Quantity {
+	bucketNo, ok := s.stock.find(sku)
 	if !ok {
 		return 0
 	}
-	return s.stock.at(no).accounts[accountAvailable]
+	return s.stock.at(bucketNo).accounts[accountAvailable]
 }
 
 // LevelFingerprint summarizes a SKU's stock level in one shard. Equal fingerprints mean that the level has not
@@ -182,7 +182,7 @@ type LevelMark struct {
 	shards    int
 	known     bool
 	version   uint64 // The policy version.
-	accounts  [accountCount]allocator.Quantity
+	accounts  [numAccounts]allocator.Quantity
 	stocked   allocator.Quantity
 	sent      allocator.Quantity
 	inTransit allocator.Quantity
@@ -194,70 +194,70 @@ func (m LevelMark) SamePolicy(o LevelMark) bool { return m.known == o.known && m
 
 // LevelFingerprint returns the fingerprint of a SKU's level. It is much cheaper than Level, so callers use it to
 // detect changes.
-func (s *data) LevelMark(sku allocator.SKU) LevelMark {
-	no, ok := s.stock.find(sku)
+func (s *persistentState) LevelMark(sku allocator.SKU) LevelMark {
+	bucketNo, ok := s.stock.find(sku)
 	if !ok {
-		return LevelMark{shards: s.homes}
+		return LevelMark{shards: s.numHomeShards}
 	}
-	b := s.stock.at(no)
+	b := s.stock.at(bucketNo)
 	return LevelMark{
-		shards: s.homes, known: true, version: b.policy.Version, accounts: b.accounts,
-		stocked: b.deposited + b.adjusted - b.gone, sent: b.sent, inTransit: b.inTransit, received: b.received,
+		shards: s.numHomeShards, known: true, version: b.policy.Version, accounts: b.accounts,
+		stocked: b.deposited + b.adjusted - b.shipped, sent: b.sent, inTransit: b.inTransit, received: b.received,
 	}
 }
 
 // fillReport copies a bucket's fields and flows into r. It omits the metadata.
-func (s *stock) report(no uint32, r *allocator.BucketReport) {
-	b := s.at(no)
+func (s *stock) fillReport(bucketNo uint32, r *allocator.BucketReport) {
+	b := s.at(bucketNo)
 	r.Known = true
-	r.Anchor = b.anchor
+	r.Anchor = b.isAnchor
 	r.Policy = b.policy
 	r.Created = b.created
 	r.Updated = b.updated
 	r.Deposited = b.deposited
 	r.Adjusted = b.adjusted
-	r.Gone = b.gone
-	r.Elsewhere = b.elsewhere
-	r.Shipping = b.shipping
+	r.Gone = b.shipped
+	r.Elsewhere = b.shippedElsewhere
+	r.Shipping = b.hasShipments
 	r.LastPause = b.lastPause
-	r.Counted = b.counted
-	r.Short = b.short
-	r.Waiting = int(b.waiting)
+	r.Counted = b.countCorrection
+	r.Short = b.notInStock
+	r.Waiting = int(b.waitlistEntries)
 	r.Available = b.accounts[accountAvailable]
 	r.Reserved = b.accounts[accountReserved]
 	r.Committed = b.accounts[accountCommitted]
 	r.Safety = b.accounts[accountSafety]
-	for next := b.flows; next != 0; {
+	for next := b.firstFlowRef; next != 0; {
 		f := s.flows.At(next - 1)
 		r.Flows = append(r.Flows, allocator.Flow{Peer: f.peer, Sent: f.sent, Acked: f.acked, Received: f.received})
-		next = f.next
+		next = f.nextRef
 	}
 }
 
-func (s *stock) metadataOf(no uint32) []byte {
-	b := s.at(no)
-	if b.metadata == 0 {
+func (s *stock) metadataOf(bucketNo uint32) []byte {
+	b := s.at(bucketNo)
+	if b.metadataRef == 0 {
 		return nil
 	}
-	return append([]byte(nil), *s.metadata.At(b.metadata - 1)...)
+	return append([]byte(nil), *s.metadata.At(b.metadataRef - 1)...)
 }
 
 // listInTransit returns the unacknowledged messages that carry units of a bucket. It searches only the outboxes of
 // peers to which the bucket has ever sent units.
-func (s *data) inTransit(no uint32) (all []allocator.InTransit) {
-	b := s.stock.at(no)
+func (s *persistentState) listInTransit(bucketNo uint32) (all []allocator.InTransit) {
+	b := s.stock.at(bucketNo)
 	if b.inTransit == 0 {
 		return nil
 	}
-	for next := b.flows; next != 0; {
+	for next := b.firstFlowRef; next != 0; {
 		f := s.stock.flows.At(next - 1)
-		next = f.next
+		next = f.nextRef
 		if f.sent == 0 {
 			continue
 		}
 		box := &s.outboxes[f.peer]
 		for seq := box.acked + 1; seq <= box.sent; seq++ {
-			if l := box.at(seq); l.bucket == no && l.units() > 0 {
+			if l := box.at(seq); l.bucket == bucketNo && l.units() > 0 {
 				all = append(all, allocator.InTransit{To: f.peer, Seq: seq, Quantity: l.quantity})
 			}
 		}
@@ -268,7 +268,7 @@ func (s *data) inTransit(no uint32) (all []allocator.InTransit) {
 // Outbox returns up to limit unacknowledged messages for a shard whose sequence numbers are greater than after. The
 // messages carry the current policies. The second result is the sequence number of the first message, or 0 if there
 // are no messages.
-func (s *data) Outbox(to allocator.ShardID, after uint64, limit int) ([]allocator.Message, uint64) {
+func (s *persistentState) Outbox(to allocator.ShardID, after uint64, limit int) ([]allocator.Message, uint64) {
 	if int(to) >= len(s.outboxes) || limit <= 0 {
 		return nil, 0
 	}
@@ -282,13 +282,13 @@ func (s *data) Outbox(to allocator.ShardID, after uint64, limit int) ([]allocato
 	n := min(uint64(limit), box.sent-after)
 	messages := make([]allocator.Message, n)
 	for i := range messages {
-		messages[i] = s.message(box.at(after + 1 + uint64(i)))
+		messages[i] = s.buildMessage(box.at(after + 1 + uint64(i)))
 	}
 	return messages, after + 1
 }
 
 // buildMessage converts an outbox entry to the message that is delivered.
-func (s *data) message(l outboxEntry) allocator.Message {
+func (s *persistentState) buildMessage(l outboxEntry) allocator.Message {
 	b := s.stock.at(l.bucket)
 	m := allocator.Message{Kind: l.kind, SKU: b.sku().Clone(), Quantity: l.quantity, Policy: b.policy, Ticket: l.ticket}
 	switch {
@@ -308,7 +308,7 @@ func (s *data) message(l outboxEntry) allocator.Message {
 }
 
 // OutboxDestinations returns the shards for which there are unacknowledged messages, in ascending order.
-func (s *data) Destinations() []allocator.ShardID {
+func (s *persistentState) Destinations() []allocator.ShardID {
 	var all []allocator.ShardID
 	for i := range s.outboxes {
 		if s.outboxes[i].len() > 0 {
@@ -320,19 +320,19 @@ func (s *data) Destinations() []allocator.ShardID {
 
 // TransferVector returns the sequence numbers of the last messages that were sent to, acknowledged by and received
 // from each shard.
-func (s *data) Vector() allocator.Vector {
+func (s *persistentState) Vector() allocator.Vector {
 	n := len(s.outboxes)
 	all := make([]uint64, 3*n)
 	v := allocator.Vector{Sent: all[:n:n], Acked: all[n : 2*n : 2*n], Received: all[2*n:]}
 	for i := range s.outboxes {
 		v.Sent[i], v.Acked[i] = s.outboxes[i].sent, s.outboxes[i].acked
 	}
-	copy(v.Received, s.received)
+	copy(v.Received, s.lastReceivedSeq)
 	return v
 }
 
 // Stats returns the shard's totals for metrics. It is cheap, because it reads neither buckets nor records.
-func (s *data) Stats() allocator.Stats {
+func (s *persistentState) Stats() allocator.Stats {
 	all, open := s.records.Count()
 	st := allocator.Stats{
 		SKUs:      s.stock.buckets.Len(),
@@ -340,17 +340,17 @@ func (s *data) Stats() allocator.Stats {
 		Reserved:  s.stock.accounts[accountReserved],
 		Committed: s.stock.accounts[accountCommitted],
 		Safety:    s.stock.accounts[accountSafety],
-		InTransit: s.stock.transit,
-		Live:      open - s.stock.waiting,
-		Waiting:   s.stock.waiting,
+		InTransit: s.stock.inTransit,
+		Live:      open - s.stock.waitlistEntries,
+		Waiting:   s.stock.waitlistEntries,
 		Records:   all,
 		Receipts:  s.records.Receipts.Count(),
-		Bytes:     s.stock.bytes() + s.records.Bytes() + s.purchases.bytes() + s.bulkJobs.memory(),
+		Bytes:     s.stock.estimateMemory() + s.records.Bytes() + s.buyerCounters.estimateMemory() + s.bulkJobs.estimateMemory(),
 		EndedBy:   s.records.EndedBy,
 		Retaken:   s.records.Retaken,
-		Transfers: s.stock.sends,
-		UnitsSent: s.stock.sent,
-		Purchases: s.purchases.byPair.Len(),
+		Transfers: s.stock.transfersSent,
+		UnitsSent: s.stock.unitsSent,
+		Purchases: s.buyerCounters.byBuyerAndBucket.Len(),
 	}
 	for i := range s.outboxes {
 		st.OutboxLen += s.outboxes[i].len()
@@ -362,25 +362,25 @@ func (s *data) Stats() allocator.Stats {
 }
 
 // TransferVector returns the transfer vector of the frozen state.
-func (v *View) Vector() allocator.Vector { return (*data)(v).Vector() }
+func (v *View) Vector() allocator.Vector { return (*persistentState)(v).Vector() }
 
 // VisitTransferTotals calls visit with the units of each SKU that this shard has sent to and received from each peer.
 // peerReceivedSeq contains the last message that each peer has received from this shard, and later messages do not
 // count as sent. visit can be called more than once for a SKU and peer, so the caller must add up the quantities.
-func (s *data) Exchanged(
-	taken []uint64, visit func(sku allocator.SKU, peer allocator.ShardID, sent, received allocator.Quantity),
+func (s *persistentState) Exchanged(
+	peerReceivedSeq []uint64, visit func(sku allocator.SKU, peer allocator.ShardID, sent, received allocator.Quantity),
 ) {
-	for no := range uint32(s.stock.buckets.Len()) {
-		b := s.stock.at(no)
-		for next := b.flows; next != 0; {
+	for bucketNo := range uint32(s.stock.buckets.Len()) {
+		b := s.stock.at(bucketNo)
+		for next := b.firstFlowRef; next != 0; {
 			f := s.stock.flows.At(next - 1)
 			visit(b.sku(), f.peer, f.sent, f.received)
-			next = f.next
+			next = f.nextRef
 		}
 	}
 	for to := range s.outboxes {
 		box := &s.outboxes[to]
-		for seq := max(box.acked, taken[to]) + 1; seq <= box.sent; seq++ {
+		for seq := max(box.acked, peerReceivedSeq[to]) + 1; seq <= box.sent; seq++ {
 			l := box.at(seq)
 			visit(s.stock.at(l.bucket).sku(), allocator.ShardID(to), -l.units(), 0)
 		}
@@ -388,9 +388,9 @@ func (s *data) Exchanged(
 }
 
 // AnchoredTotals returns the number of SKUs that this shard anchors, and their on-hand units in the whole cluster.
-func (s *data) Anchored() (skus int, onHand allocator.Quantity) {
-	for no := range uint32(s.stock.buckets.Len()) {
-		if b := s.stock.at(no); b.anchor && !b.policy.Deleted {
+func (s *persistentState) Anchored() (skus int, onHand allocator.Quantity) {
+	for bucketNo := range uint32(s.stock.buckets.Len()) {
+		if b := s.stock.at(bucketNo); b.isAnchor && !b.policy.Deleted {
 			skus++
 			onHand += b.onHand()
 		}

@@ -450,14 +450,14 @@ func TestHashSeesWhatHappened(t *testing.T) {
 		s.ok(&allocator.SetPaused{SKU: a}) // does not depend on the reservations
 		return s
 	}
-	first, same, slow, late := run(2, 0), run(2, 0), run(1, 0), run(2, 1)
+	first, same, slow, backordered := run(2, 0), run(2, 0), run(1, 0), run(2, 1)
 	if first.Hash() != same.Hash() {
 		t.Error("the same history, another hash")
 	}
 	if first.Hash() == slow.Hash() {
 		t.Error("one reservation expired less, the same hash")
 	}
-	if first.Hash() == late.Hash() {
+	if first.Hash() == backordered.Hash() {
 		t.Error("another stamp in an answer, the same hash")
 	}
 }

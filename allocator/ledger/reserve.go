@@ -10,117 +10,117 @@ import (
 
 // maxTokenClockSkew is the clock difference between routers and shards that is tolerated when checking that a
 // purchase token was issued after its SKU was created. Deleting and recreating a SKU takes longer than this.
-const tokenSkew = allocator.Millis(1000)
+const maxTokenClockSkew = allocator.Millis(1000)
 
 // linePlan is one line of a command that takes units, together with the data that validation collects before anything
 // is modified.
-type planned struct {
+type linePlan struct {
 	allocator.Line
-	known    bool // This shard has a bucket of the SKU.
-	bucket   uint32
-	purchase uint32 // The reference of the per-buyer counter, or zero if there is none yet.
+	hasBucket  bool // This shard has a bucket of the SKU.
+	bucket     uint32
+	counterRef uint32 // The reference of the per-buyer counter, or zero if there is none yet.
 
 	// groupUnitsInOtherLines is the number of units that the command's other lines add to the same limit group.
-	beside allocator.Quantity
+	groupUnitsInOtherLines allocator.Quantity
 
-	inStock     bool               // The line must not be backordered.
-	backordered allocator.Quantity // The units that were not in stock when the line took them.
+	requireInStock bool               // The line must not be backordered.
+	backordered    allocator.Quantity // The units that were not in stock when the line took them.
 
 	// These fields are set for a line that a change or an exchange increases. Quantity is the increase.
-	has       allocator.Quantity // The units that the line already has.
-	uncounted allocator.Quantity // The part of oldQuantity that the per-buyer counter does not include yet.
+	oldQuantity       allocator.Quantity // The units that the line already has.
+	uncountedForBuyer allocator.Quantity // The part of oldQuantity that the per-buyer counter does not include yet.
 }
 
 // reserve reserves the units of all lines atomically, or rejects the command. A non-zero offerTTL makes the command
 // join a waitlist instead, and is the TTL that starts when units are offered.
-func (s *State) reserve(v *allocator.Reserve, holds allocator.Millis) error {
-	h, place, seen := s.records.Find(&v.Key)
+func (s *State) reserve(cmd *allocator.Reserve, offerTTL allocator.Millis) error {
+	h, probe, seen := s.records.Find(&cmd.Key)
 	if seen {
-		s.repeatReserve(v, h, holds != 0)
+		s.replayReserve(cmd, h, offerTTL != 0)
 		return nil
 	}
-	if s.moved(&v.Key, &v.Buyer) {
-		s.answer.Code = allocator.CodeMoved
+	if s.belongsToOtherHome(&cmd.Key, &cmd.Buyer) {
+		s.result.Code = allocator.CodeMoved
 		return nil
 	}
-	if s.forgotten(allocator.KindReserve, v.KeyTime) {
-		s.answer.Code = allocator.CodeKeyExpired
+	if s.keyMayHaveBeenPurged(allocator.KindReserve, cmd.KeyTime) {
+		s.result.Code = allocator.CodeKeyExpired
 		return nil
 	}
-	lines := s.plan[:len(v.Lines)]
+	lines := s.linePlanBuf[:len(cmd.Lines)]
 	for i := range lines {
-		p := &lines[i]
-		p.Line = v.Lines[i]
-		p.purchase = 0
-		p.inStock = v.InStock>>i&1 != 0
-		p.bucket, p.known = s.stock.findAgain(p.SKU)
+		line := &lines[i]
+		line.Line = cmd.Lines[i]
+		line.counterRef = 0
+		line.requireInStock = cmd.InStock>>i&1 != 0
+		line.bucket, line.hasBucket = s.stock.findCached(line.SKU)
 	}
-	code, worst := s.judgeAll(v, lines)
-	if holds != 0 {
-		return s.wait(v, holds, &place, code)
+	code, lineIndex := s.validateLines(cmd, lines)
+	if offerTTL != 0 {
+		return s.joinWaitlist(cmd, offerTTL, &probe, code)
 	}
 	if code != allocator.CodeOK {
-		s.refuseReserve(code, v, &lines[worst])
+		s.rejectReserve(code, cmd, &lines[lineIndex])
 		s.addShortages(code, lines)
 		return nil
 	}
-	return s.hold(v, &place, lines)
+	return s.createReservation(cmd, &probe, lines)
 }
 
 // setNewReservationResult sets the result to a new reservation with the lines and texts of the command.
-func (s *State) answerReserved(v *allocator.Reserve, seq uint64, created, ttl allocator.Millis) {
-	r := &s.answer.Reservation
+func (s *State) setNewReservationResult(cmd *allocator.Reserve, seq uint64, created, ttl allocator.Millis) {
+	r := &s.result.Reservation
 	r.ID = allocator.ReservationID{Shard: s.cfg.Shard, Seq: seq}
 	r.Status = allocator.StatusReserved
-	r.Lines = v.Lines
-	r.BuyerID = v.BuyerID
-	r.Reference = v.Reference
+	r.Lines = cmd.Lines
+	r.BuyerID = cmd.BuyerID
+	r.Reference = cmd.Reference
 	r.Created = created
 	r.Expires = created + ttl
 }
 
 // validateLines returns the rejection with the highest precedence among all lines, and the index of the first line
 // that has it. It returns allocator.CodeOK if all lines are valid.
-func (s *data) judgeAll(t *allocator.Reserve, lines []planned) (lowest allocator.Code, worst int) {
+func (s *persistentState) validateLines(cmd *allocator.Reserve, lines []linePlan) (firstCode allocator.Code, lineIndex int) {
 	for i := range lines {
-		s.stock.countBeside(&lines[i], lines)
-		code := s.judge(t, &lines[i])
-		if code != allocator.CodeOK && (lowest == allocator.CodeOK || code < lowest) {
-			lowest, worst = code, i
+		s.stock.sumOtherLinesInGroup(&lines[i], lines)
+		code := s.validateLine(cmd, &lines[i])
+		if code != allocator.CodeOK && (firstCode == allocator.CodeOK || code < firstCode) {
+			firstCode, lineIndex = code, i
 		}
 	}
-	return lowest, worst
+	return firstCode, lineIndex
 }
 
 // validateLine returns the rejection for one line, or allocator.CodeOK. The cases follow the precedence of the
 // codes, with one exception. If the request has alternative SKUs, insufficient stock takes precedence over the
 // limits.
-func (s *data) judge(t *allocator.Reserve, p *planned) allocator.Code {
-	if !p.known {
-		return s.unknown(p.SKU)
+func (s *persistentState) validateLine(cmd *allocator.Reserve, line *linePlan) allocator.Code {
+	if !line.hasBucket {
+		return s.codeForUnknownSKU(line.SKU)
 	}
-	b := s.stock.at(p.bucket)
+	b := s.stock.at(line.bucket)
 	now := s.clock.now
 	switch {
-	case b.policy.RequireToken && p.has == 0 && (!t.Token || t.KeyTime+tokenSkew < b.policy.Born):
+	case b.policy.RequireToken && line.oldQuantity == 0 && (!cmd.Token || cmd.KeyTime+maxTokenClockSkew < b.policy.Born):
 		return allocator.CodeTokenRequired
-	case b.policy.BuyerRequired && t.Buyer == (allocator.Buyer{}):
+	case b.policy.BuyerRequired && cmd.Buyer == (allocator.Buyer{}):
 		return allocator.CodeBuyerRequired
-	case s.paused(b):
+	case s.isPaused(b):
 		return allocator.CodeSKUPaused
 	case now < b.policy.SaleStarts, b.policy.Ended(now):
 		return allocator.CodeSaleNotOpen
-	case t.Choice && p.Quantity > b.accounts[accountAvailable] && !b.policy.Composed:
+	case cmd.Choice && line.Quantity > b.accounts[accountAvailable] && !b.policy.Composed:
 		return allocator.CodeInsufficientStock
-	case p.inStock && p.Quantity > b.there() && p.Quantity <= b.accounts[accountAvailable]:
+	case line.requireInStock && line.Quantity > b.availableInStock() && line.Quantity <= b.accounts[accountAvailable]:
 		return allocator.CodeNotThere
-	case b.policy.MaxPerReservation != 0 && p.has+p.Quantity > b.policy.MaxPerReservation:
+	case b.policy.MaxPerReservation != 0 && line.oldQuantity+line.Quantity > b.policy.MaxPerReservation:
 		return allocator.CodeQuantityLimitExceeded
-	case t.TTL > maxTTL(&b.policy):
+	case cmd.TTL > maxTTL(&b.policy):
 		return allocator.CodeTTLLimitExceeded
-	case s.beyondBuyerLimit(p, &t.Buyer, b):
+	case s.exceedsBuyerLimit(line, &cmd.Buyer, b):
 		return allocator.CodeBuyerLimitExceeded
-	case p.Quantity <= b.accounts[accountAvailable]:
+	case line.Quantity <= b.accounts[accountAvailable]:
 		return allocator.CodeOK
 	case b.policy.Composed:
 		return allocator.CodeSKUComposed
@@ -130,7 +130,7 @@ func (s *data) judge(t *allocator.Reserve, p *planned) allocator.Code {
 
 // codeForUnknownSKU returns the rejection for a SKU that has no bucket in this shard. Only the anchor knows that a
 // SKU does not exist.
-func (s *data) unknown(sku allocator.SKU) allocator.Code {
+func (s *persistentState) codeForUnknownSKU(sku allocator.SKU) allocator.Code {
 	if allocator.Anchor(sku, s.cfg.InUse) == s.cfg.Shard {
 		return allocator.CodeSKUNotFound
 	}
@@ -140,47 +140,47 @@ func (s *data) unknown(sku allocator.SKU) allocator.Code {
 // exceedsBuyerLimit reports whether a line would exceed its buyer's limit. That is always the case if a split has
 // moved the buyer's counters to another shard. As a side effect, it stores the reference of the buyer's counter in
 // line.
-func (s *data) beyondBuyerLimit(p *planned, buyer *allocator.Buyer, b *bucket) bool {
+func (s *persistentState) exceedsBuyerLimit(line *linePlan, buyer *allocator.Buyer, b *bucket) bool {
 	if b.policy.MaxPerBuyer == 0 || *buyer == (allocator.Buyer{}) {
 		return false
 	}
-	p.purchase = s.purchases.find(buyer, p.bucket)
-	return s.againstLimit(p, buyer)+p.uncounted+p.Quantity > b.policy.MaxPerBuyer || s.moved(&allocator.Key{}, buyer)
+	line.counterRef = s.buyerCounters.find(buyer, line.bucket)
+	return s.unitsAlreadyCountedForLimit(line, buyer)+line.uncountedForBuyer+line.Quantity > b.policy.MaxPerBuyer || s.belongsToOtherHome(&allocator.Key{}, buyer)
 }
 
 // unitsAlreadyCountedForLimit returns the units that count against a line's per-buyer limit, excluding the units
 // that the line itself takes. line.counterRef must be set.
-func (s *data) againstLimit(p *planned, buyer *allocator.Buyer) allocator.Quantity {
-	return s.purchases.units(p.purchase) + s.boughtBeside(buyer, p.bucket) + p.beside
+func (s *persistentState) unitsAlreadyCountedForLimit(line *linePlan, buyer *allocator.Buyer) allocator.Quantity {
+	return s.buyerCounters.units(line.counterRef) + s.buyerUnitsInRestOfGroup(buyer, line.bucket) + line.groupUnitsInOtherLines
 }
 
 // rejectReserve sets the result to the rejection of a line, with the limit and quantities that explain it.
-func (s *State) refuseReserve(code allocator.Code, t *allocator.Reserve, p *planned) {
-	s.refuseSKU(code, p.SKU)
-	if !p.known {
+func (s *State) rejectReserve(code allocator.Code, cmd *allocator.Reserve, line *linePlan) {
+	s.rejectWithSKU(code, line.SKU)
+	if !line.hasBucket {
 		return
 	}
-	why := &s.answer
-	b := s.stock.at(p.bucket)
+	result := &s.result
+	b := s.stock.at(line.bucket)
 	switch code {
 	case allocator.CodeQuantityLimitExceeded:
-		why.Limit, why.Requested = b.policy.MaxPerReservation, p.has+p.Quantity
+		result.Limit, result.Requested = b.policy.MaxPerReservation, line.oldQuantity+line.Quantity
 	case allocator.CodeTTLLimitExceeded:
-		why.Limit, why.Requested = allocator.Quantity(maxTTL(&b.policy)), allocator.Quantity(t.TTL)
+		result.Limit, result.Requested = allocator.Quantity(maxTTL(&b.policy)), allocator.Quantity(cmd.TTL)
 	case allocator.CodeBuyerLimitExceeded:
-		why.Limit, why.Requested = b.policy.MaxPerBuyer, p.Quantity
-		if !s.moved(&allocator.Key{}, &t.Buyer) {
-			why.Available = max(0, why.Limit-s.againstLimit(p, &t.Buyer)-p.uncounted)
+		result.Limit, result.Requested = b.policy.MaxPerBuyer, line.Quantity
+		if !s.belongsToOtherHome(&allocator.Key{}, &cmd.Buyer) {
+			result.Available = max(0, result.Limit-s.unitsAlreadyCountedForLimit(line, &cmd.Buyer)-line.uncountedForBuyer)
 		}
 	case allocator.CodeInsufficientStock:
-		why.Requested, why.Available = p.Quantity, b.accounts[accountAvailable]
+		result.Requested, result.Available = line.Quantity, b.accounts[accountAvailable]
 	case allocator.CodeNotThere:
-		why.Requested, why.Available = p.Quantity, b.there()
+		result.Requested, result.Available = line.Quantity, b.availableInStock()
 	}
 }
 
 // addShortages adds every line that lacks units to the result, if a transfer could resolve the rejection.
-func (s *State) addShortages(code allocator.Code, lines []planned) {
+func (s *State) addShortages(code allocator.Code, lines []linePlan) {
 	if code != allocator.CodeSKUUnknown && code != allocator.CodeInsufficientStock {
 		return
 	}
@@ -190,35 +190,35 @@ func (s *State) addShortages(code allocator.Code, lines []planned) {
 }
 
 // addShortage adds a line to the result's shortages if this shard has too few available units for it.
-func (s *State) addShortage(p *planned) {
+func (s *State) addShortage(line *linePlan) {
 	available := allocator.Quantity(0)
-	if p.known {
-		b := s.stock.at(p.bucket)
+	if line.hasBucket {
+		b := s.stock.at(line.bucket)
 		if b.policy.Composed {
 			return
 		}
 		available = b.accounts[accountAvailable]
 	}
-	if p.Quantity > available {
-		s.answer.Shortages = append(s.answer.Shortages, allocator.Shortage{
-			SKU:       p.SKU,
-			Requested: p.Quantity,
+	if line.Quantity > available {
+		s.result.Shortages = append(s.result.Shortages, allocator.Shortage{
+			SKU:       line.SKU,
+			Requested: line.Quantity,
 			Available: available,
-			Known:     p.known,
+			Known:     line.hasBucket,
 		})
 	}
 }
 
 // createReservation stores a validated reservation and reserves its units. probe is the position in the key index
 // at which the lookup of the command's key ended.
-func (s *State) hold(v *allocator.Reserve, place *container.Probe, lines []planned) error {
-	if err := s.roomForRecord(); err != nil {
+func (s *State) createReservation(cmd *allocator.Reserve, probe *container.Probe, lines []linePlan) error {
+	if err := s.checkRecordCapacity(); err != nil {
 		return err
 	}
-	ttl := s.holdTime(v, lines)
-	h, page, r := s.newReservation(v, place, ttl, len(lines))
+	ttl := s.reservationTTL(cmd, lines)
+	h, page, r := s.addReservationRecord(cmd, probe, ttl, len(lines))
 	for i := range lines {
-		l := s.take(&lines[i], &v.Buyer, accountReserved)
+		l := s.takeAvailableUnits(&lines[i], &cmd.Buyer, accountReserved)
 		if i == 0 {
 			r.First = l
 		} else {
@@ -226,36 +226,36 @@ func (s *State) hold(v *allocator.Reserve, place *container.Probe, lines []plann
 		}
 	}
 	s.records.Opened(h, page, s.clock.now+ttl)
-	s.answerReserved(v, page.Seq(h.At), s.clock.now, ttl)
+	s.setNewReservationResult(cmd, page.Seq(h.At), s.clock.now, ttl)
 	for i := range lines {
-		if late := lines[i].backordered; late > 0 {
-			s.noteBackordered(&page.Moves, uint8(h.At), i, late)
-			s.claim(allocator.MessageHeldAhead, lines[i].bucket, page.Seq(h.At), late)
-			s.showMoves(page.Moves, uint8(h.At), v.Lines)
+		if backordered := lines[i].backordered; backordered > 0 {
+			s.setLineBackordered(&page.Moves, uint8(h.At), i, backordered)
+			s.requestBackorderTicket(allocator.MessageHeldAhead, lines[i].bucket, page.Seq(h.At), backordered)
+			s.addLineProgressToResult(page.Moves, uint8(h.At), cmd.Lines)
 		}
 	}
-	s.event = allocator.EventReserved
+	s.commandEvent = allocator.EventReserved
 	return nil
 }
 
 // addReservationRecord adds the record of a new reservation. The caller must add the lines.
-func (s *State) newReservation(
-	v *allocator.Reserve, place *container.Probe, ttl allocator.Millis, lines int,
+func (s *State) addReservationRecord(
+	cmd *allocator.Reserve, probe *container.Probe, ttl allocator.Millis, numLines int,
 ) (records.Handle, *records.Page, *records.Record) {
-	h, page, r := s.records.Add(place, &v.Key, v.Body, s.clock.now)
+	h, page, r := s.records.Add(probe, &cmd.Key, cmd.Body, s.clock.now)
 	r.Kind = allocator.KindReserve
 	r.Status = allocator.StatusReserved
 	r.TTL = uint32(ttl)
-	r.Lines = uint8(lines)
-	if v.Choice {
+	r.Lines = uint8(numLines)
+	if cmd.Choice {
 		r.Flags |= records.FlagChosen
 	}
-	s.records.WriteTexts(page, r, &v.Buyer, v.BuyerID, v.Reference)
+	s.records.WriteTexts(page, r, &cmd.Buyer, cmd.BuyerID, cmd.Reference)
 	return h, page, r
 }
 
 // checkRecordCapacity returns ErrSequenceExhausted if no more records can be created.
-func (s *data) roomForRecord() error {
+func (s *persistentState) checkRecordCapacity() error {
 	if s.records.Full() {
 		return ErrFull
 	}
@@ -264,9 +264,9 @@ func (s *data) roomForRecord() error {
 
 // reservationTTL returns the TTL that the command requests. If there is none, it returns the shortest default TTL
 // of the SKUs, capped at their limits.
-func (s *data) holdTime(v *allocator.Reserve, lines []planned) allocator.Millis {
-	if v.TTL != 0 {
-		return v.TTL
+func (s *persistentState) reservationTTL(cmd *allocator.Reserve, lines []linePlan) allocator.Millis {
+	if cmd.TTL != 0 {
+		return cmd.TTL
 	}
 	ttl := allocator.MaxTTL
 	for i := range lines {
@@ -278,33 +278,35 @@ func (s *data) holdTime(v *allocator.Reserve, lines []planned) allocator.Millis 
 
 // takeAvailableUnits moves a line's units from the available account to another account, and returns the line as a
 // record stores it.
-func (s *State) take(p *planned, buyer *allocator.Buyer, to account) records.Held {
-	p.backordered = s.handOut(p.bucket, p.Quantity)
-	s.stock.move(p.bucket, accountAvailable, to, p.Quantity)
-	return s.heldBy(p, buyer)
+func (s *State) takeAvailableUnits(line *linePlan, buyer *allocator.Buyer, to account) records.Held {
+	line.backordered = s.issueBackorderedUnits(line.bucket, line.Quantity)
+	s.stock.move(line.bucket, accountAvailable, to, line.Quantity)
+	return s.buildAndCountRecordLine(line, buyer)
 }
 
 // buildAndCountRecordLine returns a line as a record stores it. If the SKU has a per-buyer limit, it also adds the
 // line's units to the buyer's counter.
-func (s *State) heldBy(p *planned, buyer *allocator.Buyer) records.Held {
-	l := records.Held{Bucket: p.bucket, Units: uint32(p.Quantity)}
-	if s.stock.at(p.bucket).policy.MaxPerBuyer != 0 && *buyer != (allocator.Buyer{}) {
-		l.Purchase = s.purchases.add(p.purchase, buyer, p.bucket, p.Quantity)
+func (s *State) buildAndCountRecordLine(line *linePlan, buyer *allocator.Buyer) records.Held {
+	l := records.Held{Bucket: line.bucket, Units: uint32(line.Quantity)}
+	if s.stock.at(line.bucket).policy.MaxPerBuyer != 0 && *buyer != (allocator.Buyer{}) {
+		l.Purchase = s.buyerCounters.add(line.counterRef, buyer, line.bucket, line.Quantity)
 	}
 	return l
 }
 
-func defaultTTL(p *allocator.Policy) allocator.Millis {
-	if p.DefaultTTL == 0 {
+func defaultTTL(line *allocator.Policy) allocator.Millis {
+	if line.DefaultTTL == 0 {
 		return allocator.DefaultTTL
 	}
-	return p.DefaultTTL
+	return line.DefaultTTL
 }
 
 // maxTTL returns the longest TTL with which units of a SKU can be reserved.
-func maxTTL(p *allocator.Policy) allocator.Millis {
-	return min(maxExtension(p), cmp.Or(p.MaxHold, allocator.MaxTTL))
+func maxTTL(line *allocator.Policy) allocator.Millis {
+	return min(maxExtensionTTL(line), cmp.Or(line.MaxHold, allocator.MaxTTL))
 }
 
 // maxExtensionTTL returns the longest TTL that an extension can request. See extendExpiry.
-func maxExtension(p *allocator.Policy) allocator.Millis { return cmp.Or(p.MaxTTL, allocator.MaxTTL) }
+func maxExtensionTTL(line *allocator.Policy) allocator.Millis {
+	return cmp.Or(line.MaxTTL, allocator.MaxTTL)
+}

@@ -7,33 +7,33 @@ import (
 
 // replayReserve replays the result of a command that created a reservation or a waitlist entry with the same key.
 // It rejects the command if the request differs.
-func (s *State) repeatReserve(v *allocator.Reserve, h records.Handle, waits bool) {
+func (s *State) replayReserve(cmd *allocator.Reserve, h records.Handle, isWaitlistJoin bool) {
 	if s.records.Page(h.Slot) == nil {
-		s.repeatSold(v, h, waits)
+		s.replayReserveFromReceipt(cmd, h, isWaitlistJoin)
 		return
 	}
 	p, r := s.records.At(h)
-	if r.Kind != allocator.KindReserve || r.Body != v.Body || waits != (r.Flags&records.FlagWaited != 0) {
-		s.answer.Code = allocator.CodeKeyReused
+	if r.Kind != allocator.KindReserve || r.Body != cmd.Body || isWaitlistJoin != (r.Flags&records.FlagWaited != 0) {
+		s.result.Code = allocator.CodeKeyReused
 		return
 	}
-	s.answer.Replayed = true
-	replay := &s.answer.Reservation
+	s.result.Replayed = true
+	replay := &s.result.Reservation
 	if s.mayDifferFromRequest(r) {
-		s.show(h)
+		s.setReservationResult(h)
 		replay.Status, replay.Ended = allocator.StatusReserved, 0
 		if r.Flags&(records.FlagWaited|records.FlagChanged) == 0 {
 			replay.Expires = p.Created(r) + allocator.Millis(r.TTL)
 		}
 	} else { // The fingerprints match, so the retry has the lines and texts of the reservation.
-		s.answerReserved(v, p.Seq(h.At), p.Created(r), allocator.Millis(r.TTL))
-		s.showMoves(p.Moves, uint8(h.At), v.Lines)
+		s.setNewReservationResult(cmd, p.Seq(h.At), p.Created(r), allocator.Millis(r.TTL))
+		s.addLineProgressToResult(p.Moves, uint8(h.At), cmd.Lines)
 		replay.Shipped, replay.Returned = nil, nil
 	}
-	if waits && (neverOffered(p, h.At) || !s.usesRules6()) {
+	if isWaitlistJoin && (neverOffered(p, h.At) || !s.usesRules6()) {
 		replay.Status = allocator.StatusWaiting
 	}
-	s.showStatusNow(r.Status)
+	s.setReplayCurrentStatus(r.Status)
 }
 
 // neverOffered reports whether a waitlist entry is still waiting, or has ended without an offer.
@@ -47,7 +47,7 @@ func neverOffered(p *records.Page, at int) bool {
 
 // mayDifferFromRequest reports whether a reservation can have other lines than the request that created it. Its replay
 // then shows the current lines. The rules of format 5 overlook partial confirmations and returns.
-func (s *data) mayDifferFromRequest(r *records.Record) bool {
+func (s *persistentState) mayDifferFromRequest(r *records.Record) bool {
 	if r.Flags&(records.FlagChanged|records.FlagChosen|records.FlagWaited) != 0 {
 		return true
 	}
@@ -55,33 +55,33 @@ func (s *data) mayDifferFromRequest(r *records.Record) bool {
 }
 
 // replayReserveFromReceipt is like replayReserve for a sale that has only a receipt.
-func (s *State) repeatSold(v *allocator.Reserve, h records.Handle, waits bool) {
+func (s *State) replayReserveFromReceipt(cmd *allocator.Reserve, h records.Handle, isWaitlistJoin bool) {
 	id := allocator.ReservationID{Shard: s.cfg.Shard, Seq: s.records.SeqLeft(h)}
 	page, at, ok := s.records.Receipts.Find(id.Seq)
-	if !ok || s.records.Receipts.Pages[page].Receipts[at].Body != v.Body {
-		s.answer.Code = allocator.CodeKeyReused
+	if !ok || s.records.Receipts.Pages[page].Receipts[at].Body != cmd.Body {
+		s.result.Code = allocator.CodeKeyReused
 		return
 	}
-	t := s.saleOfReceipt(id)
-	s.showSale(t)
-	s.answer.Replayed = true
-	replay := &s.answer.Reservation
+	sale := s.saleFromReceipt(id)
+	s.setSaleResult(sale)
+	s.result.Replayed = true
+	replay := &s.result.Reservation
 	replay.Status = allocator.StatusReserved
 	replay.Ended = 0
-	replay.Reference = v.Reference
-	if t.buyer == v.Buyer { // Otherwise the buyer was changed, and a receipt does not store the new buyer's ID.
-		replay.BuyerID = v.BuyerID
+	replay.Reference = cmd.Reference
+	if sale.buyer == cmd.Buyer { // Otherwise the buyer was changed, and a receipt does not store the new buyer's ID.
+		replay.BuyerID = cmd.BuyerID
 	}
-	if waits && !s.usesRules6() {
+	if isWaitlistJoin && !s.usesRules6() {
 		replay.Status = allocator.StatusWaiting
 	}
-	s.showStatusNow(allocator.StatusConfirmed)
+	s.setReplayCurrentStatus(allocator.StatusConfirmed)
 }
 
-// showStatusNow adds the current status to a replay. A sale of which all units were returned counts as canceled, as it
+// setReplayCurrentStatus adds the current status to a replay. A sale of which all units were returned counts as canceled, as it
 // does for a repeated Confirm: a client that sees "confirmed" would capture the payment.
-func (s *State) showStatusNow(status allocator.Status) {
-	replay := &s.answer.Reservation
+func (s *State) setReplayCurrentStatus(status allocator.Status) {
+	replay := &s.result.Reservation
 	replay.StatusNow = status
 	if status == allocator.StatusConfirmed && s.usesRules6() && !replay.HasUnits() {
 		replay.StatusNow = allocator.StatusCanceled

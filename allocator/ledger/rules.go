@@ -15,20 +15,20 @@ import "stockade/allocator"
 //   - The ledger stores bulk jobs, and the data that guards their undo (bulkjobs.go, undo.go).
 
 // Rules returns the version of the rules by which the shard applies commands.
-func (s *data) Rules() allocator.Rules { return s.rules }
+func (s *persistentState) Rules() allocator.Rules { return s.rules }
 
 // usesRules6 reports whether the rules of format 6 are in effect. Every rule that differs from format 5 must check it.
-func (s *data) usesRules6() bool { return s.rules >= allocator.Rules6 }
+func (s *persistentState) usesRules6() bool { return s.rules >= allocator.Rules6 }
 
 // raiseRulesFor raises the rules version to the one that a command requires. Each version includes the earlier ones.
 func (s *State) raiseRulesFor(c allocator.Command) {
-	if needsFacts(c) {
-		s.beginFacts()
+	if requiresFormat5(c) {
+		s.enableFormat5()
 	}
 	versioned, ok := c.(allocator.Versioned)
 	if !ok || versioned.RequiredRules() <= s.rules {
 		return
 	}
 	s.rules = versioned.RequiredRules()
-	s.beginFacts()
+	s.enableFormat5()
 }

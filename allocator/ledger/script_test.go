@@ -80,9 +80,9 @@ func (sc *script) run(input string) string {
 				out.WriteString("\n" + printed)
 			}
 		}
-		for no, s := range sc.shards {
+		for bucketNo, s := range sc.shards {
 			if err := s.CheckInvariants(); err != nil {
-				fmt.Fprintf(&out, "\nshard %d: %v", no, err)
+				fmt.Fprintf(&out, "\nshard %d: %v", bucketNo, err)
 			}
 		}
 	}

@@ -338,11 +338,11 @@ func printStock(s allocator.SKUStock) string {
 
 // stock tells what the anchor of a SKU knows of all shards.
 func (sc *script) stock(a *arguments) string {
-	no, ok := sc.state().stock.find(allocator.SKU(a.bare[0]))
+	bucketNo, ok := sc.state().stock.find(allocator.SKU(a.bare[0]))
 	if !ok {
 		return "no bucket"
 	}
-	return printStock(sc.state().stockOf(sc.state().stock.at(no)))
+	return printStock(sc.state().stockLevelsOf(sc.state().stock.at(bucketNo)))
 }
 
 func (sc *script) loans(a *arguments) string {

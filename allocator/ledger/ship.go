@@ -11,35 +11,35 @@ import (
 
 // ship marks the named units of a sale as shipped, or all remaining units if the command names none. It reports
 // whether the outcome is final.
-func (s *State) ship(v *allocator.Ship) (final bool) {
-	s.startReceipts()
-	if s.droppedRecord(v.ID) && s.records.Receipts.Dropped(v.ID.Seq) {
-		return s.shipForgotten(v)
+func (s *State) ship(cmd *allocator.Ship) (final bool) {
+	s.ensureReceiptsEnabled()
+	if s.recordWasPurged(cmd.ID) && s.records.Receipts.Dropped(cmd.ID.Seq) {
+		return s.shipWithoutReceipt(cmd)
 	}
-	t, final := s.findSale(v.ID, true)
-	if t == nil || s.facts == 0 && s.periodOver(t) {
+	sale, final := s.findSaleOrReject(cmd.ID, true)
+	if sale == nil || s.format5Since == 0 && s.rejectIfReturnWindowExpired(sale) {
 		return final
 	}
-	if !s.chooseShipped(t, v.Lines) {
-		s.showSale(t)
+	if !s.selectShippedUnits(sale, cmd.Lines) {
+		s.setSaleResult(sale)
 		return false
 	}
 	shipped := false
-	for i, l := range t.all() {
-		shipped = shipped || l.take > 0
-		s.shipLine(t, i)
-		s.reportGone(l.bucket, s.notBefore(t.sold, v.At))
+	for i, l := range sale.lines() {
+		shipped = shipped || l.selectedUnshipped > 0
+		s.shipLine(sale, i)
+		s.reportShippedUnits(l.bucket, s.clampToSaleTime(sale.soldAt, cmd.At))
 	}
-	s.noteReady(t)
-	s.showSale(t)
+	s.markPreorderReadyIfFilled(sale)
+	s.setSaleResult(sale)
 	switch {
-	case !shipped && v.Key == allocator.Key{}:
-		s.answer.Replayed = true
+	case !shipped && cmd.Key == allocator.Key{}:
+		s.result.Replayed = true
 	case !shipped:
-	case t.late:
-		s.tellLate(allocator.EventShippedLate, t.id, s.taken(t))
+	case sale.receiptOnly:
+		s.emitEventForPurgedSale(allocator.EventShippedLate, sale.id, s.selectedLines(sale))
 	default:
-		s.event = allocator.EventShipped
+		s.commandEvent = allocator.EventShipped
 	}
 	return true
 }
@@ -47,69 +47,69 @@ func (s *State) ship(v *allocator.Ship) (final bool) {
 // selectShippedUnits selects the units that a shipment takes from each line. It selects none from a line that
 // already counts as shipped because of the shipment cutoff. If the request is invalid, it sets a rejection and
 // returns false.
-func (s *State) chooseShipped(t *sale, asked []allocator.Line) bool {
+func (s *State) selectShippedUnits(sale *saleRef, requested []allocator.Line) bool {
 	// A shipment of an unfilled pre-order must name its lines. Otherwise, a retry would ship units that arrived since.
-	if i := t.lacks(); i >= 0 && len(asked) == 0 && s.facts != 0 {
-		s.answer.Code = allocator.CodeReservationBackordered
-		s.explain(s.stock.at(t.lines[i].bucket).sku(), t.lacking(i), 0)
+	if i := sale.firstBackorderedLine(); i >= 0 && len(requested) == 0 && s.format5Since != 0 {
+		s.result.Code = allocator.CodeReservationBackordered
+		s.setRejectionDetails(s.stock.at(sale.lineBuf[i].bucket).sku(), sale.backorderedUnits(i), 0)
 		return false
 	}
-	has := s.lines[:t.n]
+	shippable := s.lineBuf[:sale.numLines]
 	coveredByCutoff := func(i int) bool {
-		return s.facts != 0 && s.stock.leftWithAll(t.lines[i].bucket, t.sold, t.moves.Of(t.place, i))
+		return s.format5Since != 0 && s.stock.shippedByCutoff(sale.lineBuf[i].bucket, sale.soldAt, sale.lineProgress.Of(sale.indexInPage, i))
 	}
-	for i, l := range t.all() {
-		has[i] = allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: allocator.Quantity(*l.units)}
+	for i, l := range sale.lines() {
+		shippable[i] = allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: allocator.Quantity(*l.units)}
 		if !coveredByCutoff(i) {
-			has[i].Quantity -= l.away
+			shippable[i].Quantity -= l.shipped
 		}
 	}
-	chosen, ok := s.choose(has, asked)
+	chosen, ok := s.selectUnits(shippable, requested)
 	for i := range chosen {
-		t.lines[i].take = chosen[i].Quantity
+		sale.lineBuf[i].selectedUnshipped = chosen[i].Quantity
 		if coveredByCutoff(i) {
-			t.lines[i].take = 0
+			sale.lineBuf[i].selectedUnshipped = 0
 		}
 	}
 	return ok
 }
 
-func (s *State) shipLine(t *sale, i int) {
-	l := &t.lines[i]
-	if l.take == 0 {
+func (s *State) shipLine(sale *saleRef, i int) {
+	l := &sale.lineBuf[i]
+	if l.selectedUnshipped == 0 {
 		return
 	}
-	s.lessInHouse(t, i, l.take, true)
-	s.stock.leave(l.bucket, accountCommitted, l.take)
-	s.stock.edit(l.bucket).shipping = true
-	m := s.move(t, i)
-	m.Shipped += uint32(l.take)
-	m.At = uint32((s.clock.now - t.base + 999) / 1000)
-	if t.last != nil {
-		*t.last = max(*t.last, t.base+allocator.Millis(m.At)*1000)
+	s.reducePreorderUnshipped(sale, i, l.selectedUnshipped, true)
+	s.stock.markShipped(l.bucket, accountCommitted, l.selectedUnshipped)
+	s.stock.edit(l.bucket).hasShipments = true
+	m := s.editLineProgress(sale, i)
+	m.Shipped += uint32(l.selectedUnshipped)
+	m.At = uint32((s.clock.now - sale.pageBaseTime + 999) / 1000)
+	if sale.pageLastEnded != nil {
+		*sale.pageLastEnded = max(*sale.pageLastEnded, sale.pageBaseTime+allocator.Millis(m.At)*1000)
 	}
 }
 
 // reportShippedUnits reports how a bucket's shipped total has changed since the last report. The anchor records a
 // stock movement, and any other shard sends a message to the anchor. at is the time of the change, and zero means
 // now.
-func (s *State) reportGone(no uint32, at allocator.Millis) {
-	b := s.stock.at(no)
-	change := b.gone - b.told
-	if b.policy.Deleted || b.telling && s.facts == 0 {
+func (s *State) reportShippedUnits(bucketNo uint32, at allocator.Millis) {
+	b := s.stock.at(bucketNo)
+	change := b.shipped - b.shippedReported
+	if b.policy.Deleted || b.shipmentReportInFlight && s.format5Since == 0 {
 		return
 	}
 	if change != 0 {
-		s.stock.edit(no).told = b.gone
+		s.stock.edit(bucketNo).shippedReported = b.shipped
 	}
 	switch {
-	case b.anchor && change != 0:
-		s.goods(allocator.EventSKUShipped, no, -change, at, "")
-	case b.anchor:
-	case s.facts != 0:
-		s.noteGone(no, change, s.whenOf(at))
+	case b.isAnchor && change != 0:
+		s.recordStockMovement(allocator.EventSKUShipped, bucketNo, -change, at, "")
+	case b.isAnchor:
+	case s.format5Since != 0:
+		s.queueShipmentForAnchor(bucketNo, change, s.effectiveTime(at))
 	case change != 0:
-		s.tellGone(no, outboxEntry{kind: allocator.MessageGone, bucket: no, quantity: change})
+		s.sendShipmentMessage(bucketNo, outboxEntry{kind: allocator.MessageGone, bucket: bucketNo, quantity: change})
 	}
 }
 
@@ -117,25 +117,25 @@ func (s *State) reportGone(no uint32, at allocator.Millis) {
 // batches from crowding out other messages.
 const maxOutboxForBatches = MaxOutbox / 4
 
-// noteGone adds a movement to those that the anchor has yet to receive. Once the anchor has acknowledged the previous
+// queueShipmentForAnchor adds a movement to those that the anchor has yet to receive. Once the anchor has acknowledged the previous
 // batch, it sends the pending movements as the next batch, one message per timestamp. The rules of format 5 send one
 // message per batch.
-func (s *State) noteGone(no uint32, change allocator.Quantity, at allocator.Millis) {
+func (s *State) queueShipmentForAnchor(bucketNo uint32, change allocator.Quantity, at allocator.Millis) {
 	if change != 0 {
-		s.addBooking(no, at, change)
+		s.appendToMovementLog(bucketNo, at, change)
 	}
-	if s.awaitsAcknowledgment(no) {
+	if s.shipmentBatchUnacknowledged(bucketNo) {
 		return
 	}
-	box := s.toAnchor(s.stock.at(no))
-	for len(s.stock.bookings(no)) > 0 {
-		j := s.stock.journalOf(no)
-		next := j.all[0]
-		j.all = j.all[1:]
+	box := s.outboxToAnchor(s.stock.at(bucketNo))
+	for len(s.stock.movements(bucketNo)) > 0 {
+		j := s.stock.editMovementLog(bucketNo)
+		next := j.entries[0]
+		j.entries = j.entries[1:]
 		if next.units == 0 {
 			continue
 		}
-		s.tellGone(no, outboxEntry{kind: allocator.MessageLeft, bucket: no, quantity: next.units, ticket: uint64(next.at)})
+		s.sendShipmentMessage(bucketNo, outboxEntry{kind: allocator.MessageLeft, bucket: bucketNo, quantity: next.units, ticket: uint64(next.at)})
 		if !s.usesRules6() || box.len() >= maxOutboxForBatches {
 			return
 		}
@@ -145,72 +145,72 @@ func (s *State) noteGone(no uint32, change allocator.Quantity, at allocator.Mill
 // shipmentBatchUnacknowledged reports whether the outbox has a message of the bucket's last batch of movements.
 // Every acknowledged message clears the bucket's shipmentReportInFlight flag. A batch is contiguous, so its
 // remainder is then at the head of the outbox.
-func (s *data) awaitsAcknowledgment(no uint32) bool {
-	b := s.stock.at(no)
-	box := s.toAnchor(b)
-	if b.telling || box.len() == 0 {
-		return b.telling
+func (s *persistentState) shipmentBatchUnacknowledged(bucketNo uint32) bool {
+	b := s.stock.at(bucketNo)
+	box := s.outboxToAnchor(b)
+	if b.shipmentReportInFlight || box.len() == 0 {
+		return b.shipmentReportInFlight
 	}
 	head := box.at(box.acked + 1)
-	return head.bucket == no && head.kind.Gone()
+	return head.bucket == bucketNo && head.kind.Gone()
 }
 
-func (s *State) tellGone(no uint32, l outboxEntry) {
-	b := s.stock.edit(no)
-	b.telling = true
-	s.toAnchor(b).push(l)
+func (s *State) sendShipmentMessage(bucketNo uint32, l outboxEntry) {
+	b := s.stock.edit(bucketNo)
+	b.shipmentReportInFlight = true
+	s.outboxToAnchor(b).push(l)
 }
 
 // onShipmentMessage records at the anchor that another shard has shipped units. A negative change means that
 // shipped units were returned.
-func (s *State) hearGone(no uint32, change allocator.Quantity, at allocator.Millis) {
-	s.startReceipts()
+func (s *State) onShipmentMessage(bucketNo uint32, change allocator.Quantity, at allocator.Millis) {
+	s.ensureReceiptsEnabled()
 	if at != 0 {
-		s.beginFacts()
+		s.enableFormat5()
 	}
-	b := s.stock.edit(no)
-	b.elsewhere += change
+	b := s.stock.edit(bucketNo)
+	b.shippedElsewhere += change
 	if !s.usesRules6() { // A write-off sends the same message as a shipment. The sender's own flag tells them apart.
-		b.shipping = true
+		b.hasShipments = true
 	}
-	s.goods(allocator.EventSKUShipped, no, -change, at, "")
+	s.recordStockMovement(allocator.EventSKUShipped, bucketNo, -change, at, "")
 }
 
 // shipUnitsSoldBefore marks all units of a SKU as shipped that this shard sold before a cutoff time. It stores the
 // cutoff once in the bucket, because there may be millions of such sales.
-func (s *State) shipSold(v *allocator.ShipSold) {
-	no, known := s.stock.find(v.SKU)
+func (s *State) shipUnitsSoldBefore(cmd *allocator.ShipSold) {
+	bucketNo, known := s.stock.find(cmd.SKU)
 	if !known {
 		return // This shard has never sold the SKU.
 	}
-	s.startReceipts()
-	before := min(v.Before, s.clock.now) // The cutoff must not cover future sales.
-	q := s.takeUnshipped(no, before)
-	b := s.stock.edit(no)
+	s.ensureReceiptsEnabled()
+	before := min(cmd.Before, s.clock.now) // The cutoff must not cover future sales.
+	q := s.sweepUnshippedSales(bucketNo, before)
+	b := s.stock.edit(bucketNo)
 	if before > s.records.Receipts.Settled {
-		q += b.forgotten
-		b.forgottenAway += b.forgotten
-		b.forgotten = 0
+		q += b.purgedCommitted
+		b.purgedShipped += b.purgedCommitted
+		b.purgedCommitted = 0
 	}
-	b.shipping = true
-	b.shippedBefore = max(b.shippedBefore, before)
-	s.stock.leave(no, accountCommitted, q)
-	s.reportGone(no, s.notBefore(before, v.At))
+	b.hasShipments = true
+	b.shipmentCutoff = max(b.shipmentCutoff, before)
+	s.stock.markShipped(bucketNo, accountCommitted, q)
+	s.reportShippedUnits(bucketNo, s.clampToSaleTime(before, cmd.At))
 }
 
-// takeUnshipped returns the number of unshipped units of a bucket that were sold before a time, without those whose
+// sweepUnshippedSales returns the number of unshipped units of a bucket that were sold before a time, without those whose
 // receipts were purged. It removes their sales from the sales index, so the caller must mark the units as shipped.
 //
 // A pre-order counts as sold when its last unit arrives, and an exchanged line when it last grew.
-func (s *State) takeUnshipped(no uint32, before allocator.Millis) allocator.Quantity {
-	b := s.stock.at(no)
-	units := s.stock.mayHaveLeft(b) - b.forgotten
-	s.records.SweepSales(no, before, func(line records.SoldLine) (keep bool) {
+func (s *State) sweepUnshippedSales(bucketNo uint32, before allocator.Millis) allocator.Quantity {
+	b := s.stock.at(bucketNo)
+	units := s.stock.shippableUnits(b) - b.purgedCommitted
+	s.records.SweepSales(bucketNo, before, func(line records.SoldLine) (keep bool) {
 		if max(line.Sold, line.Move.Ready) < before {
 			return false
 		}
-		remaining := allocator.Quantity(line.Units) - s.stock.away(no, line.Units, line.Sold, line.Move)
-		if !line.Move.Waits() { // mayHaveLeft already excludes the units of waiting pre-orders.
+		remaining := allocator.Quantity(line.Units) - s.stock.netShippedUnits(bucketNo, line.Units, line.Sold, line.Move)
+		if !line.Move.Waits() { // shippableUnits already excludes the units of waiting pre-orders.
 			units -= remaining
 		}
 		return remaining > 0
@@ -220,20 +220,20 @@ func (s *State) takeUnshipped(no uint32, before allocator.Millis) allocator.Quan
 
 // netShippedUnits returns the units of a sold line that were shipped and not returned. That is all units if the
 // shipment cutoff covers the line, and otherwise the units that were reported for its reservation.
-func (s *stock) away(bucket, units uint32, sold allocator.Millis, m records.Move) allocator.Quantity {
-	if s.leftWithAll(bucket, sold, m) {
+func (s *stock) netShippedUnits(bucket, units uint32, sold allocator.Millis, m records.Move) allocator.Quantity {
+	if s.shippedByCutoff(bucket, sold, m) {
 		return allocator.Quantity(units)
 	}
 	return allocator.Quantity(m.Shipped) - allocator.Quantity(m.Back)
 }
 
 // shippedByCutoff reports whether a line counts as shipped because it was sold before the bucket's shipment cutoff.
-func (s *stock) leftWithAll(bucket uint32, sold allocator.Millis, m records.Move) bool {
-	return m.All || max(sold, m.Ready) < s.at(bucket).shippedBefore
+func (s *stock) shippedByCutoff(bucket uint32, sold allocator.Millis, m records.Move) bool {
+	return m.All || max(sold, m.Ready) < s.at(bucket).shipmentCutoff
 }
 
 // grossShippedUnits returns the units of a sold line that were ever shipped, including those that were returned
 // afterwards.
-func (s *stock) shipped(bucket, units uint32, sold allocator.Millis, m records.Move) uint32 {
-	return uint32(s.away(bucket, units, sold, m)) + m.Back
+func (s *stock) grossShippedUnits(bucket, units uint32, sold allocator.Millis, m records.Move) uint32 {
+	return uint32(s.netShippedUnits(bucket, units, sold, m)) + m.Back
 }

@@ -4,156 +4,156 @@ import "stockade/allocator"
 
 // findAnchoredOrReject returns the bucket of a SKU that this shard anchors. If there is none, it sets a rejection
 // and returns false.
-func (s *State) anchored(sku allocator.SKU) (no uint32, ok bool) {
-	if no, ok = s.stock.find(sku); ok && s.stock.at(no).anchor {
-		return no, true
+func (s *State) findAnchoredOrReject(sku allocator.SKU) (bucketNo uint32, ok bool) {
+	if bucketNo, ok = s.stock.find(sku); ok && s.stock.at(bucketNo).isAnchor {
+		return bucketNo, true
 	}
-	s.refuseSKU(allocator.CodeSKUNotFound, sku)
+	s.rejectWithSKU(allocator.CodeSKUNotFound, sku)
 	return 0, false
 }
 
 // findStockedSKUOrReject is like findAnchoredOrReject, but also rejects a bundle, which has no stock of its own.
-func (s *State) stocked(sku allocator.SKU) (no uint32, ok bool) {
-	if no, ok = s.anchored(sku); ok && s.stock.at(no).policy.Composed {
-		s.refuseSKU(allocator.CodeSKUComposed, sku)
+func (s *State) findStockedSKUOrReject(sku allocator.SKU) (bucketNo uint32, ok bool) {
+	if bucketNo, ok = s.findAnchoredOrReject(sku); ok && s.stock.at(bucketNo).policy.Composed {
+		s.rejectWithSKU(allocator.CodeSKUComposed, sku)
 		return 0, false
 	}
-	return no, ok
+	return bucketNo, ok
 }
 
-func (s *State) refuseSKU(code allocator.Code, sku allocator.SKU) {
-	s.answer.Code = code
-	s.explain(sku, 0, 0)
+func (s *State) rejectWithSKU(code allocator.Code, sku allocator.SKU) {
+	s.result.Code = code
+	s.setRejectionDetails(sku, 0, 0)
 }
 
 // rejectBelowReserved rejects a command that needs more available units than the bucket has. It lists the shortage,
 // because a transfer could bring the units.
-func (s *State) belowReserved(short allocator.Shortage) {
-	s.answer.Code = allocator.CodeBelowReserved
-	s.explain(short.SKU, short.Requested, short.Available)
-	s.answer.Shortages = append(s.answer.Shortages, short)
+func (s *State) rejectBelowReserved(short allocator.Shortage) {
+	s.result.Code = allocator.CodeBelowReserved
+	s.setRejectionDetails(short.SKU, short.Requested, short.Available)
+	s.result.Shortages = append(s.result.Shortages, short)
 }
 
 // putSKU creates a SKU or replaces its policy. A shard that is not the anchor rejects the command as "not found",
 // because the SKU would otherwise have two owners.
-func (s *State) putSKU(v *allocator.PutSKU) {
-	no, exists := s.stock.find(v.SKU)
+func (s *State) putSKU(cmd *allocator.PutSKU) {
+	bucketNo, exists := s.stock.find(cmd.SKU)
 	switch {
-	case allocator.Anchor(v.SKU, s.cfg.InUse) != s.cfg.Shard, !exists && !v.HasOnHand && !v.Policy.Composed:
-		s.refuseSKU(allocator.CodeSKUNotFound, v.SKU)
-	case exists && v.IfNoneMatch, v.IfMatch != 0 && (!exists || s.stock.at(no).policy.PublicVersion() != v.IfMatch):
-		s.refuseSKU(allocator.CodePreconditionFailed, v.SKU)
-	case exists && v.HasOnHand:
-		s.refuseSKU(allocator.CodeSKUExists, v.SKU)
+	case allocator.Anchor(cmd.SKU, s.cfg.InUse) != s.cfg.Shard, !exists && !cmd.HasOnHand && !cmd.Policy.Composed:
+		s.rejectWithSKU(allocator.CodeSKUNotFound, cmd.SKU)
+	case exists && cmd.IfNoneMatch, cmd.IfMatch != 0 && (!exists || s.stock.at(bucketNo).policy.PublicVersion() != cmd.IfMatch):
+		s.rejectWithSKU(allocator.CodePreconditionFailed, cmd.SKU)
+	case exists && cmd.HasOnHand:
+		s.rejectWithSKU(allocator.CodeSKUExists, cmd.SKU)
 	// Turning a SKU into a bundle or back would lose its stock or its components.
-	case exists && s.stock.at(no).policy.Composed != v.Policy.Composed:
-		s.refuseSKU(allocator.CodeSKUComposed, v.SKU)
+	case exists && s.stock.at(bucketNo).policy.Composed != cmd.Policy.Composed:
+		s.rejectWithSKU(allocator.CodeSKUComposed, cmd.SKU)
 	case exists:
-		s.replacePolicy(no, v)
+		s.replacePolicy(bucketNo, cmd)
 	default:
-		s.createSKU(v)
+		s.createSKU(cmd)
 	}
 }
 
 // createSKU creates the bucket of a new SKU and deposits the initial stock. The safety stock is taken from that
 // deposit first.
-func (s *State) createSKU(v *allocator.PutSKU) {
-	safety := v.Policy.SafetyStock
-	if safety > v.OnHand {
-		s.belowReserved(allocator.Shortage{SKU: v.SKU, Requested: safety, Available: v.OnHand})
+func (s *State) createSKU(cmd *allocator.PutSKU) {
+	safety := cmd.Policy.SafetyStock
+	if safety > cmd.OnHand {
+		s.rejectBelowReserved(allocator.Shortage{SKU: cmd.SKU, Requested: safety, Available: cmd.OnHand})
 		return
 	}
-	if s.stock.deleted.version > 0 && s.outboxesFull() {
-		s.refuseSKU(allocator.CodeOutboxFull, v.SKU)
+	if s.stock.deletedMaxima.maxVersion > 0 && s.anyOutboxFull() {
+		s.rejectWithSKU(allocator.CodeOutboxFull, cmd.SKU)
 		return
 	}
-	no := s.stock.open(v.SKU, true, s.clock.now)
-	policy := v.Policy
-	policy.Paused = v.Paused
+	bucketNo := s.stock.createBucket(cmd.SKU, true, s.clock.now)
+	policy := cmd.Policy
+	policy.Paused = cmd.Paused
 	policy.Short = false
 	policy.Deleted = false
-	policy.Version, policy.Born = s.stock.deleted.next(s.clock.now)
+	policy.Version, policy.Born = s.stock.deletedMaxima.nextVersionAndIncarnation(s.clock.now)
 	// The public version continues from the highest public version of the deleted SKUs.
-	policy.InternalChanges = s.stock.deleted.version - s.stock.deleted.public
-	s.stock.setPolicy(no, policy)
+	policy.InternalChanges = s.stock.deletedMaxima.maxVersion - s.stock.deletedMaxima.maxPublicVersion
+	s.stock.setPolicy(bucketNo, policy)
 	if policy.Born != 0 { // Other shards may still have an earlier incarnation of the SKU.
-		s.announce(no, policy)
+		s.publishPolicy(bucketNo, policy)
 	}
-	s.stock.deposit(no, v.OnHand)
-	s.stock.move(no, accountAvailable, accountSafety, safety)
-	s.stock.describe(no, v.Metadata)
+	s.stock.deposit(bucketNo, cmd.OnHand)
+	s.stock.move(bucketNo, accountAvailable, accountSafety, safety)
+	s.stock.setMetadata(bucketNo, cmd.Metadata)
 	if policy.BackorderLimit|policy.LowAt != 0 {
-		s.startReceipts()
+		s.ensureReceiptsEnabled()
 	}
 	if s.records.Receipts.Keep != 0 {
-		s.stock.edit(no).supply = supplyOf(&policy, v.OnHand-safety+policy.BackorderLimit)
+		s.stock.edit(bucketNo).alertLevel = alertLevelFor(&policy, cmd.OnHand-safety+policy.BackorderLimit)
 	}
-	s.answer.Created = true
-	s.showVersion(no)
-	s.tellSKU(allocator.EventSKUCreated, no, v.OnHand, "")
+	s.result.Created = true
+	s.setVersionResult(bucketNo)
+	s.emitSKUEvent(allocator.EventSKUCreated, bucketNo, cmd.OnHand, "")
 }
 
 // replacePolicy creates a new version of a SKU's policy. It keeps the paused state, so that a policy change does
 // not resume the sale by accident.
-func (s *State) replacePolicy(no uint32, v *allocator.PutSKU) {
-	b := s.stock.at(no)
-	more := v.Policy.SafetyStock - b.accounts[accountSafety]
-	if s.lacks(no, more) {
+func (s *State) replacePolicy(bucketNo uint32, cmd *allocator.PutSKU) {
+	b := s.stock.at(bucketNo)
+	safetyIncrease := cmd.Policy.SafetyStock - b.accounts[accountSafety]
+	if s.rejectIfNotEnoughInStock(bucketNo, safetyIncrease) {
 		return
 	}
-	if s.outboxesFull() {
-		s.refuseSKU(allocator.CodeOutboxFull, v.SKU)
+	if s.anyOutboxFull() {
+		s.rejectWithSKU(allocator.CodeOutboxFull, cmd.SKU)
 		return
 	}
-	policy := v.Policy
+	policy := cmd.Policy
 	policy.Version = b.policy.Version + 1
 	policy.Paused = b.policy.Paused
 	policy.Short = b.policy.Short
 	policy.Deleted = false
 	policy.Born = b.policy.Born
 	policy.InternalChanges = b.policy.InternalChanges
-	s.stock.move(no, accountAvailable, accountSafety, more)
-	s.stock.describe(no, v.Metadata)
-	s.publish(no, policy)
-	s.tellSKU(allocator.EventSKUChanged, no, 0, "")
-	if policy.LowAt > 0 || policy.BackorderLimit > 0 || b.short > 0 {
-		s.startReceipts()
+	s.stock.move(bucketNo, accountAvailable, accountSafety, safetyIncrease)
+	s.stock.setMetadata(bucketNo, cmd.Metadata)
+	s.publishPolicyAndSetResult(bucketNo, policy)
+	s.emitSKUEvent(allocator.EventSKUChanged, bucketNo, 0, "")
+	if policy.LowAt > 0 || policy.BackorderLimit > 0 || b.notInStock > 0 {
+		s.ensureReceiptsEnabled()
 	}
-	s.settle(no) // This can change the version again.
-	s.showVersion(no)
+	s.reconcileBucket(bucketNo) // This can change the version again.
+	s.setVersionResult(bucketNo)
 }
 
-func (s *State) setPaused(v *allocator.SetPaused) {
-	no, ok := s.anchored(v.SKU)
+func (s *State) setPaused(cmd *allocator.SetPaused) {
+	bucketNo, ok := s.findAnchoredOrReject(cmd.SKU)
 	if !ok {
 		return
 	}
-	policy := s.stock.at(no).policy
-	if v.IfMatch != 0 && v.IfMatch != policy.PublicVersion() {
-		s.refuseSKU(allocator.CodePreconditionFailed, v.SKU)
+	policy := s.stock.at(bucketNo).policy
+	if cmd.IfMatch != 0 && cmd.IfMatch != policy.PublicVersion() {
+		s.rejectWithSKU(allocator.CodePreconditionFailed, cmd.SKU)
 		return
 	}
-	if policy.Paused == v.Paused {
-		s.showVersion(no)
+	if policy.Paused == cmd.Paused {
+		s.setVersionResult(bucketNo)
 		return
 	}
-	if s.outboxesFull() {
-		s.refuseSKU(allocator.CodeOutboxFull, v.SKU)
+	if s.anyOutboxFull() {
+		s.rejectWithSKU(allocator.CodeOutboxFull, cmd.SKU)
 		return
 	}
 	policy.Version++
-	policy.Paused = v.Paused
+	policy.Paused = cmd.Paused
 	if s.usesRules6() {
-		s.stock.edit(no).lastPause = allocator.PauseChange{Version: policy.PublicVersion(), Job: v.Job}
+		s.stock.edit(bucketNo).lastPause = allocator.PauseChange{Version: policy.PublicVersion(), Job: cmd.Job}
 	}
-	s.publish(no, policy)
-	s.tellSKU(allocator.EventSKUChanged, no, 0, "")
+	s.publishPolicyAndSetResult(bucketNo, policy)
+	s.emitSKUEvent(allocator.EventSKUChanged, bucketNo, 0, "")
 }
 
 // anyOutboxFull reports whether the outbox to any active shard is full, so that a policy cannot be sent to all of
 // them.
-func (s *data) outboxesFull() bool {
-	for i := range s.outboxes[:s.homes] {
+func (s *persistentState) anyOutboxFull() bool {
+	for i := range s.outboxes[:s.numHomeShards] {
 		if s.outboxes[i].full() {
 			return true
 		}
@@ -162,102 +162,102 @@ func (s *data) outboxesFull() bool {
 }
 
 // publishPolicyAndSetResult calls publishPolicy and adds the new version to the result.
-func (s *State) publish(no uint32, policy allocator.Policy) {
-	s.announce(no, policy)
-	s.showVersion(no)
+func (s *State) publishPolicyAndSetResult(bucketNo uint32, policy allocator.Policy) {
+	s.publishPolicy(bucketNo, policy)
+	s.setVersionResult(bucketNo)
 }
 
-// showVersion adds the policy version of a SKU to the result.
-func (s *State) showVersion(no uint32) {
-	policy := &s.stock.at(no).policy
-	s.answer.Version, s.answer.InternalChanges = policy.Version, policy.InternalChanges
+// setVersionResult adds the policy version of a SKU to the result.
+func (s *State) setVersionResult(bucketNo uint32) {
+	policy := &s.stock.at(bucketNo).policy
+	s.result.Version, s.result.InternalChanges = policy.Version, policy.InternalChanges
 }
 
 // setPolicyShortFlag changes allocator.Policy.Short and replicates the change. From format 6 on, clients cannot see
 // the change: it does not affect the public version or the update time, and it emits no event.
-func (s *State) setShort(no uint32, short bool) {
-	policy := s.stock.at(no).policy
+func (s *State) setPolicyShortFlag(bucketNo uint32, short bool) {
+	policy := s.stock.at(bucketNo).policy
 	policy.Version++
 	policy.Short = short
 	if !s.usesRules6() {
-		s.announce(no, policy)
-		s.tellSKU(allocator.EventSKUChanged, no, 0, "")
+		s.publishPolicy(bucketNo, policy)
+		s.emitSKUEvent(allocator.EventSKUChanged, bucketNo, 0, "")
 		return
 	}
 	policy.InternalChanges++
-	s.stock.setPolicy(no, policy)
-	s.sendPolicy(no)
+	s.stock.setPolicy(bucketNo, policy)
+	s.sendPolicyToActiveShards(bucketNo)
 }
 
 // publishPolicy stores a new policy version and sends it to every other active shard. Shards without a bucket get
 // it too, because a transfer that creates the bucket may be on its way.
-func (s *State) announce(no uint32, policy allocator.Policy) {
-	before := s.stock.at(no).policy.MaxPerBuyer
-	s.stock.setPolicy(no, policy).updated = s.clock.now
-	s.limited(no, before)
-	s.sendPolicy(no)
+func (s *State) publishPolicy(bucketNo uint32, policy allocator.Policy) {
+	before := s.stock.at(bucketNo).policy.MaxPerBuyer
+	s.stock.setPolicy(bucketNo, policy).updated = s.clock.now
+	s.scheduleLimitBackfill(bucketNo, before)
+	s.sendPolicyToActiveShards(bucketNo)
 }
 
-// sendPolicy sends the current policy of a SKU to every other active shard.
-func (s *State) sendPolicy(no uint32) {
-	for i := range s.outboxes[:s.homes] {
+// sendPolicyToActiveShards sends the current policy of a SKU to every other active shard.
+func (s *State) sendPolicyToActiveShards(bucketNo uint32) {
+	for i := range s.outboxes[:s.numHomeShards] {
 		if allocator.ShardID(i) != s.cfg.Shard {
-			s.outboxes[i].push(outboxEntry{bucket: no})
+			s.outboxes[i].push(outboxEntry{bucket: bucketNo})
 		}
 	}
 }
 
-func (s *State) restock(v *allocator.Restock) {
-	no, ok := s.stocked(v.SKU)
-	if !ok || s.beyondOnHand(no, v.Quantity) {
+func (s *State) restock(cmd *allocator.Restock) {
+	bucketNo, ok := s.findStockedSKUOrReject(cmd.SKU)
+	if !ok || s.rejectIfExceedsMaxOnHand(bucketNo, cmd.Quantity) {
 		return
 	}
-	s.stock.deposit(no, v.Quantity)
-	s.showVersion(no)
-	s.ownUnits(no, v.Quantity)
-	s.goods(allocator.EventRestocked, no, v.Quantity, v.At, v.Reference)
+	s.stock.deposit(bucketNo, cmd.Quantity)
+	s.setVersionResult(bucketNo)
+	s.capOverdueAllocations(bucketNo, cmd.Quantity)
+	s.recordStockMovement(allocator.EventRestocked, bucketNo, cmd.Quantity, cmd.At, cmd.Reference)
 }
 
-func (s *State) beyondOnHand(no uint32, q allocator.Quantity) bool {
-	b := s.stock.at(no)
+func (s *State) rejectIfExceedsMaxOnHand(bucketNo uint32, q allocator.Quantity) bool {
+	b := s.stock.at(bucketNo)
 	if q <= allocator.MaxOnHand-b.onHand() {
 		return false
 	}
-	s.answer.Code = allocator.CodeQuantityLimitExceeded
-	s.explain(b.sku(), q, allocator.MaxOnHand-b.onHand())
-	s.answer.Limit = allocator.MaxOnHand
+	s.result.Code = allocator.CodeQuantityLimitExceeded
+	s.setRejectionDetails(b.sku(), q, allocator.MaxOnHand-b.onHand())
+	s.result.Limit = allocator.MaxOnHand
 	return true
 }
 
 // rejectIfNotEnoughInStock rejects the command if fewer than q available units are in stock, and reports whether it
 // did. Units that are available only because of the backorder limit cannot be removed.
-func (s *State) lacks(no uint32, q allocator.Quantity) bool {
+func (s *State) rejectIfNotEnoughInStock(bucketNo uint32, q allocator.Quantity) bool {
 	if q <= 0 {
 		return false
 	}
 	// Units that are set aside for the waitlist belong to no reservation yet.
-	s.letGo(no)
-	b := s.stock.at(no)
+	s.releaseSetAsideUnits(bucketNo)
+	b := s.stock.at(bucketNo)
 	available := b.accounts[accountAvailable]
-	if q <= available-b.short {
+	if q <= available-b.notInStock {
 		return false
 	}
-	s.belowReserved(allocator.Shortage{SKU: b.sku(), Requested: q + b.short, Available: available, Known: true})
-	s.answer.Requested, s.answer.Available = q, max(0, available-b.short)
+	s.rejectBelowReserved(allocator.Shortage{SKU: b.sku(), Requested: q + b.notInStock, Available: available, Known: true})
+	s.result.Requested, s.result.Available = q, max(0, available-b.notInStock)
 	return true
 }
 
-func (s *State) adjust(v *allocator.Adjust) {
-	no, ok := s.stocked(v.SKU)
-	if !ok || s.rejectsUndo(no, v) {
+func (s *State) adjust(cmd *allocator.Adjust) {
+	bucketNo, ok := s.findStockedSKUOrReject(cmd.SKU)
+	if !ok || s.rejectIfUndoIsStale(bucketNo, cmd) {
 		return
 	}
 	// An adjustment that the last count already included does not change the on-hand stock, so it needs no checks.
-	if !s.counted(no, v.At) && (s.beyondOnHand(no, v.Delta) || s.lacks(no, -v.Delta)) {
+	if !s.includedInLastCount(bucketNo, cmd.At) && (s.rejectIfExceedsMaxOnHand(bucketNo, cmd.Delta) || s.rejectIfNotEnoughInStock(bucketNo, -cmd.Delta)) {
 		return
 	}
-	s.stock.adjust(no, v.Delta)
-	s.showVersion(no)
-	s.ownUnits(no, v.Delta)
-	s.goods(allocator.EventAdjusted, no, v.Delta, v.At, v.Reason)
+	s.stock.adjust(bucketNo, cmd.Delta)
+	s.setVersionResult(bucketNo)
+	s.capOverdueAllocations(bucketNo, cmd.Delta)
+	s.recordStockMovement(allocator.EventAdjusted, bucketNo, cmd.Delta, cmd.At, cmd.Reason)
 }

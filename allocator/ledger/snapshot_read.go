@@ -14,17 +14,17 @@ var ErrSnapshot = container.ErrSnapshot
 // arrives, validates every reference, and checks all invariants at the end. On failure, it returns ErrSnapshot,
 // ErrInvariant or the error from r.
 func Restore(r io.Reader) (*State, error) {
-	in := reader{container.NewReader(r)}
-	s := in.scalars()
+	in := snapshotReader{container.NewReader(r)}
+	s := in.readScalars()
 	if in.Err != nil {
 		return nil, in.Err
 	}
-	parts := []func(*State){in.buckets, in.flows, in.metadata, in.journals, in.purchases, in.outboxes, in.records}
+	parts := []func(*State){in.readBuckets, in.readFlows, in.readMetadata, in.readMovementLogs, in.readBuyerCounters, in.readOutboxes, in.readRecords}
 	if in.Version > 2 {
-		parts = append(parts, in.recount, in.waitlists, in.loans, in.backlogs)
+		parts = append(parts, in.readLimitBackfill, in.readWaitlists, in.readAllocations, in.readBackorderQueues)
 	}
 	if in.Version > 4 {
-		parts = append(parts, in.bulkJobs)
+		parts = append(parts, in.readBulkJobs)
 	}
 	for _, part := range parts {
 		part(s)
@@ -32,12 +32,12 @@ func Restore(r io.Reader) (*State, error) {
 			return nil, in.Err
 		}
 	}
-	in.Check(in.U64() == snapshotEnd, "missing end marker")
+	in.Check(in.U64() == snapshotEndMarker, "missing end marker")
 	in.End()
 	if in.Err != nil {
 		return nil, in.Err
 	}
-	s.deriveForgotten()
+	s.recomputePurgedUnits()
 	if err := s.CheckInvariants(); err != nil {
 		return nil, err
 	}
@@ -45,17 +45,17 @@ func Restore(r io.Reader) (*State, error) {
 }
 
 // snapshotReader reads the sections of a snapshot. It keeps the first error in Err.
-type reader struct{ *container.Reader }
+type snapshotReader struct{ *container.Reader }
 
-func (r reader) quantity() allocator.Quantity { return allocator.Quantity(r.U64()) }
+func (r snapshotReader) readQuantity() allocator.Quantity { return allocator.Quantity(r.U64()) }
 
-func (r reader) moment(what string) allocator.Millis {
-	return allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), what))
+func (r snapshotReader) readTime(fieldName string) allocator.Millis {
+	return allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), fieldName))
 }
 
 // readScalars reads the header and all fixed-size fields, and returns a new state with those values. It returns nil
 // if the header is invalid.
-func (r reader) scalars() *State {
+func (r snapshotReader) readScalars() *State {
 	r.Check(r.U64() == snapshotMagic, "not a snapshot")
 	r.Version = r.U64()
 	if r.Version < 1 || r.Version > snapshotVersion {
@@ -78,27 +78,27 @@ func (r reader) scalars() *State {
 		r.Fail("%v", err)
 		return nil
 	}
-	s.clock.now = r.moment("log time")
-	s.clock.expired = int(r.UpTo(MaxExpiryPerStamp, "expiries"))
-	s.clock.released = int(r.UpTo(releasesPerStamp, "releases"))
-	s.history.hash = r.U64()
-	s.history.count = r.U64()
-	s.history.tail = r.U64()
-	for i := range s.history.ring {
-		s.history.ring[i] = checkpoint{r.U64(), r.U64()}
+	s.clock.now = r.readTime("log time")
+	s.clock.numExpired = int(r.UpTo(MaxExpiryPerStamp, "expiries"))
+	s.clock.numPagesPurged = int(r.UpTo(maxPagePurgesPerTimestamp, "releases"))
+	s.stateHash.hash = r.U64()
+	s.stateHash.numCommands = r.U64()
+	s.stateHash.hashWithExpiries = r.U64()
+	for i := range s.stateHash.checkpoints {
+		s.stateHash.checkpoints[i] = hashCheckpoint{r.U64(), r.U64()}
 	}
 	for i := range s.records.EndedBy {
 		s.records.EndedBy[i] = r.U64()
 	}
 	s.records.Retaken = r.U64()
-	s.stock.sends = r.U64()
-	s.stock.sent = r.quantity()
+	s.stock.transfersSent = r.U64()
+	s.stock.unitsSent = r.readQuantity()
 	if r.Version > 1 {
-		s.restored = r.moment("restore time")
+		s.keysUncertainUntil = r.readTime("restore time")
 	}
 	if r.Version > 3 {
-		s.facts = r.moment("start of stock movement tracking")
-		r.Check(s.facts > 0, "missing start of stock movement tracking")
+		s.format5Since = r.readTime("start of stock movement tracking")
+		r.Check(s.format5Since > 0, "missing start of stock movement tracking")
 	}
 	if r.Version > 4 {
 		s.rules = allocator.Rules(r.UpTo(uint64(allocator.NewestRules), "rules version"))
@@ -107,44 +107,44 @@ func (r reader) scalars() *State {
 	return s
 }
 
-func (r reader) buckets(s *State) {
+func (r snapshotReader) readBuckets(s *State) {
 	for n := r.UpTo(container.MaxIndexed, "buckets"); n > 0 && r.Err == nil; n-- {
 		var b bucket
-		r.bucket(&b)
+		r.readBucket(&b)
 		if r.Err != nil {
 			return
 		}
-		if _, twice := s.stock.findBorn(b.sku(), b.policy.Born); twice {
+		if _, duplicate := s.stock.findIncarnation(b.sku(), b.policy.Born); duplicate {
 			r.Fail("duplicate SKU %s", b.sku())
 			return
 		}
-		no := s.stock.buckets.Grow(s.stock.epoch)
-		*s.stock.buckets.Edit(no, s.stock.epoch) = b
-		s.stock.noteWatch(no, b.policy.Watch)
-		s.stock.regroup(no, &allocator.Policy{}, &b.policy)
-		if b.anchor && b.policy.Deleted {
-			s.stock.deleted.note(b.policy)
+		bucketNo := s.stock.buckets.Grow(s.stock.epoch)
+		*s.stock.buckets.Edit(bucketNo, s.stock.epoch) = b
+		s.stock.updateWatchedList(bucketNo, b.policy.Watch)
+		s.stock.updateLimitGroups(bucketNo, &allocator.Policy{}, &b.policy)
+		if b.isAnchor && b.policy.Deleted {
+			s.stock.deletedMaxima.observe(b.policy)
 		}
-		s.stock.byName.Insert(b.hash(), no)
+		s.stock.byName.Insert(b.indexHash(), bucketNo)
 		for i, q := range b.accounts {
 			s.stock.accounts[i] += q
 		}
-		s.stock.transit += b.inTransit
+		s.stock.inTransit += b.inTransit
 	}
 }
 
 // readBucket reads one bucket, including its SKU name.
-func (r reader) bucket(b *bucket) {
+func (r snapshotReader) readBucket(b *bucket) {
 	r.Check(b.policy.ReadFixed(r.Take(allocator.PolicyBytes)), "bad policy")
 	for i := range b.accounts {
-		b.accounts[i] = r.quantity()
+		b.accounts[i] = r.readQuantity()
 	}
 	for _, q := range [...]*allocator.Quantity{&b.deposited, &b.adjusted, &b.received, &b.sent, &b.inTransit} {
-		*q = r.quantity()
+		*q = r.readQuantity()
 	}
 	b.created, b.updated = allocator.Millis(r.U64()), allocator.Millis(r.U64())
-	b.flows, b.metadata = r.U32(), r.U32()
-	b.anchor, b.nameLen = r.Bits(1) != 0, r.U8()
+	b.firstFlowRef, b.metadataRef = r.U32(), r.U32()
+	b.isAnchor, b.nameLen = r.Bits(1) != 0, r.U8()
 	r.Check(b.nameLen <= allocator.MaxSKULen, "bad bucket")
 	if r.Err != nil {
 		return
@@ -152,110 +152,110 @@ func (r reader) bucket(b *bucket) {
 	copy(b.name[:], r.Take(int(b.nameLen)))
 	r.Check(allocator.ValidSKU(b.sku()), "malformed SKU")
 	if r.Version > 2 {
-		r.gone(b)
+		r.readBucketV3Fields(b)
 	}
 	if r.Version > 3 {
-		b.countedAt = allocator.Millis(r.U64())
-		b.promised = r.quantity()
-		b.journal = r.U32()
-		b.backlog = r.U32()
-		b.kept = r.U32()
+		b.lastCountAt = allocator.Millis(r.U64())
+		b.issuedBackorders = r.readQuantity()
+		b.movementLogRef = r.U32()
+		b.backorderQueuesRef = r.U32()
+		b.setAsideUnits = r.U32()
 		r.Check(b.policy.ReadNewer(r.Take(int(r.U8()))), "bad policy")
 	}
 	if r.Version > 4 {
 		b.policy.InternalChanges = r.UpTo(b.policy.Version, "internal policy changes")
 		b.lastPause = allocator.PauseChange{Version: r.UpTo(b.policy.Version, "pause version"), Job: r.U64()}
-		b.bookedCountAt = r.moment("count arrival time")
+		b.lastUntimedCountAt = r.readTime("count arrival time")
 	}
 }
 
 // readBucketV3Fields reads the bucket fields that snapshot version 3 added, mainly for shipments, counts and stock
 // alerts.
-func (r reader) gone(b *bucket) {
-	b.gone = r.quantity()
-	b.told = r.quantity()
-	b.elsewhere = r.quantity()
-	b.forgottenAway = r.quantity()
-	b.shippedBefore = allocator.Millis(r.U64())
-	b.counted = r.quantity()
-	b.short = r.quantity()
+func (r snapshotReader) readBucketV3Fields(b *bucket) {
+	b.shipped = r.readQuantity()
+	b.shippedReported = r.readQuantity()
+	b.shippedElsewhere = r.readQuantity()
+	b.purgedShipped = r.readQuantity()
+	b.shipmentCutoff = allocator.Millis(r.U64())
+	b.countCorrection = r.readQuantity()
+	b.notInStock = r.readQuantity()
 	b.policy.Born = allocator.Millis(r.U64())
-	b.policy.BackorderLimit = r.quantity()
-	b.pulled = r.quantity()
-	b.policy.LowAt = r.quantity()
-	b.quiet = allocator.Millis(r.U64())
-	b.supply = supply(r.U8())
-	b.shipping = r.Bits(1) != 0
-	r.Check(min(b.policy.BackorderLimit, b.pulled, b.policy.LowAt) >= 0 && b.supply < supplyEnd, "bad bucket")
+	b.policy.BackorderLimit = r.readQuantity()
+	b.pulledUnits = r.readQuantity()
+	b.policy.LowAt = r.readQuantity()
+	b.alertQuietUntil = allocator.Millis(r.U64())
+	b.alertLevel = stockAlertLevel(r.U8())
+	b.hasShipments = r.Bits(1) != 0
+	r.Check(min(b.policy.BackorderLimit, b.pulledUnits, b.policy.LowAt) >= 0 && b.alertLevel < numAlertLevels, "bad bucket")
 }
 
-func (r reader) flows(s *State) {
+func (r snapshotReader) readFlows(s *State) {
 	n := r.UpTo(container.MaxIndexed, "flows")
 	for i := uint64(0); i < n && r.Err == nil; i++ {
-		f := flow{sent: r.quantity(), acked: r.quantity(), received: r.quantity()}
+		f := transferFlow{sent: r.readQuantity(), acked: r.readQuantity(), received: r.readQuantity()}
 		f.bucket = r.U32()
-		f.next = r.U32()
+		f.nextRef = r.U32()
 		f.peer = allocator.ShardID(r.U16())
-		r.Check(uint64(f.next) <= n, "bad flow")
+		r.Check(uint64(f.nextRef) <= n, "bad flow")
 		*s.stock.flows.Edit(s.stock.flows.Grow(s.stock.epoch), s.stock.epoch) = f
-		if uint64(f.bucket) < uint64(s.stock.buckets.Len()) && s.stock.at(f.bucket).anchor {
-			s.stock.anchoredFlows++
+		if uint64(f.bucket) < uint64(s.stock.buckets.Len()) && s.stock.at(f.bucket).isAnchor {
+			s.stock.numAnchoredFlows++
 		}
 	}
-	for no := range uint32(s.stock.buckets.Len()) {
-		r.Check(uint64(s.stock.at(no).flows) <= n, "bad bucket flow")
+	for bucketNo := range uint32(s.stock.buckets.Len()) {
+		r.Check(uint64(s.stock.at(bucketNo).firstFlowRef) <= n, "bad bucket flow")
 	}
 }
 
-func (r reader) metadata(s *State) {
+func (r snapshotReader) readMetadata(s *State) {
 	n := r.UpTo(uint64(s.stock.buckets.Len()), "metadata")
 	for i := uint64(0); i < n && r.Err == nil; i++ {
 		text := r.Bytes(int(r.UpTo(allocator.MaxMetadataLen, "metadata length")))
 		*s.stock.metadata.Edit(s.stock.metadata.Grow(s.stock.epoch), s.stock.epoch) = text
-		s.stock.meta += int64(len(text))
+		s.stock.metadataBytes += int64(len(text))
 	}
-	for no := range uint32(s.stock.buckets.Len()) {
-		r.Check(uint64(s.stock.at(no).metadata) <= n, "bad bucket metadata")
+	for bucketNo := range uint32(s.stock.buckets.Len()) {
+		r.Check(uint64(s.stock.at(bucketNo).metadataRef) <= n, "bad bucket metadata")
 	}
 }
 
-func (r reader) journals(s *State) {
+func (r snapshotReader) readMovementLogs(s *State) {
 	n := uint64(0)
 	if r.Version > 3 {
 		n = r.UpTo(uint64(s.stock.buckets.Len()), "journals")
 	}
 	for i := uint64(0); i < n && r.Err == nil; i++ {
-		j := s.stock.journals.Edit(s.stock.journals.Grow(s.stock.epoch), s.stock.epoch)
+		j := s.stock.movementLogs.Edit(s.stock.movementLogs.Grow(s.stock.epoch), s.stock.epoch)
 		j.epoch = s.stock.epoch
 		for m := r.UpTo(container.MaxIndexed, "stock movement count"); m > 0 && r.Err == nil; m-- {
-			b := booking{units: r.quantity(), at: r.moment("stock movement time")}
-			r.Check(len(j.all) == 0 || j.all[len(j.all)-1].at < b.at, "stock movements out of order")
-			j.all = append(j.all, b)
+			b := stockMovement{units: r.readQuantity(), at: r.readTime("stock movement time")}
+			r.Check(len(j.entries) == 0 || j.entries[len(j.entries)-1].at < b.at, "stock movements out of order")
+			j.entries = append(j.entries, b)
 		}
 	}
-	for no := range uint32(s.stock.buckets.Len()) {
-		r.Check(uint64(s.stock.at(no).journal) <= n, "bad bucket stock movements")
+	for bucketNo := range uint32(s.stock.buckets.Len()) {
+		r.Check(uint64(s.stock.at(bucketNo).movementLogRef) <= n, "bad bucket stock movements")
 	}
 }
 
-func (r reader) purchases(s *State) {
-	p := &s.purchases
+func (r snapshotReader) readBuyerCounters(s *State) {
+	p := &s.buyerCounters
 	n := r.UpTo(container.MaxIndexed, "purchases")
-	p.free = uint32(r.UpTo(n, "free purchase"))
+	p.firstFreeRef = uint32(r.UpTo(n, "free purchase"))
 	for i := uint64(0); i < n && r.Err == nil; i++ {
-		e := purchase{buyer: r.Bytes16(), units: r.quantity(), bucket: r.U32(), next: r.U32()}
-		r.Check(uint64(e.next) <= n && (e.units == 0 || int(e.bucket) < s.stock.buckets.Len()), "bad purchase")
-		no := p.entries.Grow(p.epoch)
-		*p.entries.Edit(no, p.epoch) = e
+		e := buyerCounter{buyer: r.Bytes16(), units: r.readQuantity(), bucket: r.U32(), nextFreeRef: r.U32()}
+		r.Check(uint64(e.nextFreeRef) <= n && (e.units == 0 || int(e.bucket) < s.stock.buckets.Len()), "bad purchase")
+		index := p.entries.Grow(p.epoch)
+		*p.entries.Edit(index, p.epoch) = e
 		if e.units != 0 && e.buyer != (allocator.Buyer{}) {
-			p.byPair.Insert(hashPurchase(&e.buyer, e.bucket), no)
+			p.byBuyerAndBucket.Insert(hashBuyerAndBucket(&e.buyer, e.bucket), index)
 		}
 	}
 }
 
-func (r reader) outboxes(s *State) {
-	for i := range s.received {
-		s.received[i] = r.UpTo(allocator.MaxSeq, "message number")
+func (r snapshotReader) readOutboxes(s *State) {
+	for i := range s.lastReceivedSeq {
+		s.lastReceivedSeq[i] = r.UpTo(allocator.MaxSeq, "message number")
 	}
 	for to := range s.outboxes {
 		box := &s.outboxes[to]
@@ -263,14 +263,14 @@ func (r reader) outboxes(s *State) {
 		r.Check(acked <= sent && sent-acked <= container.MaxIndexed, "outbox too long")
 		box.acked, box.sent = acked, acked
 		for box.sent < sent && r.Err == nil {
-			l := outboxEntry{quantity: r.quantity(), bucket: r.U32()}
+			l := outboxEntry{quantity: r.readQuantity(), bucket: r.U32()}
 			if r.Version > 2 {
-				r.letter(&l, s.stock.buckets.Len())
+				r.readMessageKindAndTicket(&l, s.stock.buckets.Len())
 			}
 			validQuantity := l.quantity >= 0 || l.kind.Gone() || l.kind == allocator.MessagePromised
 			r.Check(int(l.bucket) < s.stock.buckets.Len() && validQuantity, "bad message")
 			if l.kind.Gone() && r.Err == nil {
-				s.stock.buckets.Edit(l.bucket, s.stock.epoch).telling = true
+				s.stock.buckets.Edit(l.bucket, s.stock.epoch).shipmentReportInFlight = true
 			}
 			box.push(l)
 		}
@@ -278,115 +278,115 @@ func (r reader) outboxes(s *State) {
 }
 
 // readMessageKindAndTicket reads and validates the kind and the ticket of an outbox entry.
-func (r reader) letter(l *outboxEntry, n int) {
+func (r snapshotReader) readMessageKindAndTicket(entry *outboxEntry, numBuckets int) {
 	if r.Version > 3 {
 		kind := r.U32()
-		l.kind, l.ticket = allocator.MessageKind(kind), r.U64()
-		r.Check(kind == uint32(l.kind) && l.kind.Valid(), "bad message")
+		entry.kind, entry.ticket = allocator.MessageKind(kind), r.U64()
+		r.Check(kind == uint32(entry.kind) && entry.kind.Valid(), "bad message")
 	} else {
-		for kind, bit := range letterBits {
-			if l.bucket&bit != 0 {
-				l.kind = allocator.MessageKind(kind)
+		for kind, bit := range v3MessageKindBits {
+			if entry.bucket&bit != 0 {
+				entry.kind = allocator.MessageKind(kind)
 			}
 		}
-		l.bucket &^= letterGone | letterBackordered | letterWaits | letterOffer | letterMoved
-		if l.kind == allocator.MessageWaits || l.kind == allocator.MessageOffer || l.kind == allocator.MessageMoved {
-			l.ticket = r.U64()
+		entry.bucket &^= v3KindBitShipped | v3KindBitBackordered | v3KindBitWaitlisted | v3KindBitOffer | v3KindBitMoved
+		if entry.kind == allocator.MessageWaits || entry.kind == allocator.MessageOffer || entry.kind == allocator.MessageMoved {
+			entry.ticket = r.U64()
 		}
 	}
-	switch l.kind {
+	switch entry.kind {
 	case allocator.MessageWaits, allocator.MessageOffer, allocator.MessageOfferAhead,
 		allocator.MessageHeldAhead, allocator.MessageSoldAhead, allocator.MessageCame:
-		r.Check(l.ticket != 0 && l.ticket <= allocator.MaxSeq, "missing ticket")
+		r.Check(entry.ticket != 0 && entry.ticket <= allocator.MaxSeq, "missing ticket")
 	case allocator.MessageLeft, allocator.MessageReturned:
-		r.Check(l.ticket != 0 && l.ticket <= uint64(allocator.MaxMoment), "missing time")
+		r.Check(entry.ticket != 0 && entry.ticket <= uint64(allocator.MaxMoment), "missing time")
 	case allocator.MessageMoved:
-		r.Check(l.ticket&(1<<32-1) < uint64(n), "bad message")
+		r.Check(entry.ticket&(1<<32-1) < uint64(numBuckets), "bad message")
 	}
 }
 
 // readRecords reads the records and receipts, and counts the waitlist entries among them.
-func (r reader) records(s *State) {
-	s.records.Read(r.Reader, s.stock.buckets.Len(), s.purchases.entries.Len())
+func (r snapshotReader) readRecords(s *State) {
+	s.records.Read(r.Reader, s.stock.buckets.Len(), s.buyerCounters.entries.Len())
 	for _, p := range s.records.All() {
 		for i := 0; p.Open > 0 && i < p.Count; i++ {
 			if rec := &p.Records[i]; rec.Status == allocator.StatusWaiting {
-				s.stock.buckets.Edit(rec.First.Bucket, s.stock.epoch).waiting++
-				s.stock.waiting++
+				s.stock.buckets.Edit(rec.First.Bucket, s.stock.epoch).waitlistEntries++
+				s.stock.waitlistEntries++
 			}
 		}
 	}
 }
 
-func (r reader) waitlists(s *State) {
-	s.waits.due = r.moment("waitlist due time")
+func (r snapshotReader) readWaitlists(s *State) {
+	s.waitlists.nextDueAt = r.readTime("waitlist due time")
 	for n := r.UpTo(uint64(s.stock.buckets.Len()), "waitlist count"); n > 0 && r.Err == nil; n-- {
-		r.waitlist(s)
+		r.readWaitlist(s)
 	}
 }
 
-func (r reader) loans(s *State) {
+func (r snapshotReader) readAllocations(s *State) {
 	for n := r.UpTo(container.MaxIndexed, "loans"); n > 0 && r.Err == nil; n-- {
-		l := loan{bucket: uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket")), at: r.moment("time"), units: r.quantity()}
-		l.home = allocator.SKU(r.Bytes(int(r.UpTo(allocator.MaxSKULen, "SKU length"))))
-		sorted := len(s.loans) == 0 || s.loans[len(s.loans)-1].bucket <= l.bucket
-		r.Check(sorted && l.units > 0 && allocator.ValidSKU(l.home), "bad temporary allocation")
+		l := allocation{bucket: uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket")), dueAt: r.readTime("time"), units: r.readQuantity()}
+		l.sourceSKU = allocator.SKU(r.Bytes(int(r.UpTo(allocator.MaxSKULen, "SKU length"))))
+		sorted := len(s.allocations) == 0 || s.allocations[len(s.allocations)-1].bucket <= l.bucket
+		r.Check(sorted && l.units > 0 && allocator.ValidSKU(l.sourceSKU), "bad temporary allocation")
 		if r.Err == nil {
-			s.loans = append(s.loans, l)
+			s.allocations = append(s.allocations, l)
 		}
 	}
 }
 
-func (r reader) waitlist(s *State) {
-	l := waitlist{bucket: uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket")), least: 1<<32 - 1}
-	r.Check(len(s.waits.lists) == 0 || s.waits.lists[len(s.waits.lists)-1].bucket < l.bucket, "waitlists out of order")
+func (r snapshotReader) readWaitlist(s *State) {
+	l := waitlist{bucket: uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket")), minUnits: 1<<32 - 1}
+	r.Check(len(s.waitlists.lists) == 0 || s.waitlists.lists[len(s.waitlists.lists)-1].bucket < l.bucket, "waitlists out of order")
 	for n := r.UpTo(MaxWaiting*allocator.MaxShards, "waitlist length"); n > 0 && r.Err == nil; n-- {
-		t := wish{ticket: r.ticket(s)}
+		t := waitlistEntry{ticket: r.readTicket(s)}
 		if r.Version > 3 {
-			t.behind = r.moment("wait queue end time")
+			t.blockedUntil = r.readTime("wait queue end time")
 		}
-		l.tickets = append(l.tickets, t)
-		l.least = min(l.least, t.units)
+		l.entries = append(l.entries, t)
+		l.minUnits = min(l.minUnits, t.units)
 	}
 	if r.Version > 3 {
-		l.until, l.gathers = r.moment("waitlist accumulation deadline"), r.Flag()
+		l.setAsideDeadline, l.setsAsideUnits = r.readTime("waitlist accumulation deadline"), r.Flag()
 	}
-	r.Check(len(l.tickets) > 0, "empty waitlist")
+	r.Check(len(l.entries) > 0, "empty waitlist")
 	if r.Err == nil {
-		s.stock.buckets.Edit(l.bucket, s.stock.epoch).listed = true
-		s.waits.lists = append(s.waits.lists, l)
+		s.stock.buckets.Edit(l.bucket, s.stock.epoch).hasWaitlist = true
+		s.waitlists.lists = append(s.waitlists.lists, l)
 	}
 }
 
-func (r reader) ticket(s *State) ticket {
+func (r snapshotReader) readTicket(s *State) ticket {
 	seq, rest := r.UpTo(allocator.MaxSeq, "sequence number"), r.U64()
 	validUnits := uint32(rest) != 0 && uint32(rest) <= allocator.MaxQuantity
 	r.Check(seq != 0 && validUnits && rest>>32 < uint64(s.cfg.Shards), "bad ticket")
-	return ticket{seq: seq, home: allocator.ShardID(rest >> 32), units: uint32(rest)}
+	return ticket{seq: seq, homeShard: allocator.ShardID(rest >> 32), units: uint32(rest)}
 }
 
-func (r reader) backlogs(s *State) {
+func (r snapshotReader) readBackorderQueues(s *State) {
 	if r.Version < 4 {
 		return
 	}
 	word := r.UpTo(1<<33-1, "sales stop counter")
-	s.turnOfSales = allocator.SalesTurn(word >> 1)
-	s.behind = word&1 != 0
-	s.clock.allotted = int(r.UpTo(allotsPerStamp, "tickets served"))
+	s.salesGeneration = allocator.SalesTurn(word >> 1)
+	s.hasDeferredTickets = word&1 != 0
+	s.clock.numTicketsServed = int(r.UpTo(maxTicketsPerTimestamp, "tickets served"))
 	s.records.Receipts.Spared = int(r.UpTo(uint64(len(s.records.Receipts.Pages)), "pages with pre-orders"))
 	for n := r.UpTo(uint64(s.stock.buckets.Len()), "backlogs"); n > 0 && r.Err == nil; n-- {
-		l := s.stock.backlogs.Edit(s.stock.backlogs.Grow(s.stock.epoch), s.stock.epoch)
-		l.bucket, l.house = uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket")), r.quantity()
-		l.sold, l.held = r.queue(s), r.queue(s)
+		l := s.stock.backorderQueues.Edit(s.stock.backorderQueues.Grow(s.stock.epoch), s.stock.epoch)
+		l.bucket, l.preorderUnshipped = uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket")), r.readQuantity()
+		l.confirmed, l.reserved = r.readTicketQueue(s), r.readTicketQueue(s)
 	}
 }
 
-func (r reader) queue(s *State) (q queue) {
+func (r snapshotReader) readTicketQueue(s *State) (q ticketQueue) {
 	n := r.UpTo(container.MaxIndexed, "tickets")
-	q.given = uint32(r.UpTo(allocator.MaxQuantity, "units"))
+	q.unitsGivenToFirst = uint32(r.UpTo(allocator.MaxQuantity, "units"))
 	for ; n > 0 && r.Err == nil; n-- {
-		q.tickets = append(q.tickets, r.ticket(s))
+		q.tickets = append(q.tickets, r.readTicket(s))
 	}
-	r.Check(q.given == 0 || len(q.tickets) > 0 && q.given < q.tickets[0].units, "bad ticket")
+	r.Check(q.unitsGivenToFirst == 0 || len(q.tickets) > 0 && q.unitsGivenToFirst < q.tickets[0].units, "bad ticket")
 	return q
 }

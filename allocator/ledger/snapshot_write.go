@@ -20,37 +20,37 @@ import (
 //   - 4: adds movement logs and backorder queues (format 5)
 //   - 5: adds the rules version and bulk jobs (format 6)
 const (
-	snapshotMagic   = 0x314b4f5453 // "STOK1"
-	snapshotVersion = 5
-	snapshotEnd     = 0x444e45 // "END"
+	snapshotMagic     = 0x314b4f5453 // "STOK1"
+	snapshotVersion   = 5
+	snapshotEndMarker = 0x444e45 // "END"
 )
 
 // These are the encoded sizes of the fixed-size parts of a snapshot.
 const (
-	bucketBytes   = allocator.PolicyBytes + 8*(int(accountCount)+5+2) + 4 + 4 + 1 + 1 // The name is not included.
-	flowBytes     = 8 + 8 + 8 + 4 + 4 + 2
-	purchaseBytes = 16 + 8 + 4 + 4
-	goneBytes     = 12*8 + 2      // The bucket fields that version 3 added.
-	letterBytes   = 8 + 4         // An outbox entry up to version 3.
-	countedBytes  = 2*8 + 3*4 + 1 // The bucket fields that version 4 added.
+	bucketBytes            = allocator.PolicyBytes + 8*(int(numAccounts)+5+2) + 4 + 4 + 1 + 1 // The name is not included.
+	flowBytes              = 8 + 8 + 8 + 4 + 4 + 2
+	buyerCounterBytes      = 16 + 8 + 4 + 4
+	bucketV3FieldBytes     = 12*8 + 2      // The bucket fields that version 3 added.
+	legacyOutboxEntryBytes = 8 + 4         // An outbox entry up to version 3.
+	bucketV4FieldBytes     = 2*8 + 3*4 + 1 // The bucket fields that version 4 added.
 )
 
 // Snapshot version 3 stores the kind of an outbox message in the high bits of its bucket number. A ticket follows the
 // waitlist messages and the messages of moves.
 const (
-	letterGone = 1 << (31 - iota)
-	letterBackordered
-	letterWaits
-	letterOffer
-	letterMoved
+	v3KindBitShipped = 1 << (31 - iota)
+	v3KindBitBackordered
+	v3KindBitWaitlisted
+	v3KindBitOffer
+	v3KindBitMoved
 )
 
-var letterBits = [...]uint32{
-	allocator.MessageGone:        letterGone,
-	allocator.MessageBackordered: letterBackordered,
-	allocator.MessageWaits:       letterWaits,
-	allocator.MessageOffer:       letterOffer,
-	allocator.MessageMoved:       letterMoved,
+var v3MessageKindBits = [...]uint32{
+	allocator.MessageGone:        v3KindBitShipped,
+	allocator.MessageBackordered: v3KindBitBackordered,
+	allocator.MessageWaits:       v3KindBitWaitlisted,
+	allocator.MessageOffer:       v3KindBitOffer,
+	allocator.MessageMoved:       v3KindBitMoved,
 }
 
 // WriteTo writes a snapshot that Restore can read. It returns the number of bytes written and any error from out.
@@ -61,28 +61,28 @@ func (v *View) WriteTo(out io.Writer) (int64, error) {
 	switch {
 	case v.records.Receipts.Keep == 0:
 		w.Version = 2
-	case v.facts == 0:
+	case v.format5Since == 0:
 		w.Version = 3
-	case !(*data)(v).usesRules6():
+	case !(*persistentState)(v).usesRules6():
 		w.Version = 4
 	}
 	v.writeScalars(w)
 	v.writeStock(w)
-	v.writePurchases(w)
+	v.writeBuyerCounters(w)
 	v.writeOutboxes(w)
 	v.records.Write(w)
 	if w.Version > 2 {
-		v.recount.writeTo(w, v.clock.recounted)
-		v.waits.writeTo(w)
-		v.loans.writeTo(w)
+		v.limitBackfill.writeTo(w, v.clock.numPagesBackfilled)
+		v.waitlists.writeTo(w)
+		v.allocations.writeTo(w)
 	}
 	if w.Version > 3 {
-		v.writeBacklogs(w)
+		v.writeBackorderQueues(w)
 	}
 	if w.Version > 4 {
 		v.bulkJobs.writeTo(w)
 	}
-	w.Words(snapshotEnd)
+	w.Words(snapshotEndMarker)
 	w.Flush()
 	return w.N, w.Err
 }
@@ -91,15 +91,15 @@ func (v *View) writeScalars(w *container.Writer) {
 	w.Words(snapshotMagic, w.Version)
 	idle := v.cfg.Shards - v.cfg.InUse // This is usually 0, which is the value that older releases expect.
 	w.Words(uint64(v.cfg.Shard), uint64(v.cfg.Shards)|uint64(idle)<<32, uint64(v.cfg.Retention), uint64(v.cfg.ExpiryPerStamp))
-	w.Words(uint64(v.clock.now), uint64(v.clock.expired), uint64(v.clock.released))
-	w.Words(v.history.hash, v.history.count, v.history.tail)
-	for _, c := range v.history.ring {
-		w.Words(c.count, c.hash)
+	w.Words(uint64(v.clock.now), uint64(v.clock.numExpired), uint64(v.clock.numPagesPurged))
+	w.Words(v.stateHash.hash, v.stateHash.numCommands, v.stateHash.hashWithExpiries)
+	for _, c := range v.stateHash.checkpoints {
+		w.Words(c.numCommands, c.hash)
 	}
 	w.Words(v.records.EndedBy[:]...)
-	w.Words(v.records.Retaken, v.stock.sends, uint64(v.stock.sent), uint64(v.restored))
+	w.Words(v.records.Retaken, v.stock.transfersSent, uint64(v.stock.unitsSent), uint64(v.keysUncertainUntil))
 	if w.Version > 3 {
-		w.Words(uint64(v.facts))
+		w.Words(uint64(v.format5Since))
 	}
 	if w.Version > 4 {
 		w.Words(uint64(v.rules))
@@ -108,23 +108,23 @@ func (v *View) writeScalars(w *container.Writer) {
 
 func (v *View) writeStock(w *container.Writer) {
 	w.Words(uint64(v.stock.buckets.Len()))
-	for no := range uint32(v.stock.buckets.Len()) {
-		b := v.stock.buckets.At(no)
+	for bucketNo := range uint32(v.stock.buckets.Len()) {
+		b := v.stock.buckets.At(bucketNo)
 		b.writeTo(w)
 		if w.Version > 2 {
-			w.Room(goneBytes)
+			w.Room(bucketV3FieldBytes)
 			w.Words(
-				uint64(b.gone), uint64(b.told), uint64(b.elsewhere), uint64(b.forgottenAway),
-				uint64(b.shippedBefore), uint64(b.counted), uint64(b.short), uint64(b.policy.Born),
-				uint64(b.policy.BackorderLimit), uint64(b.pulled), uint64(b.policy.LowAt), uint64(b.quiet),
+				uint64(b.shipped), uint64(b.shippedReported), uint64(b.shippedElsewhere), uint64(b.purgedShipped),
+				uint64(b.shipmentCutoff), uint64(b.countCorrection), uint64(b.notInStock), uint64(b.policy.Born),
+				uint64(b.policy.BackorderLimit), uint64(b.pulledUnits), uint64(b.policy.LowAt), uint64(b.alertQuietUntil),
 			)
-			w.Buf = append(w.Buf, byte(b.supply))
-			w.Bits(b.shipping)
+			w.Buf = append(w.Buf, byte(b.alertLevel))
+			w.Bits(b.hasShipments)
 		}
 		if w.Version > 3 {
-			w.Room(countedBytes + 2*binary.MaxVarintLen64 + 1 + allocator.MaxGroupLen)
-			w.Words(uint64(b.countedAt), uint64(b.promised))
-			for _, n := range [...]uint32{b.journal, b.backlog, b.kept} {
+			w.Room(bucketV4FieldBytes + 2*binary.MaxVarintLen64 + 1 + allocator.MaxGroupLen)
+			w.Words(uint64(b.lastCountAt), uint64(b.issuedBackorders))
+			for _, n := range [...]uint32{b.movementLogRef, b.backorderQueuesRef, b.setAsideUnits} {
 				w.Buf = binary.LittleEndian.AppendUint32(w.Buf, n)
 			}
 			length := len(w.Buf)
@@ -133,29 +133,29 @@ func (v *View) writeStock(w *container.Writer) {
 		}
 		if w.Version > 4 {
 			w.Words(b.policy.InternalChanges)
-			w.Words(b.lastPause.Version, b.lastPause.Job, uint64(b.bookedCountAt))
+			w.Words(b.lastPause.Version, b.lastPause.Job, uint64(b.lastUntimedCountAt))
 		}
 	}
 	w.Words(uint64(v.stock.flows.Len()))
-	for no := range uint32(v.stock.flows.Len()) {
+	for bucketNo := range uint32(v.stock.flows.Len()) {
 		w.Room(flowBytes)
-		w.Buf = v.stock.flows.At(no).appendTo(w.Buf)
+		w.Buf = v.stock.flows.At(bucketNo).appendTo(w.Buf)
 	}
 	w.Words(uint64(v.stock.metadata.Len()))
-	for no := range uint32(v.stock.metadata.Len()) {
-		text := *v.stock.metadata.At(no)
+	for bucketNo := range uint32(v.stock.metadata.Len()) {
+		text := *v.stock.metadata.At(bucketNo)
 		w.Words(uint64(len(text)))
 		w.Bytes(text)
 	}
 	if w.Version > 3 {
-		v.writeJournals(w)
+		v.writeMovementLogs(w)
 	}
 }
 
-func (v *View) writeJournals(w *container.Writer) {
-	w.Words(uint64(v.stock.journals.Len()))
-	for no := range uint32(v.stock.journals.Len()) {
-		all := v.stock.journals.At(no).all
+func (v *View) writeMovementLogs(w *container.Writer) {
+	w.Words(uint64(v.stock.movementLogs.Len()))
+	for index := range uint32(v.stock.movementLogs.Len()) {
+		all := v.stock.movementLogs.At(index).entries
 		w.Words(uint64(len(all)))
 		for _, b := range all {
 			w.Words(uint64(b.units), uint64(b.at))
@@ -163,20 +163,20 @@ func (v *View) writeJournals(w *container.Writer) {
 	}
 }
 
-func (v *View) writePurchases(w *container.Writer) {
-	w.Words(uint64(v.purchases.entries.Len()), uint64(v.purchases.free))
-	for no := range uint32(v.purchases.entries.Len()) {
-		e := v.purchases.entries.At(no)
-		w.Room(purchaseBytes)
+func (v *View) writeBuyerCounters(w *container.Writer) {
+	w.Words(uint64(v.buyerCounters.entries.Len()), uint64(v.buyerCounters.firstFreeRef))
+	for index := range uint32(v.buyerCounters.entries.Len()) {
+		e := v.buyerCounters.entries.At(index)
+		w.Room(buyerCounterBytes)
 		w.Buf = append(w.Buf, e.buyer[:]...)
 		w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(e.units))
 		w.Buf = binary.LittleEndian.AppendUint32(w.Buf, e.bucket)
-		w.Buf = binary.LittleEndian.AppendUint32(w.Buf, e.next)
+		w.Buf = binary.LittleEndian.AppendUint32(w.Buf, e.nextFreeRef)
 	}
 }
 
 func (v *View) writeOutboxes(w *container.Writer) {
-	w.Words(v.received...)
+	w.Words(v.lastReceivedSeq...)
 	for to := range v.outboxes {
 		box := &v.outboxes[to]
 		w.Words(box.acked, box.sent)
@@ -186,9 +186,9 @@ func (v *View) writeOutboxes(w *container.Writer) {
 				w.Words(uint64(l.quantity), uint64(l.kind)<<32|uint64(l.bucket), l.ticket)
 				continue
 			}
-			w.Room(letterBytes)
+			w.Room(legacyOutboxEntryBytes)
 			w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(l.quantity))
-			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, l.bucket|letterBits[l.kind])
+			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, l.bucket|v3MessageKindBits[l.kind])
 			if l.ticket != 0 || l.kind == allocator.MessageMoved {
 				w.Words(l.ticket)
 			}
@@ -197,36 +197,36 @@ func (v *View) writeOutboxes(w *container.Writer) {
 }
 
 func (w *waitlists) writeTo(out *container.Writer) {
-	out.Words(uint64(w.due), uint64(len(w.lists)))
+	out.Words(uint64(w.nextDueAt), uint64(len(w.lists)))
 	for _, l := range w.lists {
-		out.Words(uint64(l.bucket), uint64(len(l.tickets)))
-		for _, t := range l.tickets {
+		out.Words(uint64(l.bucket), uint64(len(l.entries)))
+		for _, t := range l.entries {
 			t.writeTo(out)
 			if out.Version > 3 {
-				out.Words(uint64(t.behind))
+				out.Words(uint64(t.blockedUntil))
 			}
 		}
 		if out.Version > 3 {
-			out.Words(uint64(l.until))
-			out.Flag(l.gathers)
+			out.Words(uint64(l.setAsideDeadline))
+			out.Flag(l.setsAsideUnits)
 		}
 	}
 }
 
-func (t ticket) writeTo(w *container.Writer) { w.Words(t.seq, uint64(t.home)<<32|uint64(t.units)) }
+func (t ticket) writeTo(w *container.Writer) { w.Words(t.seq, uint64(t.homeShard)<<32|uint64(t.units)) }
 
-func (v *View) writeBacklogs(w *container.Writer) {
+func (v *View) writeBackorderQueues(w *container.Writer) {
 	behind := uint64(0)
-	if v.behind {
+	if v.hasDeferredTickets {
 		behind = 1
 	}
-	w.Words(uint64(v.turnOfSales)<<1 | behind)
-	w.Words(uint64(v.clock.allotted), uint64(v.records.Receipts.Spared), uint64(v.stock.backlogs.Len()))
-	for no := range uint32(v.stock.backlogs.Len()) {
-		l := v.stock.backlogs.At(no)
-		w.Words(uint64(l.bucket), uint64(l.house))
-		for _, q := range [...]queue{l.sold, l.held} {
-			w.Words(uint64(len(q.tickets)), uint64(q.given))
+	w.Words(uint64(v.salesGeneration)<<1 | behind)
+	w.Words(uint64(v.clock.numTicketsServed), uint64(v.records.Receipts.Spared), uint64(v.stock.backorderQueues.Len()))
+	for index := range uint32(v.stock.backorderQueues.Len()) {
+		l := v.stock.backorderQueues.At(index)
+		w.Words(uint64(l.bucket), uint64(l.preorderUnshipped))
+		for _, q := range [...]ticketQueue{l.confirmed, l.reserved} {
+			w.Words(uint64(len(q.tickets)), uint64(q.unitsGivenToFirst))
 			for _, t := range q.tickets {
 				t.writeTo(w)
 			}
@@ -234,11 +234,11 @@ func (v *View) writeBacklogs(w *container.Writer) {
 	}
 }
 
-func (l loans) writeTo(w *container.Writer) {
+func (l allocationList) writeTo(w *container.Writer) {
 	w.Words(uint64(len(l)))
 	for _, o := range l {
-		w.Words(uint64(o.bucket), uint64(o.at), uint64(o.units), uint64(len(o.home)))
-		w.Bytes([]byte(o.home))
+		w.Words(uint64(o.bucket), uint64(o.dueAt), uint64(o.units), uint64(len(o.sourceSKU)))
+		w.Bytes([]byte(o.sourceSKU))
 	}
 }
 
@@ -254,19 +254,19 @@ func (b *bucket) writeTo(w *container.Writer) {
 	}
 	to = le.AppendUint64(to, uint64(b.created))
 	to = le.AppendUint64(to, uint64(b.updated))
-	to = le.AppendUint32(to, b.flows)
-	to = le.AppendUint32(to, b.metadata)
+	to = le.AppendUint32(to, b.firstFlowRef)
+	to = le.AppendUint32(to, b.metadataRef)
 	w.Buf = to
-	w.Bits(b.anchor)
+	w.Bits(b.isAnchor)
 	w.Buf = append(append(w.Buf, b.nameLen), b.sku()...)
 }
 
-func (f *flow) appendTo(to []byte) []byte {
+func (f *transferFlow) appendTo(to []byte) []byte {
 	le := binary.LittleEndian
 	to = le.AppendUint64(to, uint64(f.sent))
 	to = le.AppendUint64(to, uint64(f.acked))
 	to = le.AppendUint64(to, uint64(f.received))
 	to = le.AppendUint32(to, f.bucket)
-	to = le.AppendUint32(to, f.next)
+	to = le.AppendUint32(to, f.nextRef)
 	return le.AppendUint16(to, uint16(f.peer))
 }

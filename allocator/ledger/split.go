@@ -13,35 +13,35 @@ import "stockade/allocator"
 // configuration in the log. The number is not part of a snapshot. Only shard 0 needs the call, because the shards
 // that a split activates know the number from the start.
 func (s *State) Split(shards int) {
-	s.homes = max(shards, s.cfg.InUse)
-	if s.IsSplit() && s.purchases.buyers == nil {
-		s.purchases.buyers = s.purchases.countBuyers()
+	s.numHomeShards = max(shards, s.cfg.InUse)
+	if s.IsSplit() && s.buyerCounters.skuCountByBuyer == nil {
+		s.buyerCounters.skuCountByBuyer = s.buyerCounters.countSKUsByBuyer()
 	}
 }
 
 // belongsToOtherHome reports whether a split has assigned the new requests of a buyer, or of a key without a buyer,
 // to another shard.
-func (s *data) moved(key *allocator.Key, buyer *allocator.Buyer) bool {
-	return s.IsSplit() && allocator.Home(*key, *buyer, s.homes) != s.cfg.Shard && s.purchases.buyers[*buyer] == 0
+func (s *persistentState) belongsToOtherHome(key *allocator.Key, buyer *allocator.Buyer) bool {
+	return s.IsSplit() && allocator.Home(*key, *buyer, s.numHomeShards) != s.cfg.Shard && s.buyerCounters.skuCountByBuyer[*buyer] == 0
 }
 
 // IsHomeFor reports whether this shard processes an encoded command, and returns the command's home shard. After a
 // split, a command that reserves, joins a waitlist or reads a buyer's count can belong to another shard. This shard
 // processes all other commands.
-func (s *data) Decides(cmd []byte) (here bool, home allocator.ShardID) {
+func (s *persistentState) Decides(cmd []byte) (here bool, home allocator.ShardID) {
 	key, buyer, ok := allocator.Origin(cmd)
 	if !ok || !s.IsSplit() {
 		return true, s.cfg.Shard
 	}
 	_, _, seen := s.records.Find(&key)
-	return seen || !s.moved(&key, &buyer), allocator.Home(key, buyer, s.homes)
+	return seen || !s.belongsToOtherHome(&key, &buyer), allocator.Home(key, buyer, s.numHomeShards)
 }
 
 // IsSplit reports whether this shard knows that the cluster was split.
-func (s *data) IsSplit() bool { return s.homes > s.cfg.InUse }
+func (s *persistentState) IsSplit() bool { return s.numHomeShards > s.cfg.InUse }
 
 // HasReserveKey reports whether this shard has seen the idempotency key of an encoded reserve command.
-func (s *data) KnowsKey(cmd []byte) bool {
+func (s *persistentState) KnowsKey(cmd []byte) bool {
 	key, ok := allocator.ReserveKey(cmd)
 	if ok {
 		_, _, ok = s.records.Find(&key)
@@ -50,10 +50,10 @@ func (s *data) KnowsKey(cmd []byte) bool {
 }
 
 // countSKUsByBuyer returns the number of SKUs of which each buyer has units.
-func (p *purchases) countBuyers() map[allocator.Buyer]uint32 {
+func (p *buyerCounters) countSKUsByBuyer() map[allocator.Buyer]uint32 {
 	buyers := make(map[allocator.Buyer]uint32)
-	for no := range uint32(p.entries.Len()) {
-		if e := p.entries.At(no); e.buyer != (allocator.Buyer{}) && e.units != 0 {
+	for index := range uint32(p.entries.Len()) {
+		if e := p.entries.At(index); e.buyer != (allocator.Buyer{}) && e.units != 0 {
 			buyers[e.buyer]++
 		}
 	}
@@ -62,12 +62,12 @@ func (p *purchases) countBuyers() map[allocator.Buyer]uint32 {
 
 // adjustSKUCount adds delta to the number of SKUs of which a buyer has units. delta is 1, or ^uint32(0) to subtract
 // one.
-func (p *purchases) has(buyer *allocator.Buyer, one uint32) {
-	if p.buyers == nil {
+func (p *buyerCounters) adjustSKUCount(buyer *allocator.Buyer, delta uint32) {
+	if p.skuCountByBuyer == nil {
 		return
 	}
-	p.buyers[*buyer] += one
-	if p.buyers[*buyer] == 0 {
-		delete(p.buyers, *buyer)
+	p.skuCountByBuyer[*buyer] += delta
+	if p.skuCountByBuyer[*buyer] == 0 {
+		delete(p.skuCountByBuyer, *buyer)
 	}
 }

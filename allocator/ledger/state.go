@@ -35,7 +35,7 @@ const (
 	MaxExpiryPerStamp = 1 << 20
 	// maxPagePurgesPerTimestamp limits the pages that are purged at one timestamp. The pages hold twice as many
 	// records as can expire at one timestamp by default, so that memory use does not grow.
-	releasesPerStamp = 32
+	maxPagePurgesPerTimestamp = 32
 )
 
 // These are the errors of a State. After any of them except ErrConfig, the state is unusable, and every later call
@@ -91,7 +91,7 @@ func (c Config) withDefaults() Config {
 // initialHomeShards returns the number of shards that process reservations when this shard becomes active. For an
 // anchor shard, that is AnchorShards. Any other shard becomes active only through a split, which activates all
 // shards.
-func (c Config) homes() int {
+func (c Config) initialHomeShards() int {
 	if int(c.Shard) < c.InUse {
 		return c.InUse
 	}
@@ -102,66 +102,66 @@ func (c Config) homes() int {
 // MarkRestored, SkipUsedIDs and SetHomeShardCount need exclusive access. The other methods only read, and may run
 // concurrently with each other.
 type State struct {
-	data
+	persistentState
 	eventBuffer
-	broken error // The error that made this state unusable.
+	fatalErr error // The error that made this state unusable.
 
 	// The remaining fields are scratch space for the current command. Reusing them avoids memory allocations.
-	request allocator.Decoder
+	decoder allocator.Decoder
 	// result is the result of the current command. Its texts and lines point into the command, the state and the
 	// buffers below.
-	answer       allocator.Result
-	repeats      allocator.Kept // Replaces result if replaysStoredResult is true.
-	repeating    bool
-	encoded      []byte // Holds an encoded result that is being stored or emitted.
-	plan         [allocator.MaxLines]planned
-	lines        [allocator.MaxLines]allocator.Line
-	movedLines   [3][allocator.MaxLines]allocator.Line // The result's shipped, returned and backordered lines.
-	sale         sale
-	changed      [2 * allocator.MaxLines]changeLine
-	offered      []records.Handle          // Entries that got an offer or were canceled, and need an event.
-	ready        []allocator.ReservationID // Pre-orders that got their last unit, and need an event.
-	prefetchSink uint64                    // Keeps the compiler from removing the reads of Prefetch.
+	result                  allocator.Result
+	storedResult            allocator.Kept // Replaces result if replaysStoredResult is true.
+	replaysStoredResult     bool
+	encodeBuf               []byte // Holds an encoded result that is being stored or emitted.
+	linePlanBuf             [allocator.MaxLines]linePlan
+	lineBuf                 [allocator.MaxLines]allocator.Line
+	progressLineBufs        [3][allocator.MaxLines]allocator.Line // The result's shipped, returned and backordered lines.
+	currentSale             saleRef
+	changeLineBuf           [2 * allocator.MaxLines]changeLine
+	resolvedWaitlistEntries []records.Handle          // Entries that got an offer or were canceled, and need an event.
+	readyPreorders          []allocator.ReservationID // Pre-orders that got their last unit, and need an event.
+	prefetchSink            uint64                    // Keeps the compiler from removing the reads of Prefetch.
 }
 
 // persistentState is the part of a State that lasts from one command to the next. Its methods only read.
-type data struct {
-	cfg       Config
-	clock     clock
-	history   history
-	stock     stock
-	records   records.Table
-	purchases purchases
-	recount   recount
-	loans     loans
-	waits     waitlists
-	bulkJobs  bulkJobs
-	outboxes  []outbox // Indexed by destination shard.
-	received  []uint64 // The sequence number of the last message from each source shard.
-	homes     int      // The number of shards that process reservations. See SetHomeShardCount.
+type persistentState struct {
+	cfg             Config
+	clock           logClock
+	stateHash       stateHash
+	stock           stock
+	records         records.Table
+	buyerCounters   buyerCounters
+	limitBackfill   limitBackfill
+	allocations     allocationList
+	waitlists       waitlists
+	bulkJobs        bulkJobs
+	outboxes        []outbox // Indexed by destination shard.
+	lastReceivedSeq []uint64 // The sequence number of the last message from each source shard.
+	numHomeShards   int      // The number of shards that process reservations. See SetHomeShardCount.
 
 	// keysUncertainUntil is the time up to which an unknown idempotency key may nevertheless have been used. See
 	// MarkRestored and enableFormat5.
-	restored allocator.Millis
+	keysUncertainUntil allocator.Millis
 	// format5Since is the log time at which format 5 was enabled. It is 0 before that, and 1 if the shard has used
 	// format 5 from the start. See format5.go.
-	facts allocator.Millis
-	rules allocator.Rules // See rules.go.
+	format5Since allocator.Millis
+	rules        allocator.Rules // See rules.go.
 	// hasDeferredTickets is true if there are units for backorder tickets that could not be served yet. See
 	// serveBackorderTickets.
-	behind bool
+	hasDeferredTickets bool
 
-	turnOfSales allocator.SalesTurn
+	salesGeneration allocator.SalesTurn
 }
 
 // logClock contains the log time, and counts the work that was done at the current timestamp. The work is limited per
 // timestamp rather than per batch, so that the state does not depend on how commands are batched.
-type clock struct {
-	now       allocator.Millis
-	expired   int
-	released  int
-	allotted  int
-	recounted int
+type logClock struct {
+	now                allocator.Millis
+	numExpired         int
+	numPagesPurged     int
+	numTicketsServed   int
+	numPagesBackfilled int
 }
 
 // New returns the state of an empty shard. It returns ErrConfig if c is invalid.
@@ -170,14 +170,14 @@ func New(c Config) (*State, error) {
 		return nil, err
 	}
 	c = c.withDefaults()
-	s := &State{data: data{
-		cfg:       c,
-		stock:     newStock(),
-		records:   records.NewTable(c.Retention),
-		purchases: newPurchases(),
-		outboxes:  make([]outbox, c.Shards),
-		received:  make([]uint64, c.Shards),
-		homes:     c.homes(),
+	s := &State{persistentState: persistentState{
+		cfg:             c,
+		stock:           newStock(),
+		records:         records.NewTable(c.Retention),
+		buyerCounters:   newBuyerCounters(),
+		outboxes:        make([]outbox, c.Shards),
+		lastReceivedSeq: make([]uint64, c.Shards),
+		numHomeShards:   c.initialHomeShards(),
 	}}
 	s.setEpoch(1)
 	return s, nil
@@ -186,7 +186,7 @@ func New(c Config) (*State, error) {
 // setEpoch starts a new copy-on-write epoch. Views may share the data of earlier epochs, so that data is copied
 // before it is modified.
 func (s *State) setEpoch(epoch uint64) {
-	s.stock.epoch, s.purchases.epoch = epoch, epoch
+	s.stock.epoch, s.buyerCounters.epoch = epoch, epoch
 	s.records.SetEpoch(epoch)
 }
 
@@ -197,32 +197,32 @@ func (s *State) setEpoch(epoch uint64) {
 // Config.ExpiriesPerTimestamp per timestamp, even if several batches have that timestamp. Pages whose retention
 // period has ended are then purged. If Begin returns an error, the replica must stop.
 func (s *State) Begin(stamp allocator.Millis) error {
-	if s.broken != nil {
-		return s.broken
+	if s.fatalErr != nil {
+		return s.fatalErr
 	}
 	if stamp > allocator.MaxMoment {
 		return s.fail(fmt.Errorf("%w: %d", ErrStamp, stamp))
 	}
 	s.resetEvents()
 	if stamp > s.clock.now {
-		s.clock = clock{now: stamp}
-		s.dropRested()
+		s.clock = logClock{now: stamp}
+		s.pruneIdleData()
 		s.bulkJobs.purgeExpired(stamp)
 		if s.usesRules6() {
 			s.records.CloseOldPage(stamp)
 		}
-		if err := s.allotRest(); err != nil {
+		if err := s.serveDeferredTickets(); err != nil {
 			return s.fail(err)
 		}
 	}
-	if err := s.expireDue(); err != nil {
+	if err := s.expireOverdueReservations(); err != nil {
 		return s.fail(err)
 	}
-	if err := s.serveDue(); err != nil {
+	if err := s.serveDueWaitlists(); err != nil {
 		return s.fail(err)
 	}
-	if s.countBuyers() {
-		s.releaseDue()
+	if s.advanceLimitBackfill() {
+		s.purgeExpiredPages()
 	}
 	return nil
 }
@@ -231,50 +231,50 @@ func (s *State) Begin(stamp allocator.Millis) error {
 // new records. A business rejection is a result, not an error. An error means an invalid command, a violated
 // invariant or a state hash mismatch, and the replica must stop.
 func (s *State) Apply(cmd []byte, out []byte) ([]byte, error) {
-	if s.broken != nil {
-		return out, s.broken
+	if s.fatalErr != nil {
+		return out, s.fatalErr
 	}
-	command, err := s.request.Read(cmd)
+	command, err := s.decoder.Read(cmd)
 	if err != nil {
 		return out, s.fail(err)
 	}
-	s.newAnswer()
-	s.event = 0
-	s.repeating = false
+	s.resetResult()
+	s.commandEvent = 0
+	s.replaysStoredResult = false
 	if err := s.dispatch(command); err != nil {
 		return out, s.fail(err)
 	}
-	s.settleTouched()
+	s.reconcileTouchedBuckets()
 	if err := s.stock.checkTouched(); err != nil {
 		return out, s.fail(err)
 	}
 	start := len(out)
-	if s.repeating {
-		out = s.repeats.AppendReplayed(out, s.clock.now)
+	if s.replaysStoredResult {
+		out = s.storedResult.AppendReplayed(out, s.clock.now)
 	} else {
-		out = allocator.AppendResult(out, &s.answer)
+		out = allocator.AppendResult(out, &s.result)
 	}
-	s.history.applied(cmd, out[start:])
+	s.stateHash.addCommand(cmd, out[start:])
 	s.emitCommandEvent(out[start:])
-	if len(s.offered)+len(s.ready) > 0 {
-		s.tellServed()
+	if len(s.resolvedWaitlistEntries)+len(s.readyPreorders) > 0 {
+		s.emitReadyAndOfferEvents()
 	}
 	return out, nil
 }
 
 // resetResult sets s.result to an empty success at the current log time.
-func (s *State) newAnswer() {
-	shortages := s.answer.Shortages[:0]
-	s.answer = allocator.Result{}
-	s.answer.At, s.answer.Shortages = s.clock.now, shortages
+func (s *State) resetResult() {
+	shortages := s.result.Shortages[:0]
+	s.result = allocator.Result{}
+	s.result.At, s.result.Shortages = s.clock.now, shortages
 }
 
 // setRejectionDetails sets the SKU and the quantities that explain a rejection.
-func (s *State) explain(sku allocator.SKU, requested, available allocator.Quantity) {
-	s.answer.SKU = sku
-	s.answer.Limit = 0
-	s.answer.Requested = requested
-	s.answer.Available = available
+func (s *State) setRejectionDetails(sku allocator.SKU, requested, available allocator.Quantity) {
+	s.result.SKU = sku
+	s.result.Limit = 0
+	s.result.Requested = requested
+	s.result.Available = available
 }
 
 // dispatch applies a decoded command and sets s.result.
@@ -288,7 +288,7 @@ func (s *State) dispatch(c allocator.Command) error {
 		c.TTL = 0 // The policy's TTL limits must not reject the TTL of an offer.
 		return s.reserve((*allocator.Reserve)(c), offerTTL)
 	case *allocator.Turn:
-		s.turn(c.ID)
+		s.unblockWaitlistEntry(c.ID)
 	case *allocator.Confirm:
 		s.confirm(c)
 	case *allocator.Cancel:
@@ -296,57 +296,57 @@ func (s *State) dispatch(c allocator.Command) error {
 	case *allocator.Extend:
 		s.extend(c)
 	case *allocator.Change:
-		op := keyed{kind: allocator.KindChange, key: c.Key, body: c.Body, keyTime: c.KeyTime, id: c.ID}
-		return s.once(op, func() bool { return s.change(c) })
+		op := idempotentOp{kind: allocator.KindChange, key: c.Key, fingerprint: c.Body, keyTime: c.KeyTime, reservationID: c.ID}
+		return s.applyIdempotently(op, func() bool { return s.change(c) })
 	case *allocator.Exchange:
-		op := keyed{kind: allocator.KindExchange, key: c.Key, body: c.Body, keyTime: c.KeyTime, id: c.ID}
-		return s.once(op, func() bool { return s.exchange(c) })
+		op := idempotentOp{kind: allocator.KindExchange, key: c.Key, fingerprint: c.Body, keyTime: c.KeyTime, reservationID: c.ID}
+		return s.applyIdempotently(op, func() bool { return s.exchange(c) })
 	case *allocator.Return:
-		op := keyed{kind: allocator.KindReturn, key: c.Key, body: c.Body, keyTime: c.KeyTime, id: c.ID}
-		return s.once(op, func() bool { return s.giveBack(c) })
+		op := idempotentOp{kind: allocator.KindReturn, key: c.Key, fingerprint: c.Body, keyTime: c.KeyTime, reservationID: c.ID}
+		return s.applyIdempotently(op, func() bool { return s.applyReturn(c) })
 	case *allocator.Ship:
-		op := keyed{kind: allocator.KindShip, key: c.Key, body: c.Body, keyTime: c.KeyTime, id: c.ID}
-		return s.once(op, func() bool { return s.ship(c) })
+		op := idempotentOp{kind: allocator.KindShip, key: c.Key, fingerprint: c.Body, keyTime: c.KeyTime, reservationID: c.ID}
+		return s.applyIdempotently(op, func() bool { return s.ship(c) })
 	case *allocator.PutSKU:
-		op := keyed{kind: allocator.KindPutSKU, key: c.Key, body: c.Body, sku: c.SKU}
-		return s.once(op, func() bool {
+		op := idempotentOp{kind: allocator.KindPutSKU, key: c.Key, fingerprint: c.Body, sku: c.SKU}
+		return s.applyIdempotently(op, func() bool {
 			s.putSKU(c)
-			return s.finalize(c.Left)
+			return s.finalizeResult(c.Left)
 		})
 	case *allocator.Restock:
-		op := keyed{kind: allocator.KindRestock, key: c.Key, body: c.Body, keyTime: c.KeyTime, sku: c.SKU}
-		return s.once(op, func() bool {
+		op := idempotentOp{kind: allocator.KindRestock, key: c.Key, fingerprint: c.Body, keyTime: c.KeyTime, sku: c.SKU}
+		return s.applyIdempotently(op, func() bool {
 			s.restock(c)
-			return s.finalize(allocator.Left{})
+			return s.finalizeResult(allocator.Left{})
 		})
 	case *allocator.Adjust:
-		op := keyed{kind: allocator.KindAdjust, key: c.Key, body: c.Body, keyTime: c.KeyTime, sku: c.SKU}
-		return s.once(op, func() bool {
+		op := idempotentOp{kind: allocator.KindAdjust, key: c.Key, fingerprint: c.Body, keyTime: c.KeyTime, sku: c.SKU}
+		return s.applyIdempotently(op, func() bool {
 			s.adjust(c)
-			return s.finalize(c.Left)
+			return s.finalizeResult(c.Left)
 		})
 	case *allocator.Count:
-		op := keyed{kind: allocator.KindCount, key: c.Key, body: c.Body, keyTime: c.KeyTime, sku: c.SKU}
-		op.repeat = c.Repeat
-		return s.once(op, func() bool {
-			s.count(c)
-			return s.finalize(c.Left)
+		op := idempotentOp{kind: allocator.KindCount, key: c.Key, fingerprint: c.Body, keyTime: c.KeyTime, sku: c.SKU}
+		op.replayOnly = c.Repeat
+		return s.applyIdempotently(op, func() bool {
+			s.applyInventoryCount(c)
+			return s.finalizeResult(c.Left)
 		})
 	case *allocator.MoveStock:
-		op := keyed{kind: allocator.KindMoveStock, key: c.Key, body: c.Body, keyTime: c.KeyTime, sku: c.SKU}
-		op.repeat = c.Repeat
-		return s.once(op, func() bool {
+		op := idempotentOp{kind: allocator.KindMoveStock, key: c.Key, fingerprint: c.Body, keyTime: c.KeyTime, sku: c.SKU}
+		op.replayOnly = c.Repeat
+		return s.applyIdempotently(op, func() bool {
 			s.moveStock(c)
-			return s.finalize(c.Left)
+			return s.finalizeResult(c.Left)
 		})
 	case *allocator.SetPaused:
 		s.setPaused(c)
 	case *allocator.DeleteSKU:
 		s.deleteSKU(c)
 	case *allocator.NoteSupply:
-		s.noteSupply(c)
+		s.updateStockAlertLevel(c)
 	case *allocator.ShipSold:
-		s.shipSold(c)
+		s.shipUnitsSoldBefore(c)
 	case *allocator.TransferOut:
 		s.transferOut(c)
 	case *allocator.TransferIn:
@@ -354,28 +354,28 @@ func (s *State) dispatch(c allocator.Command) error {
 	case *allocator.TransferAck:
 		s.transferAck(c)
 	case *allocator.Audit:
-		return s.history.audit(*c)
+		return s.stateHash.verify(*c)
 	case *allocator.CountBuyer:
-		s.countBuyer(c)
+		s.readOrResetBuyerCount(c)
 	case *allocator.EraseBuyer:
 		s.eraseBuyer(c)
 	case *allocator.KeepReceipts:
-		s.keepReceipts(c.For)
+		s.setReturnWindow(c.For)
 	case *allocator.SetSales:
-		s.setSales(c.Turn)
+		s.setSalesGeneration(c.Turn)
 	case *allocator.AppendBulkEntry:
 		s.appendBulkEntry(c)
 	case *allocator.SealKey:
 		return s.sealKey(c)
 	case *allocator.BeginFacts:
-		s.beginFacts()
+		s.enableFormat5()
 	}
 	return nil
 }
 
 // fail makes the state unusable and returns err.
 func (s *State) fail(err error) error {
-	s.broken = err
+	s.fatalErr = err
 	return err
 }
 
@@ -383,10 +383,10 @@ func (s *State) fail(err error) error {
 // and that time are lost, so an unknown idempotency key from before that time may have been used. The IDs of the
 // lost reservations are skipped, so that their owners cannot confirm or cancel another buyer's reservation.
 func (s *State) Restored(at allocator.Millis) {
-	s.restored = max(at, s.clock.now)
-	s.records.SkipUsed(s.restored)
-	s.restoreBulkJobs()
-	s.turnOfSales = 0 // The generation belongs to another cluster or to an earlier time.
+	s.keysUncertainUntil = max(at, s.clock.now)
+	s.records.SkipUsed(s.keysUncertainUntil)
+	s.evictBulkJobsAfterRestore()
+	s.salesGeneration = 0 // The generation belongs to another cluster or to an earlier time.
 }
 
 // SkipUsedIDs skips all reservation IDs that a lost part of the shard's log may have issued until now. Log entries
@@ -394,19 +394,21 @@ func (s *State) Restored(at allocator.Millis) {
 func (s *State) SkipUsedIDs() { s.records.SkipUsed(s.clock.now) }
 
 // Now returns the log time, which is the highest timestamp so far.
-func (s *data) Now() allocator.Millis { return s.clock.now }
+func (s *persistentState) Now() allocator.Millis { return s.clock.now }
 
 // Applied returns the total number of commands applied.
-func (s *data) Applied() uint64 { return s.history.count }
+func (s *persistentState) Applied() uint64 { return s.stateHash.numCommands }
 
 // Hash returns the state hash after the last command. It is equal on all replicas that have applied the same
 // commands with the same timestamps, however the commands were batched. Expiries since the last command enter the
 // hash with the next command.
-func (s *data) Hash() uint64 { return s.history.hash }
+func (s *persistentState) Hash() uint64 { return s.stateHash.hash }
 
 // Config returns the configuration with defaults filled in.
-func (s *data) Config() Config { return s.cfg }
+func (s *persistentState) Config() Config { return s.cfg }
 
 // LatestHashCheckpoint returns the most recent stored pair of Applied and Hash. Replicas that are further ahead can
 // still verify such a pair. It returns false before the first checkpoint.
-func (s *data) Checkpoint() (applied, hash uint64, ok bool) { return s.history.newest() }
+func (s *persistentState) Checkpoint() (applied, hash uint64, ok bool) {
+	return s.stateHash.latestCheckpoint()
+}

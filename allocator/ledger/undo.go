@@ -10,32 +10,32 @@ import "stockade/allocator"
 func (s *State) sealKey(c *allocator.SealKey) error {
 	handle, _, seen := s.records.Find(&c.Key)
 	switch {
-	case !seen && s.returnsOver(c.Since):
-		s.answer.Code = allocator.CodeKeyExpired
+	case !seen && s.returnWindowExpired(c.Since):
+		s.result.Code = allocator.CodeKeyExpired
 	case s.DoneWith(c.Key) == 0:
-		return s.once(keyed{kind: allocator.KindAdjust, key: c.Key, sku: c.SKU}, func() bool { return true })
+		return s.applyIdempotently(idempotentOp{kind: allocator.KindAdjust, key: c.Key, sku: c.SKU}, func() bool { return true })
 	case s.records.Page(handle.Slot) == nil: // Only a receipt is left, and it has no time.
-		s.answer.Through = uint64(c.Since)
+		s.result.Through = uint64(c.Since)
 	default:
 		page, record := s.records.At(handle)
 		if page.AnswerOf(record).OK() { // A PutSKU also records its rejection.
-			s.answer.Through = uint64(record.Ended)
+			s.result.Through = uint64(record.Ended)
 		}
 	}
 	return nil
 }
 
-// rejectsUndo rejects an Adjust that reverts a movement, if a later count or a new SKU of the same name has replaced
+// rejectIfUndoIsStale rejects an Adjust that reverts a movement, if a later count or a new SKU of the same name has replaced
 // the stock that the movement changed. It reports whether it rejected the command.
-func (s *State) rejectsUndo(no uint32, c *allocator.Adjust) bool {
-	b := s.stock.at(no)
+func (s *State) rejectIfUndoIsStale(bucketNo uint32, c *allocator.Adjust) bool {
+	b := s.stock.at(bucketNo)
 	switch {
 	case c.UndoSince == 0:
 		return false
-	case s.returnsOver(c.UndoSince): // The key of an earlier attempt may have been purged.
-		s.refuseSKU(allocator.CodeKeyExpired, c.SKU)
-	case max(b.countedAt, b.bookedCountAt) >= c.At, b.created > c.At:
-		s.refuseSKU(allocator.CodePreconditionFailed, c.SKU)
+	case s.returnWindowExpired(c.UndoSince): // The key of an earlier attempt may have been purged.
+		s.rejectWithSKU(allocator.CodeKeyExpired, c.SKU)
+	case max(b.lastCountAt, b.lastUntimedCountAt) >= c.At, b.created > c.At:
+		s.rejectWithSKU(allocator.CodePreconditionFailed, c.SKU)
 	default:
 		return false
 	}

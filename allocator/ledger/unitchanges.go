@@ -8,28 +8,28 @@ import "stockade/allocator"
 // The methods of stock that move units record the changes. A report therefore includes every command, and does not
 // depend on which events the command emits.
 type unitChanges struct {
-	list []allocator.UnitChange
-	last uint32 // The bucket of the last change in the list.
+	list       []allocator.UnitChange
+	lastBucket uint32 // The bucket of the last change in the list.
 }
 
 // editUnitChange returns the unit change of a bucket for writing. The result is valid until the next call.
 // Consecutive calls for one bucket share a change, so a log entry of a flash sale needs only one.
-func (s *stock) changeOf(no uint32) *allocator.UnitChange {
-	changes := &s.changes
-	if len(changes.list) == 0 || changes.last != no {
-		b := s.at(no)
+func (s *stock) editUnitChange(bucketNo uint32) *allocator.UnitChange {
+	changes := &s.unitChanges
+	if len(changes.list) == 0 || changes.lastBucket != bucketNo {
+		b := s.at(bucketNo)
 		changes.list = append(changes.list, allocator.UnitChange{SKU: b.name[:b.nameLen]}) // A name never changes.
-		changes.last = no
+		changes.lastBucket = bucketNo
 	}
 	return &changes.list[len(changes.list)-1]
 }
 
 // recordMove records for sales reports that units have moved between two accounts.
-func (s *stock) recordMove(no uint32, from, to account, q allocator.Quantity) {
+func (s *stock) recordMove(bucketNo uint32, from, to account, q allocator.Quantity) {
 	if q == 0 || from == accountSafety || to == accountSafety {
 		return
 	}
-	change := s.changeOf(no)
+	change := s.editUnitChange(bucketNo)
 	switch {
 	case from == accountAvailable:
 		change.Reserved += q
@@ -45,7 +45,7 @@ func (s *stock) recordMove(no uint32, from, to account, q allocator.Quantity) {
 
 // setAside moves available units to the reserved account for the first entry of a waitlist. A negative q moves them
 // back. No reservation holds these units, so they do not count as reserved or released in a report.
-func (s *stock) setAside(no uint32, q allocator.Quantity) {
-	s.moveUnrecorded(no, accountAvailable, accountReserved, q)
-	s.changeOf(no).SetAside += q
+func (s *stock) setAside(bucketNo uint32, q allocator.Quantity) {
+	s.moveUnrecorded(bucketNo, accountAvailable, accountReserved, q)
+	s.editUnitChange(bucketNo).SetAside += q
 }

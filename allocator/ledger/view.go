@@ -7,32 +7,32 @@ import (
 // View is a frozen, read-only copy of a State. It shares memory with the live state, which copies data before
 // modifying it. Its methods are safe for concurrent use. Memory that only the view uses is freed together with the
 // view.
-type View data
+type View persistentState
 
 // Freeze returns a view of the current state. It copies the lists of pages but no records, which takes well under a
 // millisecond for ten million reservations. It must not run concurrently with any other method of the state.
 func (s *State) Freeze() *View {
 	v := &View{
-		cfg:         s.cfg,
-		clock:       s.clock,
-		history:     s.history,
-		stock:       s.stock.freeze(),
-		records:     s.records.Freeze(),
-		purchases:   s.purchases.freeze(),
-		recount:     s.recount.freeze(),
-		loans:       slices.Clone(s.loans),
-		waits:       waitlists{slices.Clone(s.waits.lists), s.waits.due},
-		bulkJobs:    s.bulkJobs.freeze(),
-		outboxes:    slices.Clone(s.outboxes),
-		received:    slices.Clone(s.received),
-		rules:       s.rules,
-		facts:       s.facts,
-		behind:      s.behind,
-		turnOfSales: s.turnOfSales,
+		cfg:                s.cfg,
+		clock:              s.clock,
+		stateHash:          s.stateHash,
+		stock:              s.stock.freeze(),
+		records:            s.records.Freeze(),
+		buyerCounters:      s.buyerCounters.freeze(),
+		limitBackfill:      s.limitBackfill.freeze(),
+		allocations:        slices.Clone(s.allocations),
+		waitlists:          waitlists{slices.Clone(s.waitlists.lists), s.waitlists.nextDueAt},
+		bulkJobs:           s.bulkJobs.freeze(),
+		outboxes:           slices.Clone(s.outboxes),
+		lastReceivedSeq:    slices.Clone(s.lastReceivedSeq),
+		rules:              s.rules,
+		format5Since:       s.format5Since,
+		hasDeferredTickets: s.hasDeferredTickets,
+		salesGeneration:    s.salesGeneration,
 	}
 	// Before format 5, the time stops mattering after one retention period, because all such keys are then too old anyway.
-	if s.facts != 0 || s.restored+s.cfg.Retention >= s.clock.now {
-		v.restored = s.restored
+	if s.format5Since != 0 || s.keysUncertainUntil+s.cfg.Retention >= s.clock.now {
+		v.keysUncertainUntil = s.keysUncertainUntil
 	}
 	s.setEpoch(s.stock.epoch + 1)
 	return v

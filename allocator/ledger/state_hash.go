@@ -10,63 +10,63 @@ import (
 
 // A replica can verify the leader's hash up to numCheckpoints*checkpointInterval commands after the leader took it.
 const (
-	checkpointEvery = 4096
-	checkpoints     = 8
+	checkpointInterval = 4096
+	numCheckpoints     = 8
 )
 
 // stateHash is the rolling hash of everything that the shard has applied, together with its values at the latest
 // checkpoints. It covers the commands, their results and the expiries in their order, but not how commands were
 // batched. An expiry enters the hash with the next command, so that a command count identifies exactly one hash.
-type history struct {
-	hash  uint64 // The hash after numCommands commands.
-	count uint64
-	tail  uint64 // The hash, extended by the expiries since the last command.
-	ring  [checkpoints]checkpoint
+type stateHash struct {
+	hash             uint64 // The hash after numCommands commands.
+	numCommands      uint64
+	hashWithExpiries uint64 // The hash, extended by the expiries since the last command.
+	checkpoints      [numCheckpoints]hashCheckpoint
 }
 
 // hashCheckpoint is the state hash after a given number of commands.
-type checkpoint struct {
-	count uint64
-	hash  uint64
+type hashCheckpoint struct {
+	numCommands uint64
+	hash        uint64
 }
 
 // addCommand adds an encoded command and its result to the hash. It adds the previous hash again at the end, so
 // that a multiplication by zero cannot erase the earlier commands.
-func (h *history) applied(cmd, result []byte) {
+func (h *stateHash) addCommand(cmd, result []byte) {
 	// The CPU computes these two independent hashes in parallel.
 	cmdHash := container.HashBytes(container.HashFirst, cmd)
 	resultHash := container.HashBytes(container.HashSecond, result)
-	h.hash = container.HashPair(h.tail, cmdHash, resultHash) + h.tail
-	h.tail = h.hash
-	h.count++
-	if h.count%checkpointEvery == 0 {
-		*h.place(h.count) = checkpoint{h.count, h.hash}
+	h.hash = container.HashPair(h.hashWithExpiries, cmdHash, resultHash) + h.hashWithExpiries
+	h.hashWithExpiries = h.hash
+	h.numCommands++
+	if h.numCommands%checkpointInterval == 0 {
+		*h.checkpointSlot(h.numCommands) = hashCheckpoint{h.numCommands, h.hash}
 	}
 }
 
 // addExpiry adds the expiry of the reservation with sequence number seq to the hash.
-func (h *history) expired(at allocator.Millis, seq uint64) {
-	h.tail = container.HashPair(h.tail, uint64(at), bits.RotateLeft64(seq, 32))
+func (h *stateHash) addExpiry(at allocator.Millis, seq uint64) {
+	h.hashWithExpiries = container.HashPair(h.hashWithExpiries, uint64(at), bits.RotateLeft64(seq, 32))
 }
 
-func (h *history) place(count uint64) *checkpoint {
-	return &h.ring[count/checkpointEvery%checkpoints]
+func (h *stateHash) checkpointSlot(count uint64) *hashCheckpoint {
+	return &h.checkpoints[count/checkpointInterval%numCheckpoints]
 }
 
-func (h *history) newest() (count, hash uint64, ok bool) {
-	c := h.place(h.count)
-	return c.count, c.hash, c.count != 0
+func (h *stateHash) latestCheckpoint() (count, hash uint64, ok bool) {
+	c := h.checkpointSlot(h.numCommands)
+	return c.numCommands, c.hash, c.numCommands != 0
 }
 
 // verify compares the leader's hash with this replica's hash after the same number of commands, and returns
 // ErrHashMismatch if they differ. It returns nil if there is no checkpoint for that number, because the leader
 // sends another hash soon.
-func (h *history) audit(a allocator.Audit) error {
-	ours := checkpoint{h.count, h.hash}
-	if a.Applied != h.count {
-		ours = *h.place(a.Applied)
+func (h *stateHash) verify(a allocator.Audit) error {
+	ours := hashCheckpoint{h.numCommands, h.hash}
+	if a.Applied != h.numCommands {
+		ours = *h.checkpointSlot(a.Applied)
 	}
-	if ours.count != a.Applied || ours.count == 0 || ours.hash == a.Hash {
+	if ours.numCommands != a.Applied || ours.numCommands == 0 || ours.hash == a.Hash {
 		return nil
 	}
 	return fmt.Errorf("%w: state hash is %016x after %d commands, but the leader's is %016x",

@@ -9,7 +9,7 @@ import (
 
 // findReservationOrReject returns the record of a reservation. If there is no record, it sets a rejection and returns
 // false.
-func (s *State) lookup(
+func (s *State) findReservationOrReject(
 	id allocator.ReservationID,
 ) (h records.Handle, p *records.Page, r *records.Record, ok bool) {
 	if id.Shard == s.cfg.Shard {
@@ -22,28 +22,28 @@ func (s *State) lookup(
 	if ok {
 		return h, p, r, true
 	}
-	s.answer.Code = allocator.CodeReservationNotFound
-	if t := s.soldBefore(id); t != nil {
-		s.answer.Code = allocator.CodeReservationConfirmed
-		s.showSale(t)
+	s.result.Code = allocator.CodeReservationNotFound
+	if sale := s.receiptOnlySale(id); sale != nil {
+		s.result.Code = allocator.CodeReservationConfirmed
+		s.setSaleResult(sale)
 	}
 	return h, p, r, false
 }
 
 // receiptOnlySale returns a sale whose record has been replaced by a receipt, or nil if there is no such sale. It
 // always returns nil before format 5, where only returns and shipments use receipts.
-func (s *State) soldBefore(id allocator.ReservationID) *sale {
-	if s.facts == 0 {
+func (s *State) receiptOnlySale(id allocator.ReservationID) *saleRef {
+	if s.format5Since == 0 {
 		return nil
 	}
-	return s.saleOfReceipt(id)
+	return s.saleFromReceipt(id)
 }
 
 // setReservationResult adds the current state of a reservation to the result.
-func (s *State) show(h records.Handle) {
+func (s *State) setReservationResult(h records.Handle) {
 	p, r := s.records.At(h)
-	v := &s.answer.Reservation
-	*v = allocator.Reservation{
+	reservation := &s.result.Reservation
+	*reservation = allocator.Reservation{
 		ID:       allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.At)},
 		Status:   r.Status,
 		Lines:    s.linesOf(p, r),
@@ -52,22 +52,22 @@ func (s *State) show(h records.Handle) {
 		Ended:    r.Ended,
 		Revision: p.Revision(r),
 	}
-	v.BuyerID, v.Reference = p.TextsOf(r)
-	s.showMoves(p.Moves, uint8(h.At), v.Lines)
-	if s.facts == 0 || r.Status != allocator.StatusConfirmed {
+	reservation.BuyerID, reservation.Reference = p.TextsOf(r)
+	s.addLineProgressToResult(p.Moves, uint8(h.At), reservation.Lines)
+	if s.format5Since == 0 || r.Status != allocator.StatusConfirmed {
 		return
 	}
-	v.Shipped = s.movedLines[0][:0]
-	for i, line := range v.Lines {
+	reservation.Shipped = s.progressLineBufs[0][:0]
+	for i, line := range reservation.Lines {
 		l := p.Line(r, i)
-		shipped := s.stock.shipped(l.Bucket, l.Units, r.Ended, p.Moves.Of(uint8(h.At), i))
-		v.Shipped = addUnits(v.Shipped, line.SKU, shipped)
+		shipped := s.stock.grossShippedUnits(l.Bucket, l.Units, r.Ended, p.Moves.Of(uint8(h.At), i))
+		reservation.Shipped = appendNonZeroLine(reservation.Shipped, line.SKU, shipped)
 	}
 }
 
 // linesOf returns the lines of a record. The result uses s.lineBuf, so the next call overwrites it.
 func (s *State) linesOf(p *records.Page, r *records.Record) []allocator.Line {
-	lines := s.lines[:r.Lines]
+	lines := s.lineBuf[:r.Lines]
 	for i := range lines {
 		l := p.Line(r, i)
 		lines[i] = allocator.Line{SKU: s.stock.at(l.Bucket).sku(), Quantity: allocator.Quantity(l.Units)}
@@ -75,23 +75,23 @@ func (s *State) linesOf(p *records.Page, r *records.Record) []allocator.Line {
 	return lines
 }
 
-func (s *State) refuse(code allocator.Code, h records.Handle) {
-	s.answer.Code = code
-	s.show(h)
+func (s *State) rejectWithReservation(code allocator.Code, h records.Handle) {
+	s.result.Code = code
+	s.setReservationResult(h)
 }
 
 // setReplayResult marks the result as a replay, and adds the current state of the reservation.
-func (s *State) replayed(h records.Handle) {
-	s.answer.Replayed = true
-	s.show(h)
+func (s *State) setReplayResult(h records.Handle) {
+	s.result.Replayed = true
+	s.setReservationResult(h)
 }
 
 // selectReservationUnits calls selectUnits for the lines of a reservation, and fills in their buckets.
-func (s *State) chooseOf(h records.Handle, asked []allocator.Line) ([]planned, bool) {
+func (s *State) selectReservationUnits(h records.Handle, requested []allocator.Line) ([]linePlan, bool) {
 	p, r := s.records.At(h)
-	lines, ok := s.choose(s.linesOf(p, r), asked)
+	lines, ok := s.selectUnits(s.linesOf(p, r), requested)
 	if !ok {
-		s.show(h)
+		s.setReservationResult(h)
 	}
 	for i := range lines {
 		lines[i].bucket = p.Line(r, i).Bucket
@@ -102,22 +102,22 @@ func (s *State) chooseOf(h records.Handle, asked []allocator.Line) ([]planned, b
 // selectUnits returns the quantity that a command requests from each line of a reservation, in the order of the
 // reservation's lines. An empty request selects all units. If the command requests more units than a line has,
 // selectUnits sets a rejection and returns false. The result uses s.linePlanBuf.
-func (s *State) choose(has, asked []allocator.Line) ([]planned, bool) {
-	lines := s.plan[:len(has)]
+func (s *State) selectUnits(reserved, requested []allocator.Line) ([]linePlan, bool) {
+	lines := s.linePlanBuf[:len(reserved)]
 	for i := range lines {
-		lines[i] = planned{Line: has[i], known: true}
-		if len(asked) != 0 {
+		lines[i] = linePlan{Line: reserved[i], hasBucket: true}
+		if len(requested) != 0 {
 			lines[i].Quantity = 0
 		}
 	}
-	for _, a := range asked {
-		i := lineOf(lines, a.SKU)
+	for _, a := range requested {
+		i := indexOfSKU(lines, a.SKU)
 		units := allocator.Quantity(0)
 		if i >= 0 {
-			units = has[i].Quantity
+			units = reserved[i].Quantity
 		}
 		if a.Quantity > units {
-			s.exceeds(a, units)
+			s.rejectExcessQuantity(a, units)
 			return nil, false
 		}
 		lines[i].Quantity = a.Quantity
@@ -126,13 +126,13 @@ func (s *State) choose(has, asked []allocator.Line) ([]planned, bool) {
 }
 
 // rejectExcessQuantity rejects a command that names more units of a SKU than the reservation has.
-func (s *State) exceeds(asked allocator.Line, has allocator.Quantity) {
-	s.answer.Code = allocator.CodeLinesExceedReservation
-	s.explain(asked.SKU, asked.Quantity, has)
+func (s *State) rejectExcessQuantity(requested allocator.Line, reserved allocator.Quantity) {
+	s.result.Code = allocator.CodeLinesExceedReservation
+	s.setRejectionDetails(requested.SKU, requested.Quantity, reserved)
 }
 
 // indexOfSKU returns the index of a SKU's line, or -1 if there is no such line.
-func lineOf(lines []planned, sku allocator.SKU) int {
+func indexOfSKU(lines []linePlan, sku allocator.SKU) int {
 	for i := range lines {
 		if lines[i].SKU == sku {
 			return i
@@ -142,52 +142,52 @@ func lineOf(lines []planned, sku allocator.SKU) int {
 }
 
 // confirm commits all or some of the units of a reservation, and releases the rest.
-func (s *State) confirm(v *allocator.Confirm) {
-	if t := s.soldBefore(v.ID); t != nil {
-		s.confirmAgain(t, v)
+func (s *State) confirm(cmd *allocator.Confirm) {
+	if sale := s.receiptOnlySale(cmd.ID); sale != nil {
+		s.replayConfirm(sale, cmd)
 		return
 	}
-	h, p, r, ok := s.lookup(v.ID)
+	h, p, r, ok := s.findReservationOrReject(cmd.ID)
 	if !ok {
 		return
 	}
 	switch {
 	case r.Status == allocator.StatusCanceled:
-		s.refuse(allocator.CodeReservationCanceled, h)
+		s.rejectWithReservation(allocator.CodeReservationCanceled, h)
 		return
 	case r.Status == allocator.StatusWaiting:
-		s.refuse(allocator.CodeReservationWaiting, h)
+		s.rejectWithReservation(allocator.CodeReservationWaiting, h)
 		return
-	case r.Status == allocator.StatusConfirmed && s.facts != 0:
-		s.confirmAgain(s.saleOfRecord(v.ID, h), v)
+	case r.Status == allocator.StatusConfirmed && s.format5Since != 0:
+		s.replayConfirm(s.saleFromRecord(cmd.ID, h), cmd)
 		return
-	case v.IfMatch != 0 && v.IfMatch != max(1, p.Revision(r)):
-		s.refuse(allocator.CodePreconditionFailed, h)
+	case cmd.IfMatch != 0 && cmd.IfMatch != max(1, p.Revision(r)):
+		s.rejectWithReservation(allocator.CodePreconditionFailed, h)
 		return
 	case r.Status == allocator.StatusConfirmed:
-		s.replayed(h)
+		s.setReplayResult(h)
 		return
 	}
-	lines, ok := s.chooseOf(h, v.Lines)
+	lines, ok := s.selectReservationUnits(h, cmd.Lines)
 	if !ok {
 		return
 	}
 	if r.Status == allocator.StatusExpired {
-		s.retake(h, lines, v.Left)
+		s.confirmExpired(h, lines, cmd.Left)
 		return
 	}
 	page := s.records.Edit(h.Slot)
 	r = &page.Records[h.At]
-	s.notePart(page, r, lines)
+	s.flagPartialConfirm(page, r, lines)
 	for i := range lines {
 		l := page.Line(r, i)
 		sold := lines[i].Quantity
 		s.stock.move(l.Bucket, accountReserved, accountCommitted, sold)
-		s.putBack(l, accountReserved, allocator.Quantity(l.Units)-sold, sold)
-		s.handBack(l.Bucket, s.giveUp(&page.Moves, uint8(h.At), i, allocator.Quantity(l.Units)-sold, sold))
+		s.releaseLineUnits(l, accountReserved, allocator.Quantity(l.Units)-sold, sold)
+		s.releaseBackorderedUnits(l.Bucket, s.reduceLineBackordered(&page.Moves, uint8(h.At), i, allocator.Quantity(l.Units)-sold, sold))
 		l.Units = uint32(sold)
 	}
-	s.end(h, allocator.StatusConfirmed)
+	s.endReservation(h, allocator.StatusConfirmed)
 }
 
 // replayConfirm sets the result for a confirmation of a reservation that is already confirmed. The result is
@@ -196,39 +196,39 @@ func (s *State) confirm(v *allocator.Confirm) {
 // It rejects a confirmation that names other quantities than were sold. After an exchange, the original quantities
 // are unknown, so it rejects only larger ones. It also rejects the confirmation if all units have been returned,
 // because a client that sees a success would capture the payment.
-func (s *State) confirmAgain(t *sale, v *allocator.Confirm) {
-	asked := v.Lines
-	s.showSale(t)
+func (s *State) replayConfirm(sale *saleRef, cmd *allocator.Confirm) {
+	requested := cmd.Lines
+	s.setSaleResult(sale)
 	hasUnits := false
 	numMatched := 0
-	differs := t.part && len(asked) == 0
-	neverExchanged := t.mark()&records.OrderExchanged == 0
-	for i, l := range t.all() {
-		sold := allocator.Quantity(*l.units + t.moves.Of(t.place, i).Returned)
-		at := slices.IndexFunc(asked, func(a allocator.Line) bool { return a.SKU == s.stock.at(l.bucket).sku() })
+	differs := sale.partiallyConfirmed && len(requested) == 0
+	neverExchanged := sale.orderFlags()&records.OrderExchanged == 0
+	for i, l := range sale.lines() {
+		sold := allocator.Quantity(*l.units + sale.lineProgress.Of(sale.indexInPage, i).Returned)
+		at := slices.IndexFunc(requested, func(a allocator.Line) bool { return a.SKU == s.stock.at(l.bucket).sku() })
 		hasUnits = hasUnits || *l.units > 0
 		if at >= 0 {
 			numMatched++
-			differs = differs || asked[at].Quantity > sold || neverExchanged && asked[at].Quantity < sold
+			differs = differs || requested[at].Quantity > sold || neverExchanged && requested[at].Quantity < sold
 		} else {
-			differs = differs || neverExchanged && len(asked) > 0 && sold > 0
+			differs = differs || neverExchanged && len(requested) > 0 && sold > 0
 		}
 	}
-	differs = differs || v.IfMatch != 0 && v.IfMatch != max(1, t.revision)
+	differs = differs || cmd.IfMatch != 0 && cmd.IfMatch != max(1, sale.revision)
 	switch {
 	case !hasUnits:
-		s.answer.Code = allocator.CodeReservationCanceled
-	case differs || numMatched < len(asked):
-		s.answer.Code = allocator.CodeReservationConfirmed
+		s.result.Code = allocator.CodeReservationCanceled
+	case differs || numMatched < len(requested):
+		s.result.Code = allocator.CodeReservationConfirmed
 	default:
-		s.answer.Replayed = true
+		s.result.Replayed = true
 	}
 }
 
 // flagPartialConfirm sets records.FlagPart if a confirmation commits fewer units than the reservation has.
-func (s *State) notePart(p *records.Page, r *records.Record, sold []planned) {
+func (s *State) flagPartialConfirm(p *records.Page, r *records.Record, sold []linePlan) {
 	for i := range sold {
-		if s.facts != 0 && sold[i].Quantity < allocator.Quantity(p.Line(r, i).Units) {
+		if s.format5Since != 0 && sold[i].Quantity < allocator.Quantity(p.Line(r, i).Units) {
 			r.Flags |= records.FlagPart
 		}
 	}
@@ -236,22 +236,22 @@ func (s *State) notePart(p *records.Page, r *records.Record, sold []planned) {
 
 // endReservation gives a reservation its final status and adds the reservation to the result. A confirmed
 // reservation with backordered units becomes a pre-order.
-func (s *State) end(h records.Handle, status allocator.Status) {
+func (s *State) endReservation(h records.Handle, status allocator.Status) {
 	s.records.Finish(h, status, s.clock.now)
-	if p := s.records.Page(h.Slot); status == allocator.StatusConfirmed && len(p.Moves) > 0 && s.facts != 0 {
-		s.sellAhead(s.saleOfRecord(allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.At)}, h))
+	if p := s.records.Page(h.Slot); status == allocator.StatusConfirmed && len(p.Moves) > 0 && s.format5Since != 0 {
+		s.createPreorder(s.saleFromRecord(allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.At)}, h))
 	}
-	s.event = allocator.EventKind(status)
-	s.show(h)
+	s.commandEvent = allocator.EventKind(status)
+	s.setReservationResult(h)
 }
 
 // releaseLineUnits makes q units of a line available again, and subtracts them from the per-buyer counter. rest is
 // the number of the line's units that still count for the buyer.
-func (s *State) putBack(l *records.Held, from account, q, rest allocator.Quantity) {
+func (s *State) releaseLineUnits(l *records.Held, from account, q, rest allocator.Quantity) {
 	if q != 0 {
 		s.stock.move(l.Bucket, from, accountAvailable, q)
 		if l.Purchase != 0 {
-			s.purchases.sub(l.Purchase, q)
+			s.buyerCounters.subtract(l.Purchase, q)
 		}
 	}
 	if rest == 0 {
@@ -262,120 +262,120 @@ func (s *State) putBack(l *records.Held, from account, q, rest allocator.Quantit
 // confirmExpired confirms an expired reservation by taking its units again, if the policies and limits allow that.
 // If only units are missing, the result lists them, because a transfer may bring them. A final rejection is stored
 // in the record, so that a delayed duplicate cannot sell units after the client has seen a failure.
-func (s *State) retake(h records.Handle, lines []planned, left allocator.Left) {
+func (s *State) confirmExpired(h records.Handle, lines []linePlan, left allocator.Left) {
 	p, r := s.records.At(h)
 	buyer := p.BuyerOf(r)
 	allowed := r.Flags&records.FlagRefused == 0
-	var paused *planned
+	var paused *linePlan
 	for i := range lines {
 		if l := &lines[i]; l.Quantity != 0 {
 			b := s.stock.at(l.bucket)
-			s.stock.countBeside(l, lines)
-			mayResume := s.facts != 0 && !b.policy.Deleted
-			allowed = allowed && b.policy.LateConfirm == allocator.LateConfirmRetake && (!s.paused(b) || mayResume) &&
-				!s.beyondBuyerLimit(l, &buyer, b)
-			if s.paused(b) && paused == nil {
+			s.stock.sumOtherLinesInGroup(l, lines)
+			mayResume := s.format5Since != 0 && !b.policy.Deleted
+			allowed = allowed && b.policy.LateConfirm == allocator.LateConfirmRetake && (!s.isPaused(b) || mayResume) &&
+				!s.exceedsBuyerLimit(l, &buyer, b)
+			if s.isPaused(b) && paused == nil {
 				paused = l
 			}
 			s.addShortage(l)
 		}
 	}
 	if !allowed || paused != nil {
-		s.answer.Shortages = s.answer.Shortages[:0]
+		s.result.Shortages = s.result.Shortages[:0]
 	}
 	if allowed && paused != nil { // This rejection is not final, so the client can retry.
-		s.refuse(allocator.CodeSKUPaused, h)
-		s.answer.SKU = paused.SKU
+		s.rejectWithReservation(allocator.CodeSKUPaused, h)
+		s.result.SKU = paused.SKU
 		return
 	}
-	if !allowed || len(s.answer.Shortages) > 0 {
-		s.refuse(allocator.CodeReservationExpired, h)
-		if s.finalize(left) {
+	if !allowed || len(s.result.Shortages) > 0 {
+		s.rejectWithReservation(allocator.CodeReservationExpired, h)
+		if s.finalizeResult(left) {
 			s.records.Edit(h.Slot).Records[h.At].Flags |= records.FlagRefused
 		}
 		return
 	}
 	p = s.records.Edit(h.Slot)
 	r = &p.Records[h.At]
-	s.notePart(p, r, lines)
+	s.flagPartialConfirm(p, r, lines)
 	for i := range lines {
 		l := p.Line(r, i)
 		*l = records.Held{Bucket: l.Bucket}
 		if lines[i].Quantity != 0 {
-			*l = s.take(&lines[i], &buyer, accountCommitted)
-			s.noteBackordered(&p.Moves, uint8(h.At), i, lines[i].backordered)
+			*l = s.takeAvailableUnits(&lines[i], &buyer, accountCommitted)
+			s.setLineBackordered(&p.Moves, uint8(h.At), i, lines[i].backordered)
 		}
 	}
 	s.records.Retaken++
-	s.end(h, allocator.StatusConfirmed)
+	s.endReservation(h, allocator.StatusConfirmed)
 }
 
 func (s *State) cancel(id allocator.ReservationID) {
-	h, _, r, ok := s.lookup(id)
+	h, _, r, ok := s.findReservationOrReject(id)
 	if !ok {
 		return
 	}
 	switch {
 	case r.Status == allocator.StatusConfirmed:
-		s.refuse(allocator.CodeReservationConfirmed, h)
-	case r.Status == allocator.StatusExpired && s.facts != 0:
+		s.rejectWithReservation(allocator.CodeReservationConfirmed, h)
+	case r.Status == allocator.StatusExpired && s.format5Since != 0:
 		// Cancel the expired reservation, because a late confirmation could otherwise still sell its units.
-		s.end(h, allocator.StatusCanceled)
+		s.endReservation(h, allocator.StatusCanceled)
 		s.records.EndedBy[allocator.StatusCanceled]-- // It already counts as expired.
-		s.answer.Replayed = true
+		s.result.Replayed = true
 	case r.Status == allocator.StatusCanceled, r.Status == allocator.StatusExpired:
-		s.replayed(h)
+		s.setReplayResult(h)
 	case r.Status == allocator.StatusWaiting:
-		s.stopWaiting(h, allocator.StatusCanceled)
-		s.event = allocator.EventUnlisted
-		s.show(h)
+		s.endWaitlistEntry(h, allocator.StatusCanceled)
+		s.commandEvent = allocator.EventUnlisted
+		s.setReservationResult(h)
 	default:
-		s.putBackAll(h)
-		s.end(h, allocator.StatusCanceled)
+		s.releaseAllUnits(h)
+		s.endReservation(h, allocator.StatusCanceled)
 	}
 }
 
 // releaseAllUnits makes all units of an open reservation available again. The lines keep their quantities, for
 // display and for a late confirmation.
-func (s *State) putBackAll(h records.Handle) {
+func (s *State) releaseAllUnits(h records.Handle) {
 	page := s.records.Edit(h.Slot)
 	r := &page.Records[h.At]
 	for i := range int(r.Lines) {
 		l := page.Line(r, i)
-		s.putBack(l, accountReserved, allocator.Quantity(l.Units), 0)
-		s.handBack(l.Bucket, s.giveUp(&page.Moves, uint8(h.At), i, allocator.Quantity(l.Units), 0))
+		s.releaseLineUnits(l, accountReserved, allocator.Quantity(l.Units), 0)
+		s.releaseBackorderedUnits(l.Bucket, s.reduceLineBackordered(&page.Moves, uint8(h.At), i, allocator.Quantity(l.Units), 0))
 	}
 }
 
-func (s *State) extend(v *allocator.Extend) {
-	h, p, r, ok := s.lookup(v.ID)
+func (s *State) extend(cmd *allocator.Extend) {
+	h, p, r, ok := s.findReservationOrReject(cmd.ID)
 	if !ok {
 		return
 	}
 	if r.Status != allocator.StatusReserved {
-		s.refuse(notOpen[r.Status], h)
+		s.rejectWithReservation(rejectionByStatus[r.Status], h)
 		return
 	}
 	for i := range int(r.Lines) {
 		l := p.Line(r, i)
 		b := s.stock.at(l.Bucket)
-		if limit := maxExtension(&b.policy); l.Units != 0 && v.TTL > limit {
-			s.refuse(allocator.CodeTTLLimitExceeded, h)
-			s.explain(b.sku(), allocator.Quantity(v.TTL), 0)
-			s.answer.Limit = allocator.Quantity(limit)
+		if limit := maxExtensionTTL(&b.policy); l.Units != 0 && cmd.TTL > limit {
+			s.rejectWithReservation(allocator.CodeTTLLimitExceeded, h)
+			s.setRejectionDetails(b.sku(), allocator.Quantity(cmd.TTL), 0)
+			s.result.Limit = allocator.Quantity(limit)
 			return
 		}
 	}
-	if s.holdLonger(h, v.TTL) {
-		s.event = allocator.EventExtended
+	if s.extendExpiry(h, cmd.TTL) {
+		s.commandEvent = allocator.EventExtended
 	}
-	s.show(h)
+	s.setReservationResult(h)
 }
 
 // extendExpiry moves the expiry of an open reservation to ttl from now, and reports whether the expiry became
 // later. It caps the expiry at the SKUs' allocator.Policy.MaxHold instead of rejecting the command, because a later
 // retry of a successful extension must not fail.
-func (s *State) holdLonger(h records.Handle, ttl allocator.Millis) bool {
+func (s *State) extendExpiry(h records.Handle, ttl allocator.Millis) bool {
 	p, r := s.records.At(h)
 	until := s.clock.now + ttl
 	for i := range int(r.Lines) {

@@ -9,26 +9,26 @@ import (
 
 // matchesPreorderFilter reports whether the reservation at an index of a page matches a pre-order filter. It reads
 // only the progress of the first line, which is cheaper than reading the reservation.
-func allows(c allocator.Preorders, all records.Moves, place uint8) bool {
-	if c == 0 {
+func matchesPreorderFilter(filter allocator.Preorders, progress records.Moves, indexInPage uint8) bool {
+	if filter == 0 {
 		return true
 	}
-	first := all.Of(place, 0)
-	return first.Order&records.OrderAhead != 0 && first.Waits() == (c == allocator.PreordersWaiting)
+	first := progress.Of(indexInPage, 0)
+	return first.Order&records.OrderAhead != 0 && first.Waits() == (filter == allocator.PreordersWaiting)
 }
 
 // FindReservationByKey returns the reservation that was created with the filter's idempotency key. It returns nil
 // if there is none, or if the reservation does not match the rest of the filter.
-func (s *data) OfKey(f allocator.OpenFilter) (found []allocator.Reservation) {
+func (s *persistentState) OfKey(f allocator.OpenFilter) (found []allocator.Reservation) {
 	h, _, ok := s.records.Find(&f.Key)
 	if !ok {
 		return nil
 	}
 	if p := s.records.Page(h.Slot); p != nil {
-		return s.stock.pick(nil, &f, s.cfg.Shard, p, h.At)
+		return s.stock.appendRecordIfMatches(nil, &f, s.cfg.Shard, p, h.At)
 	}
 	if page, at, ok := s.records.Receipts.Find(s.records.SeqLeft(h)); ok {
-		return s.stock.pickReceipt(nil, &f, s.cfg.Shard, s.records.Receipts.Pages[page], at)
+		return s.stock.appendReceiptIfMatches(nil, &f, s.cfg.Shard, s.records.Receipts.Pages[page], at)
 	}
 	return nil
 }
@@ -44,14 +44,14 @@ func (v *View) Open(f allocator.OpenFilter, limit int) (found []allocator.Reserv
 	receipts := func(before uint64) {
 		for ; len(sold) > 0 && sold[0].Number < before && len(found) < limit; sold = sold[1:] {
 			for at := range sold[0].Receipts {
-				found = v.stock.pickReceipt(found, &f, v.cfg.Shard, sold[0], at)
+				found = v.stock.appendReceiptIfMatches(found, &f, v.cfg.Shard, sold[0], at)
 			}
 		}
 	}
 	for _, p := range v.records.Sorted() {
 		receipts(p.Number)
 		for at := 0; (p.Open > 0 || f.Sold || f.Ended) && p.Seq(p.Count-1) > f.After && at < p.Count; at++ {
-			found = v.stock.pick(found, &f, v.cfg.Shard, p, at)
+			found = v.stock.appendRecordIfMatches(found, &f, v.cfg.Shard, p, at)
 		}
 		if len(found) >= limit {
 			return found[:limit]
@@ -62,7 +62,7 @@ func (v *View) Open(f allocator.OpenFilter, limit int) (found []allocator.Reserv
 }
 
 // appendRecordIfMatches appends the reservation at an index of a record page to found, if it matches the filter.
-func (s *stock) pick(
+func (s *stock) appendRecordIfMatches(
 	found []allocator.Reservation, f *allocator.OpenFilter, shard allocator.ShardID, p *records.Page, at int,
 ) []allocator.Reservation {
 	r := &p.Records[at]
@@ -71,26 +71,26 @@ func (s *stock) pick(
 		f.Before != 0 && p.Created(r) > f.Before ||
 		f.Key != (allocator.Key{}) && r.Key != f.Key ||
 		p.Seq(at) <= f.After ||
-		!allows(f.Preorders, p.Moves, uint8(at)) {
+		!matchesPreorderFilter(f.Preorders, p.Moves, uint8(at)) {
 		return found
 	}
 	buyer, reference := p.TextsOf(r)
 	if !f.Spelling.Takes(buyer, f.BuyerID) || !f.Spelling.Takes(reference, f.Reference) {
 		return found
 	}
-	var lines chosenLines
+	var lines lineMatches
 	for i := range int(r.Lines) {
 		l := p.Line(r, i)
-		lines.add(f, s, records.ReceiptLine{Bucket: l.Bucket, Units: l.Units}, r.Ended, p.Moves.Of(uint8(at), i))
+		lines.addLine(f, s, records.ReceiptLine{Bucket: l.Bucket, Units: l.Units}, r.Ended, p.Moves.Of(uint8(at), i))
 	}
-	if !lines.fit(f) {
+	if !lines.satisfy(f) {
 		return found
 	}
-	return append(found, s.reservation(p, allocator.ReservationID{Shard: shard, Seq: p.Seq(at)}, at))
+	return append(found, s.reservationFromRecord(p, allocator.ReservationID{Shard: shard, Seq: p.Seq(at)}, at))
 }
 
 // appendReceiptIfMatches appends the sale at an index of a receipt page to found, if it matches the filter.
-func (s *stock) pickReceipt(
+func (s *stock) appendReceiptIfMatches(
 	found []allocator.Reservation, f *allocator.OpenFilter, shard allocator.ShardID, p *records.ReceiptPage, at int,
 ) []allocator.Reservation {
 	r := &p.Receipts[at]
@@ -100,36 +100,36 @@ func (s *stock) pickReceipt(
 		f.Key != (allocator.Key{}) && r.Key != f.Key ||
 		f.Buyer != (allocator.Buyer{}) && r.Buyer != f.Buyer ||
 		p.Seq(r) <= f.After ||
-		!allows(f.Preorders, p.Moves, r.Place) {
+		!matchesPreorderFilter(f.Preorders, p.Moves, r.Place) {
 		return found
 	}
-	var lines chosenLines
+	var lines lineMatches
 	for i, l := range p.LinesOf(r) {
-		lines.add(f, s, l, p.EndedAt(r), p.Moves.Of(r.Place, i))
+		lines.addLine(f, s, l, p.EndedAt(r), p.Moves.Of(r.Place, i))
 	}
-	if !lines.fit(f) {
+	if !lines.satisfy(f) {
 		return found
 	}
-	return append(found, s.receipt(p, shard, at))
+	return append(found, s.reservationFromReceipt(p, shard, at))
 }
 
 // lineMatches collects whether any line of a reservation has the filter's SKU, and whether any line has unshipped
 // units.
-type chosenLines struct{ named, inHouse bool }
+type lineMatches struct{ hasSKU, hasUnshipped bool }
 
-func (c *chosenLines) add(f *allocator.OpenFilter, s *stock, l records.ReceiptLine, sold allocator.Millis, m records.Move) {
-	c.named = c.named || f.SKU == "" || l.Units != 0 && s.at(l.Bucket).sku() == f.SKU
-	c.inHouse = c.inHouse || allocator.Quantity(l.Units) > s.away(l.Bucket, l.Units, sold, m)
+func (filter *lineMatches) addLine(f *allocator.OpenFilter, s *stock, l records.ReceiptLine, sold allocator.Millis, m records.Move) {
+	filter.hasSKU = filter.hasSKU || f.SKU == "" || l.Units != 0 && s.at(l.Bucket).sku() == f.SKU
+	filter.hasUnshipped = filter.hasUnshipped || allocator.Quantity(l.Units) > s.netShippedUnits(l.Bucket, l.Units, sold, m)
 }
 
 // satisfy reports whether the collected lines match the filter. A pre-order filter requires unshipped units.
-func (c *chosenLines) fit(f *allocator.OpenFilter) bool {
-	return c.named && (c.inHouse || f.Preorders == 0)
+func (filter *lineMatches) satisfy(f *allocator.OpenFilter) bool {
+	return filter.hasSKU && (filter.hasUnshipped || f.Preorders == 0)
 }
 
 // reservationFromRecord converts the record at an index of a page to a reservation that shares no memory with the
 // state.
-func (s *stock) reservation(p *records.Page, id allocator.ReservationID, at int) allocator.Reservation {
+func (s *stock) reservationFromRecord(p *records.Page, id allocator.ReservationID, at int) allocator.Reservation {
 	r := &p.Records[at]
 	buyerID, reference := p.TextsOf(r)
 	res := allocator.Reservation{
@@ -150,7 +150,7 @@ func (s *stock) reservation(p *records.Page, id allocator.ReservationID, at int)
 	}
 	for i := range int(r.Lines) {
 		l := p.Line(r, i)
-		s.addLine(&res, l.Bucket, l.Units, sold, p.Moves.Of(uint8(at), i))
+		s.appendLineWithProgress(&res, l.Bucket, l.Units, sold, p.Moves.Of(uint8(at), i))
 	}
 	return res
 }

@@ -8,26 +8,26 @@ import (
 
 // setPolicy replaces a bucket's policy and returns the bucket. It also updates the name index, the limit groups and
 // the list of watched SKUs.
-func (s *stock) setPolicy(no uint32, p allocator.Policy) *bucket {
-	b := s.edit(no)
-	before := b.hash()
-	s.regroup(no, &b.policy, &p)
+func (s *stock) setPolicy(bucketNo uint32, p allocator.Policy) *bucket {
+	b := s.edit(bucketNo)
+	before := b.indexHash()
+	s.updateLimitGroups(bucketNo, &b.policy, &p)
 	b.policy = p
-	if after := b.hash(); after != before {
-		s.byName.Remove(before, no)
-		s.byName.Insert(after, no)
+	if after := b.indexHash(); after != before {
+		s.byName.Remove(before, bucketNo)
+		s.byName.Insert(after, bucketNo)
 	}
-	s.noteWatch(no, p.Watch)
+	s.updateWatchedList(bucketNo, p.Watch)
 	return b
 }
 
 // updateWatchedList adds a bucket to the sorted list of watched buckets, or removes it. The list is derived from
 // the policies, and is not part of a snapshot.
-func (s *stock) noteWatch(no uint32, watch bool) {
-	i, found := slices.BinarySearch(s.watched, no)
+func (s *stock) updateWatchedList(bucketNo uint32, watch bool) {
+	i, found := slices.BinarySearch(s.watched, bucketNo)
 	switch {
 	case watch && !found:
-		s.watched = slices.Insert(s.watched, i, no)
+		s.watched = slices.Insert(s.watched, i, bucketNo)
 	case !watch && found:
 		s.watched = slices.Delete(s.watched, i, i+1)
 	}
@@ -35,7 +35,7 @@ func (s *stock) noteWatch(no uint32, watch bool) {
 
 // WatchedSKUs returns the stock levels of up to limit SKUs that have their own metric series and a bucket in this
 // shard, oldest bucket first.
-func (s *data) Watched(limit int) []allocator.Watched {
+func (s *persistentState) Watched(limit int) []allocator.Watched {
 	numbers := s.stock.watched
 	all := make([]allocator.Watched, min(len(numbers), limit))
 	for i := range all {

@@ -18,31 +18,31 @@ import "stockade/allocator"
 
 // enableFormat5 switches the shard to the rules of format 5. Unless the shard is new, keys from before the
 // retention period may already have been used and purged, here or in another shard, so it marks them as uncertain.
-func (s *State) beginFacts() {
-	if s.facts != 0 {
+func (s *State) enableFormat5() {
+	if s.format5Since != 0 {
 		return
 	}
-	s.startReceipts()
-	s.facts = 1
+	s.ensureReceiptsEnabled()
+	s.format5Since = 1
 	if s.Applied() > 0 {
-		s.facts = max(1, s.clock.now)
-		s.restored = max(s.restored, s.clock.now-s.cfg.Retention)
+		s.format5Since = max(1, s.clock.now)
+		s.keysUncertainUntil = max(s.keysUncertainUntil, s.clock.now-s.cfg.Retention)
 	}
-	for no := range uint32(s.stock.buckets.Len()) {
+	for bucketNo := range uint32(s.stock.buckets.Len()) {
 		// Report the shipments that accumulated behind a message without a time.
-		s.reportGone(no, 0)
+		s.reportShippedUnits(bucketNo, 0)
 	}
-	s.beginBacklogs()
-	for no := range uint32(s.stock.buckets.Len()) {
-		if b := s.stock.at(no); b.anchor && (b.listed || b.short != 0 || b.backlog != 0) {
-			s.settle(no) // Under the new rules, waiting buyers may be entitled to more units.
+	s.issueTicketsForLegacyBackorders()
+	for bucketNo := range uint32(s.stock.buckets.Len()) {
+		if b := s.stock.at(bucketNo); b.isAnchor && (b.hasWaitlist || b.notInStock != 0 || b.backorderQueuesRef != 0) {
+			s.reconcileBucket(bucketNo) // Under the new rules, waiting buyers may be entitled to more units.
 		}
 	}
 }
 
 // requiresFormat5 reports whether a command uses a feature of format 5, such as the time of a physical event. Such
 // a command can arrive before allocator.BeginFacts.
-func needsFacts(c allocator.Command) bool {
+func requiresFormat5(c allocator.Command) bool {
 	switch c := c.(type) {
 	case *allocator.Ship:
 		return c.At != 0
@@ -69,11 +69,11 @@ func needsFacts(c allocator.Command) bool {
 }
 
 // UsesFormat5 reports whether the shard applies the rules of format 5 or a later format.
-func (s *data) Facts() bool { return s.facts != 0 }
+func (s *persistentState) Facts() bool { return s.format5Since != 0 }
 
 // reportsPhysicalEvent reports whether commands of a kind describe an event that has already happened in the
 // warehouse.
-func tellsFact(k allocator.Kind) bool {
+func reportsPhysicalEvent(k allocator.Kind) bool {
 	return k == allocator.KindReturn || k == allocator.KindShip || k == allocator.KindRestock ||
 		k == allocator.KindAdjust || k == allocator.KindCount
 }
@@ -83,12 +83,12 @@ func tellsFact(k allocator.Kind) bool {
 //
 // The key of a change expires with the retention period in every format, because a change leaves no receipt, and a
 // delayed duplicate would undo a newer change.
-func (s *data) forgotten(kind allocator.Kind, keyTime allocator.Millis) bool {
+func (s *persistentState) keyMayHaveBeenPurged(kind allocator.Kind, keyTime allocator.Millis) bool {
 	if kind == allocator.KindRestock || kind == allocator.KindAdjust || kind == allocator.KindMoveStock {
 		// Only the keys that were purged before format 5 are in doubt. If a restored backup lacks one of these
 		// operations, its stock levels lack the effect too, so applying it again is correct.
-		return keyTime != 0 && keyTime <= s.facts-s.cfg.Retention
+		return keyTime != 0 && keyTime <= s.format5Since-s.cfg.Retention
 	}
-	old := (s.facts == 0 || kind == allocator.KindChange) && keyTime+s.cfg.Retention < s.clock.now
-	return keyTime != 0 && (old || keyTime <= s.restored)
+	old := (s.format5Since == 0 || kind == allocator.KindChange) && keyTime+s.cfg.Retention < s.clock.now
+	return keyTime != 0 && (old || keyTime <= s.keysUncertainUntil)
 }

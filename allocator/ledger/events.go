@@ -9,49 +9,49 @@ import (
 
 // eventBuffer collects the events of the current log entry. It is not part of the replicated state.
 type eventBuffer struct {
-	event  allocator.EventKind // The event of the current command, or zero if the command emits none.
-	events []byte              // See Events.
+	commandEvent allocator.EventKind // The event of the current command, or zero if the command emits none.
+	events       []byte              // See Events.
 }
 
 // emitCommandEvent emits the event of the current command, which contains the command's encoded result.
 func (s *State) emitCommandEvent(result []byte) {
-	if s.event != 0 {
-		s.events = allocator.AppendEvent(s.events, s.event, result)
+	if s.commandEvent != 0 {
+		s.events = allocator.AppendEvent(s.events, s.commandEvent, result)
 	}
 }
 
 // resetEvents discards the events and unit changes of the previous log entry.
 func (s *State) resetEvents() {
 	s.events = s.events[:0]
-	s.stock.changes.list = s.stock.changes.list[:0]
+	s.stock.unitChanges.list = s.stock.unitChanges.list[:0]
 }
 
 // Events returns the encoded events since the last Begin: first the expiries, then the events of the commands, and then
 // the record of all unit changes. The events are the same on all replicas, and are not part of the replicated state.
 // Events needs exclusive access. The result is valid until the next Begin or Apply.
 func (s *State) Events() []byte {
-	all := allocator.AppendUnitChanges(s.events, s.clock.now, s.stock.changes.list)
+	all := allocator.AppendUnitChanges(s.events, s.clock.now, s.stock.unitChanges.list)
 	s.events = all[:len(s.events)] // Keep the buffer if it has grown.
 	return all
 }
 
 // emitReservationEvent emits an event with the current state of a reservation. It overwrites s.result.
-func (s *State) tellOf(kind allocator.EventKind, h records.Handle) {
-	s.newAnswer()
-	s.show(h)
-	s.tellAnswer(kind)
+func (s *State) emitReservationEvent(kind allocator.EventKind, h records.Handle) {
+	s.resetResult()
+	s.setReservationResult(h)
+	s.emitResultAsEvent(kind)
 }
 
 // emitResultAsEvent emits an event with the reservation in s.result.
-func (s *State) tellAnswer(kind allocator.EventKind) {
-	s.encoded = allocator.AppendResult(s.encoded[:0], &s.answer)
-	s.events = allocator.AppendEvent(s.events, kind, s.encoded)
+func (s *State) emitResultAsEvent(kind allocator.EventKind) {
+	s.encodeBuf = allocator.AppendResult(s.encodeBuf[:0], &s.result)
+	s.events = allocator.AppendEvent(s.events, kind, s.encodeBuf)
 }
 
 // emitEventForPurgedSale emits the event for a return or a shipment of a sale that has no record. The event
 // contains the lines that the command returned or shipped, and the totals from s.result.
-func (s *State) tellLate(kind allocator.EventKind, id allocator.ReservationID, lines []allocator.Line) {
-	now := &s.answer.Reservation
+func (s *State) emitEventForPurgedSale(kind allocator.EventKind, id allocator.ReservationID, lines []allocator.Line) {
+	now := &s.result.Reservation
 	a := allocator.Result{At: s.clock.now}
 	a.Reservation = allocator.Reservation{
 		ID: id, Status: allocator.StatusConfirmed, Lines: lines,
@@ -61,17 +61,17 @@ func (s *State) tellLate(kind allocator.EventKind, id allocator.ReservationID, l
 }
 
 // emitSKUEvent emits an event with the current state of a SKU.
-func (s *State) tellSKU(kind allocator.EventKind, no uint32, change allocator.Quantity, reference string) {
+func (s *State) emitSKUEvent(kind allocator.EventKind, bucketNo uint32, change allocator.Quantity, reference string) {
 	if kind.ChangesOnHand() {
-		s.stock.changeOf(no).OnHand += change
+		s.stock.editUnitChange(bucketNo).OnHand += change
 	}
-	b := s.stock.at(no)
+	b := s.stock.at(bucketNo)
 	sku := allocator.SKUSummary{
 		SKU:      b.sku(),
 		Policy:   b.policy,
 		Created:  b.created,
 		Updated:  b.updated,
-		SKUStock: s.stockOf(b),
+		SKUStock: s.stockLevelsOf(b),
 	}
 	sku.Policy.Version = b.policy.PublicVersion() // Events do not carry InternalChanges.
 	event := allocator.Event{Kind: kind, At: s.clock.now, SKU: sku, Change: change, Reference: reference}
@@ -83,13 +83,13 @@ func (s *State) tellSKU(kind allocator.EventKind, no uint32, change allocator.Qu
 // It yields the events in chunks, each with its number of events. A chunk is valid until the next iteration.
 func (v *View) Events() iter.Seq2[[]byte, int] {
 	return func(yield func([]byte, int) bool) {
-		s := State{data: data{
-			cfg:     v.cfg,
-			clock:   v.clock,
-			stock:   v.stock,
-			records: v.records,
-			facts:   v.facts,
-			rules:   v.rules,
+		s := State{persistentState: persistentState{
+			cfg:          v.cfg,
+			clock:        v.clock,
+			stock:        v.stock,
+			records:      v.records,
+			format5Since: v.format5Since,
+			rules:        v.rules,
 		}}
 		n := 0
 		// flushIf yields the collected events if due is true, and reports whether the iteration continues.
@@ -102,9 +102,9 @@ func (v *View) Events() iter.Seq2[[]byte, int] {
 			n = 0
 			return more
 		}
-		for no := range uint32(v.stock.buckets.Len()) {
-			if b := v.stock.buckets.At(no); b.anchor && !b.policy.Deleted {
-				s.tellSKU(allocator.EventSKU, no, 0, "")
+		for bucketNo := range uint32(v.stock.buckets.Len()) {
+			if b := v.stock.buckets.At(bucketNo); b.isAnchor && !b.policy.Deleted {
+				s.emitSKUEvent(allocator.EventSKU, bucketNo, 0, "")
 				n++
 			}
 			if !flushIf(n == records.PerPage) {
@@ -114,7 +114,7 @@ func (v *View) Events() iter.Seq2[[]byte, int] {
 		for slot, p := range v.records.Sorted() {
 			for i := range p.Count {
 				if p.Records[i].Kind == allocator.KindReserve {
-					s.tellOf(allocator.EventReservation, records.Handle{Slot: slot, At: i})
+					s.emitReservationEvent(allocator.EventReservation, records.Handle{Slot: slot, At: i})
 					n++
 				}
 			}

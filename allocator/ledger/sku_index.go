@@ -14,49 +14,49 @@ import (
 // the index only needs to be extended. The zero value is an empty index. An index is immutable and safe for
 // concurrent use.
 type Names struct {
-	sorted  []uint32
-	buckets int // The index covers the buckets with numbers below this.
+	sortedBuckets     []uint32
+	numBucketsScanned int // The index covers the buckets with numbers below this.
 }
 
 // ExtendedTo returns an index that also contains the buckets added up to view v. The view must come from the same
 // state as all earlier views, and must not be older than them.
 func (n Names) Of(v *View) Names {
 	var added []uint32
-	for no := n.buckets; no < v.stock.buckets.Len(); no++ {
-		if v.stock.buckets.At(uint32(no)).anchor {
-			added = append(added, uint32(no))
+	for bucketNo := n.numBucketsScanned; bucketNo < v.stock.buckets.Len(); bucketNo++ {
+		if v.stock.buckets.At(uint32(bucketNo)).isAnchor {
+			added = append(added, uint32(bucketNo))
 		}
 	}
-	n.buckets = v.stock.buckets.Len()
+	n.numBucketsScanned = v.stock.buckets.Len()
 	if added == nil {
 		return n
 	}
-	slices.SortFunc(added, func(a, b uint32) int { return cmp.Compare(v.name(a), v.name(b)) })
-	all := make([]uint32, 0, len(n.sorted)+len(added))
-	rest := n.sorted
-	for _, no := range added {
-		at := v.search(rest, v.name(no))
+	slices.SortFunc(added, func(a, b uint32) int { return cmp.Compare(v.skuOfBucket(a), v.skuOfBucket(b)) })
+	all := make([]uint32, 0, len(n.sortedBuckets)+len(added))
+	rest := n.sortedBuckets
+	for _, bucketNo := range added {
+		at := v.searchByName(rest, v.skuOfBucket(bucketNo))
 		all = append(all, rest[:at]...)
-		all = append(all, no)
+		all = append(all, bucketNo)
 		rest = rest[at:]
 	}
 	all = append(all, rest...)
-	n.sorted = all
+	n.sortedBuckets = all
 	return n
 }
 
 // UnfrozenView returns a view of the live state, which is valid only until the state changes. It also reports
 // whether index n, which must come from this state, covers all buckets.
 func (s *State) Peek(n Names) (*View, bool) {
-	return (*View)(&s.data), n.buckets == s.stock.buckets.Len()
+	return (*View)(&s.persistentState), n.numBucketsScanned == s.stock.buckets.Len()
 }
 
-func (v *View) name(no uint32) allocator.SKU { return v.stock.buckets.At(no).sku() }
+func (v *View) skuOfBucket(bucketNo uint32) allocator.SKU { return v.stock.buckets.At(bucketNo).sku() }
 
 // searchByName returns the index of the first bucket in sorted whose SKU name is not less than name.
-func (v *View) search(sorted []uint32, name allocator.SKU) int {
-	at, _ := slices.BinarySearchFunc(sorted, name, func(no uint32, name allocator.SKU) int {
-		return cmp.Compare(v.name(no), name)
+func (v *View) searchByName(sorted []uint32, name allocator.SKU) int {
+	at, _ := slices.BinarySearchFunc(sorted, name, func(bucketNo uint32, name allocator.SKU) int {
+		return cmp.Compare(v.skuOfBucket(bucketNo), name)
 	})
 	return at
 }
@@ -71,11 +71,11 @@ type Listed struct {
 // and sort after after. The index must have been extended to this view.
 func (v *View) SKUs(names Names, prefix string, after allocator.SKU) iter.Seq[Listed] {
 	return func(yield func(Listed) bool) {
-		start := v.search(names.sorted, max(after, allocator.SKU(prefix)))
-		for chunk := range slices.Chunk(names.sorted[start:], warmBuckets) {
-			v.warm(chunk)
-			for _, no := range chunk {
-				b := v.stock.buckets.At(no)
+		start := v.searchByName(names.sortedBuckets, max(after, allocator.SKU(prefix)))
+		for chunk := range slices.Chunk(names.sortedBuckets[start:], prefetchChunkSize) {
+			v.prefetchBuckets(chunk)
+			for _, bucketNo := range chunk {
+				b := v.stock.buckets.At(bucketNo)
 				if !strings.HasPrefix(string(b.sku()), prefix) {
 					return
 				}
@@ -89,23 +89,23 @@ func (v *View) SKUs(names Names, prefix string, after allocator.SKU) iter.Seq[Li
 
 // prefetchChunkSize is the number of buckets that a listing prefetches at once. Three chunks cover the usual page of
 // 100 rows and the row that follows it.
-const warmBuckets = 34
+const prefetchChunkSize = 34
 
 // prefetchBuckets loads buckets and their metadata into the CPU cache. In name order, buckets are scattered across
 // memory, and the CPU overlaps the cache misses only in a tight loop. The result is meaningless, but keeps the
 // compiler from removing the reads.
 //
 //go:noinline
-func (v *View) warm(buckets []uint32) (sum int64) {
-	for _, no := range buckets {
-		b := v.stock.buckets.At(no)
+func (v *View) prefetchBuckets(buckets []uint32) (sum int64) {
+	for _, bucketNo := range buckets {
+		b := v.stock.buckets.At(bucketNo)
 		sum += int64(b.policy.Version)
 		sum += int64(b.policy.SaleEnds + b.policy.Born + b.created)
-		sum += int64(b.accounts[0] + b.deposited + b.gone + b.short)
+		sum += int64(b.accounts[0] + b.deposited + b.shipped + b.notInStock)
 		sum += int64(b.nameLen + b.name[31])
 	}
-	for _, no := range buckets {
-		if text := (Listed{v, v.stock.buckets.At(no)}).Metadata(); len(text) > 0 {
+	for _, bucketNo := range buckets {
+		if text := (Listed{v, v.stock.buckets.At(bucketNo)}).Metadata(); len(text) > 0 {
 			sum += int64(text[0])
 		}
 	}
@@ -123,10 +123,10 @@ func (l Listed) Available() allocator.Quantity { return l.accounts[accountAvaila
 
 // Metadata returns the SKU's metadata. The caller must not modify it.
 func (l Listed) Metadata() []byte {
-	if l.metadata == 0 {
+	if l.metadataRef == 0 {
 		return nil
 	}
-	return *l.view.stock.metadata.At(l.metadata - 1)
+	return *l.view.stock.metadata.At(l.metadataRef - 1)
 }
 
 // Summary returns a copy of the SKU's policy and stock levels for a listing.
@@ -136,6 +136,6 @@ func (l Listed) Summary() allocator.SKUSummary {
 		Policy:   l.policy,
 		Created:  l.created,
 		Updated:  l.updated,
-		SKUStock: (*data)(l.view).stockOf(l.bucket),
+		SKUStock: (*persistentState)(l.view).stockLevelsOf(l.bucket),
 	}
 }

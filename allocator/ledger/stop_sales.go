@@ -8,19 +8,21 @@ import (
 
 // SalesGeneration returns the highest generation of the cluster-wide stop of sales that the shard has applied. Each
 // stop and each resume starts a new generation.
-func (s *data) SalesTurn() allocator.SalesTurn { return s.turnOfSales }
+func (s *persistentState) SalesTurn() allocator.SalesTurn { return s.salesGeneration }
 
 // isPaused reports whether a SKU is paused, either by its own policy or because all sales are stopped.
-func (s *data) paused(b *bucket) bool { return b.policy.Paused || s.turnOfSales.Stopped() }
+func (s *persistentState) isPaused(b *bucket) bool {
+	return b.policy.Paused || s.salesGeneration.Stopped()
+}
 
 // setSalesGeneration stops or resumes all sales, unless the shard has already applied the same or a later
 // generation. After a resume, the units that arrived in the meantime go to the waitlists first.
-func (s *State) setSales(turn allocator.SalesTurn) {
-	if turn <= s.turnOfSales {
+func (s *State) setSalesGeneration(generation allocator.SalesTurn) {
+	if generation <= s.salesGeneration {
 		return
 	}
-	s.turnOfSales = turn
-	for _, l := range slices.Clone(s.waits.lists) { // Serving a waitlist can remove it.
-		s.settle(l.bucket)
+	s.salesGeneration = generation
+	for _, l := range slices.Clone(s.waitlists.lists) { // Serving a waitlist can remove it.
+		s.reconcileBucket(l.bucket)
 	}
 }

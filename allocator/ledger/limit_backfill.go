@@ -1,0 +1,237 @@
+package ledger
+
+import (
+	"slices"
+
+	"stockade/allocator"
+	"stockade/allocator/internal/container"
+	"stockade/allocator/internal/records"
+)
+
+// When a SKU gets a per-buyer limit, the units that buyers have already reserved or bought must count against it. A
+// SKU without a limit has no counters, so the shard backfills them by scanning its counters, receipts and records.
+// It scans a limited number of pages at each timestamp, so that no command is delayed for long, and purges no
+// expired pages in the meantime. It skips buyers whom a split has moved to another shard.
+//
+// When a SKU with a limit is deleted, the same scan frees its counters.
+
+// maxBackfillPagesPerTimestamp limits the pages that a backfill scans at one timestamp, to about 65,000 records.
+const maxBackfillPagesPerTimestamp = 256
+
+// limitBackfill is the progress of the scan that builds the per-buyer counters. One scan covers all SKUs that were
+// pending when it started.
+type limitBackfill struct {
+	activeBuckets  []uint32 // The buckets that the current scan covers, sorted.
+	pendingBuckets []uint32 // The buckets for the next scan, sorted.
+	phase          uint64
+	nextPage       uint64 // The next page to scan in the current phase.
+	endPage        uint64 // The first page of records that did not exist when the scan started.
+
+	// remainingRecordPages caches the numbers of the record pages from nextPage on. It is nil until they are listed, and
+	// is not part of a snapshot.
+	remainingRecordPages []uint64
+}
+
+// These are the phases of a limit backfill, in order.
+const (
+	backfillPhaseCounters uint64 = iota // Removes the purged units, which the next phase counts again.
+	backfillPhaseReceipts
+	backfillPhaseRecords
+	numBackfillPhases
+)
+
+// scheduleLimitBackfill schedules a backfill for a SKU that has just received a per-buyer limit, or that was
+// deleted with one. The backfill starts at the next timestamp, so that the state does not depend on how commands
+// are batched.
+func (s *State) scheduleLimitBackfill(bucketNo uint32, oldLimit allocator.Quantity) {
+	p := &s.stock.at(bucketNo).policy
+	if oldLimit != 0 && !p.Deleted || p.MaxPerBuyer == 0 || s.records.Receipts.Keep == 0 {
+		return
+	}
+	if at, found := slices.BinarySearch(s.limitBackfill.pendingBuckets, bucketNo); !found {
+		s.limitBackfill.pendingBuckets = slices.Insert(s.limitBackfill.pendingBuckets, at, bucketNo)
+	}
+	s.clock.numPagesBackfilled = maxBackfillPagesPerTimestamp
+}
+
+// limitBackfillPending reports whether the per-buyer counters of a SKU are still incomplete.
+func (s *persistentState) limitBackfillPending(bucketNo uint32) bool {
+	_, now := slices.BinarySearch(s.limitBackfill.activeBuckets, bucketNo)
+	_, later := slices.BinarySearch(s.limitBackfill.pendingBuckets, bucketNo)
+	return now || later
+}
+
+// advanceLimitBackfill continues the backfill up to the work limit of the timestamp. It reports whether no backfill
+// remains.
+func (s *State) advanceLimitBackfill() bool {
+	backfill := &s.limitBackfill
+	for ; s.clock.numPagesBackfilled < maxBackfillPagesPerTimestamp; s.clock.numPagesBackfilled++ {
+		if len(backfill.activeBuckets) == 0 {
+			if len(backfill.pendingBuckets) == 0 {
+				return true
+			}
+			*backfill = limitBackfill{activeBuckets: backfill.pendingBuckets, endPage: (s.records.Last() + records.PerPage - 1) / records.PerPage}
+		}
+		more := false
+		switch backfill.phase {
+		case backfillPhaseCounters:
+			more = s.backfillClearCounterPage(backfill)
+		case backfillPhaseReceipts:
+			more = s.backfillReceiptPage(backfill)
+		case backfillPhaseRecords:
+			more = s.backfillRecordPage(backfill)
+		}
+		if more {
+			continue
+		}
+		if backfill.phase == backfillPhaseCounters { // Deleted SKUs need only the first phase.
+			backfill.activeBuckets = slices.DeleteFunc(backfill.activeBuckets, func(bucketNo uint32) bool { return s.stock.at(bucketNo).policy.Deleted })
+		}
+		backfill.phase++
+		backfill.nextPage = 0
+		if backfill.phase == numBackfillPhases || len(backfill.activeBuckets) == 0 {
+			*backfill = limitBackfill{pendingBuckets: backfill.pendingBuckets}
+		}
+	}
+	return len(backfill.activeBuckets)+len(backfill.pendingBuckets) == 0
+}
+
+func (backfill *limitBackfill) includesBucket(bucket uint32) bool {
+	_, ok := slices.BinarySearch(backfill.activeBuckets, bucket)
+	return ok
+}
+
+// willVisitReceiptPage reports whether the current scan has yet to count a bucket's units in the given page of
+// receipts.
+func (backfill *limitBackfill) willVisitReceiptPage(bucket uint32, page uint64) bool {
+	return backfill.includesBucket(bucket) && (backfill.phase < backfillPhaseReceipts || backfill.phase == backfillPhaseReceipts && page >= backfill.nextPage)
+}
+
+// backfillClearCounterPage removes the purged units from one page of counters, because the next phase counts the
+// receipts again. It resets the counters of deleted SKUs. It returns false if no page was left.
+func (s *State) backfillClearCounterPage(backfill *limitBackfill) (more bool) {
+	counters := &s.buyerCounters
+	from := int(backfill.nextPage) * records.PerPage
+	for index := from; index < min(from+records.PerPage, counters.entries.Len()); index++ {
+		e := counters.entries.At(uint32(index))
+		switch {
+		case e.buyer == (allocator.Buyer{}) || !backfill.includesBucket(e.bucket):
+		case s.stock.at(e.bucket).policy.Deleted:
+			counters.reset(uint32(index) + 1)
+		case e.purgedUnits != 0:
+			e = counters.entries.Edit(uint32(index), counters.epoch)
+			units := e.purgedUnits
+			e.purgedUnits = 0
+			counters.subtract(uint32(index)+1, units)
+		}
+	}
+	backfill.nextPage++
+	return from < counters.entries.Len()
+}
+
+// backfillReceiptPage adds the next page of receipts to the per-buyer counters. It returns false if no page was
+// left.
+func (s *State) backfillReceiptPage(backfill *limitBackfill) (more bool) {
+	at, _ := s.records.Receipts.Search(backfill.nextPage)
+	if at == len(s.records.Receipts.Pages) {
+		return false
+	}
+	p := s.records.Receipts.Pages[at]
+	for i := range p.Receipts {
+		r := &p.Receipts[i]
+		if r.Buyer == (allocator.Buyer{}) || s.belongsToOtherHome(&allocator.Key{}, &r.Buyer) {
+			continue
+		}
+		for _, l := range p.LinesOf(r) {
+			if l.Units != 0 && backfill.includesBucket(l.Bucket) {
+				s.addPurgedUnitsToBuyerCounter(&r.Buyer, l.Bucket, allocator.Quantity(l.Units))
+			}
+		}
+	}
+	backfill.nextPage = p.Number + 1
+	return true
+}
+
+// backfillRecordPage adds the lines in the next page of records to the per-buyer counters, unless they are counted
+// already. It returns false if no page was left.
+func (s *State) backfillRecordPage(backfill *limitBackfill) (more bool) {
+	if backfill.remainingRecordPages == nil {
+		backfill.remainingRecordPages = s.records.Numbers(backfill.nextPage, backfill.endPage)
+	}
+	if len(backfill.remainingRecordPages) == 0 {
+		return false
+	}
+	number := backfill.remainingRecordPages[0]
+	backfill.remainingRecordPages = backfill.remainingRecordPages[1:]
+	backfill.nextPage = number + 1
+	slot, _ := s.records.SlotOf(number)
+	p := s.records.Page(slot)
+	for i := range p.Count {
+		r := &p.Records[i]
+		countsForBuyer := r.Kind == allocator.KindReserve && (r.Status.Open() || r.Status == allocator.StatusConfirmed)
+		if !countsForBuyer || r.Flags&records.FlagHasBuyer == 0 {
+			continue
+		}
+		buyer := p.BuyerOf(r)
+		if r.Flags&records.FlagAway != 0 && !s.countsAllUnitsOfBuyer(&buyer) || s.belongsToOtherHome(&allocator.Key{}, &buyer) {
+			continue
+		}
+		for j := range int(r.Lines) {
+			if l := p.Line(r, j); s.buyerCounters.isActive(l.Purchase) || l.Units == 0 || !backfill.includesBucket(l.Bucket) {
+				continue
+			}
+			p = s.records.Edit(slot)
+			r = &p.Records[i]
+			l := p.Line(r, j)
+			if l.Purchase != 0 { // The line refers to a counter that was reset.
+				s.buyerCounters.subtract(l.Purchase, allocator.Quantity(l.Units))
+			}
+			l.Purchase = s.addToBuyerCounter(&buyer, l.Bucket, allocator.Quantity(l.Units))
+		}
+	}
+	return true
+}
+
+// addToBuyerCounter adds units to a buyer's counter for a bucket, and returns the counter's reference.
+func (s *State) addToBuyerCounter(buyer *allocator.Buyer, bucket uint32, units allocator.Quantity) uint32 {
+	return s.buyerCounters.add(s.buyerCounters.find(buyer, bucket), buyer, bucket, units)
+}
+
+// addPurgedUnitsToBuyerCounter is like addToBuyerCounter for units of a sale that has only a receipt.
+func (s *State) addPurgedUnitsToBuyerCounter(buyer *allocator.Buyer, bucket uint32, units allocator.Quantity) {
+	s.buyerCounters.entries.Edit(s.addToBuyerCounter(buyer, bucket, units)-1, s.buyerCounters.epoch).purgedUnits += units
+}
+
+// freeze returns a copy for a View.
+func (backfill *limitBackfill) freeze() limitBackfill {
+	frozen := *backfill
+	frozen.activeBuckets = slices.Clone(backfill.activeBuckets)
+	frozen.pendingBuckets = slices.Clone(backfill.pendingBuckets)
+	frozen.remainingRecordPages = nil
+	return frozen
+}
+
+func (backfill *limitBackfill) writeTo(w *container.Writer, pagesThisTimestamp int) {
+	w.Words(uint64(pagesThisTimestamp), backfill.phase, backfill.nextPage, backfill.endPage)
+	for _, list := range [...][]uint32{backfill.activeBuckets, backfill.pendingBuckets} {
+		w.Words(uint64(len(list)))
+		for _, bucketNo := range list {
+			w.Words(uint64(bucketNo))
+		}
+	}
+}
+
+func (r snapshotReader) readLimitBackfill(s *State) {
+	backfill := &s.limitBackfill
+	s.clock.numPagesBackfilled = int(r.UpTo(maxBackfillPagesPerTimestamp, "recounts"))
+	backfill.phase = r.UpTo(numBackfillPhases-1, "recount phase")
+	backfill.nextPage = r.UpTo(allocator.MaxSeq, "page number")
+	backfill.endPage = r.UpTo(allocator.MaxSeq, "page number")
+	for _, list := range [...]*[]uint32{&backfill.activeBuckets, &backfill.pendingBuckets} {
+		for n := r.UpTo(uint64(s.stock.buckets.Len()), "recount SKU count"); n > 0 && r.Err == nil; n-- {
+			bucketNo := uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket"))
+			r.Check(len(*list) == 0 || bucketNo > (*list)[len(*list)-1], "recount out of order")
+			*list = append(*list, bucketNo)
+		}
+	}
+}

@@ -1,0 +1,133 @@
+package ledger
+
+import (
+	"slices"
+
+	"stockade/allocator"
+)
+
+// Units stay sold after the record and the receipt of their sale are purged. They then exist only in totals per
+// bucket and per buyer. The same is true for sales from before format 4, which never had receipts. A command for
+// such a sale cannot be validated against its reservation, but it never takes units from a sale that has a record
+// or a receipt.
+
+// returnWithoutReceipt handles a return for a sale that has neither a record nor a receipt, and reports whether the
+// outcome is final. It rejects the return unless the sale may be from before receipts were enabled.
+func (s *State) returnWithoutReceipt(cmd *allocator.Return) (final bool) {
+	switch {
+	case s.records.Receipts.Dropped(cmd.ID.Seq):
+		s.result.Code = allocator.CodeReturnPeriodOver
+		return false
+	case len(cmd.Lines) == 0 || cmd.Unkeyed:
+		s.result.Code = allocator.CodeReservationNotFound
+		return false
+	case s.records.Receipts.Keep != 0 && cmd.ID.Seq > s.records.Receipts.From:
+		s.rejectExcessQuantity(cmd.Lines[0], 0)
+		return cmd.From == allocator.FromShipped
+	}
+	return s.returnUnitsSoldBeforeReceipts(cmd)
+}
+
+// returnUnitsSoldBeforeReceipts returns units that were sold before receipts were enabled, and reports whether the
+// outcome is final. It cannot check which reservation bought the units, only that the bucket has that many purged
+// sold units.
+func (s *State) returnUnitsSoldBeforeReceipts(cmd *allocator.Return) (final bool) {
+	lines := s.linePlanBuf[:len(cmd.Lines)]
+	for i, requested := range cmd.Lines {
+		available := allocator.Quantity(0)
+		bucketNo, known := s.stock.find(requested.SKU)
+		if known {
+			b := s.stock.at(bucketNo)
+			available = returnableUnits(cmd.From, b.purgedCommitted+b.purgedShipped, b.purgedShipped)
+		}
+		if requested.Quantity > available {
+			s.rejectExcessQuantity(requested, available)
+			return cmd.From == allocator.FromShipped
+		}
+		lines[i].bucket = bucketNo
+		lines[i].Quantity = requested.Quantity
+	}
+	for i := range lines {
+		l := &lines[i]
+		b := s.stock.edit(l.bucket)
+		// Shipped units are returned first, unless the command asks for unshipped units.
+		shipped := min(l.Quantity, returnableUnits(cmd.From, b.purgedShipped, b.purgedShipped))
+		b.purgedShipped -= shipped
+		b.purgedCommitted -= l.Quantity - shipped
+		s.buyerCounters.subtractPurgedUnits(&cmd.Buyer, l.bucket, l.Quantity)
+		s.recordReturnedUnits(l.bucket, l.Quantity-shipped, shipped, cmd.WriteOff, cmd.At)
+	}
+	s.result.Reservation = allocator.Reservation{ID: cmd.ID, Status: allocator.StatusConfirmed}
+	s.emitEventForPurgedSale(allocator.EventReturnedLate, cmd.ID, cmd.Lines)
+	return true
+}
+
+// shipWithoutReceipt ships units of a sale whose receipt has been purged, and reports whether the outcome is final.
+// The sale's lines are unknown, so the command must name them. The only check is that the bucket has that many
+// purged units that are not shipped yet.
+func (s *State) shipWithoutReceipt(cmd *allocator.Ship) (final bool) {
+	if s.format5Since == 0 || len(cmd.Lines) == 0 {
+		s.result.Code = allocator.CodeReturnPeriodOver
+		return false
+	}
+	for _, requested := range cmd.Lines {
+		available := allocator.Quantity(0)
+		if bucketNo, known := s.stock.find(requested.SKU); known {
+			available = s.stock.at(bucketNo).purgedCommitted
+		}
+		if requested.Quantity > available {
+			s.rejectExcessQuantity(requested, available)
+			return false
+		}
+	}
+	for _, l := range cmd.Lines {
+		bucketNo, _ := s.stock.find(l.SKU)
+		b := s.stock.edit(bucketNo)
+		b.purgedCommitted -= l.Quantity
+		b.purgedShipped += l.Quantity
+		b.hasShipments = true
+		s.stock.markShipped(bucketNo, accountCommitted, l.Quantity)
+		s.reportShippedUnits(bucketNo, cmd.At)
+	}
+	s.result.Reservation = allocator.Reservation{ID: cmd.ID, Status: allocator.StatusConfirmed}
+	s.emitEventForPurgedSale(allocator.EventShippedLate, cmd.ID, cmd.Lines)
+	return true
+}
+
+// readOrResetBuyerCount sets the result to the units that count against a buyer's limit for a SKU and its limit
+// group. It also resets the counters if the command asks for that.
+func (s *State) readOrResetBuyerCount(cmd *allocator.CountBuyer) {
+	if s.belongsToOtherHome(&allocator.Key{}, &cmd.Buyer) {
+		s.result.Code = allocator.CodeMoved
+		return
+	}
+	buckets := s.stock.limitGroups[cmd.Group]
+	counted := allocator.Quantity(0)
+	// If this shard has no bucket of the SKU, it has never sold any of its units.
+	if bucketNo, known := s.stock.find(cmd.SKU); known && !slices.Contains(buckets, bucketNo) {
+		buckets = append([]uint32{bucketNo}, buckets...)
+	}
+	for _, bucketNo := range buckets {
+		counterRef := s.buyerCounters.find(&cmd.Buyer, bucketNo)
+		counted += s.buyerCounters.units(counterRef)
+		if cmd.Reset && counterRef != 0 {
+			s.buyerCounters.reset(counterRef)
+		}
+	}
+	s.result.Granted = counted
+}
+
+// recomputePurgedUnits derives the purged units of buckets and per-buyer counters after a snapshot was read. These
+// are all sold units that the records and receipts do not account for.
+func (s *State) recomputePurgedUnits() {
+	sums := s.sumRecords()
+	for bucketNo, sold := range sums.committed {
+		b := s.stock.buckets.Edit(uint32(bucketNo), s.stock.epoch)
+		b.purgedCommitted = b.accounts[accountCommitted] - sold
+	}
+	for bucketNo, units := range sums.buyerUnits {
+		if e := s.buyerCounters.entries.Edit(uint32(bucketNo), s.buyerCounters.epoch); e.buyer != (allocator.Buyer{}) {
+			e.purgedUnits = e.units - units
+		}
+	}
+}
