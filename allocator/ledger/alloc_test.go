@@ -8,7 +8,7 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// Commands on the hot path allocate only memory for records.
+// Commands on the hot path allocate memory only for new records.
 
 func TestApplyAllocatesNothing(t *testing.T) {
 	c := newTestShard(t)
@@ -20,16 +20,16 @@ func TestApplyAllocatesNothing(t *testing.T) {
 		c.reserve(1)
 	}
 	c.begin(c.Now() + 50)
-	c.begin(c.Now() + 200) // the record of the sale is dropped
+	c.begin(c.Now() + 200) // This purges the record of the sale.
 	if _, ok := c.Reservation(old); ok {
-		t.Fatal("an old sale has a record")
+		t.Fatal("the old sale still has a record, want it purged")
 	}
 	commands := map[string]allocator.Command{
 		"reserve one line": &allocator.Reserve{Key: allocator.Key{15: 1}, TTL: 10, Lines: []allocator.Line{{SKU: "a", Quantity: 1}}},
 		"reserve a cart": &allocator.Reserve{
 			Key: allocator.Key{14: 1}, TTL: 10, Buyer: allocator.Buyer{1}, BuyerID: "ann", Reference: "order", Lines: []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 2}},
 		},
-		"refused":           &allocator.Reserve{Key: allocator.Key{13: 1}, Lines: []allocator.Line{{SKU: "a", Quantity: allocator.MaxQuantity}, {SKU: "b", Quantity: allocator.MaxQuantity}}},
+		"rejected":          &allocator.Reserve{Key: allocator.Key{13: 1}, Lines: []allocator.Line{{SKU: "a", Quantity: allocator.MaxQuantity}, {SKU: "b", Quantity: allocator.MaxQuantity}}},
 		"unknown":           &allocator.Cancel{ID: allocator.ReservationID{Shard: 0, Seq: 1 << 40}},
 		"late acknowledged": &allocator.TransferAck{},
 		"confirm again":     &allocator.Confirm{ID: old},
@@ -51,14 +51,13 @@ func TestApplyAllocatesNothing(t *testing.T) {
 			}
 		})
 		if got >= 1 {
-			t.Errorf("%s: %v allocations", name, got)
+			t.Errorf("%s: Apply made %v allocations per call, want fewer than 1", name, got)
 		}
 	}
 	c.sound()
 }
 
-// TestWarmChangesNothing calls Warm with valid and invalid commands of all
-// kinds.
+// TestPrefetchChangesNothing calls Prefetch with valid and invalid commands of all kinds.
 func TestWarmChangesNothing(t *testing.T) {
 	c := newTestShard(t)
 	id := c.reserve(1000)
@@ -78,6 +77,6 @@ func TestWarmChangesNothing(t *testing.T) {
 		batch = batch[n:]
 	}
 	if !bytes.Equal(before, c.image(c.Freeze())) {
-		t.Error("the state changed")
+		t.Error("the snapshot changed after prefetching, want it unchanged")
 	}
 }

@@ -22,6 +22,7 @@ deliver to=1
 @1 deliver to=0`)
 	anchor := sc.shards[0].Bucket("a")
 	if anchor.Elsewhere != 1 || anchor.Shipping {
-		t.Errorf("expected one unit gone and no shipment at the anchor, got %d units and Shipping=%v", anchor.Elsewhere, anchor.Shipping)
+		t.Errorf("the anchor has %d units shipped elsewhere and Shipping=%v, want 1 and false",
+			anchor.Elsewhere, anchor.Shipping)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// TestLargeDelivery: more pre-orders than one stamp serves are served at the next ones, in their order and without a command,
-// also after a restart.
+// TestLargeRestockFillsPreordersInOrder restocks for more pre-orders than one timestamp can serve. The rest must be
+// served in order at later timestamps, without a further command, and across restarts.
 func TestLargeDelivery(t *testing.T) {
 	const orders = 5000
 	s := shopOf(t, ledger.Config{Shards: 1})
@@ -30,8 +30,9 @@ func TestLargeDelivery(t *testing.T) {
 			if e.Kind != allocator.EventReady {
 				continue
 			}
-			if ready++; e.Reservation.ID.Seq != ready {
-				t.Fatalf("reservation %d is ready before %d", e.Reservation.ID.Seq, ready)
+			ready++
+			if e.Reservation.ID.Seq != ready {
+				t.Fatalf("reservation %d became ready, want reservation %d next", e.Reservation.ID.Seq, ready)
 			}
 		}
 		if due, _ := s.NextDue(); due > s.Now()+1 {
@@ -48,6 +49,6 @@ func TestLargeDelivery(t *testing.T) {
 		s.begin(s.Now() + 1)
 	}
 	if ready != orders-1 || stamps < 3 {
-		t.Errorf("%d of %d are ready after %d stamps", ready, orders-1, stamps)
+		t.Errorf("%d pre-orders are ready after %d timestamps, want %d after at least 3", ready, stamps, orders-1)
 	}
 }

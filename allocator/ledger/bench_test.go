@@ -1,8 +1,8 @@
 package ledger
 
-// The costs of commands with ten million live reservations. All benchmarks share
-// one state and refill it where they use it up; -short makes it smaller. The
-// reservations have no buyer and no reference, whose bytes would be extra.
+// These benchmarks measure the cost of commands with ten million open reservations. They share one state, and
+// refill it when they have used it up. -short makes the state smaller. The reservations have no buyer and no
+// reference, which would need more memory.
 //
 //	go test -bench . -run '^$' ./allocator/ledger
 
@@ -28,22 +28,22 @@ const (
 	benchTTL = 3600 * 1000
 	// benchRetention is short, so that finished records don't pile up.
 	benchRetention = 50
-	// perStamp is how many reservations are made at one stamp: a million a second.
+	// reservesPerTimestamp is the number of reservations per millisecond, which makes a million per second.
 	perStamp = 1024
 )
 
-// benchState is a state full of live reservations, with the data to use them.
+// benchState is a state full of open reservations, together with the commands to use it.
 type benchState struct {
 	s        *State
-	want     int              // live reservations
-	keys     uint64           // made so far
-	drawn    uint64           // position in the sequence that picks reservations
-	resident float64          // bytes of a live reservation
-	cmds     [perStamp][]byte // reserves
+	want     int              // The target number of open reservations.
+	keys     uint64           // The number of keys generated so far.
+	drawn    uint64           // The position in the sequence that picks reservations.
+	resident float64          // The resident memory per open reservation, in bytes.
+	cmds     [perStamp][]byte // Encoded reserve commands.
 	out      []byte
 }
 
-// sharedState is made by the first benchmark that needs it.
+// sharedState is created by the first benchmark that needs it.
 var sharedState *benchState
 
 func stocked(b *testing.B) *benchState {
@@ -79,7 +79,7 @@ func newBenchState(b *testing.B) *benchState {
 	return f
 }
 
-// residentBytes is the process's resident memory.
+// residentBytes returns the resident memory of the process.
 func residentBytes(b *testing.B) float64 {
 	b.Helper()
 	runtime.GC()
@@ -95,7 +95,7 @@ func residentBytes(b *testing.B) float64 {
 	return pages * float64(os.Getpagesize())
 }
 
-// fill makes reservations until there are as many as wanted.
+// fill creates reservations until the target number is open.
 func (f *benchState) fill(b *testing.B) {
 	b.Helper()
 	for f.s.Stats().Live < f.want {
@@ -109,7 +109,7 @@ func (f *benchState) sell(b *testing.B, n int) {
 	f.apply(b, n)
 }
 
-// write makes the next n commands, at most perStamp.
+// assignNewKeys gives new keys to the first n commands. n must not exceed reservesPerTimestamp.
 func (f *benchState) write(n int) {
 	for _, cmd := range f.cmds[:n] {
 		f.keys++
@@ -117,8 +117,8 @@ func (f *benchState) write(n int) {
 	}
 }
 
-// apply applies the first n commands as the replicated log does: batches are
-// warmed, then applied one by one.
+// applyInBatches applies the first n commands as the replicated log does. It prefetches each batch, and then
+// applies the commands one by one.
 func (f *benchState) apply(b *testing.B, n int) {
 	for cmds := f.cmds[:n]; len(cmds) > 0; {
 		batch := cmds[:min(len(cmds), records.WarmBatch)]
@@ -130,7 +130,8 @@ func (f *benchState) apply(b *testing.B, n int) {
 	}
 }
 
-// setKey sets the n-th key, spread as evenly as a keyed hash.
+// setKey writes the n-th key into an encoded command. The keys are distributed as evenly as those from a keyed
+// hash.
 func setKey(cmd []byte, n uint64) []byte {
 	binary.LittleEndian.PutUint64(cmd[1:], container.Fold(n*container.HashSeed, container.HashFirst))
 	binary.LittleEndian.PutUint64(cmd[9:], container.Fold(n*container.HashSeed, container.HashSecond))
@@ -149,12 +150,12 @@ func (f *benchState) do(b *testing.B, cmd []byte) {
 		b.Fatal(err)
 	}
 	if code := allocator.ResultCode(f.out); code != allocator.CodeOK {
-		b.Fatal(code)
+		b.Fatalf("Apply returned %v, want %v", code, allocator.CodeOK)
 	}
 }
 
-// BenchmarkReserve and BenchmarkExpire run the same steady load: as many
-// reservations are made at each stamp as expire, and memory is reused.
+// BenchmarkReserve and BenchmarkExpire run the same steady load. At each timestamp, as many reservations are
+// created as expire, so memory is reused.
 func BenchmarkReserve(b *testing.B) {
 	f := stocked(b)
 	reserve, _ := f.plateau(b)
@@ -168,8 +169,8 @@ func BenchmarkExpire(b *testing.B) {
 	b.ReportMetric(expire, "ns/op")
 }
 
-// plateau makes b.N reservations while as many expire, and returns the time for
-// one of each in nanoseconds.
+// runSteadyState creates b.N reservations while as many expire. It returns the nanoseconds per reservation and per
+// expiry.
 func (f *benchState) plateau(b *testing.B) (reserve, expire float64) {
 	var selling, expiring time.Duration
 	if due, _ := f.s.NextDue(); due > f.s.Now()+1 {
@@ -200,7 +201,7 @@ func BenchmarkReserveGrowing(b *testing.B) {
 	}
 }
 
-// BenchmarkReserveAlone applies commands one by one, without Warm.
+// BenchmarkReserveAlone applies commands one by one, without prefetching.
 func BenchmarkReserveAlone(b *testing.B) {
 	f := stocked(b)
 	for b.Loop() {
@@ -224,7 +225,7 @@ func BenchmarkRefuse(b *testing.B) {
 		f.out, _ = f.s.Apply(cmd, f.out[:0])
 	}
 	if allocator.ResultCode(f.out) != allocator.CodeInsufficientStock {
-		b.Fatal(allocator.ResultCode(f.out))
+		b.Fatalf("Apply returned %v, want %v", allocator.ResultCode(f.out), allocator.CodeInsufficientStock)
 	}
 }
 
@@ -256,7 +257,7 @@ func benchmarkFinish(b *testing.B, command func(b []byte, id allocator.Reservati
 			cmds[i] = command(cmds[i][:0], ids[i])
 		}
 		ids = ids[records.WarmBatch:]
-		f.stamp(b, f.s.Now()) // each batch is an entry
+		f.stamp(b, f.s.Now()) // Each batch is one log entry.
 		f.s.Warm(cmds)
 		for _, cmd := range cmds {
 			f.do(b, cmd)
@@ -264,7 +265,7 @@ func benchmarkFinish(b *testing.B, command func(b []byte, id allocator.Reservati
 	}
 }
 
-// someLive picks a tenth of the live reservations in random order.
+// sampleOpenReservations picks a tenth of the open reservations in random order.
 func (f *benchState) someLive() []allocator.ReservationID {
 	picked := make([]bool, f.s.records.Last()+1)
 	ids := make([]allocator.ReservationID, 0, f.want/10)
@@ -321,8 +322,9 @@ func BenchmarkSnapshotWrite(b *testing.B) {
 	}
 }
 
-// BenchmarkReceipts has as many receipts, a third of them of carts with three SKUs, and a parcel of each that was told with a key.
-// It measures their memory, the pause for a snapshot, and how long a start reads it. It needs no more than -benchtime 1x.
+// BenchmarkReceipts creates ten million receipts. A third of them are for carts with three SKUs, and each sale has
+// a shipment with an idempotency key. It measures the memory per receipt, the pause for a snapshot, and the time to
+// restore the snapshot. Run it with -benchtime 1x.
 func BenchmarkReceipts(b *testing.B) {
 	want := benchLive
 	if testing.Short() {

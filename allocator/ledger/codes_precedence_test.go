@@ -1,6 +1,6 @@
 package ledger_test
 
-// The order of precedence, command by command (see codes_test.go).
+// These tests check the precedence of the result codes for each command. See also codes_test.go.
 
 import (
 	"fmt"
@@ -16,10 +16,10 @@ var reserveCodes = []allocator.Code{
 	allocator.CodeTTLLimitExceeded, allocator.CodeBuyerLimitExceeded, allocator.CodeInsufficientStock,
 }
 
+// reasonSet reports whether the rejection reason with a given code applies in a test case.
 type holding func(allocator.Code) bool
 
-// policyAgainst is a policy that refuses 5 units for 50 ms for the given
-// reasons.
+// rejectingPolicy returns a policy that rejects a reservation of 5 units for 50 ms for the given reasons.
 func policyAgainst(holds holding, now allocator.Millis) allocator.Policy {
 	p := openPolicy()
 	p.RequireToken = holds(allocator.CodeTokenRequired)
@@ -38,7 +38,7 @@ func policyAgainst(holds holding, now allocator.Millis) allocator.Policy {
 	return p
 }
 
-// stockAgainst creates a SKU whose line is refused for the given reasons.
+// createRejectingSKU creates a SKU and returns a line that is rejected for the given reasons.
 func (s *shop) stockAgainst(name string, holds holding) allocator.Line {
 	units := allocator.Quantity(5)
 	if holds(allocator.CodeInsufficientStock) {
@@ -51,8 +51,8 @@ func (s *shop) stockAgainst(name string, holds holding) allocator.Line {
 	return allocator.Line{SKU: id, Quantity: 5}
 }
 
-// reserveAgainst returns a command that is refused for reasons other than a
-// SKU's policy or stock.
+// rejectedReserve returns a command that is rejected for those of the given reasons that do not depend on a SKU's
+// policy or stock.
 func (s *shop) reserveAgainst(holds holding) *allocator.Reserve {
 	c := &allocator.Reserve{Key: s.key(), Body: 1, TTL: 50, Buyer: allocator.Buyer{1}, BuyerID: "b"}
 	if holds(allocator.CodeKeyReused) {
@@ -80,8 +80,8 @@ func sortLines(lines []allocator.Line) {
 	})
 }
 
-// checkShortages: a refusal that a transfer could remove names every line that
-// is short or unknown; any other names none.
+// checkShortages checks that a rejection that a transfer could resolve lists every line that lacks units or is
+// unknown. Any other rejection must list no lines.
 func checkShortages(t *testing.T, r allocator.Result, holds holding) {
 	t.Helper()
 	want := 0
@@ -93,7 +93,7 @@ func checkShortages(t *testing.T, r allocator.Result, holds holding) {
 		}
 	}
 	if len(r.Shortages) != want {
-		t.Errorf("%v: %d shortages, want %d: %+v", r.Code, len(r.Shortages), want, r.Shortages)
+		t.Errorf("the %v rejection has %d shortages, want %d: %+v", r.Code, len(r.Shortages), want, r.Shortages)
 	}
 }
 
@@ -114,7 +114,7 @@ func TestReservePrecedenceOverManyLines(t *testing.T) {
 		c := s.reserveAgainst(holds)
 		c.Lines = append(c.Lines, s.stockAgainst("m-fine", func(allocator.Code) bool { return false }))
 		for i, code := range policyCodes {
-			if holds(code) { // later codes get names that sort first
+			if holds(code) { // Later codes get names that sort first.
 				name := string(rune('z'-i)) + "-line"
 				c.Lines = append(c.Lines, s.stockAgainst(name, func(c allocator.Code) bool { return c == code }))
 			}
@@ -124,7 +124,7 @@ func TestReservePrecedenceOverManyLines(t *testing.T) {
 	})
 }
 
-// endAs changes a reservation of 2 units to a status.
+// setStatus brings an open reservation into the given status.
 func (s *shop) endAs(id allocator.ReservationID, status allocator.Status) {
 	s.Helper()
 	switch status {
@@ -141,10 +141,10 @@ func (s *shop) endAs(id allocator.ReservationID, status allocator.Status) {
 	}
 }
 
-// endedRows has the answer of each command to a reservation in each state, with
-// and without the later reasons (too many lines, too long).
+// codesByStatus contains the result code of each command for a reservation in each status. The last three columns
+// add a reason with lower precedence: too many units, or too long a TTL.
 var endedRows = []struct {
-	status                                   allocator.Status // 0: no such id
+	status                                   allocator.Status // Zero stands for an unknown ID.
 	confirm, cancel, extend, giveBack        allocator.Code
 	confirmTooMuch, extendTooLong, returnToo allocator.Code
 }{
@@ -182,7 +182,7 @@ func TestPrecedenceByStatus(t *testing.T) {
 			cmd := make(s, id, []allocator.Line{{SKU: a, Quantity: 3}})
 			r := s.refused(cmd, want)
 			if row.status != 0 && want != allocator.CodeKeyReused && r.Reservation.ID != id {
-				t.Errorf("%T of a reservation that is %v speaks of %v", cmd, row.status, r.Reservation.ID)
+				t.Errorf("%T of a %v reservation returned reservation %v, want %v", cmd, row.status, r.Reservation.ID, id)
 			}
 		}
 		type lines = []allocator.Line
@@ -196,7 +196,7 @@ func TestPrecedenceByStatus(t *testing.T) {
 		try(row.returnToo, func(s *shop, id id, l lines) allocator.Command {
 			return &allocator.Return{Key: s.key(), ID: id, Lines: l}
 		})
-		try(allocator.CodeKeyReused, func(s *shop, id id, l lines) allocator.Command { // the key comes first
+		try(allocator.CodeKeyReused, func(s *shop, id id, l lines) allocator.Command { // The key check comes first.
 			other := s.held(s.stock("other", 5, openPolicy()), 1, 0)
 			s.ok(&allocator.Confirm{ID: other})
 			c := &allocator.Return{Key: s.key(), Body: 1, ID: other}
@@ -206,8 +206,8 @@ func TestPrecedenceByStatus(t *testing.T) {
 	}
 }
 
-// TestLateConfirm makes every combination of reasons against taking the units
-// again. Only if nothing but units is missing may a transfer help.
+// TestLateConfirm tries every combination of reasons against confirming an expired reservation. The result may list
+// shortages only if missing units are the sole reason.
 func TestLateConfirm(t *testing.T) {
 	const reject, paused, buyer, units, partly = 1, 2, 4, 8, 16
 	for set := range 32 {
@@ -229,7 +229,7 @@ func TestLateConfirm(t *testing.T) {
 		s.ok(&allocator.PutSKU{SKU: a, Policy: p})
 		s.ok(&allocator.SetPaused{SKU: a, Paused: set&paused != 0})
 		c := &allocator.Confirm{ID: id}
-		if set&partly != 0 { // 2 units are available and within every limit
+		if set&partly != 0 { // These 2 units are available and within every limit.
 			c.Lines = []allocator.Line{{SKU: a, Quantity: 2}}
 		}
 		against := set &^ partly
@@ -238,25 +238,25 @@ func TestLateConfirm(t *testing.T) {
 		}
 		if against == 0 {
 			if r := s.ok(c); r.Replayed || r.Reservation.Status != allocator.StatusConfirmed {
-				t.Errorf("set %05b: %+v", set, r)
+				t.Errorf("reasons %05b: Confirm returned %+v, want a newly confirmed reservation", set, r)
 			}
 			continue
 		}
 		r := s.refused(c, allocator.CodeReservationExpired)
 		if mendable := against == units; mendable != (len(r.Shortages) == 1) {
-			t.Errorf("set %05b: shortages %+v", set, r.Shortages)
+			t.Errorf("reasons %05b: Confirm returned the shortages %+v, want one only if just units are missing", set, r.Shortages)
 		}
 	}
 }
 
-// TestPutSKUPrecedence makes all combinations of refusals of a PutSKU.
+// TestPutSKUPrecedence tries all combinations of reasons to reject a PutSKU.
 func TestPutSKUPrecedence(t *testing.T) {
 	const exists, create, noneMatch, match, safety, reused, full = 1, 2, 4, 8, 16, 32, 64
 	roomy, crowded := newShop(t), newShop(t)
 	crowded.fillOutbox(crowded.stock("filler", 0, openPolicy()))
 	for set := range 128 {
 		has := func(bit int) bool { return set&bit != 0 }
-		if has(noneMatch) && has(match) { // not both
+		if has(noneMatch) && has(match) { // A command cannot have both conditions.
 			continue
 		}
 		s := roomy
@@ -292,12 +292,12 @@ func TestPutSKUPrecedence(t *testing.T) {
 			want = allocator.CodeSKUExists
 		case has(safety):
 			want = allocator.CodeBelowReserved
-		case has(full) && has(exists): // a creation sends no messages
+		case has(full) && has(exists): // Creating a SKU sends no messages.
 			want = allocator.CodeOutboxFull
 		}
 		s.refused(c, want)
 		if t.Failed() {
-			t.Fatalf("set %07b", set)
+			t.Fatalf("the checks above failed for the reasons %07b", set)
 		}
 	}
 }
@@ -328,16 +328,16 @@ func TestDepositPrecedence(t *testing.T) {
 			s.refused(&allocator.Restock{Key: row.key, Body: 9, SKU: row.sku, Quantity: row.qty}, row.want)
 		}
 	}
-	s.refused(&allocator.Count{Key: s.key(), SKU: brimful, Counted: 1}, allocator.CodeQuantityLimitExceeded) // all was booked since
+	// The count would add a unit to the maximum.
+	s.refused(&allocator.Count{Key: s.key(), SKU: brimful, Counted: 1}, allocator.CodeQuantityLimitExceeded)
 	s.refused(&allocator.SetPaused{SKU: nowhere, Paused: true}, allocator.CodeSKUNotFound)
 }
 
-// brimful creates a SKU with the most units that one may have, nearly all of
-// them held.
+// createSKUAtMaxOnHand creates a SKU with allocator.MaxOnHand units, nearly all of which are reserved.
 func (s *shop) brimful() allocator.SKU {
 	p := openPolicy()
 	id := s.stock("brimful", allocator.MaxQuantity, p)
-	for range allocator.MaxOnHand/allocator.MaxQuantity - 1 { // 999 more of the largest deposits
+	for range allocator.MaxOnHand/allocator.MaxQuantity - 1 { // Add 999 more of the largest restocks.
 		s.held(id, allocator.MaxQuantity, 0)
 		s.ok(&allocator.Restock{Key: s.key(), SKU: id, Quantity: allocator.MaxQuantity})
 	}
@@ -354,11 +354,11 @@ func TestTransferPrecedence(t *testing.T) {
 	s.refused(&allocator.TransferOut{SKU: sku("none", 0), To: 1, Quantity: 1}, allocator.CodeSKUNotFound)
 	s.refused(&allocator.TransferOut{SKU: sku("none", 1), To: 1, Quantity: 1}, allocator.CodeSKUUnknown)
 	s.refused(&allocator.SetPaused{SKU: last, Paused: true}, allocator.CodeOutboxFull)
-	s.ok(&allocator.SetPaused{SKU: last, Paused: false})         // no change, so no messages
-	s.ok(&allocator.TransferOut{SKU: empty, To: 1, Quantity: 1}) // nothing to send
+	s.ok(&allocator.SetPaused{SKU: last, Paused: false})         // Nothing changes, so no message is sent.
+	s.ok(&allocator.TransferOut{SKU: empty, To: 1, Quantity: 1}) // There are no units to send.
 	s.ok(&allocator.TransferAck{To: 1, Through: 1})
 	if r := s.ok(&allocator.TransferOut{SKU: last, To: 1, Quantity: 1}); r.Granted != 1 {
-		t.Errorf("after an acknowledgement: %+v", r)
+		t.Errorf("after an acknowledgment, TransferOut returned %+v, want 1 granted unit", r)
 	}
 	s.refused(&allocator.TransferOut{SKU: last, To: 1, Quantity: 1}, allocator.CodeOutboxFull)
 }

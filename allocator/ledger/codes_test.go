@@ -1,8 +1,8 @@
 package ledger_test
 
-// Every outcome code, in order of precedence. For each command the tests make
-// every possible combination of reasons for a refusal, and expect the lowest
-// code. TestEveryCodeIsProduced fails if no row produces a code.
+// These tests cover every result code. For each command, they try every possible combination of reasons for a
+// rejection, and expect the code with the highest precedence. TestEveryCodeIsProduced fails if no case produces a
+// code.
 
 import (
 	"encoding/binary"
@@ -16,7 +16,7 @@ import (
 
 const shopRetention = 1000
 
-// shop is shard 0 of a cluster of two, for tests with single commands.
+// shardFixture is a shard for tests that apply single commands. By default, it is shard 0 of a cluster of two.
 type shop struct {
 	testing.TB
 	*ledger.State
@@ -65,17 +65,17 @@ func (s *shop) do(cmd allocator.Command) allocator.Result {
 	return r
 }
 
-// ok is do for commands that must succeed.
+// mustApply applies a command and fails the test unless the command succeeds.
 func (s *shop) ok(cmd allocator.Command) allocator.Result {
 	s.Helper()
 	r := s.do(cmd)
 	if r.Code != allocator.CodeOK {
-		s.Fatalf("%T%+v: %v", cmd, cmd, r.Code)
+		s.Fatalf("%T%+v returned %v, want %v", cmd, cmd, r.Code, allocator.CodeOK)
 	}
 	return r
 }
 
-// refused expects a code, and no change except the number of commands.
+// expectCode applies a command and checks its result code. A rejection must not change the stock or the totals.
 func (s *shop) refused(cmd allocator.Command, want allocator.Code) allocator.Result {
 	s.Helper()
 	before := s.picture()
@@ -84,7 +84,8 @@ func (s *shop) refused(cmd allocator.Command, want allocator.Code) allocator.Res
 		s.Fatalf("%T%+v: got %v, want %v", cmd, cmd, r.Code, want)
 	}
 	if want != allocator.CodeOK && !reflect.DeepEqual(before, s.picture()) {
-		s.Fatalf("%T refused with %v changed the state:\nbefore %+v\nafter  %+v", cmd, want, before, s.picture())
+		s.Fatalf("%T was rejected with %v but changed the state:\nbefore %+v\nafter  %+v",
+			cmd, want, before, s.picture())
 	}
 	s.checkExplained(r)
 	if err := s.CheckInvariants(); err != nil {
@@ -93,7 +94,7 @@ func (s *shop) refused(cmd allocator.Command, want allocator.Code) allocator.Res
 	return r
 }
 
-// picture is everything that a refusal must not change.
+// observableState returns everything that a rejection must not change.
 func (s *shop) picture() any {
 	stats := s.Stats()
 	stats.Records, stats.Bytes = 0, 0
@@ -106,23 +107,23 @@ func (s *shop) picture() any {
 	return append(all, stats, s.Vector())
 }
 
-// checkExplained checks what the API promises about single codes.
+// checkShortagesMatchCode checks that a result lists shortages exactly if its code requires them.
 func (s *shop) checkExplained(r allocator.Result) {
 	s.Helper()
 	switch r.Code {
 	case allocator.CodeSKUUnknown, allocator.CodeInsufficientStock, allocator.CodeBelowReserved:
 		if len(r.Shortages) == 0 {
-			s.Fatalf("%v without shortages", r.Code)
+			s.Fatalf("the %v result has no shortages, want at least one", r.Code)
 		}
 	case allocator.CodeReservationExpired:
 	default:
 		if len(r.Shortages) != 0 {
-			s.Fatalf("%v with shortages %+v", r.Code, r.Shortages)
+			s.Fatalf("the %v result has the shortages %+v, want none", r.Code, r.Shortages)
 		}
 	}
 	for _, sh := range r.Shortages {
 		if sh.Requested <= sh.Available {
-			s.Fatalf("%v: not a shortage: %+v", r.Code, sh)
+			s.Fatalf("the %v result has the shortage %+v, want more units requested than available", r.Code, sh)
 		}
 	}
 }
@@ -134,7 +135,7 @@ func (s *shop) key() allocator.Key {
 	return k
 }
 
-// sku returns a name that the given shard anchors.
+// skuAnchoredAt returns a SKU name with the given prefix that the given shard of two anchors.
 func sku(prefix string, shard allocator.ShardID) allocator.SKU {
 	for i := range 1000 {
 		if name := allocator.SKU(fmt.Sprintf("%s-%d", prefix, i)); allocator.Anchor(name, 2) == shard {
@@ -148,7 +149,7 @@ func openPolicy() allocator.Policy {
 	return allocator.Policy{DefaultTTL: 100, MaxTTL: 5000}
 }
 
-// stock creates a SKU that shard 0 anchors.
+// createSKU creates a SKU that shard 0 anchors.
 func (s *shop) stock(name string, units allocator.Quantity, p allocator.Policy) allocator.SKU {
 	s.Helper()
 	id := sku(name, 0)
@@ -156,7 +157,7 @@ func (s *shop) stock(name string, units allocator.Quantity, p allocator.Policy) 
 	return id
 }
 
-// held reserves units of one SKU.
+// reserveUnits reserves units of one SKU. A buyer of 0 means no buyer.
 func (s *shop) held(id allocator.SKU, qty allocator.Quantity, buyer byte) allocator.ReservationID {
 	s.Helper()
 	c := &allocator.Reserve{Key: s.key(), Lines: []allocator.Line{{SKU: id, Quantity: qty}}}
@@ -166,8 +167,8 @@ func (s *shop) held(id allocator.SKU, qty allocator.Quantity, buyer byte) alloca
 	return s.ok(c).Reservation.ID
 }
 
-// combinations runs a test for every set of reasons. holds reports whether the
-// reason with a code is in the set; lowest is the expected answer.
+// forEachReasonSet runs a test for every subset of the given rejection reasons. The test gets a function that
+// reports whether a reason is in the subset, and the code that it must expect.
 func combinations(t *testing.T, all []allocator.Code, run func(t *testing.T, holds func(allocator.Code) bool, lowest allocator.Code)) {
 	for set := range 1 << len(all) {
 		in := map[allocator.Code]bool{}
@@ -183,12 +184,12 @@ func combinations(t *testing.T, all []allocator.Code, run func(t *testing.T, hol
 		}
 		run(t, func(c allocator.Code) bool { return in[c] }, lowest)
 		if t.Failed() {
-			t.Fatalf("with %v", in)
+			t.Fatalf("the checks above failed for the reasons %v", in)
 		}
 	}
 }
 
-// codeRows has at least one case for every code.
+// codeCases has at least one case for every result code.
 var codeRows = []struct {
 	want allocator.Code
 	name string
@@ -279,7 +280,7 @@ var codeRows = []struct {
 		s.ok(&allocator.BeginFacts{})
 		return &allocator.Count{Key: s.key(), SKU: a, Counted: 5, Booked: 6}
 	}},
-	{allocator.CodeCountTooOld, "a count from before anybody noted what has changed", func(s *shop) allocator.Command {
+	{allocator.CodeCountTooOld, "a count from before the movement log starts", func(s *shop) allocator.Command {
 		a := s.stock("a", 5, openPolicy())
 		s.begin(s.Now() + 5000)
 		s.ok(&allocator.BeginFacts{})
@@ -326,7 +327,7 @@ var codeRows = []struct {
 		p.SaleStarts, p.SaleEnds = s.Now(), s.Now()+1
 		return &allocator.Reserve{Key: s.key(), Lines: []allocator.Line{{SKU: s.stock("a", 5, p), Quantity: 1}}}
 	}},
-	{allocator.CodeNotThere, "reserve only what is there", func(s *shop) allocator.Command {
+	{allocator.CodeNotThere, "reserve only units in stock", func(s *shop) allocator.Command {
 		p := openPolicy()
 		p.BackorderLimit = 1
 		return &allocator.Reserve{Key: s.key(), Lines: []allocator.Line{{SKU: s.stock("a", 0, p), Quantity: 1}}, Choice: true, InStock: 1}
@@ -339,7 +340,7 @@ var codeRows = []struct {
 		s.ok(&allocator.Confirm{ID: id})
 		return &allocator.Ship{ID: id}
 	}},
-	{allocator.CodeReservationShipped, "exchange what has left", func(s *shop) allocator.Command {
+	{allocator.CodeReservationShipped, "exchange shipped units", func(s *shop) allocator.Command {
 		s.ok(&allocator.BeginFacts{})
 		sku := s.stock("a", 5, openPolicy())
 		id := s.held(sku, 1, 9)
@@ -380,7 +381,7 @@ var codeRows = []struct {
 	}},
 	{allocator.CodeWaitlistFull, "wait", func(s *shop) allocator.Command {
 		a := s.stock("a", 0, openPolicy())
-		for range ledger.MaxWaiting / 2 { // the part of this shard
+		for range ledger.MaxWaiting / 2 { // This is one shard's share of the waitlist.
 			s.ok(s.wait(a, 1))
 		}
 		return s.wait(a, 1)
@@ -409,12 +410,12 @@ var codeRows = []struct {
 	}},
 }
 
-// wait has somebody wait for units.
+// waitCommand returns a command that joins the waitlist of a SKU.
 func (s *shop) wait(id allocator.SKU, qty allocator.Quantity) allocator.Command {
 	return &allocator.Wait{Key: s.key(), TTL: 100, Buyer: allocator.Buyer{9}, BuyerID: "buyer-9", Lines: []allocator.Line{{SKU: id, Quantity: qty}}}
 }
 
-// split makes the shop shard 0 of a cluster that was split just now.
+// resetToSplitCluster replaces the state with shard 0 of a cluster that has just been split.
 func (s *shop) split() {
 	state, err := ledger.New(ledger.Config{Shards: 2, InUse: 1, Retention: shopRetention})
 	if err != nil {
@@ -431,8 +432,7 @@ func unitsOf(id allocator.SKU, qty allocator.Quantity) []allocator.Message {
 	return []allocator.Message{{Kind: allocator.MessageUnits, SKU: id, Quantity: qty, Policy: p}}
 }
 
-// fillOutbox fills the outbox to shard 1 with policies of an empty SKU, and
-// returns the command that did it.
+// fillOutbox fills the outbox to shard 1 with policy messages of an empty SKU. It returns the command that it used.
 func (s *shop) fillOutbox(id allocator.SKU) allocator.Command {
 	s.Helper()
 	wire := (&allocator.TransferOut{SKU: id, To: 1, Quantity: 1, Open: true}).AppendTo(nil)
@@ -450,7 +450,7 @@ func (s *shop) fillOutbox(id allocator.SKU) allocator.Command {
 			return &allocator.TransferOut{SKU: id, To: 1, Quantity: 1, Open: true}
 		}
 	}
-	s.Fatal("two million messages and the outbox is not full")
+	s.Fatal("the outbox accepted two million messages, want it to become full")
 	return nil
 }
 
@@ -466,7 +466,7 @@ func TestEveryCodeIsProduced(t *testing.T) {
 	}
 	for _, code := range allocator.Codes() {
 		if !seen[code] {
-			t.Errorf("no row produces %v", code)
+			t.Errorf("no case produces %v, want a case for every code", code)
 		}
 	}
 }
@@ -475,7 +475,7 @@ func TestCodeNamesAreDistinct(t *testing.T) {
 	names := map[string]allocator.Code{}
 	for _, c := range allocator.Codes() {
 		if other, taken := names[c.String()]; taken || c.String() == "" || c.String() == "invalid" {
-			t.Errorf("code %d is called %q, like %d", c, c.String(), other)
+			t.Errorf("code %d has the name %q, want a valid name that differs from that of code %d", c, c.String(), other)
 		}
 		names[c.String()] = c
 	}

@@ -8,8 +8,8 @@ import (
 	"stockade/allocator"
 )
 
-// chain is three shards that transfer units of SKU "a", with all reports that
-// they ever made.
+// transferCluster consists of three shards that transfer units of the SKU "a". It keeps every report that the
+// shards have produced.
 type chain struct {
 	shards  [3]*testShard
 	reports [3][]allocator.BucketReport
@@ -27,7 +27,7 @@ func newChain(t *testing.T) *chain {
 	return &ch
 }
 
-// do applies a command to one shard and stores a report of each shard.
+// mustApply applies a command to one shard, and stores a report of each shard that has changed.
 func (ch *chain) do(shard int, c allocator.Command) allocator.Result {
 	r := ch.shards[shard].ok(c)
 	for i, s := range ch.shards {
@@ -52,7 +52,7 @@ func (ch *chain) acknowledge(from, to int) {
 	ch.do(from, &allocator.TransferAck{To: allocator.ShardID(to), Through: ch.shards[to].Vector().Received[from]})
 }
 
-// passUnits transfers units in a circle and sells some.
+// transferInCircle transfers units from shard to shard in a circle, and reserves some of them.
 func (ch *chain) passUnits() {
 	anchor := int(allocator.Anchor("a", 3))
 	b, c := (anchor+1)%3, (anchor+2)%3
@@ -72,8 +72,8 @@ func (ch *chain) passUnits() {
 	ch.arrive(anchor, c)
 }
 
-// TestCutsOfAllMoments puts every report of one shard together with every one
-// of the others. No cut misses a unit; an exact one balances, and can be backed up.
+// TestCutsOfAllMoments combines every report of each shard with every report of the others. No cut may miss a unit.
+// An exact cut must balance, and must be usable for a backup.
 func TestCutsOfAllMoments(t *testing.T) {
 	ch := newChain(t)
 	ch.passUnits()
@@ -84,31 +84,32 @@ func TestCutsOfAllMoments(t *testing.T) {
 				c := allocator.Cut{r0, r1, r2}
 				deposited := r0.Deposited + r1.Deposited + r2.Deposited
 				if c.OnHand() < deposited {
-					t.Fatalf("a cut has %d of %d units: %+v", c.OnHand(), deposited, c)
+					t.Fatalf("a cut has %d units, want at least %d: %+v", c.OnHand(), deposited, c)
 				}
 				if c.Consistent() {
 					consistent++
 				}
 				b := c.Balance()
 				if b.Exact != c.Exact() || b.Balanced != c.Exact() || b.Balanced != (len(b.Problems) == 0) {
-					t.Fatalf("exact %v: %+v", c.Exact(), b)
+					t.Fatalf("Exact returned %v, but the balance is %+v; want them to agree", c.Exact(), b)
 				}
 				if c.Exact() {
 					exact++
 				}
 				if behind := allocator.Behind([]allocator.Vector{r0.Vector, r1.Vector, r2.Vector}); c.Exact() != (len(behind) == 0) {
-					t.Fatalf("exact %v, and these are too old: %v", c.Exact(), behind)
+					t.Fatalf("Exact returned %v, but the shards %v are behind; want them to agree", c.Exact(), behind)
 				}
 			}
 		}
 	}
 	if all := len(ch.reports[0]) * len(ch.reports[1]) * len(ch.reports[2]); exact < 5 || exact >= consistent || consistent >= all {
-		t.Errorf("of %d cuts %d are consistent, %d exact: the history shows nothing", all, consistent, exact)
+		t.Errorf("of %d cuts, %d are consistent and %d exact; want at least 5 exact ones and some of every kind",
+			all, consistent, exact)
 	}
 }
 
-// TestNewestCut loses the end of what each shard had, and compares the states that are chosen with those
-// of all cuts: each is the newest that is part of an exact one.
+// TestNewestCut truncates the sequence of states of each shard. For each shard, allocator.Newest must choose the
+// newest state that is part of any exact cut.
 func TestNewestCut(t *testing.T) {
 	ch := newChain(t)
 	ch.passUnits()
@@ -135,7 +136,7 @@ func TestNewestCut(t *testing.T) {
 				}
 				got, ok := allocator.Newest(had)
 				if !ok || !slices.Equal(got, want) {
-					t.Fatalf("of %d, %d and %d states %v are chosen, want %v", a+1, b+1, c+1, got, want)
+					t.Fatalf("with %d, %d and %d states, Newest chose %v, want %v", a+1, b+1, c+1, got, want)
 				}
 				if !slices.Equal(got, []int{a, b, c}) {
 					older++
@@ -144,10 +145,10 @@ func TestNewestCut(t *testing.T) {
 		}
 	}
 	if older == 0 {
-		t.Error("no state had to be left out")
+		t.Error("Newest always chose the last states, want some cases in which it must go back")
 	}
 	if _, ok := allocator.Newest([][]allocator.Vector{vectors(0, 1), vectors(1, len(ch.reports[1]))[len(ch.reports[1])-1:], vectors(2, 1)}); ok {
-		t.Error("states that don't fit together are chosen")
+		t.Error("Newest chose states that form no exact cut, want it to fail")
 	}
 }
 
@@ -164,7 +165,7 @@ func TestCutSums(t *testing.T) {
 	anchor := int(allocator.Anchor("a", 3))
 	to := (anchor + 1) % 3
 	if c := ch.now(); c.Known() || !c.Complete(3) || c.Units() != 0 || !c.Balance().Balanced {
-		t.Errorf("an unknown SKU: %+v", c.Balance())
+		t.Errorf("the cut of an unknown SKU has the balance %+v, want an empty, complete and balanced cut", c.Balance())
 	}
 	ch.do(anchor, &allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: 100, Policy: allocator.Policy{SafetyStock: 10}})
 	ch.send(anchor, to, 40)
@@ -176,13 +177,13 @@ func TestCutSums(t *testing.T) {
 		}
 	}
 	expect(50, 40)
-	ch.arrive(anchor, to) // not acknowledged: still in the outbox, but counted at the receiver
+	ch.arrive(anchor, to) // The units are still in the outbox, but count at the receiver.
 	expect(90, 0)
 	ch.acknowledge(anchor, to)
 	expect(90, 0)
 	want := allocator.PairBalance{From: allocator.ShardID(anchor), To: allocator.ShardID(to), Sent: 40, Received: 40}
 	if pairs := ch.now().Balance().Pairs; !slices.Equal(pairs, []allocator.PairBalance{want}) {
-		t.Errorf("pairs %+v", pairs)
+		t.Errorf("the balance has the pairs %+v, want %+v", pairs, want)
 	}
 }
 
@@ -195,9 +196,9 @@ func TestCutThatIsNotComplete(t *testing.T) {
 	} {
 		b := bad.Balance()
 		if bad.Complete(3) || bad.Consistent() || bad.Exact() || b.Balanced || len(b.Problems) == 0 {
-			t.Errorf("%s: %+v", name, b)
+			t.Errorf("%s: the balance is %+v, want an incomplete cut with problems", name, b)
 		}
-		bad.Units() // must not panic
+		bad.Units() // This must not panic.
 	}
 }
 
@@ -206,7 +207,7 @@ func flowTo(r *allocator.BucketReport, peer int) *allocator.Flow {
 	return &r.Flows[at]
 }
 
-// TestBalanceSaysWhatIsOff changes one number at a time.
+// TestBalanceDescribesMismatches corrupts one number at a time, and checks the description of the problem.
 func TestBalanceSaysWhatIsOff(t *testing.T) {
 	ch := newChain(t)
 	ch.passUnits()
@@ -225,7 +226,7 @@ func TestBalanceSaysWhatIsOff(t *testing.T) {
 		c := ch.now()
 		damage(&c[anchor])
 		if b := c.Balance(); b.Balanced || !strings.Contains(strings.Join(b.Problems, "\n"), want) {
-			t.Errorf("no %q in %q", want, b.Problems)
+			t.Errorf("the problems are %q, want one that contains %q", b.Problems, want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package ledger_test
 
-// What happens in the house of day_test.go: first to goods, then to orders.
+// This file contains the actions of the warehouse simulation in warehouse_test.go: first those on stock, and then
+// those on orders.
 
 import (
 	"fmt"
@@ -15,13 +16,13 @@ func (h *house) deliver() {
 	c := &allocator.Restock{Key: h.key(), SKU: sku, Quantity: q, At: h.now}
 	f := &fact{deed: deed{what: fmt.Sprintf("%d %s are delivered", q, sku), shard: h.anchor(sku), cmd: c}, shelf: units{sku: q}}
 	h.happens(f)
-	if !f.told && h.rnd.IntN(3) == 0 { // without its time it has to be told now
+	if !f.told && h.rnd.IntN(3) == 0 { // A restock without a time must be reported at once.
 		c.At = 0
 		h.tell(f)
 	}
 }
 
-// adjust has units break, or turn up.
+// adjust damages some units, or finds some.
 func (h *house) adjust() {
 	sku, q := h.drawSKU(), allocator.Quantity(h.rnd.IntN(6)-3)
 	if q = max(q, -h.shelf[sku]); q != 0 {
@@ -30,7 +31,7 @@ func (h *house) adjust() {
 	}
 }
 
-// vanish takes units away of which nobody will tell.
+// loseUnits removes units from the shelf without reporting the loss.
 func (h *house) vanish() {
 	sku := h.drawSKU()
 	q := min(h.shelf[sku], allocator.Quantity(h.rnd.IntN(4)))
@@ -46,7 +47,7 @@ func (h *house) countShelf(sku allocator.SKU) {
 	h.happens(&fact{deed: deed{what: fmt.Sprintf("%d %s are counted", q, sku), shard: h.anchor(sku), cmd: c}, counts: true, shelf: units{sku: q}})
 }
 
-// move puts units on the shelf of another SKU, once the state machine has agreed.
+// move moves units to the shelf of another SKU, if the ledger accepts the move.
 func (h *house) move() {
 	from, to := allocator.SKU("shirt"), allocator.SKU("outlet")
 	if h.rnd.IntN(3) == 0 {
@@ -62,7 +63,7 @@ func (h *house) move() {
 		f := &fact{deed: deed{what: what, at: h.now}, shelf: units{from: -q, to: q}, told: true}
 		h.facts = append(h.facts, f)
 		h.shelf.add(f.shelf, 1)
-		h.deliverAll() // that takes less time than to carry them
+		h.deliverAll() // The messages arrive sooner than the units are carried over.
 	}
 }
 
@@ -77,7 +78,7 @@ func (h *house) policy(sku allocator.SKU) allocator.Policy {
 	return p
 }
 
-// limit changes how much a buyer may have.
+// changeBuyerLimit sets a random per-buyer limit for a SKU.
 func (h *house) limit() {
 	sku := h.drawSKU()
 	h.limits[sku] = []allocator.Quantity{0, 3, 6}[h.rnd.IntN(3)]
@@ -87,48 +88,50 @@ func (h *house) limit() {
 func (h *house) setPolicy(sku allocator.SKU, what string) {
 	c := &allocator.PutSKU{Key: h.key(), SKU: sku, Policy: h.policy(sku)}
 	if r := h.do(what, h.anchor(sku), c); r.Code != allocator.CodeOK {
-		h.failf(string(sku), "refused: %v", r.Code)
+		h.failf(string(sku), "the policy change was rejected with %v, want success", r.Code)
 	}
 }
 
-// pause stops the sale of a SKU, or resumes it. What happens goes on.
+// pause pauses or resumes the sale of a SKU. Physical events continue during a pause.
 func (h *house) pause() {
 	sku := h.drawSKU()
 	h.apply(h.anchor(sku), &allocator.SetPaused{SKU: sku, Paused: h.rnd.IntN(3) == 0})
 }
 
-// Orders.
+// The remaining actions concern orders.
 
 const buyers = 4
 
-// shopOrder is what a buyer wants from the house.
+// simOrder is one buyer's order in the simulation.
 type shopOrder struct {
 	name  string
 	shard int
 	cmd   *allocator.Reserve
-	waits bool                      // it joins the waiting list
-	ids   []allocator.ReservationID // of all its reservations: one that came to nothing is forgotten after some time
-	// Of the last one:
+	waits bool // The order joins the waitlist.
+	// ids lists all reservations of the order. A retry creates another one if an unconfirmed one has been purged.
+	ids []allocator.ReservationID
+
+	// These fields describe the latest reservation.
 	buyer    allocator.Buyer
 	cart     units
 	revision uint64
 	waiting  bool
 
-	paid   units // what was sold; nil: nothing
-	sold   units // and not returned
+	paid   units // The units that were confirmed, or nil if the order is not confirmed.
+	sold   units // The confirmed units that were not returned.
 	soldAt allocator.Millis
-	away   units // the part of it that has left the house
+	away   units // The part of sold that has left the warehouse.
 
-	lacks units // what had not come one step before
-	acted bool  // since then something has happened to it
-	due   bool  // it has got its last unit
+	lacks units // The backordered units after the previous step.
+	acted bool  // An action has changed the order since the previous step.
+	due   bool  // The order has received its last backordered unit.
 
 	exchanged bool
 }
 
 func (o *shopOrder) id() allocator.ReservationID { return o.ids[len(o.ids)-1] }
 
-// house is what is sold and lies there.
+// unshipped returns the sold units of the order that are still in the warehouse.
 func (o *shopOrder) house() units {
 	left := units{}
 	left.add(o.sold, 1)
@@ -136,7 +139,7 @@ func (o *shopOrder) house() units {
 	return left
 }
 
-// drawOrder draws one of those that fit, mostly a new one.
+// drawOrder picks a random order that matches, usually a recent one. It returns nil if there is none.
 func (h *house) drawOrder(fits func(*shopOrder) bool) *shopOrder {
 	all := slices.DeleteFunc(slices.Clone(h.orders), func(o *shopOrder) bool { return !fits(o) })
 	if len(all) == 0 {
@@ -148,18 +151,18 @@ func (h *house) drawOrder(fits func(*shopOrder) bool) *shopOrder {
 	return all[h.rnd.IntN(len(all))]
 }
 
-// known is for orders that are not sold, or can still be returned.
+// isRetained reports whether an order has a reservation that is unconfirmed or still within its return window.
 func (h *house) known(o *shopOrder) bool {
 	return len(o.ids) > 0 && (o.sold == nil || o.soldAt+returns > h.now)
 }
 
-// open is for orders that may be held.
+// mayBeOpen reports whether an order has a reservation that is not confirmed.
 func (o *shopOrder) open() bool { return len(o.ids) > 0 && o.sold == nil }
 
-// fresh is for sold orders with which something may happen: there is time to tell it.
+// isRecentSale reports whether an order was confirmed so recently that a late report of an event is still accepted.
 func (h *house) fresh(o *shopOrder) bool { return o.sold != nil && o.soldAt+patience > h.now }
 
-// part draws a part of some units, and at most what lies there.
+// drawSubset picks a random part of the given units, limited to the units on the shelf.
 func (h *house) part(of units, skus ...allocator.SKU) units {
 	part := units{}
 	for _, sku := range skus {
@@ -183,7 +186,7 @@ func (h *house) drawCart() units {
 	return cart
 }
 
-// order has a buyer come, mostly one who is known.
+// placeOrder creates a new order, usually with a buyer ID.
 func (h *house) order() {
 	c := &allocator.Reserve{Key: h.key(), Lines: h.drawCart().lines(), TTL: []allocator.Millis{0, 60 * minute, 3 * day}[h.rnd.IntN(3)]}
 	if h.rnd.IntN(2) == 0 {
@@ -199,7 +202,8 @@ func (h *house) order() {
 	h.ask(o)
 }
 
-// ask sends the reservation of an order. If it was sold, that is known.
+// sendReserve sends the reserve command of an order. If the order is already confirmed, the ledger must recognize
+// the retry.
 func (h *house) ask(o *shopOrder) {
 	before := h.picture()
 	var cmd allocator.Command = o.cmd
@@ -209,7 +213,7 @@ func (h *house) ask(o *shopOrder) {
 	r := h.do(fmt.Sprintf("%s of %v: %v, waits %v", o.name, o.cmd.BuyerID, o.cmd.Lines, o.waits), o.shard, cmd)
 	if r.Code == allocator.CodeBuyerLimitExceeded && len(h.shards) == 1 && !h.untold(nil) {
 		if has := h.hasOf(o.cmd.Buyer, r.SKU, true); has+h.sameLimit(r.SKU, cartOf(o.cmd.Lines)) <= r.Limit {
-			h.failf(string(r.SKU), "%s is refused, but its buyer has only %d of %d", o.name, has, r.Limit)
+			h.failf(string(r.SKU), "%s was rejected, although its buyer has only %d units of the limit of %d", o.name, has, r.Limit)
 		}
 	}
 	switch id := r.Reservation.ID; {
@@ -217,11 +221,12 @@ func (h *house) ask(o *shopOrder) {
 	case r.Code == allocator.CodeOK && slices.Contains(o.ids, id):
 		h.unchanged(o.name, before)
 	case o.sold != nil:
-		h.failf(o.name, "it was sold, and now there is %v, %v", id, r.Code)
+		h.failf(o.name, "the retry of a confirmed order returned reservation %v and %v, want a replay", id, r.Code)
 	default:
 		o.ids = append(o.ids, id)
 		o.buyer, o.cart, o.revision = o.cmd.Buyer, cartOf(o.cmd.Lines), 1
-		if o.waiting = r.Reservation.Status == allocator.StatusWaiting; !o.waiting {
+		o.waiting = r.Reservation.Status == allocator.StatusWaiting
+		if !o.waiting {
 			h.checkServed(o)
 		}
 	}
@@ -243,7 +248,7 @@ func cartOf(lines []allocator.Line) units {
 	return all
 }
 
-// pay confirms an order, whole or in part.
+// pay confirms all or part of an order.
 func (h *house) pay() {
 	o := h.drawOrder(h.known)
 	if o == nil {
@@ -268,21 +273,24 @@ func (h *house) confirm(o *shopOrder, c *allocator.Confirm) {
 	if len(c.Lines) == 0 {
 		sold = maps.Clone(o.cart)
 	}
-	if o.sold != nil { // who is told that it is sold takes the money
+	if o.sold != nil { // A client that sees a success captures the payment.
 		if !r.Replayed || len(c.Lines) > 0 && !maps.Equal(sold, o.paid) && !o.exchanged || len(o.sold.lines()) == 0 && !h.untold(o) {
-			h.failf(o.name, "%v were sold, %v are, and now %v", o.paid, o.sold, c.Lines)
+			h.failf(o.name, "%v were confirmed and %v remain, but confirming %v succeeded; want a rejection or a replay",
+				o.paid, o.sold, c.Lines)
 		}
 		return
 	}
-	o.paid, o.sold, o.soldAt = maps.Clone(sold), sold, h.now
+	o.paid = maps.Clone(sold)
+	o.sold = sold
+	o.soldAt = h.now
 	if got := cartOf(r.Reservation.Lines); c.ID != o.id() || !maps.Equal(got, o.sold) {
-		h.failf(o.name, "%v is sold with %v, not %v", c.ID, got, o.sold)
+		h.failf(o.name, "reservation %v was confirmed with %v, want %v", c.ID, got, o.sold)
 	}
 	h.sold.add(o.sold, 1)
 	h.sales, o.lacks = append(h.sales, o), cartOf(r.Reservation.Backordered)
 }
 
-// change gives an order another cart, or to a buyer who logs in.
+// change replaces the cart of an order, or gives the order to a buyer who logs in.
 func (h *house) change() {
 	o := h.drawOrder((*shopOrder).open)
 	if o == nil {
@@ -298,7 +306,9 @@ func (h *house) change() {
 		c.Lines = cart.lines()
 	}
 	if r := h.do(fmt.Sprintf("%s changes: %v %v", o.name, c.BuyerID, c.Lines), o.shard, c); r.Code == allocator.CodeOK {
-		o.buyer, o.cart, o.revision = buyer, cart, o.revision+1
+		o.buyer = buyer
+		o.cart = cart
+		o.revision++
 	}
 }
 
@@ -306,7 +316,7 @@ func (h *house) cancel() {
 	if o := h.drawOrder(h.known); o != nil {
 		r := h.do(o.name+" is canceled", o.shard, &allocator.Cancel{ID: o.id()})
 		if r.Code == allocator.CodeOK && o.sold != nil {
-			h.failf(o.name, "it is sold, and then canceled")
+			h.failf(o.name, "canceling a confirmed order succeeded, want a rejection")
 		}
 	}
 }
@@ -317,23 +327,23 @@ func (h *house) extend() {
 	}
 }
 
-// checkLimits checks that nobody got beyond a limit since the last time.
+// checkLimits checks that no buyer has exceeded a per-buyer limit since the last check.
 func (h *house) checkLimits() {
 	for i := range byte(buyers) {
 		for _, sku := range daySKUs {
-			who := buyerCounter{allocator.Buyer{i + 1}, sku}
+			who := buyerAndSKU{allocator.Buyer{i + 1}, sku}
 			has, limit := h.has(who, false), h.limits[sku]
 			if all := h.hasOf(who.buyer, sku, false); limit > 0 && all > limit && has > h.bought[who] {
-				h.failf(string(sku), "buyer %d has %d and may have %d", who.buyer[0], all, limit)
+				h.failf(string(sku), "buyer %d has %d units, want at most %d", who.buyer[0], all, limit)
 			}
 			h.bought[who] = has
 		}
 	}
 }
 
-// has is how many units a buyer holds and has bought, with those that can't be returned any more or without. They count
-// only while there is a limit.
-func (h *house) has(who buyerCounter, old bool) (units allocator.Quantity) {
+// buyerUnits returns the units of a SKU that a buyer has reserved or bought. includeOld also counts the sales whose
+// return window has ended.
+func (h *house) has(who buyerAndSKU, old bool) (units allocator.Quantity) {
 	for _, o := range h.orders {
 		switch {
 		case o.ids == nil || o.buyer != who.buyer:
@@ -348,14 +358,14 @@ func (h *house) has(who buyerCounter, old bool) (units allocator.Quantity) {
 	return units
 }
 
-// What happens to orders that are sold.
+// The remaining actions concern confirmed orders.
 
-// untold reports whether something is still to be told of an order, or with nil of any.
+// hasUnreportedEvents reports whether any event of an order is still unreported. A nil order stands for all orders.
 func (h *house) untold(o *shopOrder) bool {
 	return slices.ContainsFunc(h.facts, func(f *fact) bool { return !f.told && f.order != nil && (f.order == o || o == nil) })
 }
 
-// parcel has a part of an order leave.
+// shipParcel ships a part of an order.
 func (h *house) parcel() {
 	if o := h.drawOrder(h.fresh); o != nil {
 		h.pack(o, h.part(o.house(), "outlet", "shirt"))
@@ -377,7 +387,7 @@ func (h *house) pack(o *shopOrder, box units) *fact {
 	return f
 }
 
-// hurry has an order leave before its payment is told.
+// shipBeforeConfirm ships an order before it is confirmed.
 func (h *house) hurry() {
 	o := h.drawOrder((*shopOrder).open)
 	if o == nil || h.moreTime(o) <= h.now+minute {
@@ -387,21 +397,23 @@ func (h *house) hurry() {
 	if f == nil {
 		return
 	}
-	if h.tell(f); f.told {
-		h.failf(o.name, "what is not sold can leave")
+	h.tell(f)
+	if f.told {
+		h.failf(o.name, "shipping an unconfirmed order succeeded, want a rejection")
 	}
-	if h.rnd.IntN(2) == 0 { // a count between the shipment and the confirmation
+	if h.rnd.IntN(2) == 0 { // Count the shelf between the shipment and the confirmation.
 		h.pass(allocator.Millis(h.rnd.IntN(2)))
 		h.countShelf([]allocator.SKU{"outlet", "shirt"}[h.rnd.IntN(2)])
 	}
 	h.pass(1 + allocator.Millis(h.rnd.Int64N(int64(minute-1))))
-	if h.confirm(o, &allocator.Confirm{ID: o.id()}); o.sold == nil {
-		h.failf(o.name, "it can't be sold")
+	h.confirm(o, &allocator.Confirm{ID: o.id()})
+	if o.sold == nil {
+		h.failf(o.name, "confirming the shipped order failed, want success")
 	}
 }
 
-// truck takes all mugs of orders that lack nothing, if they are there. Of the one before it is told now at the latest, because what a truck has
-// taken counts as taken by the first that is told.
+// shipTruck ships all mugs of the orders without backordered units, if enough mugs are on the shelf. It first
+// reports all earlier trucks, because the ledger attributes the units to the first truck that is reported.
 func (h *house) truck() {
 	h.tellTrucks()
 	h.pass(1000) // A receipt keeps the time of its sale only to the second.
@@ -435,7 +447,7 @@ func (h *house) tellTrucks() {
 	}
 }
 
-// back has units come back that had left. Some are not for sale again.
+// returnShipped returns shipped units of an order. Some returns are written off.
 func (h *house) back() {
 	o := h.drawOrder(h.fresh)
 	if o == nil {
@@ -458,7 +470,7 @@ func (h *house) back() {
 	h.happens(f)
 }
 
-// spoil has units break that are sold and have not left.
+// damageSoldUnits writes off units that are sold but not shipped.
 func (h *house) spoil() {
 	o := h.drawOrder(h.fresh)
 	if o == nil {
@@ -477,7 +489,8 @@ func (h *house) spoil() {
 	h.happens(&fact{deed: deed{what: fmt.Sprintf("%s breaks: %v", o.name, c.Lines), shard: o.shard, cmd: c}, order: o, shelf: gone, sold: gone})
 }
 
-// refund cancels a part of an order that has not left. That is no fact but a wish: it decides what leaves.
+// cancelUnshipped cancels an unshipped part of an order. This is a request rather than a physical event, so it is
+// never reported late.
 func (h *house) refund() {
 	o := h.drawOrder(h.fresh)
 	if o == nil {
@@ -489,7 +502,7 @@ func (h *house) refund() {
 	}
 	c := &allocator.Return{Key: h.key(), ID: o.id(), Lines: less.lines(), Late: true, From: allocator.FromUnshipped}
 	if r := h.do(fmt.Sprintf("%s wants less: %v", o.name, c.Lines), o.shard, c); r.Code != allocator.CodeOK {
-		h.failf(o.name, "refused: %v", r.Code)
+		h.failf(o.name, "the return was rejected with %v, want success", r.Code)
 	}
 	o.acted = true
 	o.sold.add(less, -1)

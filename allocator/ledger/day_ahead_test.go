@@ -1,12 +1,12 @@
 package ledger_test
 
-// The house of day_test.go sells units that are not there, and has people wait. Whatever else happens:
+// This file adds backorders and waitlists to the warehouse simulation. The following must always hold:
+//   - No unit is backordered while one is in stock, and each missing unit is either backordered or part of the
+//     shortfall.
+//   - Units go to pre-orders in the order of their confirmation, and a filled pre-order emits one event.
+//   - No order gets units while an earlier waitlist entry could be served with them.
 //
-//   - Nobody lacks a unit that is there, and what is not there is either backordered or short.
-//   - Units go to orders in the order of their sale, and an order that has all says so once.
-//   - Nobody gets units while somebody waits for whom they would be enough.
-//
-// With several shards this holds among the orders of each.
+// With several shards, these rules hold among the orders of each shard.
 
 import (
 	"fmt"
@@ -14,14 +14,14 @@ import (
 	"stockade/allocator"
 )
 
-// createPreorder changes how many units may be sold before they are there.
+// changeBackorderLimit sets a random backorder limit for a SKU.
 func (h *house) sellAhead() {
 	sku := h.drawSKU()
 	h.ahead[sku] = []allocator.Quantity{0, 4, 12}[h.rnd.IntN(3)]
-	h.setPolicy(sku, fmt.Sprintf("%d %s may be sold ahead", h.ahead[sku], sku))
+	h.setPolicy(sku, fmt.Sprintf("%d %s may be backordered", h.ahead[sku], sku))
 }
 
-// join has a buyer wait for some units.
+// joinWaitlist creates an order that joins a waitlist.
 func (h *house) join() {
 	c := &allocator.Reserve{Key: h.key(), Lines: units{h.drawSKU(): allocator.Quantity(1 + h.rnd.IntN(4))}.lines(), TTL: day}
 	c.Buyer, c.BuyerID = h.drawBuyer()
@@ -30,7 +30,7 @@ func (h *house) join() {
 	h.ask(o)
 }
 
-// read is what the state machine says of an order.
+// readReservation returns the ledger's view of an order.
 func (h *house) read(o *shopOrder) (r allocator.Reservation) {
 	if len(o.ids) > 0 {
 		r, _ = h.shards[o.shard].Sale(o.id())
@@ -38,7 +38,7 @@ func (h *house) read(o *shopOrder) (r allocator.Reservation) {
 	return r
 }
 
-// listen reads the events of a shard, before they are overwritten.
+// collectEvents counts the ready events of a shard before the next batch overwrites them.
 func (h *house) listen(shard int) {
 	for e, err := range allocator.DecodeEvents(h.shards[shard].Events()) {
 		if err != nil {
@@ -50,7 +50,8 @@ func (h *house) listen(shard int) {
 	}
 }
 
-// checkServed is for an order that has just got units, by asking or from the waiting list.
+// checkWaitlistNotBypassed checks that an order that has just received units did not bypass an earlier waitlist
+// entry.
 func (h *house) checkServed(o *shopOrder) {
 	for _, other := range h.orders {
 		r := h.read(other)
@@ -58,19 +59,23 @@ func (h *house) checkServed(o *shopOrder) {
 			continue
 		}
 		if wish := r.Lines[0]; wish.Quantity <= cartOf(o.cmd.Lines)[wish.SKU] {
-			h.failf(string(wish.SKU), "%s has units, and %s waits for %d", o.name, other.name, wish.Quantity)
+			h.failf(string(wish.SKU), "%s got units while %s waits for %d, want the waitlist served first",
+				o.name, other.name, wish.Quantity)
 		}
 	}
 }
 
-// checkOrder compares what each order lacks with what it lacked one step before.
+// checkBackorderSequence compares the backordered units of each order with those after the previous step. An order
+// must not receive units before the earlier orders are filled.
 func (h *house) checkOrder() {
-	lacking := make([]units, len(h.shards)) // orders that were sold earlier
+	lacking := make([]units, len(h.shards)) // The backordered units of the earlier orders, by shard.
 	for _, o := range h.sales {
 		now := cartOf(h.read(o).Backordered)
-		for _, sku := range daySKUs { // what an exchange lacks has its turn from then on
+		// The backorders of an exchange are queued from the time of the exchange.
+		for _, sku := range daySKUs {
 			if now[sku] > o.lacks[sku] || now[sku] < o.lacks[sku] && !o.acted && !o.exchanged && lacking[o.shard][sku] > 0 {
-				h.failf(string(sku), "%s lacked %d and lacks %d; those before it lack %d", o.name, o.lacks[sku], now[sku], lacking[o.shard][sku])
+				h.failf(string(sku), "%s went from %d to %d backordered units while earlier orders have %d, want them filled in order",
+					o.name, o.lacks[sku], now[sku], lacking[o.shard][sku])
 			}
 		}
 		if len(o.lacks) > 0 && len(now) == 0 && !o.acted {
@@ -86,31 +91,35 @@ func (h *house) checkOrder() {
 	}
 	for _, o := range h.orders {
 		if o.waiting && h.read(o).Status != allocator.StatusWaiting {
-			if o.waiting = false; h.read(o).Status == allocator.StatusReserved {
+			o.waiting = false
+			if h.read(o).Status == allocator.StatusReserved {
 				h.checkServed(o)
 			}
 		}
 	}
 }
 
-// checkLacking compares what orders lack, and what is short, with what is not there.
+// checkBackordersAndShortfall checks that the backordered units and the shortfall add up to the units that are not
+// in stock.
 func (h *house) checkLacking(sku allocator.SKU, notThere allocator.Quantity) {
 	var lacking allocator.Quantity
 	for _, o := range h.orders {
 		lacking += cartOf(h.read(o).Backordered)[sku]
 	}
 	anchor := h.shards[h.anchor(sku)].Bucket(sku)
-	kept := anchor.Waiting > 0 || len(h.shards) > 1 && anchor.Policy.Short // units for the first who waits count as held
+	// Units that are set aside for the waitlist count as reserved.
+	kept := anchor.Waiting > 0 || len(h.shards) > 1 && anchor.Policy.Short
 	if sum := lacking + anchor.Lost(); sum > max(0, notThere) || sum < notThere && !kept {
-		h.failf(string(sku), "%d are backordered and %d short; %d are not there", lacking, anchor.Lost(), notThere)
+		h.failf(string(sku), "%d units are backordered and the shortfall is %d, want a total of %d",
+			lacking, anchor.Lost(), notThere)
 	}
 }
 
-// checkReady counts the events that tell which orders can go out.
+// checkReadyEvents checks that each filled pre-order has emitted exactly one ready event.
 func (h *house) checkReady() {
 	for _, o := range h.sales {
 		if n := h.ready[o.id()]; n == 0 && o.due || !o.exchanged && (n > 1 || n == 1 && len(o.lacks) > 0) {
-			h.failf(o.name, "it is ready %d times, and lacks %v", n, o.lacks)
+			h.failf(o.name, "got %d ready events with %v backordered, want one event once the order is filled", n, o.lacks)
 		}
 	}
 }

@@ -1,6 +1,6 @@
 package ledger_test
 
-// In the house of day_test.go shirts and their outlet may share a limit, sold orders are exchanged, and shirts are not held for ever.
+// This file adds limit groups, exchanges and a maximum reservation time for shirts to the warehouse simulation.
 
 import (
 	"fmt"
@@ -11,14 +11,14 @@ import (
 
 const maxHold = 3 * day
 
-// group has the two share their limit, or no longer.
+// toggleLimitGroup makes the shirt and outlet SKUs share their per-buyer limit, or stops that.
 func (h *house) group() {
 	h.shared = !h.shared
 	h.setPolicy("outlet", fmt.Sprint("outlet shares its limit: ", h.shared))
 	h.setPolicy("shirt", fmt.Sprint("shirt shares its limit: ", h.shared))
 }
 
-// inSameLimitGroup adds up the units that count for the limit of a SKU.
+// sumLimitGroup adds up the units that count against the per-buyer limit of a SKU.
 func (h *house) sameLimit(sku allocator.SKU, all units) allocator.Quantity {
 	if h.shared && sku != "mug" && min(h.limits["outlet"], h.limits["shirt"]) > 0 {
 		return all["outlet"] + all["shirt"]
@@ -26,16 +26,17 @@ func (h *house) sameLimit(sku allocator.SKU, all units) allocator.Quantity {
 	return all[sku]
 }
 
-// hasOf is has with all SKUs that share a limit.
+// buyerUnitsInGroup is like buyerUnits, but includes all SKUs that share the limit.
 func (h *house) hasOf(buyer allocator.Buyer, sku allocator.SKU, old bool) allocator.Quantity {
 	all := units{}
 	for _, other := range daySKUs {
-		all[other] = h.has(buyerCounter{buyer, other}, old)
+		all[other] = h.has(buyerAndSKU{buyer, other}, old)
 	}
 	return h.sameLimit(sku, all)
 }
 
-// moreTime extends an order, and returns until when it is held; 0: it is not.
+// extendOrder extends the reservation of an order and returns its expiry. It returns 0 if the extension is
+// rejected.
 func (h *house) moreTime(o *shopOrder) allocator.Millis {
 	before := h.read(o)
 	r := h.do(o.name+" has more time", o.shard, &allocator.Extend{ID: o.id(), TTL: day})
@@ -46,23 +47,25 @@ func (h *house) moreTime(o *shopOrder) allocator.Millis {
 	if o.cart["shirt"] > 0 {
 		want = min(want, before.Created+maxHold)
 	}
-	if want = max(want, before.Expires); r.Reservation.Expires != want {
-		h.failf(o.name, "it is held until %d, not %d", r.Reservation.Expires, want)
+	want = max(want, before.Expires)
+	if r.Reservation.Expires != want {
+		h.failf(o.name, "the reservation expires at %d, want %d", r.Reservation.Expires, want)
 	}
 	return want
 }
 
-// exchange has an order take other units, or more, or fewer, while some of it lies in the house.
+// exchange adds, removes or replaces units of an order that has unshipped units.
 func (h *house) exchange() {
 	o := h.drawOrder(func(o *shopOrder) bool { return h.fresh(o) && len(o.house().lines()) > 0 })
 	if o == nil {
 		return
 	}
 	more, less := h.drawCart(), h.part(o.house(), h.drawSKU())
-	if maps.DeleteFunc(more, func(sku allocator.SKU, _ allocator.Quantity) bool { return less[sku] > 0 }); len(more)+len(less) == 0 {
+	maps.DeleteFunc(more, func(sku allocator.SKU, _ allocator.Quantity) bool { return less[sku] > 0 })
+	if len(more)+len(less) == 0 {
 		return
 	}
-	if more["mug"] > 0 || len(h.ahead.lines()) > 0 { // its mugs may count as sold from now on
+	if more["mug"] > 0 || len(h.ahead.lines()) > 0 { // The order's mugs may count as sold from now on.
 		h.tellTrucks()
 	}
 	c := &allocator.Exchange{Key: h.key(), ID: o.id(), Lines: more.lines(), InsteadOf: less.lines()}
@@ -74,17 +77,19 @@ func (h *house) exchange() {
 			all.add(more, 1)
 			all.add(less, -1)
 		}
-		o.acted, o.exchanged, o.lacks = true, true, cartOf(r.Reservation.Backordered)
+		o.acted = true
+		o.exchanged = true
+		o.lacks = cartOf(r.Reservation.Backordered)
 	case allocator.CodeBuyerLimitExceeded:
 		grows := h.sameLimit(r.SKU, more) - h.sameLimit(r.SKU, less)
 		if has := h.hasOf(o.buyer, r.SKU, true); len(h.shards) == 1 && !h.untold(nil) && has+grows <= r.Limit {
-			h.failf(string(r.SKU), "%s is refused, but its buyer has only %d of %d", o.name, has, r.Limit)
+			h.failf(string(r.SKU), "%s was rejected, although its buyer has only %d units of the limit of %d", o.name, has, r.Limit)
 		}
 	case allocator.CodeInsufficientStock, allocator.CodeSKUPaused, allocator.CodeBuyerElsewhere:
 	default:
-		h.failf(o.name, "refused: %v", r.Code)
+		h.failf(o.name, "the exchange was rejected with the unexpected code %v", r.Code)
 	}
 	if got := cartOf(h.read(o).Lines); !maps.Equal(got, cartOf(before.lines())) {
-		h.failf(o.name, "it has %v, not %v", got, before)
+		h.failf(o.name, "after the exchange, the order has %v, want %v", got, before)
 	}
 }

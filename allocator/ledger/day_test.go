@@ -1,18 +1,20 @@
 package ledger_test
 
-// A shop's days, against books kept by hand. In a house lie real units, and things happen there: goods are delivered, parcels
-// leave, some come back, units break or vanish, shelves are counted. The state machine is told of each at some other moment: at
-// once or weeks later, in another order, more than once, of a parcel before its order is paid. Orders are repeated like this too.
+// This simulation compares the ledger with an independent account of a physical warehouse. Goods are delivered,
+// shipped, returned, damaged, lost and counted. Each event is reported to the ledger at once or weeks later, in any
+// order, and possibly more than once. A shipment can even be reported before its order is confirmed. Orders are
+// retried in the same way.
 //
-// The house does not know how the state machine decides. It knows what lies there, and what was told. So, whatever the order:
+// The simulation knows nothing about the ledger's logic. It only knows the units on its shelves and the events that
+// it has reported. The following must hold for any order of reports:
+//   - The on-hand stock equals the last reported count plus the reported movements since. In the end, it equals the
+//     units on the shelf.
+//   - The available units are the on-hand stock minus the reserved units, committed units and safety stock.
+//   - An order is confirmed at most once, and no buyer exceeds a limit.
+//   - A retry of an accepted command changes nothing.
 //
-//   - On hand is what was counted last and what has changed since, of all that was told; in the end that is what lies there. For
-//     sale is that, less what is held, sold and withheld.
-//   - An order is sold once, and no buyer gets more than the limit.
-//   - What was accepted changes nothing when it comes again.
-//
-// day_acts_test.go has what happens, day_ahead_test.go what is sold ahead and who waits, day_product_test.go what
-// concerns a product in several SKUs.
+// warehouse_actions_test.go contains the actions, warehouse_backorder_test.go the backorders and waitlists, and
+// warehouse_product_test.go the limit groups and exchanges.
 
 import (
 	"bytes"
@@ -26,20 +28,22 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/testseed"
 )
 
 const (
 	minute   = allocator.Millis(60_000)
 	day      = 24 * 60 * minute
-	returns  = 45 * day // how long units can be returned
-	patience = 15 * day // what happened is told by then
+	returns  = 45 * day
+	patience = 15 * day // Every event is reported within this time.
 )
 
-// daySKUs are sold, but for the last one: orders for that come to nothing, so that pages of records fill up and are dropped.
-// Mugs leave with a truck that takes all that were sold, the others in parcels.
+// warehouseSKUs are the SKUs of the simulation. Orders for the last one are always canceled, and only serve to fill
+// pages of records so that those are purged. Mugs ship by truck, which takes all sold mugs at once. The other SKUs
+// ship in parcels.
 var daySKUs = []allocator.SKU{"mug", "outlet", "shirt", "stall"}
 
-// units are quantities of SKUs.
+// unitsBySKU contains a quantity for each SKU.
 type units map[allocator.SKU]allocator.Quantity
 
 func (u units) add(more units, times allocator.Quantity) {
@@ -48,14 +52,14 @@ func (u units) add(more units, times allocator.Quantity) {
 	}
 }
 
-// gone is the change when they leave.
+// negated returns the quantities with the opposite sign.
 func (u units) gone() units {
 	change := units{}
 	change.add(u, -1)
 	return change
 }
 
-// lines are those of a command.
+// lines converts the positive quantities to the lines of a command.
 func (u units) lines() (lines []allocator.Line) {
 	for _, sku := range daySKUs {
 		if u[sku] > 0 {
@@ -65,25 +69,26 @@ func (u units) lines() (lines []allocator.Line) {
 	return lines
 }
 
-// deed is a command.
+// simCommand is a command for one shard, with a description for the trace.
 type deed struct {
 	what  string
 	shard int
 	cmd   allocator.Command
-	at    allocator.Millis // when it was accepted, or when happened what it tells
+	at    allocator.Millis // When the command was accepted, or when the event that it reports happened.
 }
 
-// fact is something that has happened in the house, and the command that tells it.
+// physicalEvent is an event in the warehouse, together with the command that reports it.
 type fact struct {
 	deed
 	order  *shopOrder
 	counts bool
-	shelf  units // by how much it has changed what lies there; of a count: what does
-	sold   units // by how much it has changed what is sold and lies there
+	shelf  units // The change of the units on the shelf. For an inventory count, the counted units.
+	sold   units // The change of the committed units.
 	told   bool
-	lost   bool // nobody tells it any more: a count will find out
+	lost   bool // The event will never be reported. An inventory count will reveal its effect.
 }
 
+// warehouse is the state of one simulation.
 type house struct {
 	testing.TB
 	seed    uint64
@@ -93,31 +98,35 @@ type house struct {
 	now     allocator.Millis
 	keys    uint32
 
-	shelf  units                           // what lies there
-	sold   units                           // what is sold and lies there, by what was told
-	limits units                           // of buyers
-	shared bool                            // outlet and shirt have one limit
-	ahead  units                           // that may be sold before they are there
-	ready  map[allocator.ReservationID]int // events
-	sales  []*shopOrder                    // in their order
-	bought map[buyerCounter]allocator.Quantity
+	shelf  units // The units that are physically in the warehouse.
+	sold   units // The committed units, according to the reported events.
+	limits units
+	shared bool // The outlet and shirt SKUs share one limit.
+	ahead  units
+	ready  map[allocator.ReservationID]int // The number of ready events of each reservation.
+	sales  []*shopOrder                    // The confirmed orders, in the order of confirmation.
+	bought map[buyerAndSKU]allocator.Quantity
 	facts  []*fact
 	orders []*shopOrder
-	done   []deed // what was accepted, but for reservations
+	done   []deed // The accepted commands, except for reservations.
 	story  []string
 }
 
+// TestDays runs the warehouse simulation with many seeds, or only with the seed that testseed.Env sets.
 func TestDays(t *testing.T) {
 	t.Parallel()
-	rounds := uint64(200)
+	firstSeed, rounds := uint64(0), uint64(200)
 	if testing.Short() {
 		rounds = 20
+	}
+	if seed, ok := testseed.FromEnv(t); ok {
+		firstSeed, rounds = seed, 1
 	}
 	for _, shards := range []int{1, 3} {
 		t.Run(fmt.Sprintf("%d shards", shards), func(t *testing.T) {
 			t.Parallel()
-			for seed := range rounds {
-				h := openHouse(t, seed, shards)
+			for round := range rounds {
+				h := openHouse(t, firstSeed+round, shards)
 				for range 400 {
 					h.step()
 				}
@@ -130,7 +139,7 @@ func TestDays(t *testing.T) {
 func openHouse(t testing.TB, seed uint64, shards int) *house {
 	h := &house{
 		TB: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, uint64(shards))), now: 1_800_000_000_000,
-		shelf: units{}, sold: units{}, limits: units{}, ahead: units{}, ready: map[allocator.ReservationID]int{}, bought: map[buyerCounter]allocator.Quantity{},
+		shelf: units{}, sold: units{}, limits: units{}, ahead: units{}, ready: map[allocator.ReservationID]int{}, bought: map[buyerAndSKU]allocator.Quantity{},
 	}
 	for i := range shards {
 		s, err := ledger.New(ledger.Config{Shard: allocator.ShardID(i), Shards: shards})
@@ -153,7 +162,7 @@ func openHouse(t testing.TB, seed uint64, shards int) *house {
 	return h
 }
 
-// step lets time pass and something happen.
+// step advances the time, performs one random action, and checks the ledger.
 func (h *house) step() {
 	acts := []func(){
 		h.order, h.order, h.order, h.askAgain, h.askAgain, h.pay, h.pay, h.pay, h.change, h.cancel, h.extend,
@@ -162,9 +171,10 @@ func (h *house) step() {
 		h.exchange, h.exchange, h.group,
 		h.tellSome, h.tellSome, h.tellSome, h.repeat, h.repeat, h.repeat, h.repeat,
 	}
-	spans := []allocator.Millis{minute, minute, minute, 20 * minute, 180 * minute, 2 * day}[:3+h.seed%4] // some houses are busy
+	// The seed decides how busy the warehouse is.
+	spans := []allocator.Millis{minute, minute, minute, 20 * minute, 180 * minute, 2 * day}[:3+h.seed%4]
 	span := spans[h.rnd.IntN(len(spans))]
-	if h.rnd.IntN(3) == 0 { // several steps within one second
+	if h.rnd.IntN(3) == 0 { // Put several steps into one second.
 		span = 300
 	}
 	h.pass(1 + allocator.Millis(h.rnd.Int64N(int64(span))))
@@ -175,24 +185,24 @@ func (h *house) step() {
 	h.checkOrder()
 }
 
-// pass lets time pass.
+// advanceTime moves the clock of the simulation and of all shards forward.
 func (h *house) pass(span allocator.Millis) {
 	h.now += span
 	for i, s := range h.shards {
 		h.listen(i)
 		if err := s.Begin(h.now); err != nil {
-			h.failf("", "Begin: %v", err)
+			h.failf("", "Begin failed: %v", err)
 		}
 	}
 }
 
-// close counts all shelves, tells what is left to tell, and compares the books with what lies there.
+// finish counts all shelves, reports the remaining events, and compares the ledger with the shelves.
 func (h *house) close() {
 	h.pass(minute)
 	for _, sku := range daySKUs {
 		h.countShelf(sku)
 	}
-	for range 3 { // some facts can only be told after others
+	for range 3 { // Some events are accepted only after others.
 		for _, i := range h.rnd.Perm(len(h.facts)) {
 			if f := h.facts[i]; !f.told && !f.lost {
 				h.pass(1 + allocator.Millis(h.rnd.Int64N(int64(minute))))
@@ -213,12 +223,14 @@ func (h *house) close() {
 	}
 	for _, sku := range daySKUs {
 		if all, onHand := h.stock(sku); onHand != h.shelf[sku] || all.Committed != sold[sku] {
-			h.failf(string(sku), "%d on hand, %d sold; %d lie there, %d of them sold", onHand, all.Committed, h.shelf[sku], sold[sku])
+			h.failf(string(sku), "the ledger has %d units on hand and %d committed, want %d and %d",
+				onHand, all.Committed, h.shelf[sku], sold[sku])
 		}
 	}
 }
 
-// check compares the books with what was told. While shards have messages for each other, their books are not complete.
+// check compares the ledger with the reported events. With several shards, it checks only occasionally, because it
+// must first deliver all messages.
 func (h *house) check() {
 	if len(h.shards) > 1 {
 		if h.rnd.IntN(8) > 0 {
@@ -233,7 +245,7 @@ func (h *house) check() {
 
 func (h *house) checkBooks() {
 	for i, s := range h.shards {
-		if h.rnd.IntN(8) > 0 { // it takes long
+		if h.rnd.IntN(8) > 0 { // The invariant check is slow.
 			break
 		}
 		if err := s.CheckInvariants(); err != nil {
@@ -246,13 +258,15 @@ func (h *house) checkBooks() {
 		notThere := all.Reserved + all.Committed + all.Safety - told
 		free := max(0, h.ahead[sku]-notThere)
 		if onHand != max(0, told) || all.Committed != h.sold[sku] || all.Available != free {
-			h.failf(string(sku), "%d on hand, %d sold, %d for sale; by what was told %d, %d, %d", onHand, all.Committed, all.Available, told, h.sold[sku], free)
+			h.failf(string(sku), "the ledger has %d units on hand, %d committed and %d available, want %d, %d and %d",
+				onHand, all.Committed, all.Available, told, h.sold[sku], free)
 		}
 		h.checkLacking(sku, notThere)
 	}
 }
 
-// allTold is what is on hand of a SKU by all that was told: what was counted last, and what has changed since.
+// expectedOnHand returns the last reported count of a SKU plus the reported movements since, and the time of that
+// count.
 func (h *house) allTold(sku allocator.SKU) (onHand allocator.Quantity, since allocator.Millis) {
 	for _, f := range h.facts {
 		if _, of := f.shelf[sku]; f.told && f.counts && of {
@@ -267,7 +281,7 @@ func (h *house) allTold(sku allocator.SKU) (onHand allocator.Quantity, since all
 	return onHand, since
 }
 
-// stock adds up what all shards have of a SKU.
+// totalStock adds up the stock levels of a SKU over all shards.
 func (h *house) stock(sku allocator.SKU) (all allocator.BucketReport, onHand allocator.Quantity) {
 	for _, s := range h.shards {
 		r := s.Bucket(sku)
@@ -280,7 +294,7 @@ func (h *house) stock(sku allocator.SKU) (all allocator.BucketReport, onHand all
 	return all, onHand
 }
 
-// happens notes a fact, and mostly tells it at once.
+// recordEvent records a physical event. It reports half of the events at once.
 func (h *house) happens(f *fact) {
 	f.at = h.now
 	h.facts = append(h.facts, f)
@@ -293,17 +307,19 @@ func (h *house) happens(f *fact) {
 	}
 }
 
-// tell tells a fact. What is refused may be accepted later: units that broke can't be taken off while buyers have them all. But a
-// count that was made since has done so.
+// report sends the command for an event. A rejected report may be accepted later. For example, damaged units cannot
+// be removed while buyers have reserved all units. An adjustment from before the last count must be accepted,
+// because the count has already removed the units.
 func (h *house) tell(f *fact) {
 	if r := h.do(f.what, f.shard, f.cmd); r.Code == allocator.CodeOK {
-		if f.told = true; f.order != nil {
+		f.told = true
+		if f.order != nil {
 			f.order.acted = true
 		}
 		h.sold.add(f.sold, 1)
 	} else if c, ok := f.cmd.(*allocator.Adjust); ok {
 		if _, since := h.allTold(c.SKU); f.at <= since {
-			h.failf(string(c.SKU), "%s: the count has seen it, and it is refused", f.what)
+			h.failf(string(c.SKU), "%s: the adjustment precedes the last count and was rejected, want success", f.what)
 		}
 	}
 }
@@ -316,13 +332,14 @@ func (h *house) tellSome() {
 	}
 }
 
-// catchUp tells what happened long ago. What happened to an order has to be accepted now.
+// reportOverdueEvents reports the events that are older than maxReportDelay. An event that concerns an order must
+// now be accepted.
 func (h *house) catchUp() {
 	for _, f := range h.facts {
 		if f.told || f.lost || f.at+patience > h.now {
 			continue
 		}
-		for _, other := range h.facts { // it may need another one that happened later: units are alike
+		for _, other := range h.facts { // The event may depend on a later event of its order.
 			if f.order != nil && other.order == f.order && !other.told {
 				h.tell(other)
 			}
@@ -331,13 +348,13 @@ func (h *house) catchUp() {
 			h.tell(f)
 		}
 		if !f.told && f.order != nil {
-			h.failf(f.order.name, "%s is true, and refused", f.what)
+			h.failf(f.order.name, "the overdue report %q was rejected, want success", f.what)
 		}
 		f.lost = !f.told
 	}
 }
 
-// repeat sends again what was accepted. That changes nothing.
+// retryAccepted sends an accepted command again, and checks that the retry changes nothing.
 func (h *house) repeat() {
 	d := h.done[h.rnd.IntN(len(h.done))]
 	if d.at+returns < h.now {
@@ -348,13 +365,13 @@ func (h *house) repeat() {
 	h.unchanged(d.what, before)
 	over := allocator.CodeReturnPeriodOver
 	switch d.cmd.(type) {
-	case *allocator.Cancel, *allocator.Extend, *allocator.Change: // the order may be forgotten
+	case *allocator.Cancel, *allocator.Extend, *allocator.Change: // The reservation may have been purged.
 		return
-	case *allocator.Confirm: // all of it may have come back
+	case *allocator.Confirm: // All units may have been returned.
 		over = allocator.CodeReservationCanceled
 	}
 	if r.Code != allocator.CodeOK && r.Code != over {
-		h.failf("", "%q was accepted, and is refused when it comes again: %v", d.what, r.Code)
+		h.failf("", "the retry of the accepted command %q returned %v, want success", d.what, r.Code)
 	}
 }
 
@@ -362,26 +379,29 @@ func (h *house) unchanged(what string, before [][]allocator.BucketReport) {
 	for i, all := range h.picture() {
 		for j, now := range all {
 			if !reflect.DeepEqual(before[i][j], now) {
-				h.failf(string(now.SKU), "a repetition of %q changes shard %d:\n%+v\n%+v", what, i, before[i][j], now)
+				h.failf(string(now.SKU), "the retry of %q changed shard %d:\nbefore %+v\nafter  %+v",
+					what, i, before[i][j], now)
 			}
 		}
 	}
 }
 
-// picture is all that the shards report.
+// allReports returns the report of every SKU from every shard.
 func (h *house) picture() [][]allocator.BucketReport {
 	all := make([][]allocator.BucketReport, len(h.shards))
 	for i, s := range h.shards {
 		for _, sku := range daySKUs {
 			r := s.Bucket(sku)
-			r.Applied, r.Hash, r.Shipping = 0, 0, false // a shard may have got to know the SKU since
+			r.Applied, r.Hash = 0, 0
+			r.Shipping = false // The shard may have received its first bucket of the SKU since.
 			all[i] = append(all[i], r)
 		}
 	}
 	return all
 }
 
-// do sends a command like a shard's leader: that looks for missing units in the other shards, and tells what there is.
+// submit applies a command as a shard's leader would. If units are missing, it pulls them from the other shards and
+// tries again. If they are still missing, it attaches the cluster-wide stock to make the result final.
 func (h *house) do(what string, shard int, cmd allocator.Command) allocator.Result {
 	r := h.apply(shard, cmd)
 	if len(r.Shortages) > 0 {
@@ -418,7 +438,7 @@ func (h *house) send(shard int, cmd []byte) (r allocator.Result) {
 	return r
 }
 
-// gather brings all units of a SKU that are for sale to a shard.
+// pullAllUnits transfers all available units of a SKU to one shard.
 func (h *house) gather(sku allocator.SKU, to int) {
 	h.deliverAll()
 	for i := range h.shards {
@@ -443,7 +463,7 @@ func (h *house) deliverAll() {
 	}
 }
 
-// trade moves units between the shards, and delivers messages late, twice or in another order.
+// transferRandomly transfers units between the shards, and delivers messages late, twice or out of order.
 func (h *house) trade() {
 	n := len(h.shards)
 	if n == 1 {
@@ -463,7 +483,7 @@ func (h *house) trade() {
 	}
 }
 
-// crowd fills pages of records with orders that are canceled.
+// fillRecordPages fills pages of records with reservations that are canceled at once.
 func (h *house) crowd() {
 	for i := range h.shards {
 		h.gather("stall", i)
@@ -474,7 +494,7 @@ func (h *house) crowd() {
 	}
 }
 
-// restart replaces a shard's state by what its snapshot has.
+// restart replaces the state of a random shard with its restored snapshot.
 func (h *house) restart() {
 	i := h.rnd.IntN(len(h.shards))
 	h.listen(i)
@@ -503,7 +523,8 @@ func (h *house) note(format string, args ...any) {
 	h.story = append(h.story, fmt.Sprintf("day %3d %6ds %s", at/day, at%day/1000, fmt.Sprintf(format, args...)))
 }
 
-// failf ends the test with the seed, and the story of an order or a SKU.
+// failf fails the test. It prints the seed and the last lines of the trace that mention subject, which is an order
+// or a SKU.
 func (h *house) failf(of, format string, args ...any) {
 	h.Helper()
 	story := slices.DeleteFunc(h.story, func(line string) bool { return !strings.Contains(line, of) })

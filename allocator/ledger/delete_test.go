@@ -6,7 +6,8 @@ import (
 	"stockade/allocator"
 )
 
-// TestSameNameAgainAndAgain: a SKU that is deleted and made anew all the time is found at once.
+// TestRecreatedSKUIsFoundInOneProbe deletes and recreates a SKU many times. The deleted incarnations must not slow
+// down the lookup of the name.
 func TestSameNameAgainAndAgain(t *testing.T) {
 	s, err := New(Config{Shards: 1})
 	if err != nil {
@@ -15,7 +16,7 @@ func TestSameNameAgainAndAgain(t *testing.T) {
 	do := func(c allocator.Command) {
 		out, err := s.Apply(c.AppendTo(nil), nil)
 		if err != nil || allocator.ResultCode(out) != allocator.CodeOK {
-			t.Fatalf("%T: %v, %v", c, allocator.ResultCode(out), err)
+			t.Fatalf("%T returned %v and the error %v, want success", c, allocator.ResultCode(out), err)
 		}
 	}
 	for i := range allocator.Millis(2000) {
@@ -34,7 +35,7 @@ func TestSameNameAgainAndAgain(t *testing.T) {
 		}
 	}
 	if looks != 1 {
-		t.Errorf("looks at %d buckets", looks)
+		t.Errorf("the lookup probes %d buckets, want 1", looks)
 	}
 	if err := s.CheckInvariants(); err != nil {
 		t.Error(err)

@@ -1,7 +1,7 @@
 package ledger_test
 
-// Unusual arguments of read methods and the configuration must get an empty
-// answer or an error, not a panic.
+// Unusual arguments of read methods and unusual configurations must produce an empty result or an error, not a
+// panic.
 
 import (
 	"bytes"
@@ -38,17 +38,17 @@ func TestReadsWithOddArguments(t *testing.T) {
 	}
 	for _, id := range []allocator.ReservationID{{}, {Seq: math.MaxUint64}, {Shard: math.MaxUint16, Seq: 1}} {
 		if r, ok := s.Reservation(id); ok {
-			t.Errorf("%+v is %+v", id, r)
+			t.Errorf("Reservation(%+v) returned %+v, want no reservation", id, r)
 		}
 	}
 	for _, odd := range []allocator.SKU{"", "nobody", "with space", allocator.SKU(strings.Repeat("x", 1000))} {
 		if b := s.Bucket(odd); b.Known || b.Stamp != s.Now() {
-			t.Errorf("bucket %q: %+v", odd, b)
+			t.Errorf("Bucket(%q) returned %+v, want an unknown SKU at the current time", odd, b)
 		}
 	}
 }
 
-// TestReadsShareNoMemory: results of reads are independent of the state.
+// TestReadsShareNoMemory checks that modifying the result of a read does not affect the state.
 func TestReadsShareNoMemory(t *testing.T) {
 	s := newShop(t)
 	a := s.stock("a", 9, openPolicy())
@@ -56,14 +56,18 @@ func TestReadsShareNoMemory(t *testing.T) {
 	s.ok(&allocator.TransferOut{SKU: a, To: 1, Quantity: 1})
 	r, _ := s.Reservation(id)
 	b, v := s.Bucket(a), s.Vector()
-	r.Lines[0].Quantity, b.Vector.Sent[1], b.Outbox[0].Quantity, b.Flows[0].Sent, v.Sent[1] = 99, 99, 99, 99, 99
+	r.Lines[0].Quantity = 99
+	b.Vector.Sent[1] = 99
+	b.Outbox[0].Quantity = 99
+	b.Flows[0].Sent = 99
+	v.Sent[1] = 99
 	msgs, _ := s.Outbox(1, 0, 5)
 	msgs[0].Quantity = 99
 	if err := s.CheckInvariants(); err != nil {
 		t.Error(err)
 	}
 	if again, _ := s.Reservation(id); again.Lines[0].Quantity != 2 || s.Vector().Sent[1] != 1 || s.Bucket(a).Flows[0].Sent != 1 {
-		t.Error("a caller's change reached the state")
+		t.Error("modifying a read result changed the state, want the state unchanged")
 	}
 }
 
@@ -75,7 +79,8 @@ func TestListing(t *testing.T) {
 	for i := range 300 {
 		id := s.stock(fmt.Sprintf("%c%d", "xyz"[i%3], i*7919%1000), allocator.Quantity(i+1), openPolicy())
 		units[id] = allocator.Quantity(i + 1)
-		if names = append(names, id); i%70 == 0 { // the order is extended as SKUs come
+		names = append(names, id)
+		if i%70 == 0 { // Extend the index while SKUs are being added.
 			order = order.Of(s.Freeze())
 		}
 	}
@@ -86,7 +91,8 @@ func TestListing(t *testing.T) {
 	order = order.Of(view)
 	list := func(prefix string, after allocator.SKU, limit int) (rows []allocator.SKUSummary) {
 		for sku := range view.SKUs(order, prefix, after) {
-			if rows = append(rows, sku.Summary()); len(rows) == limit {
+			rows = append(rows, sku.Summary())
+			if len(rows) == limit {
 				break
 			}
 		}
@@ -98,12 +104,12 @@ func TestListing(t *testing.T) {
 		for {
 			rows := list("", after, limit)
 			if len(rows) > limit {
-				t.Fatalf("%d rows, limit %d", len(rows), limit)
+				t.Fatalf("the listing has %d rows, want at most %d", len(rows), limit)
 			}
 			for _, r := range rows {
 				got = append(got, r.SKU)
 				if r.OnHand != units[r.SKU] || r.Policy.Version != 1 || r.Created != 10_000 {
-					t.Errorf("%+v, want %d units", r, units[r.SKU])
+					t.Errorf("the listing has the row %+v, want %d units", r, units[r.SKU])
 				}
 			}
 			if len(rows) == 0 {
@@ -112,19 +118,19 @@ func TestListing(t *testing.T) {
 			after = rows[len(rows)-1].SKU
 		}
 		if !slices.Equal(got, names) {
-			t.Fatalf("limit %d: %d of %d names, or in another order", limit, len(got), len(names))
+			t.Fatalf("limit %d: the listing has %d names, want all %d in sorted order", limit, len(got), len(names))
 		}
 	}
 	for _, r := range list("y", "", 1000) {
 		if !strings.HasPrefix(string(r.SKU), "y") {
-			t.Errorf("prefix y lists %s", r.SKU)
+			t.Errorf("the listing for the prefix y contains %s, want only names that start with y", r.SKU)
 		}
 	}
 	if n := len(list("y", "", 1000)); n != 100 {
 		t.Errorf("%d names begin with y, want 100", n)
 	}
 	if n := len(list("nothing", "zzz", 10)) + len(list("x", "y", 10)); n != 0 {
-		t.Errorf("%d rows where there are none", n)
+		t.Errorf("the listings of empty ranges have %d rows, want 0", n)
 	}
 }
 
@@ -134,10 +140,10 @@ func TestConfigIsChecked(t *testing.T) {
 		{Shards: 1, Retention: -1}, {Shards: 1, ExpiryPerStamp: -1}, {Shards: 2, InUse: 3}, {Shards: 2, InUse: -1},
 	} {
 		if c.Validate() == nil {
-			t.Errorf("%+v is accepted", c)
+			t.Errorf("Validate accepted %+v, want an error", c)
 		}
 		if _, err := ledger.New(c); err == nil {
-			t.Errorf("New(%+v) works", c)
+			t.Errorf("New(%+v) succeeded, want an error", c)
 		}
 	}
 	s, err := ledger.New(ledger.Config{Shard: allocator.MaxShards - 1, Shards: allocator.MaxShards})
@@ -145,11 +151,11 @@ func TestConfigIsChecked(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c := s.Config(); c.Retention != allocator.DefaultRetention || c.ExpiryPerStamp != ledger.DefaultExpiryPerStamp {
-		t.Errorf("defaults: %+v", c)
+		t.Errorf("Config returned %+v, want the default retention period and expiry limit", c)
 	}
 }
 
-// TestAnchors: every shard anchors its share of the SKUs.
+// TestAnchorsAreEvenlyDistributed checks that every shard anchors about its share of the SKUs.
 func TestAnchors(t *testing.T) {
 	for _, shards := range []int{1, 3, 16, 100} {
 		count := make([]int, shards)
@@ -158,12 +164,13 @@ func TestAnchors(t *testing.T) {
 			count[allocator.Anchor(allocator.SKU(fmt.Sprint("sku-", i)), shards)]++
 		}
 		if least, most := slices.Min(count), slices.Max(count); least < perShard/4 || most > perShard*2 {
-			t.Errorf("%d shards anchor from %d to %d SKUs, %d on average", shards, least, most, perShard)
+			t.Errorf("%d shards anchor from %d to %d SKUs each, want about %d", shards, least, most, perShard)
 		}
 	}
 }
 
-// TestIdleShards: the only shard in use has every SKU, and tells the others nothing. A snapshot keeps that.
+// TestInactiveShardsGetNoMessages checks that the only active shard anchors every SKU and sends no messages to the
+// others. A snapshot must keep that configuration.
 func TestIdleShards(t *testing.T) {
 	s, err := ledger.New(ledger.Config{Shards: 6, InUse: 1})
 	if err != nil {
@@ -180,24 +187,23 @@ func TestIdleShards(t *testing.T) {
 			}
 		}
 		if b := s.Bucket(sku); !b.Anchor || !b.Policy.Paused || !(allocator.Cut{b}).Exact() {
-			t.Errorf("%s: %+v", sku, b)
+			t.Errorf("the report of %s is %+v, want a paused SKU at its anchor and an exact cut", sku, b)
 		}
 	}
 	if n := s.Stats().OutboxLen; n != 0 {
-		t.Errorf("%d messages to idle shards", n)
+		t.Errorf("the outboxes have %d messages for inactive shards, want 0", n)
 	}
 	var snapshot bytes.Buffer
 	if _, err := s.Freeze().WriteTo(&snapshot); err != nil {
 		t.Fatal(err)
 	}
 	if again, err := ledger.Restore(&snapshot); err != nil || again.Config() != s.Config() {
-		t.Errorf("restored: %v", err)
+		t.Errorf("Restore returned the error %v or another configuration, want the original configuration", err)
 	}
 }
 
-// TestStrangeShards: transfers with a shard that does not exist, or with the
-// shard itself, pass the decoder, which does not know the cluster. They must
-// move nothing.
+// TestTransfersWithInvalidPeers sends transfer commands that name the shard itself or a shard that does not exist.
+// The decoder accepts them, because it does not know the cluster. They must not move any units.
 func TestStrangeShards(t *testing.T) {
 	s := newShop(t)
 	a := s.stock("a", 9, openPolicy())
@@ -211,14 +217,14 @@ func TestStrangeShards(t *testing.T) {
 				t.Logf("%T with shard %d: %v", c, peer, err)
 			}
 			if b := s.Bucket(a); b.Available != 9 || len(b.Flows) > 0 {
-				t.Errorf("%T with shard %d: %+v", c, peer, b)
+				t.Errorf("after %T with shard %d, the bucket is %+v, want it unchanged", c, peer, b)
 			}
 		}
 	}
 }
 
-// TestPolicyNeverGoesBack: a shard that missed a policy change sends the old
-// policy with its units.
+// TestPolicyNeverGoesBack checks that a shard ignores the old policy in a transfer from a shard that has missed a
+// policy change.
 func TestPolicyNeverGoesBack(t *testing.T) {
 	s := newShop(t)
 	foreign := sku("foreign", 1)
@@ -229,12 +235,13 @@ func TestPolicyNeverGoesBack(t *testing.T) {
 		s.ok(&allocator.TransferIn{From: 1, First: uint64(i + 1), Messages: msg})
 		want := []allocator.Quantity{20, 51, 51, 51, 51, 65}[i]
 		if b := s.Bucket(foreign); b.Policy.MaxPerReservation != want || b.Available != allocator.Quantity(i+1) {
-			t.Errorf("after version %d: %+v", version, b)
+			t.Errorf("after version %d, the bucket is %+v, want the limit %d and %d available units", version, b, want, i+1)
 		}
 	}
 }
 
-// TestAcknowledgementsAreClamped: never beyond what was sent, and never back.
+// TestAcknowledgementsAreClamped checks that the acknowledged sequence number never exceeds the last sent one, and
+// never decreases.
 func TestAcknowledgementsAreClamped(t *testing.T) {
 	s := newShop(t)
 	a := s.stock("a", 9, openPolicy())
@@ -244,22 +251,22 @@ func TestAcknowledgementsAreClamped(t *testing.T) {
 	send()
 	for _, c := range []struct{ through, want uint64 }{{0, 0}, {2, 2}, {1, 2}, {100, 3}, {1 << 48, 3}, {0, 3}} {
 		if r := s.ok(&allocator.TransferAck{To: 1, Through: c.through}); r.Through != c.want || s.Vector().Acked[1] != c.want {
-			t.Errorf("acknowledged %d: through %d, want %d", c.through, r.Through, c.want)
+			t.Errorf("acknowledging %d returned the sequence number %d, want %d", c.through, r.Through, c.want)
 		}
 	}
 	send()
 	if got, first := s.Outbox(1, 3, 10); len(got) != 1 || first != 4 || s.Stats().InTransit != 1 {
-		t.Errorf("the next message: %+v from %d", got, first)
+		t.Errorf("Outbox returned %+v starting at %d, want one message with the number 4", got, first)
 	}
 }
 
-// TestLongOutbox compares an outbox of many messages with a slice, while it is
-// read from any position, acknowledged in parts and restored.
+// TestLongOutbox compares an outbox of many messages with a slice. It reads the outbox from random positions,
+// acknowledges parts of it, and restores it from snapshots.
 func TestLongOutbox(t *testing.T) {
 	s := newShop(t)
 	a := s.stock("a", 1_000_000, openPolicy())
 	rnd := rand.New(rand.NewPCG(4, 2))
-	var sent []allocator.Quantity // message n stands at n-1
+	var sent []allocator.Quantity // Message n is at index n-1.
 	acked := uint64(0)
 	for range 120 {
 		for range rnd.IntN(40) {
@@ -298,8 +305,8 @@ func (s *shop) restart() {
 	s.State = back
 }
 
-// TestIDsAfterARestore: nobody gets the id of a reservation that the backup lacks, however often the same
-// backup is restored. Else its owner could cancel a stranger's.
+// TestIDsAfterARestore checks that the ID of a reservation that is missing from a backup is never issued again,
+// however often the backup is restored. Otherwise, its owner could cancel another buyer's reservation.
 func TestIDsAfterARestore(t *testing.T) {
 	s := newShop(t)
 	a := s.stock("a", 1_000, openPolicy())
@@ -312,7 +319,7 @@ func TestIDsAfterARestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		back.Restored(1_798_000_000_000 + life*60_000) // in the year 2026
+		back.Restored(1_798_000_000_000 + life*60_000) // This time is in the year 2026.
 		s.State = back
 		s.held(a, 1, 0)
 		s.restart()
@@ -322,13 +329,13 @@ func TestIDsAfterARestore(t *testing.T) {
 	}
 	s.ok(&allocator.Cancel{ID: kept})
 	s.begin(s.Now() + 10_000)
-	if left := s.Stats().Records; left != 1 { // in the page that is being filled
-		t.Errorf("%d records are left when all have ended", left)
+	if left := s.Stats().Records; left != 1 { // One record is in the page that is still being filled.
+		t.Errorf("%d records are left after all reservations have ended, want 1", left)
 	}
 }
 
-// TestAdministrationIsTheAnchors: a shard that only has units of a SKU must
-// refuse to change it.
+// TestOnlyAnchorAcceptsSKUChanges checks that a shard that merely has units of a SKU rejects commands that change
+// the SKU.
 func TestAdministrationIsTheAnchors(t *testing.T) {
 	s := newShop(t)
 	foreign := sku("foreign", 1)
@@ -342,26 +349,26 @@ func TestAdministrationIsTheAnchors(t *testing.T) {
 	} {
 		s.refused(c, allocator.CodeSKUNotFound)
 		if b := s.Bucket(foreign); b.Available != 7 || b.Policy.Version != 1 || b.Policy.Paused || s.Bucket(sku("new", 1)).Known {
-			t.Errorf("%T changed %+v", c, b)
+			t.Errorf("after %T, the bucket is %+v, want it unchanged", c, b)
 		}
 	}
 }
 
-// TestDefaultsOfAPolicy: zero means the default hold and the longest one.
+// TestPolicyTTLDefaults checks that zero TTLs in a policy stand for the default TTL and the maximum TTL.
 func TestDefaultsOfAPolicy(t *testing.T) {
 	s := newShop(t)
 	a := s.stock("a", 9, allocator.Policy{})
 	r := s.ok(&allocator.Reserve{Key: s.key(), Lines: []allocator.Line{{SKU: a, Quantity: 1}}})
 	if got := r.Reservation.Expires - s.Now(); got != allocator.DefaultTTL {
-		t.Errorf("without any setting a hold lasts %d ms", got)
+		t.Errorf("a reservation without a TTL lasts %d ms, want %d", got, allocator.DefaultTTL)
 	}
 	r = s.ok(&allocator.Reserve{Key: s.key(), TTL: allocator.MaxTTL, Lines: []allocator.Line{{SKU: a, Quantity: 1}}})
 	if got := r.Reservation.Expires - s.Now(); got != allocator.MaxTTL {
-		t.Errorf("the longest hold lasts %d ms", got)
+		t.Errorf("a reservation with the maximum TTL lasts %d ms, want %d", got, allocator.MaxTTL)
 	}
 }
 
-// TestQuietPage: a page may take months to fill when little is sold.
+// TestTimesInSlowlyFillingPage checks the stored times when a page of records takes months to fill.
 func TestQuietPage(t *testing.T) {
 	const month = 30 * 24 * 3600 * 1000
 	s := newShop(t)
@@ -370,19 +377,19 @@ func TestQuietPage(t *testing.T) {
 		c := &allocator.Reserve{Key: s.key(), TTL: 5000, Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
 		first := s.ok(c)
 		if r := first.Reservation; r.Created != s.Now() || r.Expires != s.Now()+5000 {
-			t.Errorf("made at %d: %+v", s.Now(), r)
+			t.Errorf("the reservation from time %d is %+v, want that creation time and a TTL of 5000", s.Now(), r)
 		}
 		if again := s.ok(c); again.Reservation.Created != s.Now() || again.Reservation.Expires != s.Now()+5000 {
-			t.Errorf("replayed at %d: %+v", s.Now(), again.Reservation)
+			t.Errorf("the replay at time %d is %+v, want that creation time and a TTL of 5000", s.Now(), again.Reservation)
 		}
 		if got, _ := s.Reservation(first.Reservation.ID); got.Created != s.Now() {
-			t.Errorf("read at %d: %+v", s.Now(), got)
+			t.Errorf("the read at time %d returned %+v, want that creation time", s.Now(), got)
 		}
 		s.begin(s.Now() + month)
 	}
 }
 
-// TestEmptyStateSnapshot: the smallest one, and one of the widest cluster.
+// TestEmptyStateSnapshot restores the empty state of the smallest and of the largest cluster.
 func TestEmptyStateSnapshot(t *testing.T) {
 	for _, shards := range []int{1, allocator.MaxShards} {
 		s, err := ledger.New(ledger.Config{Shards: shards})
@@ -390,13 +397,13 @@ func TestEmptyStateSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !checkRestore(t, image(t, s.Freeze())) {
-			t.Errorf("%d shards: refused", shards)
+			t.Errorf("Restore rejected the empty snapshot of a cluster with %d shards, want success", shards)
 		}
 	}
 }
 
-// TestWatchedFollowsThePolicies covers new SKUs, changed ones and those that
-// arrive by a transfer, also after a restart.
+// TestWatchedFollowsThePolicies checks the watched SKUs after a creation, a policy change, a transfer and a
+// restart.
 func TestWatchedFollowsThePolicies(t *testing.T) {
 	s := newShop(t)
 	watch := openPolicy()
@@ -413,21 +420,21 @@ func TestWatchedFollowsThePolicies(t *testing.T) {
 	check := func(want []allocator.Watched) {
 		t.Helper()
 		if got := s.Watched(10); !slices.Equal(got, want) {
-			t.Errorf("watched: %+v, want %+v", got, want)
+			t.Errorf("the watched SKUs are %+v, want %+v", got, want)
 		}
 	}
 	check(want)
 	s.restart()
 	check(want)
 	if got := s.Watched(1); !slices.Equal(got, want[:1]) {
-		t.Errorf("the first: %+v", got)
+		t.Errorf("with a limit of 1, the watched SKUs are %+v, want %+v", got, want[:1])
 	}
 	s.ok(&allocator.PutSKU{SKU: a, Policy: openPolicy()})
 	s.ok(&allocator.PutSKU{SKU: b, Policy: watch})
 	check([]allocator.Watched{{SKU: b, Available: 9}, want[1]})
 }
 
-// anchoredBy lists the SKUs of a shard.
+// listAnchoredSKUs returns the SKUs that a shard anchors.
 func anchoredBy(s *ledger.State) (all []allocator.SKUSummary) {
 	view := s.Freeze()
 	for sku := range view.SKUs(ledger.Names{}.Of(view), "", "") {

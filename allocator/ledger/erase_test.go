@@ -7,9 +7,11 @@ import (
 	"stockade/allocator"
 )
 
-// TestEraseInParts: when the last part is done, nothing in a snapshot has the buyer, and an event tells of it.
+// TestEraseInParts checks that after the last part of an erasure, a snapshot no longer contains the buyer, and that
+// only the last part emits an event.
 func TestEraseInParts(t *testing.T) {
-	s, ann, name := newShop(t), allocator.Buyer([]byte("the hash of ann.")), "ann@example.org"
+	s := newShop(t)
+	ann, name := allocator.Buyer([]byte("the hash of ann.")), "ann@example.org"
 	limited := openPolicy()
 	limited.MaxPerBuyer = 9
 	a, b := s.stock("a", 5000, limited), s.stock("b", 5000, openPolicy())
@@ -26,16 +28,16 @@ func TestEraseInParts(t *testing.T) {
 	}
 	for part := range uint64(3) {
 		if !bytes.Contains(image(t, s.Freeze()), ann[:]) {
-			t.Errorf("nothing to erase is left for part %d", part)
+			t.Errorf("the buyer is already gone before part %d, want data for every part to erase", part)
 		}
 		s.begin(s.Now() + 1)
 		s.ok(&allocator.EraseBuyer{Buyer: ann, BuyerID: name, Part: part, Parts: 3})
 		if told := len(s.Events()) > 0; told != (part == 2) {
-			t.Errorf("told after part %d: %v", part, told)
+			t.Errorf("part %d emitted an event: %v, want an event only for the last part", part, told)
 		}
 	}
 	if left := image(t, s.Freeze()); bytes.Contains(left, ann[:]) || bytes.Contains(left, []byte(name)) {
-		t.Error("the buyer is still there")
+		t.Error("the snapshot still contains the buyer, want the buyer erased")
 	}
 	s.restart()
 }

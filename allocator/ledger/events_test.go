@@ -11,7 +11,7 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// tables are what somebody keeps who only hears the events.
+// eventTables is the copy of the state that a consumer builds from events alone.
 type tables struct {
 	reservations map[allocator.ReservationID]allocator.Reservation
 	skus         map[allocator.SKU]allocator.SKUSummary
@@ -44,13 +44,13 @@ func (f *tables) hear(t *testing.T, events []byte) {
 		case e.Kind != allocator.EventReturnedLate && e.Kind != allocator.EventShippedLate:
 			f.reservations[e.Reservation.ID] = e.Reservation
 		case e.Reservation.Created != 0 || len(e.Reservation.Lines) == 0:
-			t.Errorf("returned or shipped late: %+v", e.Reservation)
+			t.Errorf("the event of a purged sale contains %+v, want lines and no creation time", e.Reservation)
 		}
 	}
 }
 
-// TestEventsTellEverything: tables that are kept by the events alone equal the state at the end, and
-// replicas tell the same.
+// TestEventsTellEverything checks that tables built from the events alone equal the final state, and that all
+// replicas emit the same events.
 func TestEventsTellEverything(t *testing.T) {
 	log := Record(t, 182, replayLength())
 	heard, now := newTables(), newTables()
@@ -65,7 +65,7 @@ func TestEventsTellEverything(t *testing.T) {
 			}
 		}
 		if !bytes.Equal(state.Events(), again.Events()) {
-			t.Fatalf("the replicas tell other events of batch %d", i)
+			t.Fatalf("the replicas emitted different events for batch %d, want equal events", i)
 		}
 		heard.hear(t, state.Events())
 		if i%10 == 0 {
@@ -76,17 +76,17 @@ func TestEventsTellEverything(t *testing.T) {
 		now.hear(t, events)
 	}
 	if len(now.reservations) == 0 || len(now.skus) == 0 {
-		t.Fatal("the log leaves nothing")
+		t.Fatal("the log leaves no reservations or no SKUs, want some of both")
 	}
 	for id, r := range now.reservations {
 		told := heard.reservations[id]
-		told.Shipped, r.Shipped = nil, nil // of all that was sold before a time only the SKU's event tells
+		told.Shipped, r.Shipped = nil, nil // A shipment by cutoff time emits only an event for the SKU.
 		if !reflect.DeepEqual(r, told) {
-			t.Errorf("heard %+v\n it is %+v", told, r)
+			t.Errorf("reservation built from events:\n got %+v\nwant %+v", told, r)
 		}
 	}
 	if !reflect.DeepEqual(now.skus, heard.skus) {
-		t.Errorf("heard %+v\n it is %+v", heard.skus, now.skus)
+		t.Errorf("SKUs built from events:\n got %+v\nwant %+v", heard.skus, now.skus)
 	}
 	elsewhere := []allocator.EventKind{
 		allocator.EventReservation, allocator.EventSKU, allocator.EventReturnedLate, allocator.EventShippedLate,
@@ -94,7 +94,7 @@ func TestEventsTellEverything(t *testing.T) {
 	}
 	for kind := allocator.EventReserved; kind <= allocator.EventBuyerErased; kind++ {
 		if heard.kinds[kind] == 0 && !slices.Contains(elsewhere, kind) {
-			t.Errorf("no event of kind %d in the log", kind)
+			t.Errorf("the log has no event of kind %d, want at least one", kind)
 		}
 	}
 }
@@ -118,7 +118,7 @@ func TestDecodeEventsRefusesDamage(t *testing.T) {
 			last = err
 		}
 		if !errors.Is(last, allocator.ErrEvent) {
-			t.Errorf("a byte is missing: %v", last)
+			t.Errorf("decoding truncated events returned %v, want %v", last, allocator.ErrEvent)
 		}
 	}
 }
@@ -141,7 +141,8 @@ func restored(t *testing.T, v *ledger.View) *ledger.State {
 	return s
 }
 
-// TestEventOfALateReturn: the record is gone, so the event has what came back.
+// TestEventOfReturnAfterPurge checks that the event of a return contains the returned lines if the sale's record
+// has been purged.
 func TestEventOfALateReturn(t *testing.T) {
 	s := shopOf(t, replayConfig)
 	do := s.ok
@@ -152,7 +153,7 @@ func TestEventOfALateReturn(t *testing.T) {
 	do(&allocator.PutSKU{SKU: sku, HasOnHand: true, OnHand: 1000})
 	lines := []allocator.Line{{SKU: sku, Quantity: 2}}
 	var sold allocator.ReservationID
-	for i := range 256 { // a page of records
+	for i := range 256 { // Fill one page of records.
 		sold = do(&allocator.Reserve{Key: allocator.Key{1, byte(i)}, Lines: lines}).Reservation.ID
 		do(&allocator.Confirm{ID: sold})
 	}
@@ -160,7 +161,7 @@ func TestEventOfALateReturn(t *testing.T) {
 	do(&allocator.Return{Key: allocator.Key{2}, ID: sold, Lines: lines, Late: true})
 	for e, err := range allocator.DecodeEvents(s.Events()) {
 		if err != nil || e.Kind != allocator.EventReturnedLate || e.Reservation.ID != sold || !reflect.DeepEqual(e.Reservation.Lines, lines) {
-			t.Errorf("the event is %+v, %v", e, err)
+			t.Errorf("got the event %+v and the error %v, want a late return with the returned lines", e, err)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"stockade/allocator"
 )
 
-// forgetRecords lets the retention pass for all records so far.
+// purgeAllRecords fills the current page and advances the time, so that all existing records are purged.
 func (s *shop) forgetRecords() {
 	filler := s.stock("filler", 0, openPolicy())
 	for range 600 {
@@ -17,18 +17,21 @@ func (s *shop) forgetRecords() {
 	}
 }
 
-// TestExchangeOfAReceiptKeepsToLimits: what the record of a sale knew of its buyer's limit is not lost with it.
+// TestExchangeAfterPurgeEnforcesBuyerLimit checks that an exchange still enforces the per-buyer limit when the sale
+// has only a receipt.
 func TestExchangeOfAReceiptKeepsToLimits(t *testing.T) {
 	ann := allocator.Buyer{7}
 	for want, before := range map[allocator.Code]func(*shop, *allocator.Reserve) allocator.ReservationID{
-		allocator.CodeBuyerElsewhere: func(s *shop, c *allocator.Reserve) allocator.ReservationID { // she logs in where several shards sell
+		// The buyer logs in after reserving, in a cluster with several active shards.
+		allocator.CodeBuyerElsewhere: func(s *shop, c *allocator.Reserve) allocator.ReservationID {
 			id := s.ok(c).Reservation.ID
 			s.ok(&allocator.Change{Key: s.key(), ID: id, Buyer: ann, BuyerID: "ann", Lines: []allocator.Line{{SKU: s.stock("sock", 1, openPolicy()), Quantity: 1}}})
 			s.ok(&allocator.Confirm{ID: id})
 			s.forgetRecords()
 			return id
 		},
-		allocator.CodeBuyerLimitExceeded: func(s *shop, c *allocator.Reserve) allocator.ReservationID { // her count begins anew, and she takes all again
+		// The buyer's counter is reset, and the buyer reserves up to the limit again.
+		allocator.CodeBuyerLimitExceeded: func(s *shop, c *allocator.Reserve) allocator.ReservationID {
 			c.Buyer, c.BuyerID = ann, "ann"
 			id := s.ok(c).Reservation.ID
 			s.ok(&allocator.Confirm{ID: id})
@@ -48,7 +51,7 @@ func TestExchangeOfAReceiptKeepsToLimits(t *testing.T) {
 			c.InsteadOf = small
 		}
 		if r := s.do(c); r.Code != want || !r.Reservation.Receipt() {
-			t.Errorf("%+v, want %v", r, want)
+			t.Errorf("Exchange returned %+v, want %v for a receipt", r, want)
 		}
 	}
 }

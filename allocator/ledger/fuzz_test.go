@@ -1,7 +1,7 @@
 package ledger_test
 
-// Every decoder with arbitrary bytes: it must not panic or use memory out of
-// proportion, and accepted input must equal its own encoding.
+// These tests feed arbitrary bytes to every decoder. A decoder must not panic or allocate memory out of proportion
+// to its input. Accepted input must encode back to the same bytes.
 
 import (
 	"bytes"
@@ -15,17 +15,17 @@ import (
 	"stockade/internal/testutil/fuzzing"
 )
 
-// Memory limits for decoders, per byte of input and in addition. A message of 40
-// bytes becomes a struct of 150, and nothing took more than 6 KiB. A snapshot
-// fills pages of fixed size and their indexes, which took up to 123 KiB; a
-// command may allocate some of these pages.
+// These are the memory limits of the decoders, as bytes per input byte plus a fixed amount. A message of 40 bytes
+// becomes a struct of 150 bytes, and the largest measured fixed cost of a command is 6 KiB. A snapshot fills
+// fixed-size pages and their indexes, which need up to 123 KiB. Applying a command may allocate some of those
+// pages.
 const (
 	decodePerByte, decodeAlways   = 32, 32 << 10
 	restorePerByte, restoreAlways = 64, 1 << 20
 	applyPerByte, applyAlways     = 64, 256 << 10
 )
 
-// someCommands has every command, with small and with maximal fields.
+// sampleCommands returns commands of every kind, with minimal and with maximal fields.
 func someCommands() []allocator.Command {
 	lines := []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: allocator.MaxQuantity}}
 	id := allocator.ReservationID{Shard: 3, Seq: 77}
@@ -115,7 +115,8 @@ func someCommands() []allocator.Command {
 	}
 }
 
-// checkCommand checks that both command decoders agree.
+// checkCommand checks that both command decoders agree, and returns the decoded command. It returns nil if data is
+// invalid.
 func checkCommand(t *testing.T, data []byte) allocator.Command {
 	t.Helper()
 	original := bytes.Clone(data)
@@ -126,17 +127,17 @@ func checkCommand(t *testing.T, data []byte) allocator.Command {
 		cmd, undecoded = allocator.DecodeCommand(data)
 	})
 	if (invalid == nil) != (undecoded == nil) {
-		t.Fatalf("ValidateCommand: %v, DecodeCommand: %v", invalid, undecoded)
+		t.Fatalf("ValidateCommand returned %v and DecodeCommand returned %v, want them to agree", invalid, undecoded)
 	}
 	if !bytes.Equal(data, original) {
-		t.Fatal("a decoder changed its input")
+		t.Fatal("a decoder modified its input, want it unchanged")
 	}
 	if undecoded != nil {
 		return nil
 	}
-	clear(data) // a command shares no memory with its input
+	clear(data) // The command must share no memory with its input.
 	if again := cmd.AppendTo(nil); !bytes.Equal(again, original) {
-		t.Fatalf("accepted %x, writes %x: %+v", original, again, cmd)
+		t.Fatalf("the input %x encodes back to %x, want the same bytes: %+v", original, again, cmd)
 	}
 	return cmd
 }
@@ -156,8 +157,8 @@ func FuzzCommand(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) { checkCommand(t, data) })
 }
 
-// TestCommandRoundTrip: every command survives encoding, and both decoders agree
-// on truncated, extended and altered ones.
+// TestCommandRoundTrip checks that every command survives encoding and decoding, and that both decoders agree on
+// truncated, extended and altered commands.
 func TestCommandRoundTrip(t *testing.T) {
 	kinds := map[allocator.Kind]bool{}
 	for _, c := range someCommands() {
@@ -165,7 +166,7 @@ func TestCommandRoundTrip(t *testing.T) {
 		kinds[c.Kind()] = true
 		got := checkCommand(t, bytes.Clone(wire))
 		if !reflect.DeepEqual(got, c) {
-			t.Errorf("got %+v, want %+v", got, c)
+			t.Errorf("the decoded command is %+v, want %+v", got, c)
 		}
 		for n := range min(len(wire), 400) {
 			checkCommand(t, bytes.Clone(wire[:n]))
@@ -178,11 +179,11 @@ func TestCommandRoundTrip(t *testing.T) {
 		checkCommand(t, append(bytes.Clone(wire), 0))
 	}
 	if len(kinds) != int(allocator.KindSealKey) {
-		t.Errorf("%d kinds tried of %d", len(kinds), allocator.KindSealKey)
+		t.Errorf("the samples cover %d kinds of commands, want %d", len(kinds), allocator.KindSealKey)
 	}
 }
 
-// TestAppendLeft: a leader adds what all shards have to a command that says nothing of it.
+// TestAppendLeft checks that a leader can append the cluster-wide stock to an encoded command.
 func TestAppendLeft(t *testing.T) {
 	left := allocator.Left{SKU: "a", Units: 4}
 	for _, c := range []struct{ short, final allocator.Command }{
@@ -192,7 +193,7 @@ func TestAppendLeft(t *testing.T) {
 		{&allocator.Count{SKU: "a", At: 3}, &allocator.Count{SKU: "a", At: 3, Left: left}},
 	} {
 		if got, want := left.AppendTo(c.short.AppendTo(nil)), c.final.AppendTo(nil); !bytes.Equal(got, want) {
-			t.Errorf("%T: %x, want %x", c.short, got, want)
+			t.Errorf("appending the stock to %T gave %x, want %x", c.short, got, want)
 		}
 	}
 }
@@ -203,16 +204,16 @@ func TestInspectAllocatesNothing(t *testing.T) {
 		wire := c.AppendTo(nil)
 		n := testing.AllocsPerRun(10, func() {
 			if _, err := p.Inspect(wire); err != nil {
-				t.Errorf("%T: %v", c, err)
+				t.Errorf("validating %T returned %v, want no error", c, err)
 			}
 		})
 		if n != 0 {
-			t.Errorf("%T: %v allocations", c, n)
+			t.Errorf("validating %T made %v allocations, want 0", c, n)
 		}
 	}
 }
 
-// TestBeyondTheLimits has commands that must be kept out of the log.
+// TestInvalidCommandsAreRejected checks that validation keeps commands with out-of-range fields out of the log.
 func TestBeyondTheLimits(t *testing.T) {
 	line := func(sku allocator.SKU, q allocator.Quantity) allocator.Line {
 		return allocator.Line{SKU: sku, Quantity: q}
@@ -270,12 +271,12 @@ func TestBeyondTheLimits(t *testing.T) {
 		"too many messages":     &allocator.TransferIn{First: 1, Messages: make([]allocator.Message, allocator.MaxMessages+1)},
 	} {
 		if err := ledger.ValidateCommand(c.AppendTo(nil)); err == nil {
-			t.Errorf("%s: accepted", name)
+			t.Errorf("%s: ValidateCommand accepted the command, want an error", name)
 		}
 	}
 }
 
-// FuzzApply applies whatever the decoder accepts to a shard with stock.
+// FuzzApply applies every input that the decoder accepts to a shard with stock.
 func FuzzApply(f *testing.F) {
 	seedCommands(f)
 	images := [][]byte{goodsImage(f), factsImage(f)}
@@ -299,24 +300,24 @@ func checkApply(t *testing.T, image, data []byte) {
 	fuzzing.InProportion(t, data, applyPerByte, applyAlways, func() { answer, err = s.Apply(data, nil) })
 	if err != nil {
 		if cmd, _ := allocator.DecodeCommand(data); cmd.Kind() != allocator.KindAudit {
-			t.Fatalf("%T%+v passed ValidateCommand and stops the replica: %v", cmd, cmd, err)
+			t.Fatalf("%T%+v passed ValidateCommand but stopped the replica with %v, want no error", cmd, cmd, err)
 		}
 		return
 	}
 	var r allocator.Result
 	if err := allocator.DecodeResult(answer, &r); err != nil {
-		t.Fatalf("its result cannot be read: %v", err)
+		t.Fatalf("cannot decode the result: %v", err)
 	}
 	if err := s.CheckInvariants(); err != nil {
-		t.Fatalf("%x: %v", data, err)
+		t.Fatalf("invariant violated after applying %x: %v", data, err)
 	}
 	begin(t, s, s.Now()+1_000_000)
 	if err := s.CheckInvariants(); err != nil {
-		t.Fatalf("%x: later: %v", data, err)
+		t.Fatalf("invariant violated after applying %x and advancing the time: %v", data, err)
 	}
 }
 
-// goodsImage is a snapshot with some data of every type.
+// sampleSnapshot returns a snapshot with some data of every type.
 func goodsImage(t testing.TB) []byte {
 	s := newShop(t)
 	p := openPolicy()
@@ -336,8 +337,8 @@ func goodsImage(t testing.TB) []byte {
 	return image(t, s.Freeze())
 }
 
-// factsImage is a snapshot with what a shard keeps since BeginFacts: keys of sales and of what was done, the times when goods came
-// and went, and some that its anchor is to be told.
+// sampleFormat5Snapshot returns a snapshot with the data that format 5 added: the keys in receipts, movement logs,
+// and movements that are not yet sent to the anchor.
 func factsImage(t testing.TB) []byte {
 	s := newShop(t)
 	s.ok(&allocator.BeginFacts{})
@@ -358,7 +359,7 @@ func factsImage(t testing.TB) []byte {
 	return image(t, s.Freeze())
 }
 
-// someResults are encoded results of real commands.
+// sampleResults returns encoded results of real commands.
 func someResults(t testing.TB) [][]byte {
 	var all [][]byte
 	for _, b := range Record(t, 5, 40) {
@@ -384,11 +385,12 @@ func checkResult(t *testing.T, data []byte) {
 		return
 	}
 	if allocator.ResultCode(original) != r.Code || allocator.ResultHasShortages(original) != (len(r.Shortages) > 0) {
-		t.Errorf("shortcuts say %v, %v of %+v", allocator.ResultCode(original), allocator.ResultHasShortages(original), r)
+		t.Errorf("ResultCode returned %v and ResultHasShortages %v, want them to match %+v",
+			allocator.ResultCode(original), allocator.ResultHasShortages(original), r)
 	}
-	clear(data) // a result shares no memory with its input
+	clear(data) // The result must share no memory with its input.
 	if again := r.AppendTo(nil); !bytes.Equal(again, original) {
-		t.Fatalf("accepted %x, writes %x: %+v", original, again, r)
+		t.Fatalf("the input %x encodes back to %x, want the same bytes: %+v", original, again, r)
 	}
 }
 
@@ -419,22 +421,23 @@ func FuzzReservationID(f *testing.F) {
 			return
 		}
 		if id.String() != strings.ToLower(text) {
-			t.Errorf("%q is read as %v", text, id)
+			t.Errorf("%q was parsed as %v, want the same ID", text, id)
 		}
 		if id.Seq == 0 || int(id.Shard) >= allocator.MaxShards {
-			t.Errorf("%q is an id nobody gives: %+v", text, id)
+			t.Errorf("%q was parsed as the impossible ID %+v, want an error", text, id)
 		}
 	})
 }
 
-// TestReservationIDTypingErrors: one wrong character, or two swapped.
+// TestReservationIDTypingErrors checks that parsing rejects an ID with one wrong character or two swapped
+// characters.
 func TestReservationIDTypingErrors(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for range 50 {
 		id := allocator.ReservationID{Shard: allocator.ShardID(rnd.IntN(allocator.MaxShards)), Seq: 1 + rnd.Uint64N(allocator.MaxSeq)}
 		text := id.String()
 		if back, err := allocator.IDMark(0).Parse(strings.ToUpper(text)); err != nil || back != id {
-			t.Fatalf("%q in upper case: %v, %v", text, back, err)
+			t.Fatalf("parsing %q in upper case returned %v and %v, want %v", text, back, err, id)
 		}
 		for i := 2; i < len(text); i++ {
 			for _, c := range "0123456789abcdefghijklmnopqrstuvwxyz-" {
@@ -451,11 +454,11 @@ func TestReservationIDTypingErrors(t *testing.T) {
 func mustNotParse(t *testing.T, wrong, text string) {
 	t.Helper()
 	if id, err := allocator.IDMark(0).Parse(wrong); err == nil && wrong != text {
-		t.Errorf("%q, mistyped as %q, is taken for %v", text, wrong, id)
+		t.Errorf("%q, mistyped as %q, was parsed as %v, want an error", text, wrong, id)
 	}
 }
 
-// checkRestore expects an error, or a valid state that still works.
+// checkRestore restores a snapshot and reports whether that succeeded. A restored state must be valid and usable.
 func checkRestore(t *testing.T, data []byte) bool {
 	t.Helper()
 	var s *ledger.State
@@ -465,7 +468,7 @@ func checkRestore(t *testing.T, data []byte) bool {
 		return false
 	}
 	if err := s.CheckInvariants(); err != nil {
-		t.Fatalf("restored a state that is not sound: %v", err)
+		t.Fatalf("Restore accepted a state that violates an invariant: %v", err)
 	}
 	written := image(t, s.Freeze())
 	if back, err := ledger.Restore(bytes.NewReader(written)); err != nil || !bytes.Equal(written, image(t, back.Freeze())) {
@@ -475,8 +478,8 @@ func checkRestore(t *testing.T, data []byte) bool {
 	return true
 }
 
-// goOn uses a state that was restored from damaged bytes. It may return errors,
-// but not panic.
+// exerciseState uses a state that was restored from corrupted bytes. The state may return errors, but must not
+// panic.
 func goOn(t *testing.T, s *ledger.State) {
 	t.Helper()
 	_, _ = s.NextDue()
@@ -520,12 +523,12 @@ func TestRestoreDamage(t *testing.T) {
 func damage(t *testing.T, goods []byte) {
 	t.Helper()
 	if !checkRestore(t, goods) {
-		t.Fatal("a sound snapshot is refused")
+		t.Fatal("Restore rejected a valid snapshot, want success")
 	}
 	step := 1 + len(goods)/200
 	for n := 0; n < len(goods); n += step {
 		if checkRestore(t, goods[:n]) {
-			t.Errorf("a snapshot cut at %d of %d is accepted", n, len(goods))
+			t.Errorf("Restore accepted the first %d of %d bytes, want an error", n, len(goods))
 		}
 		for _, flip := range []byte{0x01, 0x80, 0xff, 1 << (n % 8)} {
 			other := bytes.Clone(goods)
@@ -534,6 +537,6 @@ func damage(t *testing.T, goods []byte) {
 		}
 	}
 	if checkRestore(t, append(bytes.Clone(goods), 0)) {
-		t.Error("a snapshot with something behind it is accepted")
+		t.Error("Restore accepted a snapshot with a trailing byte, want an error")
 	}
 }

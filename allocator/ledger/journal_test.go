@@ -31,7 +31,7 @@ func TestJournalLengthIsBounded(t *testing.T) {
 		s.appendToMovementLog(0, start+i, 1)
 	}
 	if got := len(s.stock.movements(0)); got >= maxMovements {
-		t.Errorf("the journal has %d entries, want fewer than %d", got, maxMovements)
+		t.Errorf("the movement log has %d entries, want fewer than %d", got, maxMovements)
 	}
 	// The last count, the end of any second, and a recent time still divide the movements exactly.
 	for _, at := range []allocator.Millis{start + 500, start + 7999, start + movements - numExactMovements} {

@@ -1,7 +1,7 @@
 package ledger_test
 
-// The actions of a random program (see model_program_test.go): commands of users
-// and administrators, the network between the shards, restarts and old views.
+// This file contains the actions of a random program (see model_program_test.go): commands from clients and
+// administrators, the network between the shards, restarts, and old views.
 
 import (
 	"bytes"
@@ -14,10 +14,10 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// pick draws 0..n-1, low numbers a little more often, so rare choices come last.
+// pick draws a number from 0 to n-1. Low numbers are slightly more likely, so rare choices use the highest number.
 func (w *world) pick(n int, label string) int { return rapid.IntRange(0, n-1).Draw(w.T, label) }
 
-// drawSKU rarely draws the last one, which does not exist at first.
+// drawSKU draws a SKU. It rarely draws the last one, which does not exist at first.
 func (w *world) drawSKU() allocator.SKU {
 	return worldSKUs[min(w.pick(16, "sku")*4/15, len(worldSKUs)-1)]
 }
@@ -28,7 +28,7 @@ func (w *world) drawSpan(label string) allocator.Millis {
 
 func (w *world) anchor(sku allocator.SKU) int { return int(allocator.Anchor(sku, len(w.shards))) }
 
-// at is the shard of an id; ids of unknown shards go to shard 0.
+// shardOf returns the shard of a reservation ID. It maps the ID of a nonexistent shard to an existing one.
 func (w *world) at(id allocator.ReservationID) int { return int(id.Shard) % len(w.shards) }
 
 func (w *world) newKey() allocator.Key {
@@ -90,14 +90,15 @@ func (w *world) reserve() {
 		c.KeyTime = w.drawKeyTime(shard)
 	}
 	c.Token = len(c.Lines) == 1 && w.pick(4, "token") > 0
-	if c.Choice = w.pick(4, "choice") == 3; c.Choice {
+	c.Choice = w.pick(4, "choice") == 3
+	if c.Choice {
 		c.InStock = uint32(w.pick(4, "inStock"))
 	}
 	w.keyed = append(w.keyed, c)
 	w.do(shard, c)
 }
 
-// wait puts a buyer on a waiting list.
+// joinWaitlist puts a buyer on a waitlist.
 func (w *world) wait() {
 	shard, who := w.pick(len(w.shards), "shard"), 1+w.pick(2, "buyer")
 	c := &allocator.Wait{
@@ -117,7 +118,8 @@ func (w *world) turn() {
 	w.do(w.at(id), &allocator.Turn{ID: id})
 }
 
-// preorder takes all or most of what a shard has of a SKU, so that some is not there, and mostly buys it.
+// preorder reserves more units of a SKU than a shard has in stock, if the SKU allows backorders, and usually
+// confirms the reservation.
 func (w *world) preorder() {
 	shard, sku := w.pick(len(w.shards), "shard"), w.drawSKU()
 	b := w.shards[shard].model.buckets[sku]
@@ -136,8 +138,8 @@ func (w *world) drawKeyTime(shard int) allocator.Millis {
 	return max(1, w.shards[shard].model.now-age)
 }
 
-// linesOf draws a part of a reservation, sometimes too many units or another
-// SKU.
+// drawPartOfReservation draws some lines of a reservation. It sometimes draws too many units, or a SKU that the
+// reservation does not have.
 func (w *world) linesOf(id allocator.ReservationID) []allocator.Line {
 	h := w.shards[w.at(id)].model.hold(id)
 	if h == nil || w.pick(2, "part") == 0 {
@@ -178,13 +180,14 @@ func (w *world) extend() {
 	w.do(w.at(id), &allocator.Extend{ID: id, TTL: w.drawSpan("ttl")})
 }
 
-// change gives a reservation another cart, and sometimes more.
+// change replaces the cart of a reservation, and sometimes its TTL, buyer or reference.
 func (w *world) change() {
 	id := w.drawID(allocator.StatusReserved)
 	c := &allocator.Change{Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body")), ID: id, Left: w.drawLeft(w.drawSKU())}
 	if w.pick(4, "lines") > 0 {
 		c.Lines = w.drawLines(4, 9)
-		if c.Choice = w.pick(4, "choice") == 3; c.Choice && len(c.Lines) > 0 {
+		c.Choice = w.pick(4, "choice") == 3
+		if c.Choice && len(c.Lines) > 0 {
 			c.InStock = uint32(w.pick(4, "inStock"))
 		}
 	}
@@ -194,7 +197,8 @@ func (w *world) change() {
 	if who := w.pick(6, "buyer"); who > 3 {
 		c.Buyer, c.BuyerID = allocator.Buyer{byte(who - 3)}, string([]byte{'b', byte('0' + who - 3)})
 	}
-	if c.HasReference = w.pick(4, "reference") == 3; c.HasReference {
+	c.HasReference = w.pick(4, "reference") == 3
+	if c.HasReference {
 		c.Reference = rapid.SampledFrom([]string{"", "order-2"}).Draw(w.T, "text")
 	}
 	if h := w.shards[w.at(id)].model.hold(id); h != nil && w.pick(4, "ifMatch") == 3 {
@@ -218,7 +222,7 @@ func (w *world) giveBack() {
 	w.do(w.at(id), c)
 }
 
-// drawReturn says more of which units come back, and what for.
+// drawReturnOptions draws which units a return takes, whether they are written off, and the time of the return.
 func (w *world) drawReturn(c *allocator.Return) {
 	c.From = allocator.ReturnFrom(w.pick(3, "from"))
 	c.WriteOff = w.pick(3, "writeOff") == 2
@@ -245,7 +249,7 @@ func (w *world) ship() {
 	w.do(w.at(id), c)
 }
 
-// shipUnitsSoldBefore says that what was sold has left: everything so far, or what was sold before a reservation with a record.
+// shipSoldBefore ships all units of a SKU that were sold until now, or before the end of some reservation.
 func (w *world) shipSold() {
 	shard, sku := w.pick(len(w.shards), "shard"), w.drawSKU()
 	m := w.shards[shard].model
@@ -261,7 +265,7 @@ func (w *world) shipSold() {
 	w.do(shard, &allocator.ShipSold{SKU: sku, Before: before, At: w.drawAt(shard)})
 }
 
-// returnLate returns units of an old reservation, whose record may be gone.
+// returnOldSale returns units of an old reservation, whose record may have been purged.
 func (w *world) returnLate() {
 	if len(w.ids) == 0 {
 		return
@@ -269,7 +273,7 @@ func (w *world) returnLate() {
 	id := w.ids[w.pick(len(w.ids), "id")]
 	c := &allocator.Return{Key: w.newKey(), ID: id, Late: true, Lines: w.drawLines(2, 4), Unkeyed: w.pick(4, "unkeyed") == 3}
 	if h := w.shards[w.at(id)].model.receipts[id]; h != nil && w.pick(2, "ofReceipt") > 0 {
-		c.Lines = h.Lines[:w.pick(len(h.Lines), "lines")] // none: everything that is left
+		c.Lines = h.Lines[:w.pick(len(h.Lines), "lines")] // No lines means all remaining units.
 		c.Lines = slices.DeleteFunc(slices.Clone(c.Lines), func(l allocator.Line) bool { return l.Quantity == 0 })
 	}
 	if who := w.pick(3, "buyer"); who > 0 {
@@ -283,7 +287,7 @@ func (w *world) returnLate() {
 	w.do(w.at(id), c)
 }
 
-// setReturnWindow begins to keep receipts, or changes how long units can be returned.
+// setReturnWindow enables receipts, or changes the return window.
 func (w *world) keepReceipts() {
 	span := rapid.SampledFrom([]allocator.Millis{60_000, 3000, 1}).Draw(w.T, "returnsFor")
 	w.do(w.pick(len(w.shards), "shard"), &allocator.KeepReceipts{For: span})
@@ -299,7 +303,7 @@ func (w *world) eraseBuyer() {
 	w.do(w.pick(len(w.shards), "shard"), &allocator.EraseBuyer{Buyer: allocator.Buyer{who}, BuyerID: string([]byte{'b', '0' + who})})
 }
 
-// repeat sends an old keyed command again, perhaps with another body.
+// retry sends an earlier command with an idempotency key again, sometimes with another fingerprint.
 func (w *world) repeat() {
 	young := min(len(w.keyed), 12)
 	if w.pick(3, "anyAge") == 2 {
@@ -308,7 +312,7 @@ func (w *world) repeat() {
 	w.repeatOne(young)
 }
 
-// repeatOne repeats one of the last keyed commands.
+// retryOneOfLast retries one of the given number of most recent commands with an idempotency key.
 func (w *world) repeatOne(last int) {
 	if last == 0 {
 		return
@@ -365,8 +369,7 @@ func (w *world) advance() {
 	w.begin(shard, w.shards[shard].model.now+by)
 }
 
-// leap advances every shard beyond the retention, so that whole pages are
-// dropped.
+// advancePastRetention advances every shard beyond the retention period, so that whole pages are purged.
 func (w *world) leap() {
 	days := allocator.Millis(w.pick(12, "days")/11) * threeDays / 2
 	for i, m := range w.shards {
@@ -375,7 +378,7 @@ func (w *world) leap() {
 	}
 }
 
-// stockUp creates all SKUs except the last, on most shards.
+// createInitialSKUs creates all SKUs except the last one, and transfers their units to most shards.
 func (w *world) stockUp() {
 	for _, sku := range worldSKUs[:len(worldSKUs)-1] {
 		c := w.drawPut(sku, true)
@@ -463,7 +466,7 @@ func (w *world) pause() {
 	w.do(w.anchor(sku), &allocator.SetPaused{SKU: sku, Paused: w.pick(4, "paused") == 3})
 }
 
-// updateStockAlertLevel does what a leader does: with what other shards have, if it knows that.
+// updateStockAlerts proposes the pending stock alerts as a leader would, sometimes with units in other shards.
 func (w *world) noteSupply() {
 	shard := w.pick(len(w.shards), "shard")
 	m := w.shards[shard]
@@ -471,7 +474,7 @@ func (w *world) noteSupply() {
 	for _, l := range turned {
 		b := m.model.buckets[l.SKU]
 		if b == nil || l.Quantity != b.Available+b.Reserved || alertLevelFor(b.Policy, l.Quantity) == b.supply {
-			w.Fatalf("shard %d: %+v is to be told of %+v", shard, l, b)
+			w.Fatalf("shard %d: the pending stock alert %+v does not match the model's bucket %+v", shard, l, b)
 		}
 		w.do(shard, &allocator.NoteSupply{SKU: l.SKU, Left: l.Quantity + allocator.Quantity(w.pick(3, "elsewhere"))})
 	}
@@ -501,7 +504,8 @@ func (w *world) count() {
 		c.Counted = max(0, b.stock().OnHand-allocator.Quantity(w.pick(12, "lost"))+allocator.Quantity(w.pick(6, "found")))
 	}
 	c.Left, c.Repeat = w.drawLeft(c.SKU), w.pick(8, "repeat") == 7
-	if c.At = w.drawAt(w.anchor(c.SKU)); c.At != 0 {
+	c.At = w.drawAt(w.anchor(c.SKU))
+	if c.At != 0 {
 		c.Booked = 0
 	} else if w.pick(12, "wrong") == 11 {
 		c.Booked += allocator.Quantity(100 * w.pick(10, "far"))
@@ -510,14 +514,15 @@ func (w *world) count() {
 	w.do(w.anchor(c.SKU), c)
 }
 
-// deleteSKU deletes a SKU, and mostly makes it anew.
+// deleteSKU deletes a SKU, and usually recreates it.
 func (w *world) deleteSKU() {
 	sku := w.drawSKU()
 	if w.pick(4, "pause") > 0 {
 		w.do(w.anchor(sku), &allocator.SetPaused{SKU: sku, Paused: true})
 	}
 	w.deliverAll()
-	for _, m := range w.shards { // routers see to it that nobody holds any, and that no other shard sells it
+	// Routers ensure that no units are reserved and that no other shard sells the SKU.
+	for _, m := range w.shards {
 		b := m.model.buckets[sku]
 		if b != nil && (b.Reserved > 0 || !b.Anchor && !b.Policy.Paused && (b.Policy.SaleEnds == 0 || m.model.now < b.Policy.SaleEnds)) {
 			return
@@ -529,7 +534,7 @@ func (w *world) deleteSKU() {
 		if w.pick(4, "again") > 0 {
 			w.do(w.anchor(sku), w.drawPut(sku, true))
 		}
-		for _, cmd := range slices.Clone(w.keyed) { // keys of the one before are free
+		for _, cmd := range slices.Clone(w.keyed) { // The keys of the deleted SKU can be used again.
 			if c, ok := cmd.(*allocator.Restock); ok && c.SKU == sku && w.pick(3, "anew") == 0 {
 				w.do(w.anchor(sku), c)
 			}
@@ -549,7 +554,7 @@ func (w *world) transfer() {
 	})
 }
 
-// send puts messages of an outbox on the network, starting anywhere.
+// sendMessages puts some messages of an outbox on the network, starting at a random position.
 func (w *world) send() {
 	from, to := w.pick(len(w.shards), "from"), w.pick(len(w.shards), "to")
 	m := w.shards[from]
@@ -565,7 +570,7 @@ func (w *world) send() {
 	}
 }
 
-// deliver delivers any packet, preferably a recent one, perhaps several times.
+// deliverPacket delivers a random recent packet. The packet stays on the network, so it can be delivered again.
 func (w *world) deliver() {
 	if len(w.network) == 0 {
 		return
@@ -578,7 +583,7 @@ func (w *world) deliver() {
 	}
 }
 
-// acknowledge tells a source what has arrived, all or a part of it.
+// acknowledge acknowledges all or some of the messages that a shard has received from another.
 func (w *world) acknowledge() {
 	from, to := w.pick(len(w.shards), "from"), w.pick(len(w.shards), "to")
 	if from == to {
@@ -595,10 +600,10 @@ func (w *world) restart() {
 	image := w.image(m.real.Freeze())
 	back, err := ledger.Restore(bytes.NewReader(image))
 	if err != nil {
-		w.Fatalf("Restore: %v", err)
+		w.Fatalf("Restore failed: %v", err)
 	}
 	if again := w.image(back.Freeze()); !bytes.Equal(image, again) {
-		w.Fatalf("a restored state writes another snapshot: %d bytes, then %d", len(image), len(again))
+		w.Fatalf("the snapshot of %d bytes was restored and written again as %d different bytes, want equal bytes", len(image), len(again))
 	}
 	if back.Config() != m.real.Config() || back.Hash() != m.real.Hash() {
 		w.Fatalf("restored %+v hash %x, want %+v hash %x", back.Config(), back.Hash(), m.real.Config(), m.real.Hash())
@@ -619,7 +624,7 @@ func (w *world) image(v *ledger.View) []byte {
 func (w *world) freeze() {
 	m := w.shards[w.pick(len(w.shards), "shard")]
 	if m.frozen != nil && !bytes.Equal(m.image, w.image(m.frozen)) {
-		w.Fatalf("a frozen view changed")
+		w.Fatalf("the snapshot of a frozen view changed, want it unchanged")
 	}
 	m.frozen = m.real.Freeze()
 	m.image = w.image(m.frozen)

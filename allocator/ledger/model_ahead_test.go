@@ -1,6 +1,6 @@
 package ledger_test
 
-// The reference model: units that are held or sold before they are there.
+// This part of the reference model covers backorders and pre-orders.
 
 import (
 	"cmp"
@@ -10,7 +10,8 @@ import (
 	"stockade/allocator"
 )
 
-// issueBackorderedUnits is how many of the units that were just taken are not there: the first ones are.
+// issueBackorderedUnits returns how many of the units that were just taken are not in stock. In-stock units are
+// taken first.
 func (m *model) handOut(b *modelBucket, taken allocator.Quantity) allocator.Quantity {
 	backordered := min(taken, max(0, b.Short-b.Available))
 	if m.facts != 0 {
@@ -27,7 +28,7 @@ func (m *model) handBack(b *modelBucket, backordered allocator.Quantity) {
 	}
 }
 
-// outboxToAnchor sends a message without units.
+// notifyAnchor sends a message without units to the anchor.
 func (m *model) toAnchor(b *modelBucket, kind allocator.MessageKind, qty allocator.Quantity, seq uint64) {
 	m.send(int(allocator.Anchor(b.SKU, m.cfg.Shards)), modelMessage{kind: kind, sku: m.nameOf(b), name: b.SKU, qty: qty, ticket: seq})
 }
@@ -40,7 +41,7 @@ func (m *model) promise(b *modelBucket, qty allocator.Quantity) {
 	}
 }
 
-// spare is what is there and nobody's.
+// unassignedInStock returns the units that are in stock and belong to no reservation.
 func (b *modelBucket) spare() allocator.Quantity { return b.Available + b.kept + b.promised - b.Short }
 
 func (b *modelBucket) missing() allocator.Quantity {
@@ -53,7 +54,7 @@ func (b *modelBucket) missing() allocator.Quantity {
 	return max(0, -b.spare())
 }
 
-// reduceLineBackordered is for a line that puts some units on sale again, and keeps the rest.
+// reduceLineBackordered updates the backordered units of a line that releases some units and keeps the rest.
 func (m *model) giveUp(h *modelHold, sku allocator.SKU, less, rest allocator.Quantity) {
 	backordered := max(0, h.backordered[sku]-rest)
 	if m.facts != 0 {
@@ -63,7 +64,7 @@ func (m *model) giveUp(h *modelHold, sku allocator.SKU, less, rest allocator.Qua
 	m.lackLess(h, sku, backordered)
 }
 
-// believe is for a line that has fewer units in the house: no more than these can be still to come.
+// capBackorderedAfterShipment ensures that a line has no more backordered units than unshipped units.
 func (m *model) believe(h *modelHold, sku allocator.SKU, house allocator.Quantity) {
 	if backordered := h.backordered[sku] - house; backordered > 0 && m.facts != 0 {
 		m.promise(m.buckets[h.sku(sku)], -backordered)
@@ -78,7 +79,7 @@ func (m *model) lackLess(h *modelHold, sku allocator.SKU, qty allocator.Quantity
 	}
 }
 
-// lacks is the first line that has not got all its units.
+// firstBackorderedLine returns the first line that has backordered units.
 func (h *modelHold) lacks() (l allocator.Line, ok bool) {
 	if all := h.listed(h.backordered); len(all) > 0 && h.m.facts != 0 {
 		return all[0], true
@@ -96,7 +97,7 @@ func (m *model) claim(kind allocator.MessageKind, h *modelHold, sku allocator.SK
 	}
 }
 
-// createPreorder makes a pre-order of a sale that lacks units.
+// createPreorder turns a sale with backordered units into a pre-order.
 func (m *model) sellAhead(h *modelHold) {
 	_, h.ahead = h.lacks()
 	for _, l := range h.Lines {
@@ -104,7 +105,7 @@ func (m *model) sellAhead(h *modelHold) {
 	}
 }
 
-// allot gives what is there and nobody's to those who have bought it, and then to those who hold it.
+// serveBackorderTickets gives the unassigned in-stock units first to confirmed reservations, and then to open ones.
 func (m *model) allot(b *modelBucket) {
 	for _, kind := range []allocator.MessageKind{allocator.MessageSoldAhead, allocator.MessageHeldAhead} {
 		for len(b.tickets[kind]) > 0 && b.spare() > 0 {
@@ -117,7 +118,8 @@ func (m *model) allot(b *modelBucket) {
 				m.send(int(t.id.Shard), modelMessage{kind: allocator.MessageCame, sku: b.SKU, name: b.SKU, qty: qty, ticket: t.id.Seq})
 			}
 			b.promised -= got
-			if t.qty -= qty; t.qty == 0 || got < qty {
+			t.qty -= qty
+			if t.qty == 0 || got < qty {
 				b.tickets[kind] = b.tickets[kind][1:]
 			}
 		}
@@ -146,7 +148,7 @@ func (m *model) hearAhead(b *modelBucket, from allocator.ShardID, msg allocator.
 	}
 }
 
-// issueTicketsForLegacyBackorders gives tickets to all who were marked before facts.
+// issueTicketsForLegacyBackorders gives tickets to all lines that were backordered before format 5.
 func (m *model) beginBacklogs() {
 	promised := map[*modelBucket]allocator.Quantity{}
 	all := slices.Concat(m.holds, slices.Collect(maps.Values(m.receipts)))
@@ -177,12 +179,13 @@ func (m *model) beginBacklogs() {
 	}
 }
 
-// inOrder are the buckets in the order of their making.
+// bucketsInCreationOrder returns all buckets, oldest first.
 func (m *model) inOrder() []*modelBucket {
 	return slices.SortedFunc(maps.Values(m.buckets), func(a, b *modelBucket) int { return a.no - b.no })
 }
 
-// checkPromised: when all is told, what anchors have handed out is what all shards lack, and nobody lacks a unit that is there.
+// checkIssuedBackorders checks that the anchor's issued backorders equal the backordered units of all shards. All
+// messages must have been delivered.
 func (w *world) checkPromised(sku allocator.SKU) {
 	var lacking allocator.Quantity
 	for _, s := range w.shards {
@@ -201,6 +204,6 @@ func (w *world) checkPromised(sku allocator.SKU) {
 		}
 	}
 	if b := w.shards[w.anchor(sku)].model.buckets[sku]; b != nil && b.promised != lacking {
-		w.Fatalf("%s: %d are promised, and all shards lack %d", sku, b.promised, lacking)
+		w.Fatalf("%s: the anchor has issued %d backorders, want %d as in all shards", sku, b.promised, lacking)
 	}
 }

@@ -1,6 +1,6 @@
 package ledger_test
 
-// The reference model: units that are put aside for another SKU.
+// This part of the reference model covers moves and allocations between SKUs.
 
 import (
 	"slices"
@@ -46,7 +46,7 @@ func (m *model) moveStock(c *allocator.MoveStock) allocator.Result {
 	return allocator.Result{Version: b.Policy.Version}
 }
 
-// receiver is the bucket here of the SKU that gets units; nil: there is no such SKU.
+// resolveMoveTarget returns this shard's bucket of the SKU that receives a move, or nil if that SKU does not exist.
 func (m *model) receiver(c *allocator.MoveStock) *modelBucket {
 	if m.anchors(c.To) {
 		return m.buckets[c.To]
@@ -79,7 +79,7 @@ func (m *model) moveTo(from, to *modelBucket, units allocator.Quantity, backAt a
 	m.send(int(peer), modelMessage{kind: allocator.MessageMoved, sku: to.SKU, name: to.SKU, qty: units, from: from.SKU, ticket: uint64(from.Policy.Born), backAt: backAt})
 }
 
-// returnMovedUnitsToSource sends home what was on its way to a SKU that was deleted.
+// returnMovedUnitsToSource sends moved units back if their target SKU was deleted while they were in transit.
 func (m *model) turnBack(b *modelBucket, msg allocator.Message) {
 	if home := m.buckets[msg.From]; home != nil && home.Policy.Born == allocator.Millis(msg.Ticket) {
 		m.moveTo(b, home, msg.Quantity, 0)
@@ -132,7 +132,7 @@ func (m *model) endLoan(b *modelBucket, c *allocator.MoveStock) allocator.Result
 	return allocator.Result{}
 }
 
-// policyOf is what a router knows of a SKU: what its anchor has now, or had some time ago.
+// drawKnownPolicy returns the policy of a SKU as a router knows it, which is either the current one or a stale one.
 func (w *world) policyOf(sku allocator.SKU) (p allocator.Policy, ok bool) {
 	if p, ok = w.read[sku]; ok && w.pick(4, "old policy") == 3 {
 		return p, true
@@ -145,14 +145,15 @@ func (w *world) policyOf(sku allocator.SKU) (p allocator.Policy, ok bool) {
 	return b.Policy, true
 }
 
-// move puts units aside, mostly for a while.
+// move moves units to another SKU, usually as an allocation with a due time.
 func (w *world) move() {
 	c := &allocator.MoveStock{Key: w.newKey(), SKU: w.drawSKU(), To: w.drawSKU(), Quantity: allocator.Quantity(1 + w.pick(12, "quantity"))}
 	if c.To == c.SKU {
 		c.To = worldSKUs[(slices.Index(worldSKUs, c.SKU)+1)%len(worldSKUs)]
 	}
 	var ok bool
-	if c.Policy, ok = w.policyOf(c.To); !ok {
+	c.Policy, ok = w.policyOf(c.To)
+	if !ok {
 		return
 	}
 	c.BackAt = allocator.Millis(rapid.SampledFrom([]int{2000, 1000, 0}).Draw(w.T, "backAt"))
@@ -161,7 +162,8 @@ func (w *world) move() {
 	w.do(w.anchor(c.SKU), c)
 }
 
-// endLoans does what a leader does: with what other shards have, if it knows that.
+// endDueAllocations proposes the end of the due allocations as a leader would, sometimes with units in other
+// shards.
 func (w *world) endLoans() {
 	shard := w.pick(len(w.shards), "shard")
 	m := w.shards[shard]
@@ -170,7 +172,8 @@ func (w *world) endLoans() {
 		c := &allocator.MoveStock{SKU: l.SKU, To: l.Home, Quantity: l.Units, BackAt: l.At, Back: true}
 		c.Left = allocator.Left{SKU: l.SKU, Units: b.Available + b.Reserved + allocator.Quantity(w.pick(3, "elsewhere"))}
 		var ok bool
-		if c.Policy, ok = w.policyOf(l.Home); !ok {
+		c.Policy, ok = w.policyOf(l.Home)
+		if !ok {
 			c.Policy.Deleted = true
 		}
 		w.do(shard, c)

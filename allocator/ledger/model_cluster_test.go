@@ -1,7 +1,7 @@
 package ledger_test
 
-// Conservation over all shards of a random program: in reports of one moment, in
-// cuts of reports from different moments, and after all messages are delivered.
+// These checks verify that a random program conserves units across all shards. They use reports from one moment,
+// cuts of reports from different moments, and the state after all messages are delivered.
 
 import (
 	"slices"
@@ -12,7 +12,7 @@ import (
 // checkCluster adds up the units of every SKU over all shards.
 func (w *world) checkCluster() {
 	for _, sku := range worldSKUs {
-		if w.deleted[sku] && !w.drained { // some shards may still have the one before
+		if w.deleted[sku] && !w.drained { // Some shards may still have the deleted incarnation.
 			continue
 		}
 		now := make(allocator.Cut, len(w.shards))
@@ -21,7 +21,8 @@ func (w *world) checkCluster() {
 		}
 		w.checkCut(now)
 		if n := len(w.shards); !now.Complete(n) || now.Complete(n+1) || !now.Exact() {
-			w.Fatalf("reports of one moment: complete %v, with one more shard %v, exact %v", now.Complete(n), now.Complete(n+1), now.Exact())
+			w.Fatalf("reports of one moment: complete %v, complete for one more shard %v, exact %v; want true, false, true",
+				now.Complete(n), now.Complete(n+1), now.Exact())
 		}
 		w.checkTampered(now)
 		if !w.deleted[sku] {
@@ -30,8 +31,8 @@ func (w *world) checkCluster() {
 	}
 }
 
-// checkPastCut draws an earlier report of each shard. Most such cuts are not
-// exact; exact ones must balance, and consistent ones must miss no unit.
+// checkPastCut draws an earlier report of each shard. Most such cuts are not exact. An exact cut must balance, and
+// a consistent cut must miss no unit.
 func (w *world) checkPastCut(sku allocator.SKU) {
 	cut := make(allocator.Cut, len(w.shards))
 	for i, m := range w.shards {
@@ -41,7 +42,7 @@ func (w *world) checkPastCut(sku allocator.SKU) {
 	w.checkCut(cut)
 }
 
-// checkCut compares a cut's answers with sums computed here.
+// checkCut compares the results of a cut's methods with independently computed sums.
 func (w *world) checkCut(cut allocator.Cut) {
 	consistent, exact := order(cut)
 	if cut.Consistent() != consistent || cut.Exact() != exact {
@@ -62,22 +63,22 @@ func (w *world) checkCut(cut allocator.Cut) {
 		}
 	}
 	if consistent && moving != boxed {
-		w.Fatalf("%d units are in transit, the outboxes hold %d: %+v", moving, boxed, cut)
+		w.Fatalf("%d units are in transit, want %d as in the outboxes: %+v", moving, boxed, cut)
 	}
 	got := [...]allocator.Quantity{cut.Available(), cut.InTransit(), cut.Units(), cut.OnHand()}
 	if want := [...]allocator.Quantity{free, moving, free + moving, held + moving}; got != want {
 		w.Fatalf("available, in transit, units and on hand are %d, want %d", got, want)
 	}
 	if consistent && held+moving < deposited || exact && held+moving != deposited {
-		w.Fatalf("%d held and %d moving of %d deposited, exact %v: %+v", held, moving, deposited, exact, cut)
+		w.Fatalf("%d units are in buckets and %d in transit, want a total of %d (exact cut: %v): %+v", held, moving, deposited, exact, cut)
 	}
 	b := cut.Balance()
 	if b.Exact != exact || b.Balanced != exact || b.Stocked != deposited || b.OnHand != held+moving || b.Balanced != (len(b.Problems) == 0) {
-		w.Fatalf("exact %v: %+v of %+v", exact, b, cut)
+		w.Fatalf("the balance does not match the sums (exact cut: %v): %+v of %+v", exact, b, cut)
 	}
 }
 
-// checkTampered changes one number in an exact cut, which the proof must detect.
+// checkTampered changes one number in an exact cut, and checks that the balance detects the change.
 func (w *world) checkTampered(cut allocator.Cut) {
 	shard := w.pick(len(cut), "tampered")
 	r := &cut[shard]
@@ -95,11 +96,11 @@ func (w *world) checkTampered(cut allocator.Cut) {
 	which := w.pick(len(fields), "field")
 	*fields[which]++
 	if b := cut.Balance(); b.Balanced || len(b.Problems) == 0 {
-		w.Fatalf("field %d of shard %d was changed, and still %+v", which, shard, b)
+		w.Fatalf("field %d of shard %d was changed, but the balance is %+v; want a problem", which, shard, b)
 	}
 }
 
-// order derives from the flows alone whether a cut is consistent and exact.
+// classifyCut derives from the flows alone whether a cut is consistent and whether it is exact.
 func order(cut allocator.Cut) (consistent, exact bool) {
 	consistent, exact = true, true
 	for s := range cut {
@@ -112,7 +113,7 @@ func order(cut allocator.Cut) (consistent, exact bool) {
 	return consistent, exact && consistent
 }
 
-// flowOf is a simple search for a flow.
+// flowOf returns a report's flow with a peer. It does not use the implementation's search.
 func flowOf(r *allocator.BucketReport, peer int) (f allocator.Flow) {
 	for i := range r.Flows {
 		if int(r.Flows[i].Peer) == peer {
@@ -122,8 +123,8 @@ func flowOf(r *allocator.BucketReport, peer int) (f allocator.Flow) {
 	return f
 }
 
-// drain ends a program: it delivers and acknowledges everything and lets every
-// hold expire. Then all units must be in buckets.
+// drain ends a program. It lets every reservation expire, and delivers and acknowledges all messages. All units
+// must then be in buckets.
 func (w *world) drain() {
 	for i, m := range w.shards {
 		w.runOut(i, m)
@@ -134,7 +135,7 @@ func (w *world) drain() {
 	w.checkStock()
 }
 
-// deliverAll delivers all messages, and those to which they lead.
+// deliverAll delivers all messages, including those that the deliveries cause.
 func (w *world) deliverAll() {
 	for more := true; more; {
 		more = false
@@ -147,7 +148,7 @@ func (w *world) deliverAll() {
 	}
 }
 
-// checkStock: when all is told, an anchor knows what is on hand in all shards.
+// checkStock checks that each anchor knows the on-hand stock of all shards. All messages must have been delivered.
 func (w *world) checkStock() {
 	for _, sku := range worldSKUs {
 		w.checkPromised(sku)
@@ -159,7 +160,7 @@ func (w *world) checkStock() {
 				held += r.Held()
 			}
 			if now := b.stock(); now.OnHand != max(0, held-b.Short) {
-				w.Fatalf("%s: the anchor has %+v, and all shards have %d", sku, now, held)
+				w.Fatalf("%s: the anchor reports %+v, but all shards together have %d units", sku, now, held)
 			}
 		}
 	}
@@ -178,7 +179,8 @@ func (w *world) drainBox(from int, to allocator.ShardID) {
 	w.Fatalf("the outbox of %d to %d does not become empty", from, to)
 }
 
-// runOut advances time like an idle leader: only when something is due.
+// expireAllReservations advances the time as an idle leader would, from one due time to the next, until no
+// reservation is open.
 func (w *world) runOut(shard int, m *member) {
 	for range 10_000 {
 		if s := m.real.Stats(); s.Live+s.Waiting == 0 {

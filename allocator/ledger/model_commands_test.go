@@ -1,6 +1,6 @@
 package ledger_test
 
-// The commands of the reference model, one function each.
+// This part of the reference model covers the commands for reservations, with one function per command.
 
 import (
 	"cmp"
@@ -11,7 +11,7 @@ import (
 	"stockade/allocator"
 )
 
-// reserve takes all lines or none. id is the implementation's id.
+// reserve reserves all lines atomically. id is the reservation ID that the implementation chose.
 func (m *model) reserve(c *allocator.Reserve, id allocator.ReservationID) allocator.Result {
 	if m.tooOld(c.Kind(), c.KeyTime) {
 		return allocator.Result{Code: allocator.CodeKeyExpired}
@@ -53,7 +53,7 @@ func (m *model) newHold(c *allocator.Reserve, id allocator.ReservationID, status
 	return h
 }
 
-// verdictOn begins to judge lines, of which a reservation has some units already.
+// newRejectionSet starts the validation of lines. has contains the units that the reservation already has.
 func (m *model) verdictOn(choice bool, lines, has []allocator.Line) *verdict {
 	v := &verdict{lacks: map[allocator.SKU]bool{}}
 	for _, l := range lines {
@@ -73,7 +73,7 @@ func (m *model) ttl(c *allocator.Reserve) allocator.Millis {
 	return ttl
 }
 
-// judge collects the reasons to refuse one line.
+// validateLine collects the reasons to reject one line.
 func (m *model) judge(v *verdict, buyer allocator.Buyer, l allocator.Line) {
 	b := m.buckets[l.SKU]
 	if b == nil {
@@ -85,7 +85,7 @@ func (m *model) judge(v *verdict, buyer allocator.Buyer, l allocator.Line) {
 	m.judgeStock(v, l)
 }
 
-// judgeSale looks at what does not depend on other reservations.
+// validatePolicy checks the rules of a policy that do not depend on other reservations.
 func (m *model) judgeSale(v *verdict, buyer allocator.Buyer, l allocator.Line, p allocator.Policy) {
 	if p.BuyerRequired && buyer == (allocator.Buyer{}) {
 		v.refuse(allocator.Result{Code: allocator.CodeBuyerRequired, SKU: l.SKU})
@@ -111,7 +111,7 @@ func (m *model) judgeUnknown(v *verdict, l allocator.Line) {
 	v.short = append(v.short, allocator.Shortage{SKU: l.SKU, Requested: l.Quantity})
 }
 
-// judgeThere is for a line that may take only units which are there.
+// validateInStock rejects a line that must not be backordered if too few units are in stock.
 func (m *model) judgeThere(v *verdict, l allocator.Line, only bool) {
 	if b := m.buckets[l.SKU]; only && b != nil && l.Quantity > b.Available-b.Short && l.Quantity <= b.Available {
 		v.refuse(allocator.Result{Code: allocator.CodeNotThere, SKU: l.SKU, Requested: l.Quantity, Available: max(0, b.Available-b.Short)})
@@ -125,13 +125,14 @@ func (m *model) judgeTTL(v *verdict, sku allocator.SKU, ttl allocator.Millis) {
 	}
 }
 
-// judgeBuyer wants the line within the buyer's limit, with units that the buyer has and that don't count yet.
+// validateBuyerLimit checks a line against the per-buyer limit. uncounted is the number of the buyer's units that
+// the counter does not include yet.
 func (m *model) judgeBuyer(v *verdict, buyer allocator.Buyer, l allocator.Line, uncounted allocator.Quantity) {
 	limit := m.buckets[l.SKU].Policy.MaxPerBuyer
 	if limit == 0 || buyer == (allocator.Buyer{}) {
 		return
 	}
-	has := m.bought[buyerCounter{buyer, l.SKU}] + uncounted
+	has := m.bought[buyerAndSKU{buyer, l.SKU}] + uncounted
 	if has+l.Quantity > limit {
 		v.refuse(allocator.Result{Code: allocator.CodeBuyerLimitExceeded, SKU: l.SKU,
 			Limit: limit, Requested: l.Quantity, Available: max(0, limit-has)})
@@ -151,7 +152,7 @@ func (m *model) judgeStock(v *verdict, l allocator.Line) {
 	v.short = append(v.short, allocator.Shortage{SKU: l.SKU, Requested: l.Quantity, Available: has, Known: true})
 }
 
-// take moves one line's units from available to reserved.
+// takeUnits moves the units of one line from available to reserved.
 func (m *model) take(h *modelHold, l allocator.Line) {
 	b := m.buckets[l.SKU]
 	b.Available -= l.Quantity
@@ -163,12 +164,12 @@ func (m *model) take(h *modelHold, l allocator.Line) {
 func (m *model) countLine(h *modelHold, l allocator.Line) {
 	h.counted[l.SKU] = h.buyer != (allocator.Buyer{}) && m.buckets[l.SKU].Policy.MaxPerBuyer > 0
 	if h.counted[l.SKU] {
-		m.bought[buyerCounter{h.buyer, l.SKU}] += l.Quantity
+		m.bought[buyerAndSKU{h.buyer, l.SKU}] += l.Quantity
 	}
 }
 
-// choose turns the lines of a confirm or return into quantities per line of the
-// reservation; none means all. A refusal names the first line that exceeds it.
+// selectUnits converts the lines of a confirm or return command to a quantity for each line of the reservation. No
+// lines means all units. A rejection names the first line that exceeds the reservation.
 func (h *modelHold) choose(lines []allocator.Line) (map[allocator.SKU]allocator.Quantity, *allocator.Result) {
 	held := map[allocator.SKU]allocator.Quantity{}
 	for _, l := range h.Lines {
@@ -177,7 +178,7 @@ func (h *modelHold) choose(lines []allocator.Line) (map[allocator.SKU]allocator.
 	return h.chooseOf(held, lines)
 }
 
-// selectReservationUnits is choose when only a part of the units may be taken.
+// selectUnitsFrom is like selectUnits, but selects only from the given units.
 func (h *modelHold) chooseOf(held map[allocator.SKU]allocator.Quantity, lines []allocator.Line) (map[allocator.SKU]allocator.Quantity, *allocator.Result) {
 	if len(lines) == 0 {
 		return held, nil
@@ -241,7 +242,7 @@ func (m *model) confirm(c *allocator.Confirm) allocator.Result {
 	return allocator.Result{Reservation: h.view()}
 }
 
-// retake takes units again for what is sold of an expired reservation.
+// confirmExpired takes the units of an expired reservation again. It returns a rejection, or nil on success.
 func (m *model) retake(h *modelHold, sold map[allocator.SKU]allocator.Quantity) *allocator.Result {
 	refusal := about(h, allocator.CodeReservationExpired)
 	if h.refused {
@@ -267,7 +268,7 @@ func (m *model) retake(h *modelHold, sold map[allocator.SKU]allocator.Quantity) 
 		refusal.Code, refusal.SKU = allocator.CodeSKUPaused, paused
 		return &refusal
 	}
-	if v.Code == allocator.CodeInsufficientStock { // the lowest refusal, so only units are missing
+	if v.Code == allocator.CodeInsufficientStock { // No rejection has higher precedence, so only units are missing.
 		refusal.Shortages = v.short
 	}
 	if v.Code != allocator.CodeOK {
@@ -275,7 +276,8 @@ func (m *model) retake(h *modelHold, sold map[allocator.SKU]allocator.Quantity) 
 	}
 	for i, l := range h.Lines {
 		h.Lines[i].Quantity = sold[l.SKU]
-		if h.counted[l.SKU] = false; sold[l.SKU] > 0 {
+		h.counted[l.SKU] = false
+		if sold[l.SKU] > 0 {
 			m.take(h, h.Lines[i])
 		}
 	}
@@ -299,13 +301,14 @@ func (m *model) cancel(c *allocator.Cancel) allocator.Result {
 		m.release(h)
 	}
 	over := h.Status == allocator.StatusExpired
-	if m.end(h, allocator.StatusCanceled); over {
+	m.end(h, allocator.StatusCanceled)
+	if over {
 		m.stats.EndedBy[allocator.StatusCanceled]--
 	}
 	return allocator.Result{Replayed: over, Reservation: h.view()}
 }
 
-// notReserved is why a reservation can't be extended or changed.
+// modelRejectionByStatus contains the code that rejects an extension or a change in each status.
 var notReserved = map[allocator.Status]allocator.Code{
 	allocator.StatusCanceled: allocator.CodeReservationCanceled, allocator.StatusConfirmed: allocator.CodeReservationConfirmed,
 	allocator.StatusExpired: allocator.CodeReservationExpired, allocator.StatusWaiting: allocator.CodeReservationWaiting,
@@ -321,7 +324,7 @@ func (m *model) extend(c *allocator.Extend) allocator.Result {
 	}
 	v := &verdict{}
 	for _, l := range h.Lines {
-		if l.Quantity > 0 { // else it was taken out
+		if l.Quantity > 0 { // Skip a line that a change has removed.
 			m.judgeTTL(v, h.sku(l.SKU), c.TTL)
 		}
 	}
@@ -333,7 +336,7 @@ func (m *model) extend(c *allocator.Extend) allocator.Result {
 	return allocator.Result{Reservation: h.view()}
 }
 
-// change gives an open reservation other lines, another buyer or reference, or more time.
+// change replaces the lines, the buyer, the reference or the TTL of an open reservation.
 func (m *model) change(c *allocator.Change) allocator.Result {
 	h := m.hold(c.ID)
 	switch {
@@ -347,7 +350,7 @@ func (m *model) change(c *allocator.Change) allocator.Result {
 		return about(h, allocator.CodePreconditionFailed)
 	}
 	for _, l := range h.Lines {
-		if l.Quantity == 0 && m.buckets[l.SKU] != nil { // taken out: if its SKU was deleted and made anew, that is another one
+		if l.Quantity == 0 && m.buckets[l.SKU] != nil { // The SKU of a removed line may have been deleted and recreated.
 			delete(h.buried, l.SKU)
 		}
 	}
@@ -362,7 +365,9 @@ func (m *model) change(c *allocator.Change) allocator.Result {
 	}
 	m.shrink(h, lines, moves)
 	if moves {
-		h.buyer, h.BuyerID, h.moved = c.Buyer, c.BuyerID, !m.countsAll()
+		h.buyer = c.Buyer
+		h.BuyerID = c.BuyerID
+		h.moved = !m.countsAll()
 	}
 	m.grow(h, lines)
 	if moves && m.countsAll() {
@@ -382,7 +387,8 @@ func (m *model) change(c *allocator.Change) allocator.Result {
 	return allocator.Result{Reservation: h.view()}
 }
 
-// refuseChange judges the lines that a change lets grow, and the others by their time and their buyer.
+// validateChange fully validates the lines that grow. It validates the other lines only against the TTL and the
+// buyer.
 func (m *model) refuseChange(h *modelHold, c *allocator.Change, lines []allocator.Line, moves bool) allocator.Result {
 	v, buyer := m.verdictOn(c.Choice, lines, h.Lines), h.buyer
 	if moves {
@@ -394,7 +400,7 @@ func (m *model) refuseChange(h *modelHold, c *allocator.Change, lines []allocato
 			m.judgeUnknown(v, l)
 			continue
 		}
-		if b.Policy.Deleted { // it was taken out of the cart before
+		if b.Policy.Deleted { // An earlier change removed the line.
 			m.judgeSale(v, buyer, l, b.Policy)
 			if b.Policy.RequireToken {
 				v.refuse(allocator.Result{Code: allocator.CodeTokenRequired, SKU: l.SKU})
@@ -412,7 +418,8 @@ func (m *model) refuseChange(h *modelHold, c *allocator.Change, lines []allocato
 			m.judgeBuyer(v, buyer, l, 0)
 		}
 		if more.Quantity <= 0 {
-			if c.TTL > b.Policy.MaxTTL { // it is told how long it would last, which may be longer for who has waited
+			// The rejection reports the resulting TTL, which can be longer after a waitlist offer.
+			if c.TTL > b.Policy.MaxTTL {
 				m.judgeTTL(v, l.SKU, max(h.Expires-m.now, c.TTL))
 			}
 			continue
@@ -444,7 +451,8 @@ func heldOf(lines []allocator.Line, sku allocator.SKU) allocator.Quantity {
 	return 0
 }
 
-// shrink gives back what a reservation shall not hold any more. When it gets another buyer nothing counts for the old one.
+// shrinkLines releases the units that a change removes. If the buyer changes, it also removes all units from the
+// old buyer's counters.
 func (m *model) shrink(h *modelHold, lines []allocator.Line, moves bool) {
 	for i, l := range h.Lines {
 		if l.Quantity == 0 {
@@ -463,7 +471,8 @@ func (m *model) shrink(h *modelHold, lines []allocator.Line, moves bool) {
 	}
 }
 
-// grow takes what a reservation shall hold and does not. All of a line counts for its buyer then.
+// growLines reserves the units that a change adds. A line that grows then counts entirely against the buyer's
+// limit.
 func (m *model) grow(h *modelHold, lines []allocator.Line) {
 	for _, l := range lines {
 		b, has := m.buckets[l.SKU], heldOf(h.Lines, l.SKU)
@@ -475,7 +484,7 @@ func (m *model) grow(h *modelHold, lines []allocator.Line) {
 		backordered := m.handOut(b, l.Quantity-has)
 		h.backordered[l.SKU] += backordered
 		m.claim(allocator.MessageHeldAhead, h, l.SKU, backordered)
-		switch who := (buyerCounter{h.buyer, l.SKU}); {
+		switch who := (buyerAndSKU{h.buyer, l.SKU}); {
 		case h.counted[l.SKU]:
 			m.bought[who] += l.Quantity - has
 		case h.buyer != (allocator.Buyer{}) && b.Policy.MaxPerBuyer > 0:
@@ -488,15 +497,15 @@ func (m *model) grow(h *modelHold, lines []allocator.Line) {
 	slices.SortFunc(h.Lines, func(a, b allocator.Line) int { return strings.Compare(string(a.SKU), string(b.SKU)) })
 }
 
-// uncountOnce takes units off a buyer's count, as far as those of reservations without a record count.
-func (m *model) uncountOnce(who buyerCounter, qty allocator.Quantity) {
+// uncountPurgedUnits removes up to qty units of purged records from a buyer's counter.
+func (m *model) uncountOnce(who buyerAndSKU, qty allocator.Quantity) {
 	counted := min(qty, m.boughtOnce[who])
 	m.boughtOnce[who] -= counted
 	m.bought[who] -= counted
 }
 
 func (m *model) countBuyer(c *allocator.CountBuyer) allocator.Result {
-	who := buyerCounter{c.Buyer, c.SKU}
+	who := buyerAndSKU{c.Buyer, c.SKU}
 	r := allocator.Result{Granted: m.bought[who]}
 	if c.Reset {
 		delete(m.bought, who)
@@ -510,7 +519,7 @@ func (m *model) countBuyer(c *allocator.CountBuyer) allocator.Result {
 	return r
 }
 
-// eraseBuyer forgets who a buyer is. Only the implementation knows how many records it had.
+// eraseBuyer removes a buyer's identity. It takes the number of erased records from the implementation's result.
 func (m *model) eraseBuyer(c *allocator.EraseBuyer, got allocator.Result) allocator.Result {
 	for _, h := range m.holds {
 		if h.open() && h.buyer == c.Buyer {
@@ -518,8 +527,8 @@ func (m *model) eraseBuyer(c *allocator.EraseBuyer, got allocator.Result) alloca
 		}
 	}
 	for _, sku := range slices.Collect(maps.Keys(m.buckets)) {
-		delete(m.bought, buyerCounter{c.Buyer, sku})
-		delete(m.boughtOnce, buyerCounter{c.Buyer, sku})
+		delete(m.bought, buyerAndSKU{c.Buyer, sku})
+		delete(m.boughtOnce, buyerAndSKU{c.Buyer, sku})
 	}
 	for _, h := range slices.Concat(m.holds, slices.Collect(maps.Values(m.receipts))) {
 		if h.buyer == c.Buyer {

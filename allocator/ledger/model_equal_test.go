@@ -1,8 +1,7 @@
 package ledger_test
 
-// Comparisons of results, written by hand because they run many times per step
-// of a random program, where reflection would take most of the time. An empty
-// slice equals a nil one.
+// These functions compare results field by field. They run many times per step of a random program, where
+// reflection would take most of the time. An empty slice equals a nil slice.
 
 import (
 	"bytes"
@@ -58,12 +57,12 @@ func everyField[T any](t *testing.T, same func(a, b T) bool) {
 		v := reflect.ValueOf(&other).Elem()
 		disturb(v.Field(i))
 		if same(zero, other) || !same(other, other) {
-			t.Errorf("the comparison of %T does not look at %s", zero, v.Type().Field(i).Name)
+			t.Errorf("the comparison of %T ignores the field %s, want every field compared", zero, v.Type().Field(i).Name)
 		}
 	}
 }
 
-// disturb makes a value differ from zero.
+// setNonZero sets v to a value other than zero.
 func disturb(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Slice:

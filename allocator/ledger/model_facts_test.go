@@ -1,6 +1,7 @@
 package ledger_test
 
-// The reference model: what a shard knows since BeginFacts of what was done, and when.
+// This part of the reference model covers the rules of format 5: long-lived idempotency keys, and the times of
+// stock movements.
 
 import (
 	"cmp"
@@ -9,7 +10,7 @@ import (
 	"stockade/allocator"
 )
 
-// modelBooking is by how much what is booked of a SKU has changed in a second.
+// modelMovement is the change of a SKU's book inventory within one second.
 type modelBooking struct {
 	second, units allocator.Quantity
 }
@@ -21,7 +22,8 @@ func (m *model) beginFacts() {
 		return
 	}
 	m.startReceipts()
-	if m.facts = 1; m.applied > 1 { // else it is the first command
+	m.facts = 1
+	if m.applied > 1 { // Otherwise, this is the shard's first command.
 		m.facts, m.restored = m.now, max(0, m.now-m.cfg.Retention)
 	}
 	for _, b := range m.inOrder() {
@@ -35,12 +37,12 @@ func (m *model) beginFacts() {
 	}
 }
 
-// isFact says which commands tell what has happened.
+// reportsPhysicalEvent contains the kinds of commands that describe an event in the warehouse.
 var isFact = map[allocator.Kind]bool{
 	allocator.KindReturn: true, allocator.KindShip: true, allocator.KindRestock: true, allocator.KindAdjust: true, allocator.KindCount: true,
 }
 
-// newerThanFacts reports whether a command says what only a shard with facts can keep.
+// requiresFormat5 reports whether a command uses a feature of format 5.
 func newerThanFacts(cmd allocator.Command) bool {
 	var at allocator.Millis
 	switch c := cmd.(type) {
@@ -66,7 +68,7 @@ func newerThanFacts(cmd allocator.Command) bool {
 	return at != 0
 }
 
-// tooOld reports whether a new key was made so long ago that it may have been used.
+// keyMayHaveBeenPurged reports whether an unknown key is so old that it may have been used before.
 func (m *model) tooOld(kind allocator.Kind, made allocator.Millis) bool {
 	if made == 0 {
 		return false
@@ -75,8 +77,8 @@ func (m *model) tooOld(kind allocator.Kind, made allocator.Millis) bool {
 	return made <= m.restored || forgets && made+m.cfg.Retention < m.now
 }
 
-// ageKeys notes which keyed operations may be forgotten: those that have changed something only when nothing can be returned any
-// more.
+// markPurgeableKeys marks the keys that the implementation may have purged by now. The key of a successful command
+// lasts for the return window.
 func (m *model) ageKeys() {
 	for _, rec := range m.keys {
 		ends := rec.first.At + m.cfg.Retention
@@ -87,8 +89,9 @@ func (m *model) ageKeys() {
 	}
 }
 
-// repeatLate answers a known key when only a receipt is left: with what there is now. For keyed operations only the answer shows
-// whether that is so.
+// replayFromReceipt returns the replay for a key that has only a receipt, which shows the current state. It returns
+// false if the key still has a record. For commands other than reservations, only the implementation's result
+// reveals which is the case.
 func (m *model) repeatLate(rec *modelRecord, k requestKey, got allocator.Result) (r allocator.Result, ok bool) {
 	r.Replayed = true
 	if h := rec.hold; h != nil {
@@ -96,7 +99,9 @@ func (m *model) repeatLate(rec *modelRecord, k requestKey, got allocator.Result)
 			return r, false
 		}
 		r = m.left(h, r)
-		r.Reservation.Status, r.Reservation.StatusNow, r.Reservation.Ended = allocator.StatusReserved, allocator.StatusConfirmed, 0
+		r.Reservation.Status = allocator.StatusReserved
+		r.Reservation.StatusNow = allocator.StatusConfirmed
+		r.Reservation.Ended = 0
 		if h.waited {
 			r.Reservation.Status = allocator.StatusWaiting
 		}
@@ -113,7 +118,8 @@ func (m *model) repeatLate(rec *modelRecord, k requestKey, got allocator.Result)
 	}
 	if k.sku != "" {
 		if b := m.buckets[k.sku]; b != nil {
-			if r.Version = b.Policy.Version; k.kind == allocator.KindCount {
+			r.Version = b.Policy.Version
+			if k.kind == allocator.KindCount {
 				r.Stock = b.stock()
 			}
 		}
@@ -126,7 +132,7 @@ func (m *model) repeatLate(rec *modelRecord, k requestKey, got allocator.Result)
 	return r, true
 }
 
-// left is a sale without a record, as answers have it.
+// withReceipt adds a sale that has only a receipt to a result.
 func (m *model) left(h *modelHold, r allocator.Result) allocator.Result {
 	now := h.view()
 	r.Reservation = allocator.Reservation{ID: h.ID, Status: h.Status, Lines: now.Lines, Shipped: now.Shipped, Returned: now.Returned}
@@ -134,14 +140,17 @@ func (m *model) left(h *modelHold, r allocator.Result) allocator.Result {
 		return r
 	}
 	r.Reservation.Backordered, r.Reservation.Ready = now.Backordered, now.Ready
-	r.Reservation.Created, r.Reservation.Expires, r.Reservation.Ended, r.Reservation.Revision = h.Created, h.sold, h.sold, h.Revision
+	r.Reservation.Created = h.Created
+	r.Reservation.Expires = h.sold
+	r.Reservation.Ended = h.sold
+	r.Reservation.Revision = h.Revision
 	if !h.keyed {
 		r.Reservation.Created, r.Reservation.Revision = h.sold, 0
 	}
 	return r
 }
 
-// sold answers who wants to change a reservation that has no record.
+// rejectWithoutRecord returns the rejection for a command on a reservation that has no record.
 func (m *model) sold(id allocator.ReservationID) allocator.Result {
 	if h := m.receipts[id]; h != nil && m.facts != 0 && !h.gone {
 		return m.left(h, allocator.Result{Code: allocator.CodeReservationConfirmed})
@@ -149,7 +158,7 @@ func (m *model) sold(id allocator.ReservationID) allocator.Result {
 	return allocator.Result{Code: allocator.CodeReservationNotFound}
 }
 
-// replayConfirm answers a confirmation of what was sold.
+// replayConfirm returns the result for a confirmation of a reservation that is already confirmed.
 func (m *model) confirmAgain(h *modelHold, c *allocator.Confirm, r allocator.Result) allocator.Result {
 	requested := c.Lines
 	if m.facts == 0 {
@@ -175,13 +184,13 @@ func (m *model) confirmAgain(h *modelHold, c *allocator.Confirm, r allocator.Res
 	return r
 }
 
-// countsAllUnitsOfBuyer reports whether all that a buyer has counts at this shard.
+// countsAllUnitsOfBuyer reports whether this shard's counters include all units of every buyer.
 func (m *model) countsAll() bool { return m.facts != 0 && m.cfg.Shards == 1 }
 
-// elsewhere reports whether another shard counts what the buyer of a reservation has.
+// buyerCountedElsewhere reports whether another shard counts the units of a reservation's buyer.
 func (m *model) elsewhere(h *modelHold) bool { return h.moved && !m.countsAll() }
 
-// clampToSaleTime is when something has happened to what was sold; 0: now.
+// clampToSaleTime returns the time of a shipment or return, which is never before the sale. Zero means now.
 func notBefore(sold, at allocator.Millis) allocator.Millis {
 	if at == 0 {
 		return 0
@@ -189,7 +198,7 @@ func notBefore(sold, at allocator.Millis) allocator.Millis {
 	return max(sold, at)
 }
 
-// secondOf is that of a time; 0: now. Nothing is told that will be.
+// secondOf returns the second that contains a time. A time that is zero or in the future means now.
 func (m *model) secondOf(at allocator.Millis) allocator.Quantity {
 	if at == 0 {
 		at = m.now
@@ -197,13 +206,14 @@ func (m *model) secondOf(at allocator.Millis) allocator.Quantity {
 	return allocator.Quantity(min(at, m.now) / 1000)
 }
 
-// book notes when what is booked of a SKU has changed.
+// logMovement records a change of the book inventory.
 func (b *modelBucket) book(second, units allocator.Quantity) {
 	b.booked = append(b.booked, modelBooking{second, units})
 	slices.SortStableFunc(b.booked, func(x, y modelBooking) int { return cmp.Compare(x.second, y.second) })
 }
 
-// goods notes at the anchor that units came in or have left. own: they are the SKU's for good.
+// recordStockMovement records at the anchor that units came in or went out. permanent is true if the SKU keeps
+// incoming units, as opposed to an allocation.
 func (m *model) goods(b *modelBucket, units allocator.Quantity, at allocator.Millis, own bool) {
 	b.cameIn += max(0, units)
 	if m.facts == 0 || units == 0 {
@@ -224,12 +234,12 @@ func (m *model) goods(b *modelBucket, units allocator.Quantity, at allocator.Mil
 	}
 }
 
-// counted reports whether the last count has seen what happened at a time.
+// includedInLastCount reports whether a movement at the given time happened before the last inventory count.
 func (m *model) counted(b *modelBucket, at allocator.Millis) bool {
 	return at != 0 && b.countedAt != 0 && m.secondOf(at) <= allocator.Quantity(b.countedAt/1000)
 }
 
-// bookInventoryAt is what was booked at the end of a second.
+// bookInventoryAt returns the book inventory at the end of a second.
 func (b *modelBucket) bookedAt(second allocator.Quantity) allocator.Quantity {
 	booked := b.stock().Booked
 	for _, c := range b.booked {
@@ -240,7 +250,7 @@ func (b *modelBucket) bookedAt(second allocator.Quantity) allocator.Quantity {
 	return booked
 }
 
-// tellLeft tells the anchor of the first second in which something has left that it does not know of.
+// sendOldestMovement sends the anchor the oldest second of movements that it does not know yet.
 func (m *model) tellLeft(b *modelBucket) {
 	for !b.telling && len(b.booked) > 0 {
 		second, units := b.booked[0].second, allocator.Quantity(0)
@@ -255,8 +265,9 @@ func (m *model) tellLeft(b *modelBucket) {
 	}
 }
 
-// bookedTooHigh judges what a count names as booked: that much was never there, or it was lately. Between that only the answer
-// shows what is known.
+// validateBookInventory checks the book inventory that a count states. A value above all incoming units must be
+// rejected, and a value that was reached recently must be accepted. In between, the model follows the
+// implementation.
 func (m *model) bookedTooHigh(b *modelBucket, c *allocator.Count, got allocator.Result) (r allocator.Result, refused bool) {
 	lately := b.stock().Booked
 	for _, change := range b.booked {

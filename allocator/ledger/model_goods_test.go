@@ -1,6 +1,6 @@
 package ledger_test
 
-// The reference model: what becomes of units after they were sold.
+// This part of the reference model covers shipments, returns, inventory counts and the deletion of SKUs.
 
 import (
 	"cmp"
@@ -16,7 +16,8 @@ func (m *model) keepReceipts(span allocator.Millis) {
 		m.lastOld = m.newest
 		for _, b := range m.buckets {
 			if b.Anchor && b.Available+b.Reserved == 0 {
-				if b.supply = 2; m.cfg.Shards > 1 {
+				b.supply = 2
+				if m.cfg.Shards > 1 {
 					b.supply = 3
 				}
 			}
@@ -25,7 +26,7 @@ func (m *model) keepReceipts(span allocator.Millis) {
 	m.returnsFor = span
 }
 
-// away is how much of a line is with the buyer.
+// netShipped returns the units of a line that were shipped and not returned.
 func (h *modelHold) away(sku allocator.SKU) allocator.Quantity {
 	if !h.allAway[sku] {
 		return h.shipped[sku] - h.back[sku]
@@ -38,20 +39,20 @@ func (h *modelHold) away(sku allocator.SKU) allocator.Quantity {
 	return 0
 }
 
-// overNow reports whether the time for returns is over. That may be a second late when something was shipped, and for
-// a sale without a record: then the answer shows it.
+// returnWindowExpired reports whether the return window of a sale has ended. After a shipment, and for a receipt,
+// the window may end up to a second late. Within that second, the model follows the implementation.
 func (m *model) overNow(h *modelHold, got allocator.Result) bool {
 	if _, lacks := h.lacks(); lacks {
 		return false
 	}
 	ends := max(h.Ended, h.shippedAt, h.ready) + m.returnsFor
-	if backordered := h.shippedAt > 0 || m.receipts[h.ID] != nil; backordered && got.Code != allocator.CodeReturnPeriodOver {
+	if timeIsRounded := h.shippedAt > 0 || m.receipts[h.ID] != nil; timeIsRounded && got.Code != allocator.CodeReturnPeriodOver {
 		ends += 1000
 	}
 	return m.returnsFor != 0 && ends < m.now
 }
 
-// sale finds what was sold, with a record or without. show completes an answer that concerns it.
+// findSale finds a reservation by its record or its receipt. show adds the reservation to a result.
 func (m *model) sale(id allocator.ReservationID) (h *modelHold, show func(allocator.Result) allocator.Result) {
 	if h = m.hold(id); h != nil {
 		return h, func(r allocator.Result) allocator.Result { r.Reservation = h.view(); return r }
@@ -92,14 +93,14 @@ func (m *model) giveBack(c *allocator.Return, got allocator.Result) allocator.Re
 	return show(allocator.Result{})
 }
 
-// dropped answers for a sale whose receipt may be gone: receipts that are gone take those beside them along, so
-// that only the answer shows it.
+// resultIfReceiptPurged returns the rejection for a sale whose receipt has been purged. Receipts are purged in
+// whole pages, so the model follows the implementation once a purge is allowed.
 func (m *model) dropped(h *modelHold, got allocator.Result) (r allocator.Result, ok bool) {
 	mayBe := m.returnsFor != 0 && (h == nil || m.receipts[h.ID] != nil && h.over)
 	return allocator.Result{Code: got.Code, Reservation: got.Reservation}, mayBe && got.Code == allocator.CodeReturnPeriodOver
 }
 
-// selectReturnedUnits says how much a return takes of each line in the house, and how much of what was shipped.
+// selectReturnedUnits returns the unshipped and the shipped units that a return takes from each line.
 func (h *modelHold) chooseBack(c *allocator.Return) (house, away map[allocator.SKU]allocator.Quantity, refusal *allocator.Result) {
 	has := map[allocator.SKU]allocator.Quantity{}
 	for _, l := range h.Lines {
@@ -131,7 +132,7 @@ func (h *modelHold) chooseBack(c *allocator.Return) (house, away map[allocator.S
 	return house, away, nil
 }
 
-// takeBack takes sold units of a reservation back.
+// returnSelectedUnits applies a return to the lines of a reservation.
 func (m *model) takeBack(h *modelHold, house, away map[allocator.SKU]allocator.Quantity, c *allocator.Return) {
 	for i, l := range h.Lines {
 		qty, left := house[l.SKU]+away[l.SKU], l.Quantity-h.away(l.SKU)-house[l.SKU]
@@ -143,7 +144,7 @@ func (m *model) takeBack(h *modelHold, house, away map[allocator.SKU]allocator.Q
 		}
 		m.returned(h.sku(l.SKU), house[l.SKU], away[l.SKU], c.WriteOff, notBefore(h.sold, c.At))
 		if m.receipts[h.ID] != nil {
-			m.uncountOnce(buyerCounter{h.buyer, h.sku(l.SKU)}, qty)
+			m.uncountOnce(buyerAndSKU{h.buyer, h.sku(l.SKU)}, qty)
 		} else {
 			m.uncount(h, l.SKU, qty)
 		}
@@ -154,7 +155,7 @@ func (m *model) takeBack(h *modelHold, house, away map[allocator.SKU]allocator.Q
 	}
 }
 
-// returned puts sold units on sale again, or writes them off.
+// restoreReturnedUnits makes returned units available again, or writes them off.
 func (m *model) returned(sku allocator.SKU, house, away allocator.Quantity, writeOff bool, at allocator.Millis) {
 	b := m.buckets[sku]
 	if writeOff {
@@ -167,7 +168,7 @@ func (m *model) returned(sku allocator.SKU, house, away allocator.Quantity, writ
 	m.reportGone(b, at)
 }
 
-// returnOld returns units sold before there were receipts.
+// returnUnitsSoldBeforeReceipts returns units that were sold before receipts were enabled.
 func (m *model) returnOld(c *allocator.Return) allocator.Result {
 	if len(c.Lines) == 0 || c.Unkeyed {
 		return allocator.Result{Code: allocator.CodeReservationNotFound}
@@ -192,7 +193,7 @@ func (m *model) returnOld(c *allocator.Return) allocator.Result {
 		m.soldOnce[l.SKU] -= l.Quantity
 		m.awayOnce[l.SKU] -= away
 		m.returned(l.SKU, l.Quantity-away, away, c.WriteOff, c.At)
-		m.uncountOnce(buyerCounter{c.Buyer, l.SKU}, l.Quantity)
+		m.uncountOnce(buyerAndSKU{c.Buyer, l.SKU}, l.Quantity)
 	}
 	return allocator.Result{Reservation: allocator.Reservation{ID: c.ID, Status: allocator.StatusConfirmed}}
 }
@@ -222,7 +223,8 @@ func (m *model) ship(c *allocator.Ship, got allocator.Result) allocator.Result {
 	}
 	has := map[allocator.SKU]allocator.Quantity{}
 	for _, l := range h.Lines {
-		if has[l.SKU] = l.Quantity; m.facts == 0 || !h.allAway[l.SKU] { // else it has left with everything
+		has[l.SKU] = l.Quantity
+		if m.facts == 0 || !h.allAway[l.SKU] { // Otherwise, the shipment cutoff covers the line.
 			has[l.SKU] -= h.away(l.SKU)
 		}
 	}
@@ -240,7 +242,8 @@ func (m *model) ship(c *allocator.Ship, got allocator.Result) allocator.Result {
 	return show(r)
 }
 
-// shipWithoutReceipt ships units whose receipt is gone. Of how many that is so only the answer shows, and the oldest go first.
+// shipWithoutReceipt ships units of purged receipts, oldest first. Only the implementation's result reveals how
+// many such units exist.
 func (m *model) shipForgotten(c *allocator.Ship, got allocator.Result) allocator.Result {
 	if got.Code != allocator.CodeOK {
 		return allocator.Result{Code: got.Code, SKU: got.SKU, Requested: got.Requested, Available: min(got.Available, got.Requested-1)}
@@ -275,7 +278,7 @@ func (m *model) startReceipts() {
 	}
 }
 
-// leave ships units of a line.
+// shipLine ships units of a line.
 func (m *model) leave(h *modelHold, sku allocator.SKU, qty allocator.Quantity, at allocator.Millis) {
 	b := m.buckets[h.sku(sku)]
 	b.gone(qty)
@@ -286,7 +289,8 @@ func (m *model) leave(h *modelHold, sku allocator.SKU, qty allocator.Quantity, a
 	m.reportGone(b, at)
 }
 
-// shipUnitsSoldBefore is for times that are not within a second of a sale without a record, of which only the second is known.
+// shipUnitsSoldBefore applies a shipment cutoff. The cutoff must not be within a second of a sale that has only a
+// receipt, because a receipt stores its time only to the second.
 func (m *model) shipSold(c *allocator.ShipSold) allocator.Result {
 	b := m.buckets[c.SKU]
 	if b == nil {
@@ -314,13 +318,13 @@ func (m *model) shipSold(c *allocator.ShipSold) allocator.Result {
 	return allocator.Result{}
 }
 
-// gone has sold units leave the house.
+// markShipped moves committed units to the shipped total.
 func (b *modelBucket) gone(qty allocator.Quantity) {
 	b.Committed -= qty
 	b.Gone += qty
 }
 
-// reportShippedUnits tells the anchor what has left the house, and when; 0: now.
+// reportShippedUnits reports the change of the shipped total to the anchor. A zero time means now.
 func (m *model) reportGone(b *modelBucket, at allocator.Millis) {
 	units := b.Gone - b.told
 	switch {
@@ -338,7 +342,8 @@ func (m *model) reportGone(b *modelBucket, at allocator.Millis) {
 	b.told = b.Gone
 }
 
-// count corrects what is on hand to what was counted, as far as it can take units that are for sale.
+// applyInventoryCount corrects the on-hand stock to the counted units. Missing units reduce the available units
+// first.
 func (m *model) count(c *allocator.Count, got allocator.Result) allocator.Result {
 	b := m.buckets[c.SKU]
 	switch {
@@ -367,7 +372,7 @@ func (m *model) count(c *allocator.Count, got allocator.Result) allocator.Result
 	}
 	change := c.Counted - booked - b.Counted
 	missing := b.Short - b.Policy.BackorderLimit - change
-	if missing > b.Available && c.Left.SKU != c.SKU { // another shard may have them
+	if missing > b.Available && c.Left.SKU != c.SKU { // Another shard may have the units.
 		return belowReserved(allocator.Shortage{SKU: c.SKU, Requested: missing, Available: b.Available, Known: true})
 	}
 	b.correct(change)
@@ -382,7 +387,7 @@ func (m *model) count(c *allocator.Count, got allocator.Result) allocator.Result
 	return allocator.Result{Version: b.Policy.Version, Stock: b.stock()}
 }
 
-// correct changes what counts have added to what is booked.
+// applyCountCorrection changes the on-hand stock without changing the book inventory.
 func (b *modelBucket) correct(change allocator.Quantity) {
 	limit := b.Policy.BackorderLimit
 	missing := b.Short - limit - change
@@ -397,7 +402,7 @@ func (b *modelBucket) stock() allocator.SKUStock {
 	return allocator.SKUStock{OnHand: max(0, booked+b.Counted), Booked: booked, Short: b.missing()}
 }
 
-// settle gives what is for sale of SKUs that are short to their anchor, where it pays for that.
+// reconcile decides where the available units of the given SKUs go after a change.
 func (m *model) settle(skus []allocator.SKU) {
 	for _, b := range m.buckets {
 		if b.Policy.Deleted {
@@ -414,7 +419,8 @@ func (m *model) settle(skus []allocator.SKU) {
 	}
 }
 
-// settleOne is settle for a SKU.
+// reconcileBucket covers the shortfall and serves the waitlist and the backorders at the anchor. In another shard,
+// it sends the surplus to the anchor.
 func (m *model) settleOne(b *modelBucket) {
 	if !b.Anchor {
 		if free := b.Available - b.pulled; b.Policy.Short && free > 0 {
@@ -461,8 +467,8 @@ func (m *model) deleteSKU(c *allocator.DeleteSKU) allocator.Result {
 	return allocator.Result{Version: b.Policy.Version}
 }
 
-// bury ends a SKU. The model has it by another name from then on, so that a new one of that name has nothing to do
-// with it.
+// retireBucket marks a SKU as deleted. The model stores it under another name from then on, so that a new SKU of
+// the same name is unrelated to it.
 func (m *model) bury(b *modelBucket) {
 	name, buried := b.SKU, b.die()
 	delete(m.buckets, name)
@@ -470,11 +476,11 @@ func (m *model) bury(b *modelBucket) {
 	m.soldOnce[buried], m.awayOnce[buried] = m.soldOnce[name], m.awayOnce[name]
 	delete(m.soldOnce, name)
 	delete(m.awayOnce, name)
-	for _, all := range []map[buyerCounter]allocator.Quantity{m.bought, m.boughtOnce} {
+	for _, all := range []map[buyerAndSKU]allocator.Quantity{m.bought, m.boughtOnce} {
 		for who, qty := range maps.Clone(all) {
 			if who.sku == name {
 				delete(all, who)
-				all[buyerCounter{who.buyer, buried}] = qty
+				all[buyerAndSKU{who.buyer, buried}] = qty
 			}
 		}
 	}
@@ -493,13 +499,16 @@ func (m *model) bury(b *modelBucket) {
 	m.leaveHouse(b)
 }
 
-// die ends a bucket, and gives the model's name of it.
+// markDeleted marks the bucket's policy as deleted, and returns the model's name for the deleted SKU.
 func (b *modelBucket) die() allocator.SKU {
-	b.Policy.Paused, b.Policy.Deleted, b.Policy.Watch, b.Policy.Short = true, true, false, false
+	b.Policy.Paused = true
+	b.Policy.Deleted = true
+	b.Policy.Watch = false
+	b.Policy.Short = false
 	return allocator.SKU(fmt.Sprint(b.SKU, " of ", b.Policy.Born))
 }
 
-// name is the model's name of a bucket.
+// modelName returns the name under which the model stores a bucket.
 func (b *modelBucket) name() allocator.SKU {
 	if b.Policy.Deleted {
 		return b.die()
@@ -507,7 +516,7 @@ func (b *modelBucket) name() allocator.SKU {
 	return b.SKU
 }
 
-// sku is the model's name of a SKU that was reserved.
+// modelSKU returns the model's name for the SKU of a line, which differs if the SKU was deleted.
 func (h *modelHold) sku(name allocator.SKU) allocator.SKU {
 	if buried := h.buried[name]; buried != "" {
 		return buried
@@ -515,14 +524,15 @@ func (h *modelHold) sku(name allocator.SKU) allocator.SKU {
 	return name
 }
 
-// leaveHouse has the units of a deleted SKU leave.
+// writeOffDeletedStock removes the available units and the safety stock of a deleted SKU.
 func (m *model) leaveHouse(b *modelBucket) {
 	b.letGo()
 	b.Gone += b.Available + b.Safety
 	b.Available, b.Safety = 0, 0
 }
 
-// bucketOf finds the bucket that a message is for, and opens one. Of two SKUs of a name the older one was deleted.
+// findOrCreateBucket returns the bucket that a message is for. It creates a missing bucket, unless the message is a
+// notification. Of two incarnations of a SKU, the older one is deleted.
 func (m *model) bucketOf(msg allocator.Message) *modelBucket {
 	for _, b := range m.buckets {
 		if b.SKU == msg.SKU && b.Policy.Born == msg.Policy.Born {
@@ -537,7 +547,7 @@ func (m *model) bucketOf(msg allocator.Message) *modelBucket {
 	case live != nil && live.Policy.Born < msg.Policy.Born:
 		m.bury(live)
 	case live != nil:
-		b := m.open(msg.SKU, msg.Policy) // nothing here is of that one
+		b := m.open(msg.SKU, msg.Policy) // Nothing in this shard refers to the older incarnation.
 		m.buckets[b.die()], m.buckets[msg.SKU] = b, live
 		return b
 	}

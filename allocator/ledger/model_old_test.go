@@ -1,6 +1,6 @@
 package ledger_test
 
-// Actions of a random program: what grows old, and what is told of former times.
+// These actions of a random program age the data and report events from the past.
 
 import (
 	"pgregory.net/rapid"
@@ -10,7 +10,8 @@ import (
 
 func (w *world) beginFacts() { w.do(w.pick(len(w.shards), "shard"), &allocator.BeginFacts{}) }
 
-// drawAt says when something has happened; mostly now. That begins facts, and so is seldom said before.
+// drawEventTime draws the time of a physical event, which is often zero for now. A non-zero time enables format 5,
+// so it is rare before that format is enabled.
 func (w *world) drawAt(shard int) allocator.Millis {
 	m := w.shards[shard].model
 	if m.facts == 0 && w.pick(30, "first") < 29 || w.pick(2, "dated") == 0 {
@@ -19,8 +20,7 @@ func (w *world) drawAt(shard int) allocator.Millis {
 	return max(1, m.now-rapid.SampledFrom([]allocator.Millis{0, 300, 1000, 2500, -1500}).Draw(w.T, "ago"))
 }
 
-// drawLeft sometimes says that all shards together have at most one unit of a
-// SKU.
+// drawClusterAvailable sometimes returns the statement that all shards together have at most one unit of a SKU.
 func (w *world) drawLeft(sku allocator.SKU) (l allocator.Left) {
 	if w.pick(4, "left") == 3 {
 		l = allocator.Left{SKU: sku, Units: allocator.Quantity(w.pick(2, "units"))}
@@ -28,7 +28,7 @@ func (w *world) drawLeft(sku allocator.SKU) (l allocator.Left) {
 	return l
 }
 
-// oldSales are those without a record.
+// receiptOnlySales returns the sales that no longer have a record.
 func (w *world) oldSales() (old []allocator.ReservationID) {
 	for _, id := range w.ids {
 		if w.shards[w.at(id)].model.receipts[id] != nil {
@@ -38,11 +38,13 @@ func (w *world) oldSales() (old []allocator.ReservationID) {
 	return old
 }
 
-// burst makes enough reservations to fill a good part of a page, since only full
-// pages are dropped. It cancels most of them at once, so that one unit is
-// enough.
+// fillPage creates enough reservations to fill most of a page, because only full pages are purged. It cancels most
+// of them at once, so that few units are needed.
 func (w *world) burst() {
-	shard, sku, ttl, ids := w.pick(len(w.shards), "shard"), w.drawSKU(), w.drawSpan("ttl"), len(w.ids)
+	shard := w.pick(len(w.shards), "shard")
+	sku := w.drawSKU()
+	ttl := w.drawSpan("ttl")
+	ids := len(w.ids)
 	for i := range 240 {
 		c := &allocator.Reserve{Key: w.newKey(), TTL: ttl, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}
 		got := w.compare(shard, c)
@@ -54,8 +56,8 @@ func (w *world) burst() {
 	w.check(shard)
 }
 
-// growOld has a shard make so many records that those before are dropped, and only receipts of them are left. Then it repeats some
-// of what was done.
+// purgeAndRetry creates so many records that the earlier ones are purged and only receipts remain. It then retries
+// some earlier commands.
 func (w *world) growOld() {
 	for range 2 {
 		w.burst()

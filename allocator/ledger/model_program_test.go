@@ -1,11 +1,11 @@
 package ledger_test
 
-// Random programs against the reference model of model_test.go. A world is a
-// small cluster: one real State and one model per shard, and a network that
-// loses, repeats, delays and reorders messages. After every step the answer,
-// every bucket, every reservation, the outboxes and the totals must be equal,
-// all invariants must hold, and the units of the whole cluster must add up, now
-// and in any exact cut of older reports.
+// These tests run random programs against the reference model of model_test.go. A modelCluster has one real State
+// and one model per shard, and a network that loses, duplicates, delays and reorders messages.
+//
+// After every step, the result, the buckets, the reservations, the outboxes and the totals must equal the model's,
+// and all invariants must hold. The units of the whole cluster must add up, both now and in any exact cut of older
+// reports.
 
 import (
 	"bytes"
@@ -19,23 +19,22 @@ import (
 	"stockade/allocator/ledger"
 )
 
-const retention = 400 // short, so that records come and go within a program
+const retention = 400 // A short period lets records be purged within one program.
 
 var worldSKUs = []allocator.SKU{"apple", "bread", "corn", "dates", "eggs"}
 
-// member is one shard, as implementation and as model.
+// shardPair is one shard as the implementation and as the model.
 type member struct {
 	real  *ledger.State
 	model *model
-	// frozen is an earlier view, with its snapshot at that time: it must never
+	// frozen is an earlier view, and frozenSnapshot is the snapshot that it produced then. The snapshot must never
 	// change.
 	frozen *ledger.View
 	image  []byte
 	past   map[allocator.SKU][]allocator.BucketReport
 }
 
-// packet is a command between shards. It stays on the network after its
-// delivery, so that it can be repeated.
+// packet is a command between shards. It stays on the network after its delivery, so that it can be duplicated.
 type packet struct {
 	to  int
 	cmd allocator.Command
@@ -46,12 +45,12 @@ type world struct {
 	shards  []*member
 	network []packet
 	ids     []allocator.ReservationID
-	keyed   []allocator.Command // commands that had a key, for repeats
+	keyed   []allocator.Command // The commands with an idempotency key, for retries.
 	keys    uint32
-	lastSeq []uint64 // of the ids each shard made
+	lastSeq []uint64 // The last reservation sequence number of each shard.
 	deleted map[allocator.SKU]bool
-	read    map[allocator.SKU]allocator.Policy // see policyOf
-	drained bool                               // all messages are delivered
+	read    map[allocator.SKU]allocator.Policy // See drawKnownPolicy.
+	drained bool                               // All messages have been delivered.
 }
 
 func TestModelOneShard(t *testing.T) {
@@ -76,7 +75,7 @@ func runWorld(t *rapid.T, shards int) {
 		}
 	}
 	actions := w.actions()
-	rounds := 3 // Repeat takes 30 steps on average
+	rounds := 3 // Repeat takes 30 steps on average.
 	if testing.Short() {
 		rounds = 1
 	}
@@ -93,7 +92,7 @@ func newWorld(t *rapid.T, shards int) *world {
 		cfg := ledger.Config{Shard: allocator.ShardID(i), Shards: shards, Retention: retention, ExpiryPerStamp: expiries}
 		s, err := ledger.New(cfg)
 		if err != nil {
-			t.Fatalf("New(%+v): %v", cfg, err)
+			t.Fatalf("New(%+v) returned %v, want no error", cfg, err)
 		}
 		w.shards = append(w.shards, &member{real: s, model: newModel(cfg), past: map[allocator.SKU][]allocator.BucketReport{}})
 		w.begin(i, 1000)
@@ -101,8 +100,8 @@ func newWorld(t *rapid.T, shards int) *world {
 	return w
 }
 
-// actions are the possible steps of a program. Earlier ones are drawn more often
-// (see pick), and so are those with a weight.
+// actions returns the possible steps of a program. Earlier steps are drawn more often (see pick), and so are steps
+// with a higher weight.
 func (w *world) actions() map[string]func(*rapid.T) {
 	acts := map[string]func(*rapid.T){"": func(*rapid.T) { w.checkCluster() }}
 	add := func(weight int, name string, do func()) {
@@ -130,7 +129,7 @@ func (w *world) actions() map[string]func(*rapid.T) {
 	add(1, "count buyer", w.countBuyer)
 	add(1, "erase buyer", w.eraseBuyer)
 	add(1, "keep receipts", w.keepReceipts)
-	add(1, "begin facts", w.beginFacts)
+	add(1, "enable format 5", w.beginFacts)
 	add(1, "put", w.put)
 	add(1, "pause", w.pause)
 	add(1, "restock", w.restock)
@@ -138,7 +137,7 @@ func (w *world) actions() map[string]func(*rapid.T) {
 	add(1, "adjust", w.adjust)
 	add(2, "count", w.count)
 	add(2, "move", w.move)
-	add(1, "end loans", w.endLoans)
+	add(1, "end allocations", w.endLoans)
 	add(1, "delete", w.deleteSKU)
 	add(1, "acknowledge", w.acknowledge)
 	add(1, "restart", w.restart)
@@ -150,15 +149,14 @@ func (w *world) actions() map[string]func(*rapid.T) {
 	return acts
 }
 
-// do applies one command to the state and the model of a shard and compares
-// everything.
+// applyAndCheck applies one command to the state and the model of a shard, and compares everything.
 func (w *world) do(shard int, cmd allocator.Command) allocator.Result {
 	got := w.compare(shard, cmd)
 	w.check(shard)
 	return got
 }
 
-// compare applies one command to both and compares the answers.
+// applyAndCompare applies one command to the state and the model of a shard, and compares only the results.
 func (w *world) compare(shard int, cmd allocator.Command) allocator.Result {
 	m := w.shards[shard]
 	got := w.apply(m.real, cmd)
@@ -170,7 +168,7 @@ func (w *world) compare(shard int, cmd allocator.Command) allocator.Result {
 	return got
 }
 
-// apply encodes a command and applies it to a state.
+// apply encodes a command and applies it to a state. It also checks the prediction for a reserve command.
 func (w *world) apply(s *ledger.State, cmd allocator.Command) allocator.Result {
 	wire := cmd.AppendTo(nil)
 	if err := ledger.ValidateCommand(wire); err != nil {
@@ -187,7 +185,7 @@ func (w *world) apply(s *ledger.State, cmd allocator.Command) allocator.Result {
 	if err != nil {
 		w.Fatalf("Apply(%T%+v): %v", cmd, cmd, err)
 	}
-	for i := range wire { // what the state keeps of a command must be a copy
+	for i := range wire { // The state must not retain the command's memory.
 		wire[i] = '?'
 	}
 	if !bytes.HasPrefix(out, prefix) {
@@ -198,12 +196,13 @@ func (w *world) apply(s *ledger.State, cmd allocator.Command) allocator.Result {
 		w.Fatalf("DecodeResult of %T%+v: %v", cmd, cmd, err)
 	}
 	if reserve, ok := cmd.(*allocator.Reserve); ok != previewed || ok && !foreseen(outlook, r) {
-		w.Fatalf("the outlook of %+v was %+v, %v, the result is %+v", reserve, outlook, previewed, r)
+		w.Fatalf("the prediction for %+v was %+v (decoded: %v), want it to match the result %+v",
+			reserve, outlook, previewed, r)
 	}
 	return r
 }
 
-// foreseen reports whether a preview was right.
+// predictionMatches reports whether a prediction agrees with the actual result.
 func foreseen(o ledger.Outlook, r allocator.Result) bool {
 	if o.Seen {
 		return r.Replayed || r.Code == allocator.CodeKeyReused
@@ -211,17 +210,17 @@ func foreseen(o ledger.Outlook, r allocator.Result) bool {
 	return !r.Replayed && r.Code == o.Code
 }
 
-// checkID: ids of new reservations must have the shard's number and ascend.
+// checkID checks that the ID of a new reservation has the shard's number and a higher sequence number than before.
 func (w *world) checkID(shard int, cmd allocator.Command, got allocator.Result) {
 	if k := cmd.Kind(); k != allocator.KindReserve && k != allocator.KindWait || got.Code != allocator.CodeOK || got.Replayed {
 		return
 	}
 	id := got.Reservation.ID
 	if id.Shard != allocator.ShardID(shard) || id.Seq <= w.lastSeq[shard] && len(w.shards[shard].model.holds) > 0 {
-		w.Fatalf("shard %d made id %v after seq %d", shard, id, w.lastSeq[shard])
+		w.Fatalf("shard %d issued the ID %v, want its own shard and a sequence number above %d", shard, id, w.lastSeq[shard])
 	}
 	if back, err := allocator.IDMark(0).Parse(id.String()); err != nil || back != id {
-		w.Fatalf("Parse(%q) = %v, %v", id, back, err)
+		w.Fatalf("Parse(%q) = %v, %v; want the same ID", id, back, err)
 	}
 	w.lastSeq[shard] = id.Seq
 	w.ids = append(w.ids, id)
@@ -240,14 +239,15 @@ func (w *world) begin(shard int, stamp allocator.Millis) {
 	m.model.begin(stamp, func(id allocator.ReservationID) bool { return receipts[id] })
 	early, ok := m.model.forget(func(id allocator.ReservationID) bool { _, found := m.real.Reservation(id); return !found })
 	if !ok {
-		w.Fatalf("shard %d at %d: reservation %v is gone too early", shard, m.real.Now(), early)
+		w.Fatalf("shard %d at %d: reservation %v was purged before its retention period ended", shard, m.real.Now(), early)
 	}
 	for id, h := range m.model.receipts {
 		if sale, there := m.real.Sale(id); there {
 			h.sold = sale.Ended
 		} else if !h.gone {
-			if h.gone = true; max(h.Ended, h.shippedAt, h.ready)+m.model.returnsFor >= m.model.now {
-				w.Fatalf("shard %d at %d: the receipt of %v is gone too early", shard, m.real.Now(), id)
+			h.gone = true
+			if max(h.Ended, h.shippedAt, h.ready)+m.model.returnsFor >= m.model.now {
+				w.Fatalf("shard %d at %d: the receipt of %v was purged within its return window", shard, m.real.Now(), id)
 			}
 		}
 	}
@@ -280,36 +280,45 @@ func (w *world) check(shard int) {
 	w.checkNextDue(m)
 }
 
-// checkSale looks up a sale that has only a receipt.
+// checkSale compares a sale that has only a receipt with the model.
 func (w *world) checkSale(m *member, h *modelHold) {
 	got, ok := m.real.Sale(h.ID)
 	want := h.read()
 	if m.model.facts == 0 {
 		want.Backordered = nil
 	}
-	if want.BuyerID, want.Reference = "", ""; !h.keyed {
+	want.BuyerID, want.Reference = "", ""
+	if !h.keyed {
 		want.Revision = 0
 	}
-	want.Created, want.Expires, want.Ended = got.Created, got.Ended, got.Ended
-	backordered := got.Ended - h.Ended
-	if ok == h.gone || ok && (!sameReservation(got, want) || backordered < 0 || backordered > 999 || h.keyed && got.Created != h.Created) {
-		w.Fatalf("sale %v, gone %v:\n got %+v, %v\nwant %+v", h.ID, h.gone, got, ok, want)
+	want.Created = got.Created
+	want.Expires = got.Ended
+	want.Ended = got.Ended
+	rounding := got.Ended - h.Ended
+	wrongTimes := rounding < 0 || rounding > 999 || h.keyed && got.Created != h.Created
+	if ok == h.gone || ok && (!sameReservation(got, want) || wrongTimes) {
+		w.Fatalf("sale %v (receipt purged: %v):\n got %+v, %v\nwant %+v", h.ID, h.gone, got, ok, want)
 	}
 }
 
 func (w *world) checkBucket(m *member, sku allocator.SKU) {
 	got, want := m.real.Bucket(sku), m.model.report(sku)
 	if got.Hash != m.real.Hash() || got.Updated < got.Created || got.Updated > m.model.now {
-		w.Fatalf("bucket %s: hash %x of %x, created %d, updated %d", sku, got.Hash, m.real.Hash(), got.Created, got.Updated)
+		w.Fatalf("bucket %s: hash %x, want %x; created %d, updated %d, want them in order and not in the future",
+			sku, got.Hash, m.real.Hash(), got.Created, got.Updated)
 	}
 	want.SKU, want.Hash, want.Updated = sku, got.Hash, got.Updated
 	if !want.Known {
-		want.SKU = got.SKU // the contract leaves open whether it is echoed
+		want.SKU = got.SKU // The report of an unknown SKU need not contain the name.
 	}
 	level := m.real.Level(sku)
 	lean := want
-	lean.Outbox, lean.Loans, lean.Metadata, lean.Vector = nil, nil, nil, allocator.Vector{}
-	if lean.SKU = sku; !sameReport(&level, &lean) {
+	lean.Outbox = nil
+	lean.Loans = nil
+	lean.Metadata = nil
+	lean.Vector = allocator.Vector{}
+	lean.SKU = sku
+	if !sameReport(&level, &lean) {
 		w.Fatalf("level of %s:\n got %+v\nwant %+v", sku, level, lean)
 	}
 	if !sameReport(&got, &want) {
@@ -344,15 +353,18 @@ func (w *world) checkOutbox(m *member) {
 func (w *world) checkTotals(m *member) {
 	got, want := m.real.Stats(), m.model.totals()
 	if got.Records < len(m.model.holds) {
-		w.Fatalf("%d records for %d reservations", got.Records, len(m.model.holds))
+		w.Fatalf("Stats reports %d records, want at least %d", got.Records, len(m.model.holds))
 	}
-	want.Records, want.Receipts, want.Bytes, want.ExpiryLag = got.Records, got.Receipts, got.Bytes, got.ExpiryLag
+	want.Records = got.Records
+	want.Receipts = got.Receipts
+	want.Bytes = got.Bytes
+	want.ExpiryLag = got.ExpiryLag
 	if got != want {
 		w.Fatalf("stats:\n got %+v\nwant %+v", got, want)
 	}
 }
 
-// checkNextDue: NextDue must not be later than the next expiry.
+// checkNextDue checks that NextDueTime is not later than the next expiry.
 func (w *world) checkNextDue(m *member) {
 	var next allocator.Millis
 	for _, h := range m.model.holds {
@@ -364,6 +376,6 @@ func (w *world) checkNextDue(m *member) {
 		return
 	}
 	if due, ok := m.real.NextDue(); !ok || due > max(next, m.model.now+1) {
-		w.Fatalf("NextDue = %d, %v; a reservation is due at %d", due, ok, next)
+		w.Fatalf("the next due time is %d, %v; want no later than the expiry at %d", due, ok, next)
 	}
 }

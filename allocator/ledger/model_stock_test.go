@@ -1,6 +1,6 @@
 package ledger_test
 
-// The reference model, second half: SKUs, deposits and transfers.
+// This part of the reference model covers SKUs, restocks, adjustments and transfers.
 
 import (
 	"slices"
@@ -12,7 +12,7 @@ func (m *model) anchors(sku allocator.SKU) bool {
 	return allocator.Anchor(sku, m.cfg.Shards) == m.cfg.Shard
 }
 
-// open makes an empty bucket.
+// createBucket adds an empty bucket.
 func (m *model) open(sku allocator.SKU, p allocator.Policy) *modelBucket {
 	b := &modelBucket{
 		m: m, no: len(m.buckets), tickets: map[allocator.MessageKind][]modelTicket{},
@@ -56,7 +56,11 @@ func (m *model) createSKU(c *allocator.PutSKU) allocator.Result {
 	if p.SafetyStock > c.OnHand {
 		return belowReserved(allocator.Shortage{SKU: c.SKU, Requested: p.SafetyStock, Available: c.OnHand})
 	}
-	p.Version, p.Paused, p.Short, p.Deleted, p.Born = 1+m.deleted, c.Paused, false, false, 0
+	p.Version = 1 + m.deleted
+	p.Paused = c.Paused
+	p.Short = false
+	p.Deleted = false
+	p.Born = 0
 	if m.deleted > 0 {
 		p.Born = max(m.now, m.bornLast+1)
 	}
@@ -84,7 +88,10 @@ func (m *model) updateSKU(b *modelBucket, c *allocator.PutSKU) allocator.Result 
 		return b.lacks(more)
 	}
 	p.Version = b.Policy.Version + 1
-	p.Paused, p.Short, p.Deleted, p.Born = b.Policy.Paused, b.Policy.Short, false, b.Policy.Born
+	p.Paused = b.Policy.Paused
+	p.Short = b.Policy.Short
+	p.Deleted = false
+	p.Born = b.Policy.Born
 	before := b.Policy.MaxPerBuyer
 	b.Policy = p
 	m.limited(b, before)
@@ -99,7 +106,7 @@ func (m *model) updateSKU(b *modelBucket, c *allocator.PutSKU) allocator.Result 
 	return allocator.Result{Version: b.Policy.Version}
 }
 
-// lacks refuses to take out units that are for sale but not there.
+// notEnoughInStockResult returns the rejection for removing more available units than are in stock.
 func (b *modelBucket) lacks(qty allocator.Quantity) allocator.Result {
 	r := belowReserved(allocator.Shortage{SKU: b.SKU, Requested: qty + b.Short, Available: b.Available + b.kept, Known: true})
 	r.Requested, r.Available = qty, max(0, b.Available+b.kept-b.Short)
@@ -113,7 +120,7 @@ func belowReserved(s allocator.Shortage) allocator.Result {
 	}
 }
 
-// spread sends the policy to every other shard.
+// broadcastPolicy sends the policy of a SKU to every other shard.
 func (m *model) spread(sku allocator.SKU) {
 	for to := range m.outbox {
 		if allocator.ShardID(to) != m.cfg.Shard {
@@ -141,7 +148,8 @@ func (m *model) setPaused(c *allocator.SetPaused) allocator.Result {
 	return allocator.Result{Version: b.Policy.Version}
 }
 
-// alertLevelFor is 0 while there is enough of a SKU, 1 when it runs low, and 2 when nothing is left. A 3 is of a SKU that has not been looked at.
+// alertLevelFor returns 0 if a SKU has enough units, 1 if it is low, and 2 if it is sold out. The model also uses 3
+// for an unknown level.
 func alertLevelFor(p allocator.Policy, left allocator.Quantity) int {
 	if left == 0 {
 		return 2
@@ -167,7 +175,7 @@ func (m *model) noteSupply(c *allocator.NoteSupply) allocator.Result {
 	return allocator.Result{}
 }
 
-// composed refuses what only a SKU with stock of its own can do.
+// bundleRejection returns the rejection for a command that needs a SKU with its own stock.
 func composed(sku allocator.SKU) allocator.Result {
 	return allocator.Result{Code: allocator.CodeSKUComposed, SKU: sku}
 }
@@ -303,7 +311,7 @@ func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
 	}
 }
 
-// follow takes over a newer policy.
+// adoptPolicyIfNewer stores a policy from another shard if its version is higher.
 func (m *model) follow(b *modelBucket, p allocator.Policy) {
 	if b.Anchor || p.Version <= b.Policy.Version {
 		return
@@ -334,7 +342,7 @@ func (m *model) transferAck(c *allocator.TransferAck) allocator.Result {
 	return allocator.Result{Through: acked}
 }
 
-// units is how many units the message moves.
+// units returns the number of units that the message transfers.
 func (msg *modelMessage) units() allocator.Quantity {
 	if word(msg.kind) {
 		return 0
@@ -342,17 +350,17 @@ func (msg *modelMessage) units() allocator.Quantity {
 	return msg.qty
 }
 
-// word reports whether messages of a kind have neither units nor a policy.
+// isNotification reports whether messages of a kind carry neither units nor a policy.
 func word(k allocator.MessageKind) bool {
 	return k == allocator.MessageGone || k == allocator.MessageLeft || k == allocator.MessageWaits || k >= allocator.MessageHeldAhead
 }
 
-// tells reports whether the message tells the anchor what has left the house.
+// reportsShipment reports whether the message informs the anchor of shipped units.
 func (msg *modelMessage) tells() bool {
 	return msg.kind == allocator.MessageGone || msg.kind == allocator.MessageLeft
 }
 
-// upTo counts the messages of an outbox up to and including seq.
+// countMessagesThrough counts the messages of an outbox up to and including seq.
 func upTo(box []modelMessage, seq uint64) int {
 	n := 0
 	for n < len(box) && box[n].seq <= seq {
@@ -361,7 +369,7 @@ func upTo(box []modelMessage, seq uint64) int {
 	return n
 }
 
-// report is the expected report of a SKU's bucket.
+// report returns the expected report of a SKU's bucket.
 func (m *model) report(sku allocator.SKU) allocator.BucketReport {
 	r := allocator.BucketReport{}
 	if b := m.buckets[sku]; b != nil {
@@ -391,13 +399,14 @@ func (m *model) inTransit(sku allocator.SKU) []allocator.InTransit {
 	return all
 }
 
-// messages is what the outbox should deliver after a sequence number.
+// messages returns the messages that the outbox must deliver after a sequence number.
 func (m *model) messages(to allocator.ShardID, after uint64, most int) []allocator.Message {
 	var all []allocator.Message
 	for _, msg := range m.outbox[to] {
 		if msg.seq > after && len(all) < most {
 			next := allocator.Message{Kind: msg.kind, SKU: msg.name, Quantity: msg.qty, Ticket: msg.ticket, From: msg.from, BackAt: msg.backAt}
-			if next.Policy = m.buckets[msg.sku].Policy; word(msg.kind) {
+			next.Policy = m.buckets[msg.sku].Policy
+			if word(msg.kind) {
 				next.Policy = allocator.Policy{Born: next.Policy.Born}
 			}
 			all = append(all, next)
@@ -406,8 +415,7 @@ func (m *model) messages(to allocator.ShardID, after uint64, most int) []allocat
 	return all
 }
 
-// totals are the expected statistics; fields that the specification leaves open
-// are zero.
+// totals returns the expected statistics. The fields that the specification leaves open are zero.
 func (m *model) totals() allocator.Stats {
 	s := m.stats
 	s.SKUs = len(m.buckets)

@@ -1,10 +1,10 @@
 package ledger_test
 
-// The reference model: the stock of one shard as plain maps and slices, written
-// from the specification for readability. It shares only the contract types with
-// the implementation. model_program_test.go compares the two. The model uses the
-// implementation's answer for two things only: the id of a new reservation, and
-// whether a record past its retention is gone yet.
+// The reference model represents one shard as plain maps and slices, and is written for readability. It shares only
+// the command and result types with the implementation. model_program_test.go compares the two.
+//
+// The model takes from the implementation's result only what the specification leaves open, such as the ID of a new
+// reservation and whether an expired record or receipt has been purged yet. It covers the rules up to format 5.
 
 import (
 	"maps"
@@ -15,8 +15,8 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// buyerCounter is what a buyer limit counts: one buyer, one SKU.
-type buyerCounter struct {
+// buyerAndSKU identifies a per-buyer counter.
+type buyerAndSKU struct {
 	buyer allocator.Buyer
 	sku   allocator.SKU
 }
@@ -25,69 +25,70 @@ type buyerCounter struct {
 type modelBucket struct {
 	allocator.BucketReport
 	sent, acked, received map[allocator.ShardID]allocator.Quantity
-	supply                int                // 3: nothing is known, 2: it was told last that the SKU is sold out, 1: that it runs low
-	quiet                 allocator.Millis   // until then it is not told that there is more
-	countedAt             allocator.Millis   // the time of the last count that told it
-	booked                []modelBooking     // by time: at the anchor all since facts, elsewhere what that is to be told
-	cameIn                allocator.Quantity // at the anchor: all units that ever did
-	told                  allocator.Quantity // the part of Gone that the anchor was told of
+	supply                int                // The last alert level. See alertLevelFor.
+	quiet                 allocator.Millis   // No alert reports a higher level before this time.
+	countedAt             allocator.Millis   // The time of the last count that stated its time.
+	booked                []modelBooking     // Sorted by time. A non-anchor shard keeps only the unsent movements.
+	cameIn                allocator.Quantity // Anchor only: all units that ever came in.
+	told                  allocator.Quantity // The shipped units that were reported to the anchor.
 	telling               bool
-	pulled                allocator.Quantity // what the anchor had no use for although the SKU is short
-	no                    int                // in the order of making
-	list                  []modelTicket      // at the anchor: who waits
-	gathers               bool               // what comes is kept for the first of them
-	until                 allocator.Millis   // for so long
+	pulled                allocator.Quantity // The requested units that stay in a non-anchor shard.
+	no                    int                // The position in the order of creation.
+	list                  []modelTicket      // Only the anchor has a waitlist.
+	gathers               bool               // Incoming units are set aside for the first entry.
+	until                 allocator.Millis
 	kept                  allocator.Quantity
-	promised              allocator.Quantity                      // at the anchor: handed out as not there
-	tickets               map[allocator.MessageKind][]modelTicket // at the anchor: who lacks them
+	promised              allocator.Quantity                      // Anchor only.
+	tickets               map[allocator.MessageKind][]modelTicket // The anchor's backorder tickets.
 	m                     *model
 }
 
-// modelHold is a reservation with its internal state.
+// modelReservation is a reservation together with its internal state.
 type modelHold struct {
 	allocator.Reservation
 	m       *model
 	key     allocator.Key
 	buyer   allocator.Buyer
-	counted map[allocator.SKU]bool // lines that count against the buyer's limit
-	refused bool                   // a late confirm was refused
-	moved   bool                   // a change gave it another buyer, for whom another shard counts
-	part    bool                   // only a part of what it held was sold
-	keyed   bool                   // its receipt has its key
-	gone    bool                   // so has its receipt
-	sold    allocator.Millis       // when; a receipt has it up to a second late
-	chosen  bool                   // its request allowed other lines
+	counted map[allocator.SKU]bool // The lines that count against the per-buyer limit.
+	refused bool                   // A late confirmation was rejected.
+	moved   bool                   // A change replaced the buyer with one whom another shard counts.
+	part    bool
+	keyed   bool
+	gone    bool
+	sold    allocator.Millis // A receipt rounds this time up by at most a second.
+	chosen  bool             // The request allowed alternative SKUs.
 
-	firstBuyer allocator.Buyer // of its request
-	over       bool            // its time for returns was over once, also if that is longer now
+	firstBuyer allocator.Buyer // The buyer in the original request.
+	over       bool            // The return window has ended once, even if it was extended later.
 
-	shipped, returned, back map[allocator.SKU]allocator.Quantity // since it was sold; back: returned after it was shipped
+	// returnedShipped is the part of returned that had been shipped.
+	shipped, returned, back map[allocator.SKU]allocator.Quantity
 	shippedAt               allocator.Millis
-	backordered             map[allocator.SKU]allocator.Quantity // not come yet
-	ahead                   bool                                 // it is sold, and lacks units
-	ready                   allocator.Millis                     // when it got the last one
-	allAway                 map[allocator.SKU]bool               // everything that was sold by then has left
-	buried                  map[allocator.SKU]allocator.SKU
+	backordered             map[allocator.SKU]allocator.Quantity
+	ahead                   bool
+	ready                   allocator.Millis                // When the last backordered unit arrived.
+	allAway                 map[allocator.SKU]bool          // The lines that the shipment cutoff covers.
+	buried                  map[allocator.SKU]allocator.SKU // The model's names for the deleted SKUs of the lines.
 
-	waited bool             // it was on a waiting list
-	ttl    allocator.Millis // how long it holds what comes for it
+	waited bool // The reservation started on a waitlist.
+	ttl    allocator.Millis
 }
 
-// modelRecord is what a key refers to.
+// modelRecord is the record that an idempotency key refers to.
 type modelRecord struct {
 	kind  allocator.Kind
 	body  allocator.Fingerprint
 	first allocator.Result
-	hold  *modelHold // nil for keyed operations
+	hold  *modelHold // It is nil for commands that create no reservation.
 	of    *modelBucket
-	over  bool // it may be forgotten
+	over  bool
 }
 
 // modelMessage is one entry of an outbox.
 type modelMessage struct {
 	seq  uint64
 	kind allocator.MessageKind
-	sku  allocator.SKU // as the model has it: see bury
+	sku  allocator.SKU // The model's name for the SKU. See retireBucket.
 	name allocator.SKU
 	qty  allocator.Quantity
 
@@ -96,32 +97,31 @@ type modelMessage struct {
 	backAt allocator.Millis
 }
 
-// model is one shard.
+// model is the reference model of one shard.
 type model struct {
 	cfg     ledger.Config
 	now     allocator.Millis
-	budget  int // expiries left at this stamp
+	budget  int // The expiries that are still allowed at this timestamp.
 	buckets map[allocator.SKU]*modelBucket
-	holds   []*modelHold // by id
+	holds   []*modelHold // Sorted by ID.
 	keys    map[allocator.Key]*modelRecord
-	bought  map[buyerCounter]allocator.Quantity
-	// Units sold by reservations whose records are gone, and how many of them
-	// count against buyers' limits.
+	bought  map[buyerAndSKU]allocator.Quantity
+	// These fields count the sold units whose records have been purged.
 	soldOnce   map[allocator.SKU]allocator.Quantity
-	awayOnce   map[allocator.SKU]allocator.Quantity // the part of them that was shipped
-	boughtOnce map[buyerCounter]allocator.Quantity
-	receipts   map[allocator.ReservationID]*modelHold // sold, without a record
-	returnsFor allocator.Millis                       // 0: no receipts yet
-	deleted    uint64                                 // the highest version of a SKU that was deleted
-	bornLast   allocator.Millis                       // the latest of them
-	lastOld    uint64                                 // highest sequence number before there were receipts
-	newest     uint64                                 // highest sequence number so far
-	outbox     [][]modelMessage                       // by destination
-	facts      allocator.Millis                       // since when the shard goes by facts; 0: it does not
-	restored   allocator.Millis                       // keys from before may have been used
+	awayOnce   map[allocator.SKU]allocator.Quantity // The shipped part of purgedSold.
+	boughtOnce map[buyerAndSKU]allocator.Quantity
+	receipts   map[allocator.ReservationID]*modelHold // The sales without a record.
+	returnsFor allocator.Millis                       // Zero until receipts are enabled.
+	deleted    uint64
+	bornLast   allocator.Millis
+	lastOld    uint64
+	newest     uint64           // The highest sequence number so far.
+	outbox     [][]modelMessage // Indexed by destination.
+	facts      allocator.Millis // Zero until format 5 is enabled.
+	restored   allocator.Millis // Keys up to this time may have been used.
 	vector     allocator.Vector
 	applied    uint64
-	stats      allocator.Stats // the counters that only grow
+	stats      allocator.Stats // Only the cumulative counters.
 }
 
 func newModel(cfg ledger.Config) *model {
@@ -129,11 +129,11 @@ func newModel(cfg ledger.Config) *model {
 		cfg:     cfg,
 		buckets: map[allocator.SKU]*modelBucket{},
 		keys:    map[allocator.Key]*modelRecord{},
-		bought:  map[buyerCounter]allocator.Quantity{},
+		bought:  map[buyerAndSKU]allocator.Quantity{},
 
 		soldOnce:   map[allocator.SKU]allocator.Quantity{},
 		awayOnce:   map[allocator.SKU]allocator.Quantity{},
-		boughtOnce: map[buyerCounter]allocator.Quantity{},
+		boughtOnce: map[buyerAndSKU]allocator.Quantity{},
 		receipts:   map[allocator.ReservationID]*modelHold{},
 		outbox:     make([][]modelMessage, cfg.Shards),
 		vector: allocator.Vector{
@@ -144,8 +144,8 @@ func newModel(cfg ledger.Config) *model {
 	}
 }
 
-// begin advances time and expires what is due, oldest first.
-// has reports whether there is a receipt.
+// begin advances the time and expires the due reservations, oldest first. hasReceipt reports whether the
+// implementation has the receipt of a sale.
 func (m *model) begin(stamp allocator.Millis, has func(allocator.ReservationID) bool) {
 	advanced := stamp > m.now
 	if advanced {
@@ -173,10 +173,11 @@ func (m *model) begin(stamp allocator.Millis, has func(allocator.ReservationID) 
 	}
 }
 
-// recount counts what buyers had of a SKU before it got a limit, and nothing of one that was deleted.
+// backfillLimit counts the units that buyers had of a SKU before it got a limit. For a deleted SKU, it removes the
+// counters.
 func (m *model) recount(sku allocator.SKU, has func(allocator.ReservationID) bool) {
 	if m.buckets[sku].Policy.Deleted {
-		mine := func(who buyerCounter, _ allocator.Quantity) bool { return who.sku == sku }
+		mine := func(who buyerAndSKU, _ allocator.Quantity) bool { return who.sku == sku }
 		maps.DeleteFunc(m.bought, mine)
 		maps.DeleteFunc(m.boughtOnce, mine)
 		for _, h := range m.holds {
@@ -192,25 +193,26 @@ func (m *model) recount(sku allocator.SKU, has func(allocator.ReservationID) boo
 	}
 	for id, h := range m.receipts {
 		if units := heldOf(h.Lines, sku); h.buyer != (allocator.Buyer{}) && h.sku(sku) == sku && has(id) {
-			m.bought[buyerCounter{h.buyer, sku}] += units
-			m.boughtOnce[buyerCounter{h.buyer, sku}] += units
+			m.bought[buyerAndSKU{h.buyer, sku}] += units
+			m.boughtOnce[buyerAndSKU{h.buyer, sku}] += units
 		}
 	}
 	for _, h := range m.holds {
 		open := h.open() || h.Status == allocator.StatusConfirmed
 		if units := heldOf(h.Lines, sku); open && units > 0 && h.sku(sku) == sku && h.buyer != (allocator.Buyer{}) && !h.counted[sku] && !m.elsewhere(h) {
 			h.counted[sku] = true
-			m.bought[buyerCounter{h.buyer, sku}] += units
+			m.bought[buyerAndSKU{h.buyer, sku}] += units
 		}
 	}
 }
 
-// limited has buyers counted at the next stamp if a SKU has a limit now and had none, or is deleted.
+// scheduleLimitBackfill schedules a backfill for the next timestamp if a SKU has just received a limit, or was
+// deleted with one.
 func (m *model) limited(b *modelBucket, before allocator.Quantity) {
 	b.Counting = b.Counting || (before == 0 || b.Policy.Deleted) && b.Policy.MaxPerBuyer != 0 && m.returnsFor != 0
 }
 
-// due lists the overdue reservations by (time, id).
+// overdueReservations returns the overdue reservations, sorted by expiry time and ID.
 func (m *model) due() []*modelHold {
 	var due []*modelHold
 	for _, h := range m.holds {
@@ -223,12 +225,13 @@ func (m *model) due() []*modelHold {
 }
 
 func (m *model) end(h *modelHold, s allocator.Status) {
-	h.Status, h.Ended, h.sold = s, m.now, m.now
+	h.Status = s
+	h.Ended = m.now
+	h.sold = m.now
 	m.stats.EndedBy[s]++
 }
 
-// release makes all units of an open reservation available again; its lines keep
-// their quantities, for display.
+// release makes all units of an open reservation available again. The lines keep their quantities, for display.
 func (m *model) release(h *modelHold) {
 	for _, l := range h.Lines {
 		b := m.buckets[h.sku(l.SKU)]
@@ -241,17 +244,17 @@ func (m *model) release(h *modelHold) {
 
 func (m *model) uncount(h *modelHold, sku allocator.SKU, qty allocator.Quantity) {
 	if h.counted[sku] {
-		m.bought[buyerCounter{h.buyer, h.sku(sku)}] -= qty
+		m.bought[buyerAndSKU{h.buyer, h.sku(sku)}] -= qty
 	}
 }
 
-// apply is the state machine. got is the answer of the implementation.
+// apply applies a command and returns the expected result. got is the implementation's result.
 func (m *model) apply(cmd allocator.Command, got allocator.Result) allocator.Result {
 	m.applied++
 	known := slices.Clone(m.vector.Received)
 	r := m.decide(cmd, got)
 	r.At = m.now
-	switch c := cmd.(type) { // in this order
+	switch c := cmd.(type) { // Reconcile the SKUs in the same order as the implementation.
 	case *allocator.TransferIn:
 		for i, msg := range c.Messages {
 			if c.First+uint64(i) > known[c.From] {
@@ -326,17 +329,17 @@ func (m *model) decide(cmd allocator.Command, got allocator.Result) allocator.Re
 	return allocator.Result{}
 }
 
-// requestKey is the idempotency part of a command.
+// modelOp contains the parts of a command that determine its idempotency.
 type requestKey struct {
-	sku  allocator.SKU           // that is changed
-	id   allocator.ReservationID // that it is about
+	sku  allocator.SKU           // The SKU that the command changes, if any.
+	id   allocator.ReservationID // The reservation that the command changes, if any.
 	key  allocator.Key
 	kind allocator.Kind
 	body allocator.Fingerprint
-	open bool // other attempts follow when it is refused
+	open bool // Attempts with other lines follow if this one is rejected.
 
-	fromShipped bool // a return, which may be possible later
-	onlyRepeat  bool // a count or a move
+	fromShipped bool // The command returns shipped units, which may become possible later.
+	onlyRepeat  bool // The command is a count or a move that may only replay a stored result.
 }
 
 func keyOf(c allocator.Command, k allocator.Key, b allocator.Fingerprint) requestKey {
@@ -362,23 +365,26 @@ func keyOf(c allocator.Command, k allocator.Key, b allocator.Fingerprint) reques
 	return r
 }
 
-// settled makes a lack of units final if left says so.
+// finalizeResult makes a rejection for missing units final if left contains the cluster-wide stock of the SKU.
 func settled(r allocator.Result, left allocator.Left) allocator.Result {
 	for _, s := range r.Shortages {
 		if s.SKU == left.SKU {
-			ahead := allocator.Quantity(0) // units for sale that are not there
+			ahead := allocator.Quantity(0) // Available units that are not in stock.
 			if r.Code == allocator.CodeBelowReserved {
 				ahead = s.Requested - r.Requested
 			}
-			r.SKU, r.Limit, r.Requested, r.Available, r.Shortages = left.SKU, 0, s.Requested-ahead, max(0, left.Units-ahead), nil
+			r.SKU = left.SKU
+			r.Limit = 0
+			r.Requested = s.Requested - ahead
+			r.Available = max(0, left.Units-ahead)
+			r.Shortages = nil
 		}
 	}
 	return r
 }
 
-// keyed repeats the answer of a known key. For a new one it does the work, and
-// remembers the answer if it was OK, or if it is a refusal that a delayed
-// duplicate must not undo.
+// applyIdempotently replays the result of a known key. For a new key, it applies the command. It stores the result
+// if the command succeeded, or if a delayed duplicate must not override the rejection.
 func (m *model) keyed(k requestKey, got allocator.Result, do func() allocator.Result) allocator.Result {
 	if rec := m.recordOf(k.key, got); rec != nil {
 		if rec.kind != k.kind || rec.body != k.body {
@@ -411,7 +417,7 @@ func (m *model) keyed(k requestKey, got allocator.Result, do func() allocator.Re
 	case allocator.KindReturn:
 		keep = keep || k.fromShipped && r.Code == allocator.CodeLinesExceedReservation
 	case allocator.KindReserve, allocator.KindWait, allocator.KindShip:
-	case allocator.KindChange: // what may be otherwise later
+	case allocator.KindChange: // Store the rejections that a later attempt might not get.
 		keep = r.Code == allocator.CodeOK || r.Code >= allocator.CodeSKUNotFound && r.Code != allocator.CodePreconditionFailed && r.Code != allocator.CodeSKUComposed && len(r.Shortages) == 0 && !k.open
 	default:
 		keep = len(r.Shortages) == 0 && !k.onlyRepeat
@@ -431,8 +437,8 @@ func (m *model) keyed(k requestKey, got allocator.Result, do func() allocator.Re
 	return r
 }
 
-// recordOf finds what a key refers to. Of a keyed operation it is known how long that lives at least; only the answer shows
-// whether it is gone after that.
+// recordOf returns the record of a key, or nil if there is none. The model knows only the minimum lifetime of a key
+// that created no reservation. After that, it follows the implementation's result.
 func (m *model) recordOf(k allocator.Key, got allocator.Result) *modelRecord {
 	rec := m.keys[k]
 	if rec != nil && rec.of != nil && rec.of.Policy.Deleted {
@@ -449,8 +455,8 @@ func (m *model) recordOf(k allocator.Key, got allocator.Result) *modelRecord {
 	return nil
 }
 
-// forget drops the finished reservations that are gone, and returns the id of
-// one that went before the end of its retention, if any.
+// purgeRecords removes the reservations that the implementation has purged. If one was purged before its retention
+// period ended, purgeRecords returns its ID and false.
 func (m *model) forget(gone func(allocator.ReservationID) bool) (early allocator.ReservationID, ok bool) {
 	kept := m.holds[:0:0]
 	ok = true
@@ -461,7 +467,8 @@ func (m *model) forget(gone func(allocator.ReservationID) bool) (early allocator
 		case h.open() || h.Ended+m.cfg.Retention > m.now:
 			early, ok = h.ID, false
 		default:
-			if h.keyed = m.facts != 0 && h.Status == allocator.StatusConfirmed; !h.keyed {
+			h.keyed = m.facts != 0 && h.Status == allocator.StatusConfirmed
+			if !h.keyed {
 				delete(m.keys, h.key)
 			}
 			m.remember(h)
@@ -474,8 +481,8 @@ func (m *model) forget(gone func(allocator.ReservationID) bool) (early allocator
 	return early, ok
 }
 
-// remember keeps what a sold reservation whose record is gone has sold: by itself if there are receipts,
-// else in the totals.
+// keepPurgedSale keeps the units of a sale whose record was purged, as a receipt or, before receipts are enabled,
+// in the totals.
 func (m *model) remember(h *modelHold) {
 	if h.Status != allocator.StatusConfirmed {
 		return
@@ -488,7 +495,7 @@ func (m *model) remember(h *modelHold) {
 			m.soldOnce[h.sku(l.SKU)] += l.Quantity
 		}
 		if h.counted[l.SKU] {
-			m.boughtOnce[buyerCounter{h.buyer, h.sku(l.SKU)}] += l.Quantity
+			m.boughtOnce[buyerAndSKU{h.buyer, h.sku(l.SKU)}] += l.Quantity
 		}
 	}
 }
@@ -502,21 +509,24 @@ func (m *model) hold(id allocator.ReservationID) *modelHold {
 	return nil
 }
 
-// read copies a reservation as who looks it up sees it now.
+// asRead returns a copy of the reservation as a read returns it.
 func (h *modelHold) read() allocator.Reservation {
 	r, shipped := h.Reservation, map[allocator.SKU]allocator.Quantity{}
 	for _, l := range h.Lines {
 		shipped[l.SKU] = h.away(l.SKU) + h.back[l.SKU]
 	}
 	r.Lines = slices.Clone(h.Lines)
-	r.Shipped, r.Returned, r.Backordered = h.listed(shipped), h.listed(h.returned), h.listed(h.backordered)
+	r.Shipped = h.listed(shipped)
+	r.Returned = h.listed(h.returned)
+	r.Backordered = h.listed(h.backordered)
 	if len(r.Backordered) == 0 {
 		r.Ready = h.ready
 	}
 	return r
 }
 
-// view is read for answers. Before facts they don't show what has left with everything that was sold before a time.
+// asResult returns a copy of the reservation as a command's result contains it. Before format 5, a result omits the
+// units that were shipped by a cutoff.
 func (h *modelHold) view() allocator.Reservation {
 	r := h.read()
 	if h.m.facts == 0 {
@@ -525,7 +535,7 @@ func (h *modelHold) view() allocator.Reservation {
 	return r
 }
 
-// listed turns quantities into lines, in the order of the reservation's.
+// toLines converts quantities to lines, in the order of the reservation's lines.
 func (h *modelHold) listed(all map[allocator.SKU]allocator.Quantity) (lines []allocator.Line) {
 	for _, l := range h.Lines {
 		if qty := all[l.SKU]; qty > 0 {
@@ -535,17 +545,17 @@ func (h *modelHold) listed(all map[allocator.SKU]allocator.Quantity) (lines []al
 	return lines
 }
 
-// about refuses with the reservation that the command concerns.
+// resultWithReservation returns a result that contains a reservation.
 func about(h *modelHold, code allocator.Code) allocator.Result {
 	return allocator.Result{Code: code, Reservation: h.view()}
 }
 
-// verdict collects refusals and keeps the one with the highest precedence, of
-// the first line that has it.
+// rejectionSet collects rejections. It keeps the one with the highest precedence, for the first line that has it.
 type verdict struct {
 	allocator.Result
 	short []allocator.Shortage
-	lacks map[allocator.SKU]bool // of a choice: a lack of units comes before the limits of these
+	// For a request with alternatives: the SKUs whose lack of units outranks their limits.
+	lacks map[allocator.SKU]bool
 }
 
 func (v *verdict) refuse(r allocator.Result) {
@@ -557,7 +567,7 @@ func (v *verdict) refuse(r allocator.Result) {
 	}
 }
 
-// result is the refusal, with the shortages if a transfer could help.
+// result returns the rejection, with the shortages if a transfer could resolve it.
 func (v *verdict) result() allocator.Result {
 	r := v.Result
 	if r.Code == allocator.CodeSKUUnknown || r.Code == allocator.CodeInsufficientStock {

@@ -1,6 +1,6 @@
 package ledger_test
 
-// The reference model: waiting lists.
+// This part of the reference model covers waitlists.
 
 import (
 	"cmp"
@@ -10,11 +10,11 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// modelTicket is a place on a waiting list.
+// modelTicket is a position on a waitlist or in a backorder queue.
 type modelTicket struct {
 	id     allocator.ReservationID
 	qty    allocator.Quantity
-	behind allocator.Millis // until then others are in line before it
+	behind allocator.Millis // Until then, earlier requests in the wait queue have priority.
 }
 
 func (h *modelHold) open() bool {
@@ -44,7 +44,7 @@ func (m *model) wait(c *allocator.Wait, id allocator.ReservationID) allocator.Re
 	return allocator.Result{Reservation: h.view()}
 }
 
-// updateWaitlistAtAnchor has a reservation stand on the list for some units; 0: no longer.
+// updateWaitlistAtAnchor adds a reservation to the waitlist, or removes it if the quantity is zero.
 func (m *model) tellAnchor(b *modelBucket, t modelTicket) {
 	if b.Anchor {
 		b.enlist(t)
@@ -63,7 +63,8 @@ func (m *model) turn(id allocator.ReservationID) {
 	}
 }
 
-// nameOf is the model's name of a SKU, which is another one when it was deleted.
+// modelNameOf returns the name under which the model stores a bucket, which differs from the SKU if that was
+// deleted.
 func (m *model) nameOf(b *modelBucket) allocator.SKU {
 	for name, o := range m.buckets {
 		if o == b {
@@ -95,7 +96,7 @@ func (m *model) hearWaits(b *modelBucket, from allocator.ShardID, msg allocator.
 	}
 }
 
-// endWaitlistEntry ends a reservation for which nothing has come.
+// endWaitlistEntry ends a waiting reservation that has received no offer.
 func (m *model) stopWaiting(h *modelHold, s allocator.Status) {
 	l := h.Lines[0]
 	b := m.buckets[h.sku(l.SKU)]
@@ -106,7 +107,8 @@ func (m *model) stopWaiting(h *modelHold, s allocator.Status) {
 	m.end(h, s)
 }
 
-// serve gives what is for sale to the first for whom it is enough. What comes while a SKU is sold out waits an hour for the very first.
+// serveWaitlist offers the available units to the first entries for which they are enough. Units that arrive while
+// the SKU is sold out are set aside for the very first entry for up to an hour.
 func (m *model) serve(b *modelBucket) {
 	p := &b.Policy
 	if p.Paused || m.now < p.SaleStarts || p.SaleEnds != 0 && m.now >= p.SaleEnds {
@@ -128,21 +130,27 @@ func (m *model) serve(b *modelBucket) {
 		b.list = append(b.list, t)
 		if !inLine && b.gathers && free > 0 && t.qty <= ledger.MaxGathered {
 			b.until = cmp.Or(b.until, m.now+ledger.MaxGather)
-			if b.gathers = m.now < b.until; b.gathers {
-				b.kept, b.Reserved, b.Available = free, b.Reserved+free, 0
+			b.gathers = m.now < b.until
+			if b.gathers {
+				b.kept = free
+				b.Reserved += free
+				b.Available = 0
 			}
 		}
 	}
-	if b.gathers = m.facts != 0 && b.Available == 0 || b.gathers && inLine; b.kept == 0 {
+	b.gathers = m.facts != 0 && b.Available == 0 || b.gathers && inLine
+	if b.kept == 0 {
 		b.until = 0
 	}
 }
 
 func (b *modelBucket) letGo() {
-	b.kept, b.Reserved, b.Available = 0, b.Reserved-b.kept, b.Available+b.kept
+	b.Reserved -= b.kept
+	b.Available += b.kept
+	b.kept = 0
 }
 
-// offer gives units to a reservation; 0: there will be none.
+// sendWaitlistOffer offers units to a waiting reservation. An offer of zero units cancels the entry.
 func (m *model) offer(b *modelBucket, t modelTicket) {
 	if t.id.Shard == m.cfg.Shard {
 		m.fulfil(b, t.id.Seq, t.qty)
@@ -190,7 +198,8 @@ func (m *model) closeList(b *modelBucket) {
 	}
 }
 
-// openSales serves the lists of sales that have begun, in the order of their SKUs' making.
+// serveAllWaitlists serves the waitlists of all SKUs in the order of their creation, in case their sale has
+// started.
 func (m *model) openSales() {
 	for _, b := range m.inOrder() {
 		if len(b.list) > 0 {

@@ -11,8 +11,8 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// TestShapes checks the sizes that determine a reservation's memory, and that
-// frequent types have no pointers for the garbage collector.
+// TestStructSizes checks the sizes that determine the memory per reservation. It also checks that the most numerous
+// types contain no pointers for the garbage collector to scan.
 func TestShapes(t *testing.T) {
 	for _, c := range []struct {
 		of   any
@@ -22,10 +22,10 @@ func TestShapes(t *testing.T) {
 	} {
 		typ := reflect.TypeOf(c.of)
 		if typ.Size() != c.size {
-			t.Errorf("%v has %d bytes, want %d: change the estimates of memory with it", typ, typ.Size(), c.size)
+			t.Errorf("%v has %d bytes, want %d: update the memory estimates too", typ, typ.Size(), c.size)
 		}
 		if hasPointer(typ) {
-			t.Errorf("%v has pointers", typ)
+			t.Errorf("%v contains pointers, want none", typ)
 		}
 	}
 }
@@ -42,10 +42,10 @@ func hasPointer(typ reflect.Type) bool {
 	case reflect.Array:
 		return hasPointer(typ.Elem())
 	}
-	return typ.Kind() >= reflect.Chan // and no struct: channels, functions, interfaces, maps, pointers, slices, strings
+	return typ.Kind() >= reflect.Chan // The remaining kinds from Chan on all contain pointers.
 }
 
-// testShard is a shard for tests of single mechanisms.
+// testShard is a shard for tests that need access to the package's internals.
 type testShard struct {
 	*State
 	t    testing.TB
@@ -79,7 +79,7 @@ func (c *testShard) ok(cmd allocator.Command) allocator.Result {
 	}
 	var r allocator.Result
 	if err := allocator.DecodeResult(out, &r); err != nil || r.Code != allocator.CodeOK {
-		c.t.Fatalf("%+v: %v, %v", cmd, r.Code, err)
+		c.t.Fatalf("%+v returned %v and the error %v, want success", cmd, r.Code, err)
 	}
 	return r
 }
@@ -108,8 +108,8 @@ func (c *testShard) sound() {
 	}
 }
 
-// TestViewOutlivesItsPages keeps views of pages that are changed, dropped and
-// reused: the views must not change.
+// TestViewOutlivesItsPages keeps views of pages that are then modified, purged and reused. The views must not
+// change.
 func TestViewOutlivesItsPages(t *testing.T) {
 	c := newTestShard(t)
 	type kept struct {
@@ -142,17 +142,17 @@ func TestViewOutlivesItsPages(t *testing.T) {
 		c.sound()
 	}
 	if c.records.Last()/records.PerPage < 2*slots {
-		t.Errorf("%d pages for %d records: no slot was used again", slots, c.records.Last())
+		t.Errorf("%d page slots hold %d records, want slots to be reused", slots, c.records.Last())
 	}
 	for i, k := range views {
 		if !bytes.Equal(k.image, c.image(k.view)) {
-			t.Errorf("view %d changed", i)
+			t.Errorf("the snapshot of view %d changed, want it unchanged", i)
 		}
 	}
 }
 
-// TestPageOfLongAgo advances time until a creation time no longer fits the
-// page's 32 bits.
+// TestPageClosesWhenTimeOffsetOverflows advances the time until a creation time no longer fits into the page's
+// 32-bit offset.
 func TestPageOfLongAgo(t *testing.T) {
 	c := newTestShard(t)
 	old := c.reserve(allocator.MaxTTL)
@@ -163,10 +163,10 @@ func TestPageOfLongAgo(t *testing.T) {
 	young := c.reserve(1000)
 	c.sound()
 	if young.Seq != records.PerPage+1 {
-		t.Errorf("the reservation after %d ms is number %d", c.Now(), young.Seq)
+		t.Errorf("the reservation at time %d has the number %d, want %d", c.Now(), young.Seq, records.PerPage+1)
 	}
 	if r, ok := c.Reservation(young); !ok || r.Created != c.Now() {
-		t.Errorf("it is %+v, %v", r, ok)
+		t.Errorf("Reservation returned %+v, %v; want a reservation that was created now", r, ok)
 	}
 	again, err := Restore(bytes.NewReader(c.image(c.Freeze())))
 	if err != nil {
@@ -174,18 +174,18 @@ func TestPageOfLongAgo(t *testing.T) {
 	}
 	c.State = again
 	if next := c.reserve(1000); next.Seq != young.Seq+1 {
-		t.Errorf("after a restart the next is number %d", next.Seq)
+		t.Errorf("after a restart the next reservation has the number %d, want %d", next.Seq, young.Seq+1)
 	}
 	c.ok(&allocator.Cancel{ID: old})
 	c.begin(c.Now() + 101)
 	if _, ok := c.Reservation(old); ok {
-		t.Error("a page that was left unfinished is never forgotten")
+		t.Error("the partly filled page still exists after its retention period, want it purged")
 	}
 	c.sound()
 }
 
-// TestReleaseIsBounded: only a limited number of pages is dropped at one stamp,
-// however often it is repeated, and the rest later.
+// TestPurgeIsBounded checks that only a limited number of pages is purged at one timestamp, however many batches
+// have that timestamp. The other pages must be purged later.
 func TestReleaseIsBounded(t *testing.T) {
 	c := newTestShard(t)
 	const pages = 3 * maxPagePurgesPerTimestamp
@@ -203,18 +203,18 @@ func TestReleaseIsBounded(t *testing.T) {
 	at(c.Now()+100, pages)
 	at(c.Now()+1, pages-maxPagePurgesPerTimestamp)
 	if due, ok := c.NextDue(); !ok || due != c.Now()+1 {
-		t.Errorf("next due %d, %v at %d", due, ok, c.Now())
+		t.Errorf("the next due time is %d, %v at time %d; want the next millisecond", due, ok, c.Now())
 	}
 	at(c.Now()+1, pages-2*maxPagePurgesPerTimestamp)
 	at(c.Now()+1, 0)
 	if due, ok := c.NextDue(); ok {
-		t.Errorf("next due %d with nothing left", due)
+		t.Errorf("the next due time is %d, want nothing due", due)
 	}
 	c.sound()
 }
 
-// TestRecordOutlivesItsKey repeats a key with a creation time at every moment:
-// the record must answer until the key is refused for its age, without a gap.
+// TestRecordOutlivesItsKey retries a key with a creation time at every millisecond. The record must replay its
+// result until the key is rejected as too old, without a gap.
 func TestRecordOutlivesItsKey(t *testing.T) {
 	c := newTestShard(t)
 	made := c.Now()
@@ -235,11 +235,11 @@ func TestRecordOutlivesItsKey(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !r.Replayed && r.Code != allocator.CodeKeyExpired {
-			t.Fatalf("%d ms after it was made the key does something again: %v", now-made, r.Code)
+			t.Fatalf("%d ms after its creation, the key returned a new result %v; want a replay or an expired key", now-made, r.Code)
 		}
 	}
 	if left, _ := c.records.Count(); left != 0 {
-		t.Errorf("%d records are left", left)
+		t.Errorf("%d records are left, want 0", left)
 	}
 }
 
@@ -262,11 +262,11 @@ func TestOutboxGoesRound(t *testing.T) {
 		}
 	}
 	if most := o.len()/outboxChunkSize + 2; len(o.chunks) > most {
-		t.Errorf("%d chunks for %d messages", len(o.chunks), o.len())
+		t.Errorf("the outbox has %d chunks for %d messages, want at most %d", len(o.chunks), o.len(), most)
 	}
 	for seq := frozen.acked + 1; seq <= frozen.sent; seq++ {
 		if l := frozen.at(seq); l.bucket > 1000 {
-			t.Fatalf("message %d of the frozen outbox is of round %d", seq, l.bucket)
+			t.Fatalf("message %d of the frozen outbox is from round %d, want at most round 1000", seq, l.bucket)
 		}
 	}
 }
@@ -289,7 +289,7 @@ func TestPurchasesComeAndGo(t *testing.T) {
 		buyer := allocator.Buyer{i, 1}
 		slot := p.add(p.find(&buyer, 8), &buyer, 8, 3)
 		if _, taken := slots[slot]; taken {
-			t.Fatalf("counter %d is given out twice", slot)
+			t.Fatalf("counter %d was returned twice, want each counter used once", slot)
 		}
 		slots[slot] = 3
 	}

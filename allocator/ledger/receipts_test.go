@@ -10,7 +10,7 @@ import (
 
 const shopReturns = 60_000
 
-// sold sells units of a SKU to a buyer.
+// sell reserves and confirms units of a SKU for a buyer.
 func (s *shop) sold(sku allocator.SKU, qty allocator.Quantity, buyer byte) allocator.ReservationID {
 	s.Helper()
 	id := s.held(sku, qty, buyer)
@@ -18,7 +18,7 @@ func (s *shop) sold(sku allocator.SKU, qty allocator.Quantity, buyer byte) alloc
 	return id
 }
 
-// forget fills the page of records and lets the retention pass, so that the records so far are dropped.
+// purgeRecords fills the current page and lets the retention period pass, so that the existing records are purged.
 func (s *shop) forget() {
 	s.Helper()
 	filler := sku("filler", 0)
@@ -33,8 +33,8 @@ func (s *shop) refund(id allocator.ReservationID, lines ...allocator.Line) *allo
 	return &allocator.Return{Key: s.key(), ID: id, Lines: lines, Late: true}
 }
 
-// TestRefundTwice returns units with two keys when the records are gone: the second return must not take the
-// units of other buyers.
+// TestRefundTwice returns the same units with two keys after the records are purged. The second return must not
+// take the units of other buyers.
 func TestRefundTwice(t *testing.T) {
 	s := newShop(t)
 	p := openPolicy()
@@ -47,36 +47,36 @@ func TestRefundTwice(t *testing.T) {
 
 	r := s.ok(s.refund(mine, allocator.Line{SKU: a, Quantity: 1}))
 	if left := r.Reservation.Lines; len(left) != 1 || left[0].Quantity != 1 {
-		t.Errorf("left of two after one came back: %+v", left)
+		t.Errorf("after returning 1 of 2 units, the lines are %+v, want 1 unit", left)
 	}
-	frozen := s.Freeze() // what follows must not change it
+	frozen := s.Freeze() // The following commands must not change the view.
 	s.refused(s.refund(mine, two), allocator.CodeLinesExceedReservation)
-	s.ok(s.refund(mine)) // what is left
+	s.ok(s.refund(mine)) // This returns the remaining units.
 	s.refused(s.refund(mine, two), allocator.CodeLinesExceedReservation)
 	s.restart()
 	s.refused(s.refund(mine, two), allocator.CodeLinesExceedReservation)
 	s.begin(s.Now() + 1)
 	s.ok(s.refund(mine))
 	if len(s.Events()) != 0 {
-		t.Error("an event tells of a return, and nothing was left to come back")
+		t.Error("a return of zero units emitted an event, want no event")
 	}
 	s.ok(s.refund(theirs, two))
 	if got := s.Bucket(a); got.Available != 4 || got.Committed != 2 {
-		t.Errorf("%d for sale and %d sold, want 4 and 2", got.Available, got.Committed)
+		t.Errorf("%d units are available and %d committed, want 4 and 2", got.Available, got.Committed)
 	}
-	s.sold(a, 2, 1) // a return frees the buyer's limit, also if the request names no buyer
+	s.sold(a, 2, 1) // A return frees the buyer's limit, even if the request names no buyer.
 	s.State = restored(t, frozen)
 	s.ok(s.refund(mine, allocator.Line{SKU: a, Quantity: 1}))
 
 	s.pass(shopReturns+shopRetention+2000, 1000)
 	s.refused(s.refund(others, two), allocator.CodeReturnPeriodOver)
 	if got := s.Stats().Receipts; got != 0 {
-		t.Errorf("%d receipts are left", got)
+		t.Errorf("%d receipts are left after the return window, want 0", got)
 	}
 }
 
-// TestReturnsFromBefore: what was sold before there were receipts can be returned up to its total, and takes
-// nothing from sales that have one.
+// TestReturnsOfSalesBeforeReceipts checks that units sold before receipts were enabled can be returned up to their
+// total. Such a return must not take units from sales that have a receipt.
 func TestReturnsFromBefore(t *testing.T) {
 	s := newShop(t)
 	a := s.stock("a", 5, openPolicy())
@@ -89,24 +89,26 @@ func TestReturnsFromBefore(t *testing.T) {
 	s.forget()
 	one := allocator.Line{SKU: a, Quantity: 1}
 	s.refused(s.refund(unsold, one), allocator.CodeLinesExceedReservation)
-	s.refused(s.refund(old), allocator.CodeReservationNotFound) // how many is not known any more
+	s.refused(s.refund(old), allocator.CodeReservationNotFound) // The quantity of the sale is no longer known.
 	s.ok(s.refund(old, one))
 	s.refused(s.refund(old, one), allocator.CodeLinesExceedReservation)
 }
 
-// TestOldSnapshots: without receipts a snapshot is as nodes of format 3 read it.
+// TestSnapshotVersionWithoutReceipts checks that a state without receipts is written in the snapshot version that
+// nodes of format 3 can read.
 func TestOldSnapshots(t *testing.T) {
 	s := newShop(t)
 	for _, want := range []byte{2, 3} {
 		var image bytes.Buffer
 		if _, err := s.Freeze().WriteTo(&image); err != nil || image.Bytes()[8] != want {
-			t.Errorf("version %d, %v; want %d", image.Bytes()[8], err, want)
+			t.Errorf("the snapshot has version %d and the error %v, want version %d", image.Bytes()[8], err, want)
 		}
 		s.ok(&allocator.KeepReceipts{For: 1})
 	}
 }
 
-// TestMadeAnewInSnapshots: a shard that only hears of a SKU that was made anew has it in its snapshots.
+// TestSnapshotKeepsIncarnation checks that a snapshot keeps the incarnation of a recreated SKU that the shard knows
+// only from a message.
 func TestMadeAnewInSnapshots(t *testing.T) {
 	s := newShop(t)
 	p := openPolicy()
@@ -118,6 +120,6 @@ func TestMadeAnewInSnapshots(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := restored.Bucket(again).Policy; got != p {
-		t.Errorf("restored is %+v, want %+v", got, p)
+		t.Errorf("the restored policy is %+v, want %+v", got, p)
 	}
 }

@@ -1,7 +1,6 @@
 package ledger_test
 
-// Lifetimes of records: at least the retention, not unlimited, and what outlives
-// them. Also the limits of log time.
+// These tests check how long records are kept and which data outlives them. They also cover the limits of log time.
 
 import (
 	"math"
@@ -13,7 +12,7 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// pass advances time in steps, like a busy leader.
+// advanceTime advances the log time in steps, as a busy leader would.
 func (s *shop) pass(span, step allocator.Millis) {
 	s.Helper()
 	for end := s.Now() + span; s.Now() < end; {
@@ -35,7 +34,7 @@ func TestFinishedRecordsGo(t *testing.T) {
 	s.pass(shopRetention-1, 100)
 	for _, id := range ids {
 		if _, ok := s.Reservation(id); !ok {
-			t.Fatalf("%v is gone 1 ms before its retention is over", id)
+			t.Fatalf("%v was purged 1 ms before its retention period ended, want it retained", id)
 		}
 	}
 	s.pass(200, 1)
@@ -45,8 +44,8 @@ func TestFinishedRecordsGo(t *testing.T) {
 			kept++
 		}
 	}
-	if kept > 300 || s.Stats().Records > 600 { // pages that are not full stay
-		t.Errorf("%d reservations and %d records are left", kept, s.Stats().Records)
+	if kept > 300 || s.Stats().Records > 600 { // Pages that are not full stay.
+		t.Errorf("%d reservations and %d records are left, want at most 300 and 600", kept, s.Stats().Records)
 	}
 	if got := s.Bucket(a).Committed; got != n/2 {
 		t.Errorf("committed %d, want %d: units outlive their records", got, n/2)
@@ -73,33 +72,33 @@ func TestManyKeys(t *testing.T) {
 		ids[i] = s.ok(&cmds[i]).Reservation.ID
 	}
 	if st := s.Stats(); st.Live != n || st.Purchases != n || st.Available != 0 {
-		t.Fatalf("%+v", st)
+		t.Fatalf("the stats are %+v, want %d reservations and counters, and no available units", st, n)
 	}
 	order := rand.New(rand.NewPCG(3, 3)).Perm(n)
 	for _, i := range order {
 		if r := s.ok(&cmds[i]); !r.Replayed || r.Reservation.ID != ids[i] {
-			t.Fatalf("key %d answers %+v, want %v", i, r, ids[i])
+			t.Fatalf("the retry of key %d returned %+v, want a replay of %v", i, r, ids[i])
 		}
 		s.ok(&allocator.Cancel{ID: ids[i]})
 	}
 	s.restart()
 	if st := s.Stats(); st.Live != 0 || st.Purchases != 0 || st.Available != allocator.Quantity(n) {
-		t.Fatalf("%+v", st)
+		t.Fatalf("the stats are %+v, want no reservations or counters, and %d available units", st, n)
 	}
 	s.begin(s.Now() + shopRetention)
-	for range 500 { // pages go a few at a stamp
+	for range 500 { // Only a few pages are purged at each timestamp.
 		begin(t, s.State, s.Now()+1)
 	}
 	for _, i := range order[:100] {
 		onLastPage := ids[i].Seq+256 > ids[n-1].Seq
 		if r := s.ok(&cmds[i]); r.Replayed && !onLastPage {
-			t.Fatalf("key %d is known after its retention: %+v", i, r)
+			t.Fatalf("after its retention period, key %d returned the replay %+v, want a new reservation", i, r)
 		}
 	}
 }
 
-// TestMemoryIsSteady: constant traffic over many retentions must not increase
-// memory, even with some long holds.
+// TestMemoryIsSteady checks that constant traffic over many retention periods does not increase the number of
+// records, even with some long-lived reservations.
 func TestMemoryIsSteady(t *testing.T) {
 	s := newShop(t)
 	a := s.stock("a", 1_000_000, openPolicy())
@@ -118,12 +117,11 @@ func TestMemoryIsSteady(t *testing.T) {
 		}
 	}
 	if now := s.Stats().Records; now > peak+600 {
-		t.Errorf("%d records after 20 rounds, %d after 40", peak, now)
+		t.Errorf("%d records after 20 rounds, %d after 40; want at most 600 more", peak, now)
 	}
 }
 
-// TestLongHoldKeepsItsNeighbours: pages are dropped as a whole, and never with
-// an open reservation.
+// TestOpenReservationKeepsItsPage checks that a page is never purged while it has an open reservation.
 func TestLongHoldKeepsItsNeighbours(t *testing.T) {
 	s := newShop(t)
 	a := s.stock("a", 10_000, openPolicy())
@@ -134,15 +132,14 @@ func TestLongHoldKeepsItsNeighbours(t *testing.T) {
 	}
 	s.pass(4000, 100)
 	if r, ok := s.Reservation(long); !ok || r.Status != allocator.StatusReserved {
-		t.Fatalf("the long hold is %+v, %v", r, ok)
+		t.Fatalf("the long-lived reservation is %+v, %v; want it still reserved", r, ok)
 	}
 	if r := s.ok(c); !r.Replayed || r.Reservation.ID != long {
-		t.Errorf("its key answers %+v", r)
+		t.Errorf("the retry returned %+v, want a replay of the long-lived reservation", r)
 	}
 }
 
-// TestBuyerLimitOutlivesRecords: purchases count after their reservations'
-// records are gone.
+// TestBuyerLimitOutlivesRecords checks that purchases still count against the limit after their records are purged.
 func TestBuyerLimitOutlivesRecords(t *testing.T) {
 	s := newShop(t)
 	p := openPolicy()
@@ -155,7 +152,7 @@ func TestBuyerLimitOutlivesRecords(t *testing.T) {
 	}
 	s.pass(3*shopRetention, 10)
 	if _, ok := s.Reservation(bought); ok {
-		t.Fatal("the record is still there: this test shows nothing")
+		t.Fatal("the record still exists, want it purged before the check")
 	}
 	c := &allocator.Reserve{Key: s.key(), Buyer: allocator.Buyer{1}, BuyerID: "buyer-1", Lines: []allocator.Line{{SKU: a, Quantity: 2}}}
 	if r := s.refused(c, allocator.CodeBuyerLimitExceeded); r.Available != 1 || r.Limit != 4 {
@@ -164,8 +161,8 @@ func TestBuyerLimitOutlivesRecords(t *testing.T) {
 	s.held(a, 1, 1)
 }
 
-// TestFarMoments: stamps near the maximum are refused or work; no overflow may
-// end a hold at once.
+// TestExtremeTimestamps checks that a timestamp near the maximum is either rejected or works. An overflow must not
+// make a reservation expire at once.
 func TestFarMoments(t *testing.T) {
 	for _, stamp := range []allocator.Millis{1 << 50, 1<<50 + 1, 1 << 62, math.MaxInt64 - 1, math.MaxInt64} {
 		s := newShop(t)
@@ -173,28 +170,28 @@ func TestFarMoments(t *testing.T) {
 		old := s.Now()
 		if err := s.Begin(stamp); err != nil {
 			if s.Now() != old {
-				t.Errorf("Begin(%d) failed and moved time to %d", stamp, s.Now())
+				t.Errorf("Begin(%d) failed but moved the time to %d, want %d", stamp, s.Now(), old)
 			}
 			continue
 		}
 		r := s.ok(&allocator.Reserve{Key: s.key(), TTL: 5000, Lines: []allocator.Line{{SKU: a, Quantity: 1}}})
 		if r.Reservation.Expires != s.Now()+5000 || r.Reservation.Expires < stamp {
-			t.Errorf("at %d a reservation of 5 s expires at %d", stamp, r.Reservation.Expires)
+			t.Errorf("at %d a reservation of 5 s expires at %d, want 5000 ms later", stamp, r.Reservation.Expires)
 		}
 		if r := s.ok(&allocator.Extend{ID: r.Reservation.ID, TTL: 5000}); r.Reservation.Expires < stamp {
-			t.Errorf("at %d an extension leads to %d", stamp, r.Reservation.Expires)
+			t.Errorf("at %d an extended reservation expires at %d, want a later time", stamp, r.Reservation.Expires)
 		}
 		if err := s.CheckInvariants(); err != nil {
-			t.Errorf("at %d: %v", stamp, err)
+			t.Errorf("invariant violated at time %d: %v", stamp, err)
 		}
 	}
 	s := newShop(t)
 	if err := s.Begin(-5); err == nil && s.Now() != 10_000 {
-		t.Errorf("Begin(-5) led from 10,000 to %d", s.Now())
+		t.Errorf("Begin(-5) moved the time to %d, want 10000", s.Now())
 	}
 }
 
-// TestFutureKeyTimeIsNotOld: a key time in the far future must not overflow.
+// TestFutureKeyTimeIsNotOld checks that a key time in the far future does not overflow.
 func TestFutureKeyTimeIsNotOld(t *testing.T) {
 	s := newShop(t)
 	a := s.stock("a", 5, openPolicy())
@@ -206,7 +203,7 @@ func TestFutureKeyTimeIsNotOld(t *testing.T) {
 	}
 }
 
-// TestExpiryGoesOnAfterTheBound: more is due than one stamp may expire.
+// TestExpiryContinuesAtNextTimestamp makes more reservations due than can expire at one timestamp.
 func TestExpiryGoesOnAfterTheBound(t *testing.T) {
 	state, err := ledger.New(ledger.Config{Shards: 2, Retention: shopRetention, ExpiryPerStamp: 10})
 	if err != nil {
@@ -221,23 +218,23 @@ func TestExpiryGoesOnAfterTheBound(t *testing.T) {
 	s.begin(s.Now() + 100)
 	for _, want := range []int{25, 15, 5, 0} {
 		if live := s.Stats().Live; live != want {
-			t.Fatalf("at %d: %d live, want %d", s.Now(), live, want)
+			t.Fatalf("at %d: %d reservations are open, want %d", s.Now(), live, want)
 		}
-		s.begin(s.Now()) // the same stamp again does not raise the limit
+		s.begin(s.Now()) // Repeating a timestamp does not raise the limit.
 		s.begin(s.Now() - 1)
 		if want == 0 {
 			break
 		}
 		due, ok := s.NextDue()
 		if !ok || due > s.Now()+1 {
-			t.Fatalf("NextDue = %d, %v at %d with %d overdue", due, ok, s.Now(), want)
+			t.Fatalf("the next due time is %d, %v at time %d with %d overdue reservations; want the next millisecond", due, ok, s.Now(), want)
 		}
 		s.begin(s.Now() + 1)
 	}
 }
 
-// TestReplaysGiveTheFirstAnswer, whatever has happened since, also after a
-// restart.
+// TestReplaysReturnOriginalResult checks that a retry gets the original result, regardless of later commands and
+// restarts.
 func TestReplaysGiveTheFirstAnswer(t *testing.T) {
 	s := newShop(t)
 	a, b := s.stock("a", 50, openPolicy()), sku("b", 0)
@@ -266,7 +263,7 @@ func TestReplaysGiveTheFirstAnswer(t *testing.T) {
 				want.Reservation.StatusNow = allocator.StatusConfirmed
 			}
 			if got := s.refused(c, allocator.CodeOK); !sameResult(got, want) {
-				t.Errorf("%T again:\n got %+v\nwant %+v", c, got, want)
+				t.Errorf("replay of %T:\n got %+v\nwant %+v", c, got, want)
 			}
 		}
 		s.restart()

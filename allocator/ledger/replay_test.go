@@ -1,9 +1,8 @@
 package ledger_test
 
-// One long random log, applied repeatedly: with other batch boundaries at the
-// same stamps, with restarts from snapshots at random points, and with views
-// written meanwhile. Every replay must give the same answers, hash and snapshot,
-// byte for byte.
+// These tests apply one long random log repeatedly. They vary the batch boundaries within each timestamp, restart
+// from snapshots at random points, and write views concurrently. Every run must produce byte-identical results,
+// hashes and snapshots.
 
 import (
 	"bytes"
@@ -16,13 +15,13 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// batch is one log entry with the answers of the first run.
+// logEntry is one batch of commands, with the results of the first run.
 type batch struct {
 	stamp   allocator.Millis
 	cmds    [][]byte
 	answers [][]byte
 	hash    uint64
-	image   []byte // the snapshot after the batch, of some batches only
+	image   []byte // The snapshot after the batch. Only some entries have one.
 }
 
 const replayShards = 3
@@ -36,20 +35,21 @@ func replayLength() int {
 	return 600
 }
 
-// recorder creates a log by running it.
+// logGenerator creates a random log by applying commands as it draws them.
 type recorder struct {
 	t     testing.TB
 	rnd   *rand.Rand
 	state *ledger.State
 	skus  []allocator.SKU
 	ids   []allocator.ReservationID
-	first [replayShards]uint64 // next message of each other shard
-	sent  []allocator.Reserve  // for repeats
-	told  []allocator.Command  // what else had a key
+	first [replayShards]uint64 // The next message number of each simulated shard.
+	sent  []allocator.Reserve  // Kept for retries.
+	told  []allocator.Command  // The other commands with a key, kept for retries.
 	keys  uint64
 }
 
-// Record makes a log of n batches. The rules of format 5 begin in the middle, and the newest rules in the last quarter.
+// generateLog creates a log of n entries. The rules of format 5 start in the middle, and the newest rules in the
+// last quarter.
 func Record(t testing.TB, seed uint64, n int) []batch {
 	state, err := ledger.New(replayConfig)
 	if err != nil {
@@ -77,7 +77,7 @@ func Record(t testing.TB, seed uint64, n int) []batch {
 	return log
 }
 
-// batch applies commands; it draws those that are nil.
+// applyEntry applies the commands as one log entry. It replaces each nil command with a random one.
 func (r *recorder) batch(stamp allocator.Millis, cmds []allocator.Command) batch {
 	b := batch{stamp: stamp}
 	begin(r.t, r.state, stamp)
@@ -88,7 +88,7 @@ func (r *recorder) batch(stamp allocator.Millis, cmds []allocator.Command) batch
 		wire := cmd.AppendTo(nil)
 		answer, err := r.state.Apply(wire, nil)
 		if err != nil {
-			r.t.Fatalf("Apply(%T%+v): %v", cmd, cmd, err)
+			r.t.Fatalf("Apply(%T%+v) returned %v, want no error", cmd, cmd, err)
 		}
 		var res allocator.Result
 		if err := allocator.DecodeResult(answer, &res); err != nil {
@@ -112,7 +112,7 @@ func (r *recorder) batch(stamp allocator.Millis, cmds []allocator.Command) batch
 func begin(t testing.TB, s *ledger.State, stamp allocator.Millis) {
 	t.Helper()
 	if err := s.Begin(stamp); err != nil {
-		t.Fatalf("Begin(%d): %v", stamp, err)
+		t.Fatalf("Begin(%d) returned %v, want no error", stamp, err)
 	}
 }
 
@@ -127,7 +127,7 @@ func image(t testing.TB, v *ledger.View) []byte {
 
 func (r *recorder) sku() allocator.SKU { return r.skus[r.rnd.IntN(len(r.skus))] }
 
-// ours is a SKU that this shard anchors.
+// drawAnchoredSKU draws a SKU that this shard anchors.
 func (r *recorder) ours() allocator.SKU {
 	for {
 		if s := r.sku(); allocator.Anchor(s, replayShards) == replayConfig.Shard {
@@ -183,13 +183,13 @@ func (r *recorder) command() allocator.Command {
 	return r.transfer()
 }
 
-// tell notes a command that may come again.
+// keepForRetry stores a command so that it can be retried later, and returns it.
 func (r *recorder) tell(c allocator.Command) allocator.Command {
 	r.told = append(r.told, c)
 	return c
 }
 
-// at is when something has happened; 0: now.
+// drawEventTime draws the time of a physical event. Zero means now.
 func (r *recorder) at() allocator.Millis {
 	if !r.state.Facts() || r.rnd.IntN(2) == 0 {
 		return 0
@@ -197,7 +197,8 @@ func (r *recorder) at() allocator.Millis {
 	return max(1, r.state.Now()-allocator.Millis(r.rnd.IntN(5000)-500))
 }
 
-// late returns a sale whose record may be dropped, or changes how long that is possible.
+// drawCommandForOldSale draws a command for sales whose records may be purged: a return, a shipment, an erasure, or
+// a change of the return window.
 func (r *recorder) late() allocator.Command {
 	if r.rnd.IntN(4) == 0 {
 		return &allocator.KeepReceipts{For: allocator.Millis(3000 + r.rnd.IntN(20_000))}
@@ -214,7 +215,7 @@ func (r *recorder) late() allocator.Command {
 	return r.tell(&allocator.Return{Key: r.key(), ID: id, Late: true, From: allocator.ReturnFrom(r.rnd.IntN(3)), WriteOff: r.rnd.IntN(3) == 0, At: r.at()})
 }
 
-// wait waits for more units than are mostly there.
+// drawWait draws a waitlist entry, usually for more units than are available.
 func (r *recorder) wait() allocator.Command {
 	return &allocator.Wait{
 		Key: r.key(), TTL: allocator.Millis(1 + r.rnd.IntN(800)), Buyer: allocator.Buyer{byte(r.rnd.IntN(25)), 1}, BuyerID: "buyer",
@@ -230,7 +231,7 @@ func (r *recorder) change() allocator.Command {
 	return c
 }
 
-// lines draws a cart with a SKU or more.
+// drawLines draws a cart with at least one SKU.
 func (r *recorder) lines(most int) (lines []allocator.Line) {
 	picked := map[allocator.SKU]bool{}
 	for range most {
@@ -287,7 +288,7 @@ func (r *recorder) admin() allocator.Command {
 	return c
 }
 
-// transfer makes commands of both directions; the other shards are simulated.
+// drawTransfer draws a transfer command in either direction. The other shards are simulated.
 func (r *recorder) transfer() allocator.Command {
 	peer := allocator.ShardID(2 * r.rnd.IntN(2))
 	switch r.rnd.IntN(3) {
@@ -306,13 +307,14 @@ func (r *recorder) transfer() allocator.Command {
 		p := allocator.Policy{Version: uint64(1 + r.rnd.IntN(9)), DefaultTTL: 300, MaxTTL: 1000, Born: r.state.Bucket(sku).Policy.Born}
 		c.Messages = append(c.Messages, allocator.Message{Kind: allocator.MessageUnits, SKU: sku, Quantity: allocator.Quantity(1 + r.rnd.IntN(50)), Policy: p})
 	}
-	if r.rnd.IntN(4) > 0 { // else the same numbers are repeated
+	if r.rnd.IntN(4) > 0 { // Otherwise, the next batch reuses the same numbers.
 		r.first[peer] += uint64(len(c.Messages))
 	}
 	return c
 }
 
-// replayed applies a log; a hook may replace the state between commands.
+// replayLog applies a log to a new state and checks it against the first run. disturb runs after each command, and
+// may replace the state.
 func replayed(t *testing.T, log []batch, disturb func(*ledger.State, allocator.Millis) *ledger.State) *ledger.State {
 	t.Helper()
 	s, err := ledger.New(replayConfig)
@@ -324,15 +326,15 @@ func replayed(t *testing.T, log []batch, disturb func(*ledger.State, allocator.M
 		for j, cmd := range b.cmds {
 			answer, err := s.Apply(cmd, nil)
 			if err != nil || !bytes.Equal(answer, b.answers[j]) {
-				t.Fatalf("batch %d, command %d: %x, %v; the first run said %x", i, j, answer, err, b.answers[j])
+				t.Fatalf("batch %d, command %d: Apply returned %x, %v; want %x as in the first run", i, j, answer, err, b.answers[j])
 			}
 			s = disturb(s, b.stamp)
 		}
 		if s.Hash() != b.hash {
-			t.Fatalf("batch %d: hash %x, the first run had %x", i, s.Hash(), b.hash)
+			t.Fatalf("batch %d: the hash is %x, want %x as in the first run", i, s.Hash(), b.hash)
 		}
 		if b.image != nil && !bytes.Equal(b.image, image(t, s.Freeze())) {
-			t.Fatalf("batch %d: another snapshot than in the first run", i)
+			t.Fatalf("batch %d: the snapshot differs from that of the first run, want equal bytes", i)
 		}
 	}
 	return s
@@ -345,7 +347,7 @@ func TestReplay(t *testing.T) {
 	restart := func(s *ledger.State) *ledger.State {
 		back, err := ledger.Restore(bytes.NewReader(image(t, s.Freeze())))
 		if err != nil {
-			t.Fatalf("Restore: %v", err)
+			t.Fatalf("Restore returned %v, want no error", err)
 		}
 		return back
 	}
@@ -358,7 +360,7 @@ func TestReplay(t *testing.T) {
 			begin(t, s, now)
 			return s
 		}},
-		{"late stamps in between", func(s *ledger.State, now allocator.Millis) *ledger.State {
+		{"older timestamps in between", func(s *ledger.State, now allocator.Millis) *ledger.State {
 			begin(t, s, now-allocator.Millis(rnd.IntN(50)))
 			return s
 		}},
@@ -387,7 +389,7 @@ func TestReplay(t *testing.T) {
 	}
 }
 
-// TestReplayIsMeaningful checks that the log covers what the tests need.
+// TestReplayLogHasVariety checks that the random log contains enough different outcomes for the other tests.
 func TestReplayIsMeaningful(t *testing.T) {
 	log := Record(t, 1, replayLength())
 	codes := map[allocator.Code]int{}
@@ -408,33 +410,34 @@ func TestReplayIsMeaningful(t *testing.T) {
 	ended := s.Stats().EndedBy
 	t.Logf("codes %v, replays %d, stats %+v", codes, replays, s.Stats())
 	if len(codes) < 10 || replays < 10 || ended[allocator.StatusExpired] < 100 {
-		t.Errorf("a dull log: codes %v, %d replays, ended %v", codes, replays, ended)
+		t.Errorf("the log has the codes %v, %d replays and the ended reservations %v; "+
+			"want at least 10 codes, 10 replays and 100 expiries", codes, replays, ended)
 	}
 }
 
-// TestOtherLogsDiffer: a constant hash would pass the tests above.
+// TestDifferentLogsHaveDifferentHashes rules out a constant hash, which would pass the tests above.
 func TestOtherLogsDiffer(t *testing.T) {
 	a, b := newShop(t), newShop(t)
 	if a.Hash() != b.Hash() {
-		t.Fatalf("two empty states: hashes %x and %x", a.Hash(), b.Hash())
+		t.Fatalf("two empty states have the hashes %x and %x, want equal hashes", a.Hash(), b.Hash())
 	}
 	a.stock("a", 5, openPolicy())
 	b.stock("a", 6, openPolicy())
 	if a.Hash() == b.Hash() {
-		t.Errorf("another deposit, the same hash %x", a.Hash())
+		t.Errorf("states with different stock both have the hash %x, want different hashes", a.Hash())
 	}
 	seen := map[uint64]bool{a.Hash(): true}
-	for range 100 { // also for repeated and refused commands
+	for range 100 { // Repeated and rejected commands must change the hash too.
 		a.do(&allocator.Cancel{ID: allocator.ReservationID{Seq: 1}})
 		if seen[a.Hash()] {
-			t.Fatalf("hash %x came twice", a.Hash())
+			t.Fatalf("the hash %x occurred twice, want a new hash after each command", a.Hash())
 		}
 		seen[a.Hash()] = true
 	}
 }
 
-// TestHashSeesWhatHappened applies the same commands with a lower expiry limit
-// or other stamps. The states differ, so the hashes must.
+// TestHashCoversExpiriesAndTimestamps applies the same commands with a lower expiry limit or with other timestamps.
+// The states differ, so the hashes must differ too.
 func TestHashSeesWhatHappened(t *testing.T) {
 	run := func(expiries int, later allocator.Millis) *shop {
 		state, err := ledger.New(ledger.Config{Shards: 2, Retention: shopRetention, ExpiryPerStamp: expiries})
@@ -447,28 +450,31 @@ func TestHashSeesWhatHappened(t *testing.T) {
 		s.held(a, 1, 0)
 		s.held(a, 1, 0)
 		s.begin(10_100 + later)
-		s.ok(&allocator.SetPaused{SKU: a}) // does not depend on the reservations
+		s.ok(&allocator.SetPaused{SKU: a}) // The result does not depend on the reservations.
 		return s
 	}
-	first, same, slow, backordered := run(2, 0), run(2, 0), run(1, 0), run(2, 1)
+	first := run(2, 0)
+	same := run(2, 0)
+	fewerExpiries := run(1, 0)
+	laterTimestamp := run(2, 1)
 	if first.Hash() != same.Hash() {
-		t.Error("the same history, another hash")
+		t.Error("two identical runs have different hashes, want equal hashes")
 	}
-	if first.Hash() == slow.Hash() {
-		t.Error("one reservation expired less, the same hash")
+	if first.Hash() == fewerExpiries.Hash() {
+		t.Error("a run with one expiry less has the same hash, want a different hash")
 	}
-	if first.Hash() == backordered.Hash() {
-		t.Error("another stamp in an answer, the same hash")
+	if first.Hash() == laterTimestamp.Hash() {
+		t.Error("a run with another timestamp in a result has the same hash, want a different hash")
 	}
 }
 
-// TestAuditFindsADifference: the leader's hash at a checkpoint passes, even
-// late; another hash stops the replica.
+// TestAuditFindsADifference checks that the leader's hash at an earlier checkpoint is accepted, and that a
+// different hash stops the replica.
 func TestAuditFindsADifference(t *testing.T) {
 	s := newShop(t)
 	a := s.stock("a", 5, openPolicy())
 	if _, _, ok := s.Checkpoint(); ok {
-		t.Error("a checkpoint after one command")
+		t.Error("there is a checkpoint after one command, want none")
 	}
 	idle := (&allocator.SetPaused{SKU: a}).AppendTo(nil)
 	for range 10_000 {
@@ -478,18 +484,18 @@ func TestAuditFindsADifference(t *testing.T) {
 	}
 	applied, hash, ok := s.Checkpoint()
 	if !ok || applied == 0 || applied > s.Applied() {
-		t.Fatalf("Checkpoint = %d, %x, %v after %d commands", applied, hash, ok, s.Applied())
+		t.Fatalf("Checkpoint = %d, %x, %v after %d commands, want an earlier checkpoint", applied, hash, ok, s.Applied())
 	}
 	s.ok(&allocator.Audit{Applied: applied, Hash: hash})
-	s.ok(&allocator.Audit{Applied: s.Applied() + 1_000_000, Hash: hash}) // a moment that is no checkpoint here
+	s.ok(&allocator.Audit{Applied: s.Applied() + 1_000_000, Hash: hash}) // This replica has no checkpoint for that count.
 	wrong := &allocator.Audit{Applied: applied, Hash: hash + 1}
 	if _, err := s.Apply(wrong.AppendTo(nil), nil); err == nil {
-		t.Error("a wrong hash was accepted")
+		t.Error("Apply accepted a wrong hash, want an error")
 	}
 }
 
-// TestViewsOutliveDroppedPages: pages in a view are changed and dropped, and
-// their memory may be reused.
+// TestViewsOutlivePurgedPages checks that a view stays unchanged while its pages are modified and purged, and their
+// memory is reused.
 func TestViewsOutliveDroppedPages(t *testing.T) {
 	s := newShop(t)
 	a := s.stock("a", 10_000, openPolicy())
@@ -503,18 +509,18 @@ func TestViewsOutliveDroppedPages(t *testing.T) {
 	early := s.Freeze()
 	before := image(t, early)
 	fill("still the first page")
-	s.pass(2*shopRetention, 50) // all expire and are dropped
+	s.pass(2*shopRetention, 50) // All reservations expire and are purged.
 	fill("other")
 	s.Freeze()
 	s.pass(2*shopRetention, 50)
 	fill("another")
 	if !bytes.Equal(before, image(t, early)) {
-		t.Error("the view changed when its pages were used again")
+		t.Error("the view's snapshot changed when its pages were reused, want it unchanged")
 	}
 }
 
-// TestViewsWhileTheStateMovesOn writes several views from other goroutines while
-// commands are applied, for the race detector.
+// TestViewsWithConcurrentApply writes snapshots of several views from other goroutines while commands are applied.
+// It is most useful with the race detector.
 func TestViewsWhileTheStateMovesOn(t *testing.T) {
 	log := Record(t, 3, replayLength()/3)
 	s, err := ledger.New(replayConfig)
@@ -537,14 +543,14 @@ func TestViewsWhileTheStateMovesOn(t *testing.T) {
 		done := make(chan written, 1)
 		go func() {
 			var b bytes.Buffer
-			_, _ = view.WriteTo(&b) // an error makes the image differ
+			_, _ = view.WriteTo(&b) // An error makes the snapshot differ.
 			done <- written{before, b.Bytes()}
 		}()
 		open = append(open, done)
 	}
 	for _, done := range slices.Backward(open) {
 		if w := <-done; !bytes.Equal(w.before, w.after) {
-			t.Error("a view changed while the state moved on")
+			t.Error("a view's snapshot changed while commands were applied, want it unchanged")
 		}
 	}
 }

@@ -1,14 +1,14 @@
 package ledger
 
-// Scripts with recorded output: testdata/*.txt. Each block has commands, a line
-// of dashes, and their output; empty lines separate blocks. After an intended
-// change of the output, record it again and check the difference:
+// These tests run the scripts in testdata/*.txt and compare their output with the recorded output. Each block of a
+// script has commands, a line of dashes, and the output of the commands. Empty lines separate the blocks. After an
+// intended change of the output, record it again and review the difference:
 //
-//	go test ./allocator -run TestScripts -record
+//	go test ./allocator/ledger -run TestScripts -record
 //
-// A command is a verb with arguments of the form name=value or a bare word. "@2
-// " before it sends it to shard 2; the default is shard 0. #1 is the reservation
-// with sequence number 1. scriptVerbs in script_verbs_test.go lists the verbs.
+// A command is a verb followed by arguments, each of which is name=value or a bare word. The prefix "@2 " sends the
+// command to shard 2 instead of shard 0. #1 is the reservation with sequence number 1. scriptVerbs in
+// script_verbs_test.go lists the verbs.
 
 import (
 	"flag"
@@ -27,7 +27,7 @@ var recordScripts = flag.Bool("record", false, "record the output of the scripts
 func TestScripts(t *testing.T) {
 	paths, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(paths) == 0 {
-		t.Fatalf("no scripts: %v", err)
+		t.Fatalf("found no scripts in testdata (error: %v), want at least one", err)
 	}
 	for _, path := range paths {
 		t.Run(filepath.Base(path), func(t *testing.T) { runScript(t, path) })
@@ -44,7 +44,7 @@ func runScript(t *testing.T, path string) {
 	for _, block := range strings.Split(strings.TrimSpace(string(text)), "\n\n") {
 		input, want, isCommands := strings.Cut(block, "\n----")
 		if !isCommands {
-			fresh = append(fresh, block) // a comment
+			fresh = append(fresh, block) // The block is a comment.
 			continue
 		}
 		got := sc.run(input)
@@ -63,12 +63,11 @@ func runScript(t *testing.T, path string) {
 // script is a running script with its small cluster.
 type script struct {
 	shards map[int]*State
-	n      int // shards
-	on     int // the shard of the present line
+	n      int
+	on     int // The shard that the current line addresses.
 }
 
-// run runs the lines of a block and returns their output, each line after a line
-// break.
+// run runs the lines of a block and returns their output. Each output line is preceded by a line break.
 func (sc *script) run(input string) string {
 	var out strings.Builder
 	for _, line := range strings.Split(input, "\n") {
@@ -80,9 +79,9 @@ func (sc *script) run(input string) string {
 				out.WriteString("\n" + printed)
 			}
 		}
-		for bucketNo, s := range sc.shards {
+		for shard, s := range sc.shards {
 			if err := s.CheckInvariants(); err != nil {
-				fmt.Fprintf(&out, "\nshard %d: %v", bucketNo, err)
+				fmt.Fprintf(&out, "\nshard %d: %v", shard, err)
 			}
 		}
 	}
@@ -112,12 +111,12 @@ func (sc *script) line(line string) string {
 	return run(sc, &a)
 }
 
-// arguments are the arguments of a verb.
+// arguments contains the parsed arguments of a verb.
 type arguments struct {
 	verb  string
 	bare  []string
 	named map[string]string
-	names []string // in order
+	names []string // The names in the order of their appearance.
 	used  []string
 }
 
@@ -165,7 +164,7 @@ func (a *arguments) id(sc *script) allocator.ReservationID {
 	return allocator.ReservationID{}
 }
 
-// key16 makes a Key, Buyer or the like from a word; no word makes the zero one.
+// key16 converts a word to a key or a buyer hash. An empty word gives the zero value.
 func key16(word string) (k [16]byte) {
 	copy(k[:], word)
 	return k

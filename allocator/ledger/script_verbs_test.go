@@ -10,7 +10,7 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// scriptVerbs are the commands of the scripts.
+// scriptVerbs maps each verb of the scripts to its implementation. The trailing comments list the arguments.
 var scriptVerbs map[string]func(sc *script, a *arguments) string
 
 func init() {
@@ -36,7 +36,7 @@ func init() {
 	}
 }
 
-// scriptCommands make commands of the state machine.
+// scriptCommands maps the verbs that apply a ledger command to the function that builds the command.
 var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command{
 	"reserve": func(sc *script, a *arguments) allocator.Command { // key= body= keytime= ttl= buyer= ref= [token] [choice] in_stock= SKU=quantity...
 		c := &allocator.Reserve{
@@ -336,7 +336,7 @@ func printStock(s allocator.SKUStock) string {
 	return fmt.Sprintf("on_hand=%d booked=%d short=%d", s.OnHand, s.Booked, s.Short)
 }
 
-// stock tells what the anchor of a SKU knows of all shards.
+// stock prints the cluster-wide stock levels of a SKU as its anchor knows them.
 func (sc *script) stock(a *arguments) string {
 	bucketNo, ok := sc.state().stock.find(allocator.SKU(a.bare[0]))
 	if !ok {
@@ -353,7 +353,7 @@ func (sc *script) loans(a *arguments) string {
 	return text
 }
 
-// eventNames are those that scripts look at.
+// eventNames contains the names of the events that scripts print. Other events are ignored.
 var eventNames = map[allocator.EventKind]string{
 	allocator.EventConfirmed: "confirmed", allocator.EventCanceled: "canceled", allocator.EventExpired: "expired", allocator.EventReturned: "returned", allocator.EventReturnedLate: "returned late",
 	allocator.EventRestocked: "restocked", allocator.EventAdjusted: "adjusted", allocator.EventSKUShipped: "sku shipped", allocator.EventCounted: "counted", allocator.EventShipped: "shipped",
@@ -376,7 +376,8 @@ func (sc *script) events(*arguments) string {
 	return text
 }
 
-// place tells where reservations of a shard stand on the waiting list of a SKU: SKU of= #id
+// waitlistPosition prints the position of a reservation on a SKU's waitlist. The argument of= is the reservation's
+// home shard.
 func (sc *script) place(a *arguments) string {
 	id := a.id(sc)
 	id.Shard = allocator.ShardID(a.number("of"))
@@ -394,7 +395,7 @@ func (sc *script) get(a *arguments) string {
 	return printReservation(&r)
 }
 
-// open lists the reservations that hold a SKU, or have bought it ahead.
+// search prints the open reservations or the pre-orders of a SKU.
 func (sc *script) open(a *arguments) string {
 	text := "open:"
 	preorders := map[string]allocator.Preorders{"waiting": allocator.PreordersWaiting, "ready": allocator.PreordersReady}[a.text("preorders")]
@@ -410,8 +411,7 @@ func (sc *script) stats(*arguments) string {
 		s.Available, s.Reserved, s.Committed, s.Live, s.Records, s.Purchases, s.OutboxLen, s.ExpiryLag)
 }
 
-// crowd reserves and cancels as many units as a page has records, so that older
-// records can be dropped.
+// fillPage reserves and cancels as many times as a page has records, so that older records can be purged.
 func (sc *script) crowd(a *arguments) string {
 	next := sc.state().records.Last()
 	for i := range uint64(records.PerPage) {
@@ -430,8 +430,8 @@ func (sc *script) due(*arguments) string {
 	return fmt.Sprintf("due %d", due)
 }
 
-// deliver delivers the outbox of this shard to another one. lost: it does not
-// arrive. unacknowledged: the acknowledgement does not arrive.
+// deliver delivers the current shard's outbox to another shard. With the flag "lost", the messages do not arrive.
+// With the flag "unacknowledged", the acknowledgment does not arrive.
 func (sc *script) deliver(a *arguments) string {
 	from, to := sc.on, int(a.number("to"))
 	messages, first := sc.state().Outbox(allocator.ShardID(to), uint64(a.number("after")), allocator.MaxMessages)
@@ -442,7 +442,8 @@ func (sc *script) deliver(a *arguments) string {
 	sc.on = to
 	text += "\n" + sc.apply(&allocator.TransferIn{From: allocator.ShardID(from), First: first, Messages: messages})
 	through := sc.state().Vector().Received[from]
-	if sc.on = from; a.flag("unacknowledged") {
+	sc.on = from
+	if a.flag("unacknowledged") {
 		return text
 	}
 	return text + "\n" + sc.apply(&allocator.TransferAck{To: allocator.ShardID(to), Through: through})

@@ -10,10 +10,10 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// TestSplit has a buyer and a stranger reserve, cancel, and confirm too late at both shards of a cluster that is
-// split meanwhile, as tests/model/split.pml has it, and give reservations to each other: who asks the new home may come from a replica of shard 0 that
-// is behind, and each request may come again anywhere. No key gets two reservations, and the buyer never has more
-// than the limit.
+// TestSplit runs the scenario of tests/model/split.pml against the ledger. A buyer and a guest reserve, cancel,
+// confirm late and hand over reservations at both shards while the cluster is split. The new home shard may consult
+// a stale replica of shard 0, and each request may be retried at either shard. No key may get two reservations, and
+// the buyer must never exceed the limit.
 func TestSplit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newSplitWorld(t)
@@ -59,7 +59,7 @@ func TestSplit(t *testing.T) {
 				}
 				w.do(int(c.ID.Shard), c)
 			},
-			"begin facts": func(t *rapid.T) { w.do(w.which.Draw(t, "shard"), &allocator.BeginFacts{}) },
+			"enable format 5": func(t *rapid.T) { w.do(w.which.Draw(t, "shard"), &allocator.BeginFacts{}) },
 			"time passes": func(t *rapid.T) {
 				w.now += 60
 				for _, s := range w.at {
@@ -74,14 +74,15 @@ const splitLimit = 2
 
 type splitWorld struct {
 	t              *rapid.T
-	at, old        [2]*ledger.State // the shards; replicas of shard 0
+	at             [2]*ledger.State
+	old            [2]*ledger.State // Possibly stale replicas of shard 0.
 	now            allocator.Millis
 	split          bool
 	requests       [][]byte
-	cleared        map[string]bool // what shard 0 does not decide
+	cleared        map[string]bool // The requests that shard 0 has left to the new home.
 	got            map[string]allocator.ReservationID
 	made           []allocator.ReservationID
-	who            allocator.Buyer // the one with the limit
+	who            allocator.Buyer // The buyer whose limit is checked.
 	changes        byte
 	which, request *rapid.Generator[int]
 }
@@ -104,7 +105,8 @@ func newSplitWorld(t *rapid.T) *splitWorld {
 	for i, lines := range [][]allocator.Line{{{SKU: "a", Quantity: 1}}, {{SKU: "a", Quantity: 2}}, {{SKU: "b", Quantity: 2}}, {{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 1}}} {
 		r := &allocator.Reserve{Key: allocator.KeyAt(allocator.Key{0, byte(i + 1)}, 1, 2), Lines: lines}
 		w.requests = append(w.requests, r.AppendTo(nil))
-		r.Key[15], r.Buyer, r.BuyerID = 1, buyer, "b"
+		r.Key[15] = 1
+		r.Buyer, r.BuyerID = buyer, "b"
 		w.requests = append(w.requests, r.AppendTo(nil))
 	}
 	w.who = buyer
@@ -118,7 +120,7 @@ func (w *splitWorld) must(err error) {
 	}
 }
 
-// copy is a replica as a snapshot makes it.
+// cloneViaSnapshot returns a replica that was restored from a snapshot of s.
 func (w *splitWorld) copy(s *ledger.State) *ledger.State {
 	var b bytes.Buffer
 	_, err := s.Freeze().WriteTo(&b)
@@ -149,14 +151,14 @@ func (w *splitWorld) reserve(shard int, cmd []byte) {
 	}
 	id := r.Reservation.ID
 	if first, ok := w.got[string(cmd)]; ok && first != id {
-		w.t.Fatalf("a key got %v, and then %v", first, id)
+		w.t.Fatalf("one key got the reservations %v and %v, want only one", first, id)
 	} else if !ok {
 		w.got[string(cmd)] = id
 		w.made = append(w.made, id)
 	}
 }
 
-// check adds up what the buyer has.
+// check verifies the invariants, and that the buyer is within the limit across both shards.
 func (w *splitWorld) check(t *rapid.T) {
 	has := map[allocator.SKU]allocator.Quantity{}
 	for _, s := range w.at {
@@ -172,12 +174,13 @@ func (w *splitWorld) check(t *rapid.T) {
 	}
 	for sku, units := range has {
 		if units > splitLimit {
-			t.Fatalf("the buyer has %d of %s", units, sku)
+			t.Fatalf("the buyer has %d units of %s, want at most %d", units, sku, splitLimit)
 		}
 	}
 }
 
-// TestSplitChangesLevels: who hears only of changed levels hears of a split, also of SKUs that are sold out.
+// TestSplitChangesLevels checks that a split changes the level fingerprint of every SKU, even a sold-out one. A
+// subscriber that receives only changed levels therefore learns of the split.
 func TestSplitChangesLevels(t *testing.T) {
 	s, err := ledger.New(ledger.Config{Shards: 2, InUse: 1})
 	if err != nil {
@@ -189,12 +192,12 @@ func TestSplitChangesLevels(t *testing.T) {
 	known, unknown := s.LevelMark("a"), s.LevelMark("b")
 	s.Split(2)
 	if s.LevelMark("a") == known || s.LevelMark("b") == unknown {
-		t.Errorf("a level is of %d shards now, and has the same mark", s.Level("a").Shards)
+		t.Errorf("the level now covers %d shards but has the same fingerprint, want a different one", s.Level("a").Shards)
 	}
 }
 
-// TestSplitWaitingList: a shard that sells since a split has only its part of the places on a waiting list. The first one
-// keeps those it had, which may be taken for weeks.
+// TestSplitWaitlistCapacity checks that a shard activated by a split gets only its share of a waitlist. Shard 0
+// keeps the full capacity, because its entries can last for weeks.
 func TestSplitWaitingList(t *testing.T) {
 	for shard, places := range []int{ledger.MaxWaiting, ledger.MaxWaiting / 2} {
 		state, err := ledger.New(ledger.Config{Shard: allocator.ShardID(shard), Shards: 2, InUse: 1})
@@ -221,7 +224,8 @@ func TestSplitWaitingList(t *testing.T) {
 	}
 }
 
-// TestSplitCart: a cart from before a split can't take in a SKU whose limit another shard counts by now.
+// TestSplitCart checks that a cart from before a split cannot add a SKU whose per-buyer limit another shard now
+// enforces.
 func TestSplitCart(t *testing.T) {
 	s := &shop{TB: t}
 	s.split()
@@ -233,7 +237,7 @@ func TestSplitCart(t *testing.T) {
 	s.Split(2)
 	r := s.refused(&allocator.Change{ID: cart, Key: s.key(), Lines: []allocator.Line{{SKU: a, Quantity: 1}, {SKU: b, Quantity: 1}}}, allocator.CodeBuyerLimitExceeded)
 	if r.Available != 0 {
-		t.Errorf("the buyer can get %d more", r.Available)
+		t.Errorf("the rejection says that the buyer can get %d more units, want 0", r.Available)
 	}
 }
 
@@ -263,6 +267,6 @@ func TestExchangeAfterSplit(t *testing.T) {
 
 	got := apply(&allocator.Exchange{Key: allocator.Key{2}, ID: id, Lines: b, InsteadOf: a})
 	if got.Code != allocator.CodeBuyerElsewhere {
-		t.Errorf("expected %v, got %v", allocator.CodeBuyerElsewhere, got.Code)
+		t.Errorf("Exchange returned %v, want %v", got.Code, allocator.CodeBuyerElsewhere)
 	}
 }

@@ -9,7 +9,8 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// TestSupply does what a leader does after each command: each crossing is told once, and what buyers hold counts as left.
+// TestStockAlerts proposes the pending alerts after each command, as a leader would. Each change of the level must
+// be reported once, and reserved units must count as unsold.
 func TestSupply(t *testing.T) {
 	s := shopOf(t, ledger.Config{Shards: 1})
 	do := s.ok
@@ -35,13 +36,13 @@ func TestSupply(t *testing.T) {
 		do   func()
 		want string
 	}{
-		{"eight are held", func() { hold(8) }, ""},
-		{"they are given back", func() { do(&allocator.Cancel{ID: allocator.ReservationID{Seq: 1}}) }, ""},
+		{"eight are reserved", func() { hold(8) }, ""},
+		{"they are released", func() { do(&allocator.Cancel{ID: allocator.ReservationID{Seq: 1}}) }, ""},
 		{"six are sold", sell(6), ""},
 		{"one more", sell(1), "low 3"},
 		{"one more", sell(1), ""},
-		{"the last are held", func() { hold(2) }, ""},
-		{"and given back", func() { do(&allocator.Cancel{ID: allocator.ReservationID{Seq: 5}}) }, ""},
+		{"the last are reserved", func() { hold(2) }, ""},
+		{"and released", func() { do(&allocator.Cancel{ID: allocator.ReservationID{Seq: 5}}) }, ""},
 		{"the last are sold", sell(2), "sold out 0"},
 		{"one is returned", func() {
 			do(&allocator.Return{ID: allocator.ReservationID{Seq: 6}, Key: allocator.Key{100}, Lines: []allocator.Line{{SKU: "mug", Quantity: 1}}})
@@ -50,11 +51,11 @@ func TestSupply(t *testing.T) {
 		{"two come in", restock(2), "back 2"},
 		{"more come in", restock(8), ""},
 		{"all are sold at once", sell(10), "low 0, sold out 0"},
-		{"more may be sold ahead", func() {
+		{"more may be backordered", func() {
 			s.begin(s.Now() + 60_000)
 			do(&allocator.PutSKU{SKU: "mug", Policy: allocator.Policy{BackorderLimit: 4, MaxTTL: allocator.MaxTTL}})
 		}, "back 4"},
-		{"all are sold, and low is nothing", sell(4), "sold out 0"},
+		{"all are sold, with no low threshold", sell(4), "sold out 0"},
 	} {
 		s.begin(s.Now() + 1)
 		step.do()
@@ -74,14 +75,14 @@ func TestSupply(t *testing.T) {
 			s.State = restored(t, s.Freeze())
 		}
 		if got := strings.Join(told, ", "); got != step.want {
-			t.Errorf("%s: told %q, want %q", step.name, got, step.want)
+			t.Errorf("%s: got the alerts %q, want %q", step.name, got, step.want)
 		}
 		told = nil
 	}
 }
 
-// TestSupplyAfterUpgrade: when a cluster begins to tell it, others may still have units of what is sold out at its anchor. That these
-// come there is no news; that they are sold then is.
+// TestStockAlertsAfterUpgrade enables stock alerts while a SKU is sold out at its anchor but has units in another
+// shard. The transfer of those units must cause no alert, but their sale must.
 func TestSupplyAfterUpgrade(t *testing.T) {
 	s := shopOf(t, ledger.Config{Shards: 2, Shard: allocator.Anchor("mug", 2)})
 	var told []allocator.EventKind
@@ -107,11 +108,11 @@ func TestSupplyAfterUpgrade(t *testing.T) {
 	do(&allocator.TransferIn{From: other, First: 1, Messages: []allocator.Message{{Kind: allocator.MessageUnits, SKU: "mug", Quantity: 1, Policy: policy}}})
 	do(&allocator.NoteSupply{SKU: "mug", Left: 1})
 	if len(told) > 0 {
-		t.Errorf("told %v, and nothing was sold or came in", told)
+		t.Errorf("got the alerts %v after a transfer, want none", told)
 	}
 	do(&allocator.Confirm{ID: do(&allocator.Reserve{Key: allocator.Key{1}, Lines: []allocator.Line{{SKU: "mug", Quantity: 1}}}).Reservation.ID})
 	do(&allocator.NoteSupply{SKU: "mug"})
 	if len(told) != 1 || told[0] != allocator.EventSKUSoldOut {
-		t.Errorf("told %v when the last was sold", told)
+		t.Errorf("got the alerts %v after the last unit was sold, want one sold-out alert", told)
 	}
 }

@@ -28,7 +28,7 @@ func (totals changeTotals) add(events []byte) {
 	}
 }
 
-// levelsOf returns the reserved and committed units that a sum of changes leads to.
+// levelsOf returns the reserved and committed units that result from a sum of changes.
 func levelsOf(sum allocator.UnitChange) (reserved, committed allocator.Quantity) {
 	return sum.Reserved + sum.SetAside - sum.Sold - sum.Released, sum.Sold - sum.Settled
 }
@@ -90,13 +90,13 @@ func TestUnitChangesOfEachOperation(t *testing.T) {
 			got := changeTotals{}
 			got.add(s.Events())
 			if !reflect.DeepEqual(got, c.want) {
-				t.Errorf("got %+v, want %+v", got, c.want)
+				t.Errorf("the unit changes are %+v, want %+v", got, c.want)
 			}
 		})
 	}
 }
 
-// scarceShop draws random commands for a few SKUs that often sell out.
+// scarceStockFixture draws random commands for a few SKUs that often sell out.
 type scarceShop struct {
 	*shop
 	random *rand.Rand
