@@ -6,7 +6,7 @@ import (
 
 // Counts and deletions are guarded by whether shipments are reported for a SKU. A write-off at another shard is not a
 // shipment, although it reaches the anchor in the same kind of message.
-func TestWriteOffElsewhereIsNoShipment(t *testing.T) {
+func TestWriteOffInOtherShardIsNotAShipment(t *testing.T) {
 	sc := &script{shards: map[int]*State{}}
 	sc.run(`cluster shards=2
 rules to=6

@@ -22,31 +22,31 @@ import (
 )
 
 const (
-	benchLive      = 10_000_000
-	benchLiveShort = 100_000
+	benchOpenReservations      = 10_000_000
+	benchOpenReservationsShort = 100_000
 	// benchTTL is long, so that little expires while the state is filled.
 	benchTTL = 3600 * 1000
 	// benchRetention is short, so that finished records don't pile up.
 	benchRetention = 50
 	// reservesPerTimestamp is the number of reservations per millisecond, which makes a million per second.
-	perStamp = 1024
+	reservesPerTimestamp = 1024
 )
 
 // benchState is a state full of open reservations, together with the commands to use it.
 type benchState struct {
 	s        *State
-	want     int              // The target number of open reservations.
-	keys     uint64           // The number of keys generated so far.
-	drawn    uint64           // The position in the sequence that picks reservations.
-	resident float64          // The resident memory per open reservation, in bytes.
-	cmds     [perStamp][]byte // Encoded reserve commands.
+	want     int                          // The target number of open reservations.
+	keys     uint64                       // The number of keys generated so far.
+	drawn    uint64                       // The position in the sequence that picks reservations.
+	resident float64                      // The resident memory per open reservation, in bytes.
+	cmds     [reservesPerTimestamp][]byte // Encoded reserve commands.
 	out      []byte
 }
 
 // sharedState is created by the first benchmark that needs it.
 var sharedState *benchState
 
-func stocked(b *testing.B) *benchState {
+func filledBenchState(b *testing.B) *benchState {
 	b.Helper()
 	if sharedState == nil {
 		sharedState = newBenchState(b)
@@ -59,17 +59,17 @@ func stocked(b *testing.B) *benchState {
 
 func newBenchState(b *testing.B) *benchState {
 	b.Helper()
-	f := &benchState{want: benchLive}
+	f := &benchState{want: benchOpenReservations}
 	if testing.Short() {
-		f.want = benchLiveShort
+		f.want = benchOpenReservationsShort
 	}
 	var err error
 	f.s, err = New(Config{Shards: 16, Shard: allocator.Anchor("demo", 16), Retention: benchRetention})
 	if err != nil {
 		b.Fatal(err)
 	}
-	f.stamp(b, 1_700_000_000_000)
-	f.do(b, (&allocator.PutSKU{SKU: "demo", HasOnHand: true, OnHand: allocator.MaxQuantity}).AppendTo(nil))
+	f.begin(b, 1_700_000_000_000)
+	f.mustApply(b, (&allocator.PutSKU{SKU: "demo", HasOnHand: true, OnHand: allocator.MaxQuantity}).AppendTo(nil))
 	for i := range f.cmds {
 		f.cmds[i] = (&allocator.Reserve{Key: allocator.Key{1}, TTL: benchTTL, Lines: []allocator.Line{{SKU: "demo", Quantity: 1}}}).AppendTo(nil)
 	}
@@ -99,18 +99,18 @@ func residentBytes(b *testing.B) float64 {
 func (f *benchState) fill(b *testing.B) {
 	b.Helper()
 	for f.s.Stats().Live < f.want {
-		f.stamp(b, f.s.Now()+1)
-		f.sell(b, min(perStamp, f.want-f.s.Stats().Live))
+		f.begin(b, f.s.Now()+1)
+		f.reserveBatch(b, min(reservesPerTimestamp, f.want-f.s.Stats().Live))
 	}
 }
 
-func (f *benchState) sell(b *testing.B, n int) {
-	f.write(n)
-	f.apply(b, n)
+func (f *benchState) reserveBatch(b *testing.B, n int) {
+	f.assignNewKeys(n)
+	f.applyInBatches(b, n)
 }
 
 // assignNewKeys gives new keys to the first n commands. n must not exceed reservesPerTimestamp.
-func (f *benchState) write(n int) {
+func (f *benchState) assignNewKeys(n int) {
 	for _, cmd := range f.cmds[:n] {
 		f.keys++
 		setKey(cmd, f.keys)
@@ -119,13 +119,13 @@ func (f *benchState) write(n int) {
 
 // applyInBatches applies the first n commands as the replicated log does. It prefetches each batch, and then
 // applies the commands one by one.
-func (f *benchState) apply(b *testing.B, n int) {
+func (f *benchState) applyInBatches(b *testing.B, n int) {
 	for cmds := f.cmds[:n]; len(cmds) > 0; {
 		batch := cmds[:min(len(cmds), records.WarmBatch)]
 		cmds = cmds[len(batch):]
 		f.s.Warm(batch)
 		for _, cmd := range batch {
-			f.do(b, cmd)
+			f.mustApply(b, cmd)
 		}
 	}
 }
@@ -138,13 +138,13 @@ func setKey(cmd []byte, n uint64) []byte {
 	return cmd
 }
 
-func (f *benchState) stamp(b *testing.B, stamp allocator.Millis) {
+func (f *benchState) begin(b *testing.B, stamp allocator.Millis) {
 	if err := f.s.Begin(stamp); err != nil {
 		b.Fatal(err)
 	}
 }
 
-func (f *benchState) do(b *testing.B, cmd []byte) {
+func (f *benchState) mustApply(b *testing.B, cmd []byte) {
 	var err error
 	if f.out, err = f.s.Apply(cmd, f.out[:0]); err != nil {
 		b.Fatal(err)
@@ -157,33 +157,33 @@ func (f *benchState) do(b *testing.B, cmd []byte) {
 // BenchmarkReserve and BenchmarkExpire run the same steady load. At each timestamp, as many reservations are
 // created as expire, so memory is reused.
 func BenchmarkReserve(b *testing.B) {
-	f := stocked(b)
-	reserve, _ := f.plateau(b)
+	f := filledBenchState(b)
+	reserve, _ := f.runSteadyState(b)
 	b.ReportMetric(reserve, "ns/op")
 	b.ReportMetric(f.resident, "B/reservation")
 }
 
 func BenchmarkExpire(b *testing.B) {
-	f := stocked(b)
-	_, expire := f.plateau(b)
+	f := filledBenchState(b)
+	_, expire := f.runSteadyState(b)
 	b.ReportMetric(expire, "ns/op")
 }
 
 // runSteadyState creates b.N reservations while as many expire. It returns the nanoseconds per reservation and per
 // expiry.
-func (f *benchState) plateau(b *testing.B) (reserve, expire float64) {
+func (f *benchState) runSteadyState(b *testing.B) (reserve, expire float64) {
 	var selling, expiring time.Duration
 	if due, _ := f.s.NextDue(); due > f.s.Now()+1 {
-		f.stamp(b, due-1)
+		f.begin(b, due-1)
 	}
 	sold, expired := 0, f.s.records.EndedBy[allocator.StatusExpired]
 	b.ResetTimer()
-	for ; sold < b.N; sold += perStamp {
-		f.write(perStamp)
+	for ; sold < b.N; sold += reservesPerTimestamp {
+		f.assignNewKeys(reservesPerTimestamp)
 		start := time.Now()
-		f.stamp(b, f.s.Now()+1)
+		f.begin(b, f.s.Now()+1)
 		middle := time.Now()
-		f.apply(b, perStamp)
+		f.applyInBatches(b, reservesPerTimestamp)
 		selling += time.Since(middle)
 		expiring += middle.Sub(start)
 	}
@@ -193,33 +193,33 @@ func (f *benchState) plateau(b *testing.B) (reserve, expire float64) {
 
 // BenchmarkReserveGrowing uses only new memory.
 func BenchmarkReserveGrowing(b *testing.B) {
-	f := stocked(b)
+	f := filledBenchState(b)
 	for n := 0; b.Loop(); n++ {
 		if n%records.WarmBatch == 0 {
-			f.sell(b, records.WarmBatch)
+			f.reserveBatch(b, records.WarmBatch)
 		}
 	}
 }
 
 // BenchmarkReserveAlone applies commands one by one, without prefetching.
 func BenchmarkReserveAlone(b *testing.B) {
-	f := stocked(b)
+	f := filledBenchState(b)
 	for b.Loop() {
 		f.keys++
-		f.do(b, setKey(f.cmds[0], f.keys))
+		f.mustApply(b, setKey(f.cmds[0], f.keys))
 	}
 }
 
 // BenchmarkReplay repeats recent keys in random order.
 func BenchmarkReplay(b *testing.B) {
-	f := stocked(b)
+	f := filledBenchState(b)
 	for n := uint64(0); b.Loop(); n++ {
-		f.do(b, setKey(f.cmds[0], f.keys-n*7919%(uint64(f.want)/2)))
+		f.mustApply(b, setKey(f.cmds[0], f.keys-n*7919%(uint64(f.want)/2)))
 	}
 }
 
 func BenchmarkRefuse(b *testing.B) {
-	f := stocked(b)
+	f := filledBenchState(b)
 	cmd := (&allocator.Reserve{Key: allocator.Key{9}, Lines: []allocator.Line{{SKU: "demo", Quantity: allocator.MaxQuantity}}}).AppendTo(nil)
 	for b.Loop() {
 		f.out, _ = f.s.Apply(cmd, f.out[:0])
@@ -230,17 +230,17 @@ func BenchmarkRefuse(b *testing.B) {
 }
 
 func BenchmarkConfirm(b *testing.B) {
-	benchmarkFinish(b, func(b []byte, id allocator.ReservationID) []byte { return (&allocator.Confirm{ID: id}).AppendTo(b) })
+	benchmarkEndReservations(b, func(b []byte, id allocator.ReservationID) []byte { return (&allocator.Confirm{ID: id}).AppendTo(b) })
 }
 
 func BenchmarkCancel(b *testing.B) {
-	benchmarkFinish(b, func(b []byte, id allocator.ReservationID) []byte { return (&allocator.Cancel{ID: id}).AppendTo(b) })
+	benchmarkEndReservations(b, func(b []byte, id allocator.ReservationID) []byte { return (&allocator.Cancel{ID: id}).AppendTo(b) })
 }
 
-// benchmarkFinish ends reservations in random order, in batches.
-func benchmarkFinish(b *testing.B, command func(b []byte, id allocator.ReservationID) []byte) {
-	f := stocked(b)
-	ids := f.someLive()
+// benchmarkEndReservations ends reservations in random order, in batches.
+func benchmarkEndReservations(b *testing.B, command func(b []byte, id allocator.ReservationID) []byte) {
+	f := filledBenchState(b)
+	ids := f.sampleOpenReservations()
 	cmds := make([][]byte, records.WarmBatch)
 	b.ResetTimer()
 	for n := 0; b.Loop(); n++ {
@@ -250,23 +250,23 @@ func benchmarkFinish(b *testing.B, command func(b []byte, id allocator.Reservati
 		if len(ids) < records.WarmBatch {
 			b.StopTimer()
 			f.fill(b)
-			ids = f.someLive()
+			ids = f.sampleOpenReservations()
 			b.StartTimer()
 		}
 		for i := range cmds {
 			cmds[i] = command(cmds[i][:0], ids[i])
 		}
 		ids = ids[records.WarmBatch:]
-		f.stamp(b, f.s.Now()) // Each batch is one log entry.
+		f.begin(b, f.s.Now()) // Each batch is one log entry.
 		f.s.Warm(cmds)
 		for _, cmd := range cmds {
-			f.do(b, cmd)
+			f.mustApply(b, cmd)
 		}
 	}
 }
 
 // sampleOpenReservations picks a tenth of the open reservations in random order.
-func (f *benchState) someLive() []allocator.ReservationID {
+func (f *benchState) sampleOpenReservations() []allocator.ReservationID {
 	picked := make([]bool, f.s.records.Last()+1)
 	ids := make([]allocator.ReservationID, 0, f.want/10)
 	for len(ids) < cap(ids) {
@@ -285,7 +285,7 @@ func (f *benchState) someLive() []allocator.ReservationID {
 }
 
 func BenchmarkFreeze(b *testing.B) {
-	f := stocked(b)
+	f := filledBenchState(b)
 	var longest time.Duration
 	for b.Loop() {
 		start := time.Now()
@@ -298,7 +298,7 @@ func BenchmarkFreeze(b *testing.B) {
 // BenchmarkReserveAfterFreeze reserves while snapshots are taken: pages and
 // buckets are copied before they are written.
 func BenchmarkReserveAfterFreeze(b *testing.B) {
-	f := stocked(b)
+	f := filledBenchState(b)
 	for n := 0; b.Loop(); n++ {
 		if n%(1024*records.WarmBatch) == 0 {
 			b.StopTimer()
@@ -306,13 +306,13 @@ func BenchmarkReserveAfterFreeze(b *testing.B) {
 			b.StartTimer()
 		}
 		if n%records.WarmBatch == 0 {
-			f.sell(b, records.WarmBatch)
+			f.reserveBatch(b, records.WarmBatch)
 		}
 	}
 }
 
 func BenchmarkSnapshotWrite(b *testing.B) {
-	f := stocked(b)
+	f := filledBenchState(b)
 	for b.Loop() {
 		n, err := f.s.Freeze().WriteTo(discard{})
 		if err != nil {
@@ -326,29 +326,29 @@ func BenchmarkSnapshotWrite(b *testing.B) {
 // a shipment with an idempotency key. It measures the memory per receipt, the pause for a snapshot, and the time to
 // restore the snapshot. Run it with -benchtime 1x.
 func BenchmarkReceipts(b *testing.B) {
-	want := benchLive
+	want := benchOpenReservations
 	if testing.Short() {
-		want = benchLiveShort
+		want = benchOpenReservationsShort
 	}
 	f := &benchState{}
 	f.s, _ = New(Config{Shards: 1, Retention: benchRetention})
-	f.stamp(b, 1_700_000_000_000)
-	f.do(b, (&allocator.KeepReceipts{For: allocator.MaxReturnsFor}).AppendTo(nil))
-	f.do(b, (&allocator.BeginFacts{}).AppendTo(nil))
+	f.begin(b, 1_700_000_000_000)
+	f.mustApply(b, (&allocator.KeepReceipts{For: allocator.MaxReturnsFor}).AppendTo(nil))
+	f.mustApply(b, (&allocator.BeginFacts{}).AppendTo(nil))
 	lines := []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 1}, {SKU: "c", Quantity: 1}}
 	for _, l := range lines {
-		f.do(b, (&allocator.PutSKU{SKU: l.SKU, HasOnHand: true, OnHand: allocator.MaxQuantity}).AppendTo(nil))
+		f.mustApply(b, (&allocator.PutSKU{SKU: l.SKU, HasOnHand: true, OnHand: allocator.MaxQuantity}).AppendTo(nil))
 	}
 	before := residentBytes(b)
 	for n := uint64(0); f.s.Stats().Receipts < want; n++ {
-		if n%perStamp == 0 {
-			f.stamp(b, f.s.Now()+1)
+		if n%reservesPerTimestamp == 0 {
+			f.begin(b, f.s.Now()+1)
 		}
 		c := allocator.Reserve{Buyer: allocator.Buyer(setKey(make([]byte, 17), n)[1:]), BuyerID: "b", Lines: lines[:1+n%3/2*2]}
-		f.do(b, setKey(c.AppendTo(nil), 2*n+1))
+		f.mustApply(b, setKey(c.AppendTo(nil), 2*n+1))
 		id := allocator.ReservationID{Shard: 0, Seq: f.s.records.Last()}
-		f.do(b, (&allocator.Confirm{ID: id}).AppendTo(nil))
-		f.do(b, (&allocator.Ship{ID: id, Key: allocator.Key(setKey(make([]byte, 17), 2*n+2)[1:])}).AppendTo(nil))
+		f.mustApply(b, (&allocator.Confirm{ID: id}).AppendTo(nil))
+		f.mustApply(b, (&allocator.Ship{ID: id, Key: allocator.Key(setKey(make([]byte, 17), 2*n+2)[1:])}).AppendTo(nil))
 	}
 	resident := (residentBytes(b) - before) / float64(want)
 	var image bytes.Buffer

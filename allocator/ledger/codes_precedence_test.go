@@ -17,11 +17,11 @@ var reserveCodes = []allocator.Code{
 }
 
 // reasonSet reports whether the rejection reason with a given code applies in a test case.
-type holding func(allocator.Code) bool
+type reasonSet func(allocator.Code) bool
 
 // rejectingPolicy returns a policy that rejects a reservation of 5 units for 50 ms for the given reasons.
-func policyAgainst(holds holding, now allocator.Millis) allocator.Policy {
-	p := openPolicy()
+func rejectingPolicy(holds reasonSet, now allocator.Millis) allocator.Policy {
+	p := unrestrictedPolicy()
 	p.RequireToken = holds(allocator.CodeTokenRequired)
 	if holds(allocator.CodeSaleNotOpen) {
 		p.SaleStarts = now + 1
@@ -39,34 +39,34 @@ func policyAgainst(holds holding, now allocator.Millis) allocator.Policy {
 }
 
 // createRejectingSKU creates a SKU and returns a line that is rejected for the given reasons.
-func (s *shop) stockAgainst(name string, holds holding) allocator.Line {
+func (s *shardFixture) createRejectingSKU(name string, holds reasonSet) allocator.Line {
 	units := allocator.Quantity(5)
 	if holds(allocator.CodeInsufficientStock) {
 		units = 3
 	}
-	id := s.stock(name, units, policyAgainst(holds, s.Now()))
+	id := s.createSKU(name, units, rejectingPolicy(holds, s.Now()))
 	if holds(allocator.CodeSKUPaused) {
-		s.ok(&allocator.SetPaused{SKU: id, Paused: true})
+		s.mustApply(&allocator.SetPaused{SKU: id, Paused: true})
 	}
 	return allocator.Line{SKU: id, Quantity: 5}
 }
 
 // rejectedReserve returns a command that is rejected for those of the given reasons that do not depend on a SKU's
 // policy or stock.
-func (s *shop) reserveAgainst(holds holding) *allocator.Reserve {
-	c := &allocator.Reserve{Key: s.key(), Body: 1, TTL: 50, Buyer: allocator.Buyer{1}, BuyerID: "b"}
+func (s *shardFixture) rejectedReserve(holds reasonSet) *allocator.Reserve {
+	c := &allocator.Reserve{Key: s.nextKey(), Body: 1, TTL: 50, Buyer: allocator.Buyer{1}, BuyerID: "b"}
 	if holds(allocator.CodeKeyReused) {
-		first := &allocator.Reserve{Key: c.Key, Body: 2, Lines: []allocator.Line{{SKU: s.stock("other", 5, openPolicy()), Quantity: 1}}}
-		s.ok(first)
+		first := &allocator.Reserve{Key: c.Key, Body: 2, Lines: []allocator.Line{{SKU: s.createSKU("other", 5, unrestrictedPolicy()), Quantity: 1}}}
+		s.mustApply(first)
 	}
 	if holds(allocator.CodeKeyExpired) {
-		c.KeyTime = s.Now() - shopRetention - 1
+		c.KeyTime = s.Now() - fixtureRetention - 1
 	}
 	if holds(allocator.CodeSKUNotFound) {
-		c.Lines = append(c.Lines, allocator.Line{SKU: sku("nowhere", 0), Quantity: 2})
+		c.Lines = append(c.Lines, allocator.Line{SKU: skuAnchoredAt("nowhere", 0), Quantity: 2})
 	}
 	if holds(allocator.CodeSKUUnknown) {
-		c.Lines = append(c.Lines, allocator.Line{SKU: sku("foreign", 1), Quantity: 2})
+		c.Lines = append(c.Lines, allocator.Line{SKU: skuAnchoredAt("foreign", 1), Quantity: 2})
 	}
 	return c
 }
@@ -82,7 +82,7 @@ func sortLines(lines []allocator.Line) {
 
 // checkShortages checks that a rejection that a transfer could resolve lists every line that lacks units or is
 // unknown. Any other rejection must list no lines.
-func checkShortages(t *testing.T, r allocator.Result, holds holding) {
+func checkShortages(t *testing.T, r allocator.Result, holds reasonSet) {
 	t.Helper()
 	want := 0
 	if r.Code == allocator.CodeSKUUnknown || r.Code == allocator.CodeInsufficientStock {
@@ -98,40 +98,40 @@ func checkShortages(t *testing.T, r allocator.Result, holds holding) {
 }
 
 func TestReservePrecedenceOnOneLine(t *testing.T) {
-	combinations(t, reserveCodes, func(t *testing.T, holds func(allocator.Code) bool, lowest allocator.Code) {
-		s := newShop(t)
-		c := s.reserveAgainst(holds)
-		c.Lines = append(c.Lines, s.stockAgainst("target", holds))
+	forEachReasonSet(t, reserveCodes, func(t *testing.T, holds func(allocator.Code) bool, lowest allocator.Code) {
+		s := newFixture(t)
+		c := s.rejectedReserve(holds)
+		c.Lines = append(c.Lines, s.createRejectingSKU("target", holds))
 		sortLines(c.Lines)
-		checkShortages(t, s.refused(c, lowest), holds)
+		checkShortages(t, s.expectCode(c, lowest), holds)
 	})
 }
 
 func TestReservePrecedenceOverManyLines(t *testing.T) {
 	policyCodes := reserveCodes[4:]
-	combinations(t, reserveCodes, func(t *testing.T, holds func(allocator.Code) bool, lowest allocator.Code) {
-		s := newShop(t)
-		c := s.reserveAgainst(holds)
-		c.Lines = append(c.Lines, s.stockAgainst("m-fine", func(allocator.Code) bool { return false }))
+	forEachReasonSet(t, reserveCodes, func(t *testing.T, holds func(allocator.Code) bool, lowest allocator.Code) {
+		s := newFixture(t)
+		c := s.rejectedReserve(holds)
+		c.Lines = append(c.Lines, s.createRejectingSKU("m-fine", func(allocator.Code) bool { return false }))
 		for i, code := range policyCodes {
 			if holds(code) { // Later codes get names that sort first.
 				name := string(rune('z'-i)) + "-line"
-				c.Lines = append(c.Lines, s.stockAgainst(name, func(c allocator.Code) bool { return c == code }))
+				c.Lines = append(c.Lines, s.createRejectingSKU(name, func(c allocator.Code) bool { return c == code }))
 			}
 		}
 		sortLines(c.Lines)
-		checkShortages(t, s.refused(c, lowest), holds)
+		checkShortages(t, s.expectCode(c, lowest), holds)
 	})
 }
 
 // setStatus brings an open reservation into the given status.
-func (s *shop) endAs(id allocator.ReservationID, status allocator.Status) {
+func (s *shardFixture) setStatus(id allocator.ReservationID, status allocator.Status) {
 	s.Helper()
 	switch status {
 	case allocator.StatusConfirmed:
-		s.ok(&allocator.Confirm{ID: id})
+		s.mustApply(&allocator.Confirm{ID: id})
 	case allocator.StatusCanceled:
-		s.ok(&allocator.Cancel{ID: id})
+		s.mustApply(&allocator.Cancel{ID: id})
 	case allocator.StatusExpired:
 		r, _ := s.Reservation(id)
 		s.begin(r.Expires)
@@ -143,10 +143,10 @@ func (s *shop) endAs(id allocator.ReservationID, status allocator.Status) {
 
 // codesByStatus contains the result code of each command for a reservation in each status. The last three columns
 // add a reason with lower precedence: too many units, or too long a TTL.
-var endedRows = []struct {
-	status                                   allocator.Status // Zero stands for an unknown ID.
-	confirm, cancel, extend, giveBack        allocator.Code
-	confirmTooMuch, extendTooLong, returnToo allocator.Code
+var codesByStatus = []struct {
+	status                                       allocator.Status // Zero stands for an unknown ID.
+	confirm, cancel, extend, returnAll           allocator.Code
+	confirmTooMuch, extendTooLong, returnTooMuch allocator.Code
 }{
 	{0,
 		allocator.CodeReservationNotFound, allocator.CodeReservationNotFound, allocator.CodeReservationNotFound, allocator.CodeReservationNotFound,
@@ -166,41 +166,43 @@ var endedRows = []struct {
 }
 
 func TestPrecedenceByStatus(t *testing.T) {
-	for _, row := range endedRows {
-		try := func(want allocator.Code, make func(s *shop, id allocator.ReservationID, much []allocator.Line) allocator.Command) {
+	for _, row := range codesByStatus {
+		try := func(want allocator.Code, make func(s *shardFixture, id allocator.ReservationID, much []allocator.Line) allocator.Command) {
 			t.Helper()
-			s := newShop(t)
-			p := openPolicy()
+			s := newFixture(t)
+			p := unrestrictedPolicy()
 			p.LateConfirm = allocator.LateConfirmReject
-			a := s.stock("a", 5, p)
-			id := s.held(a, 2, 0)
+			a := s.createSKU("a", 5, p)
+			id := s.reserveUnits(a, 2, 0)
 			if row.status == 0 {
 				id.Seq += 1_000_000
 			} else {
-				s.endAs(id, row.status)
+				s.setStatus(id, row.status)
 			}
 			cmd := make(s, id, []allocator.Line{{SKU: a, Quantity: 3}})
-			r := s.refused(cmd, want)
+			r := s.expectCode(cmd, want)
 			if row.status != 0 && want != allocator.CodeKeyReused && r.Reservation.ID != id {
 				t.Errorf("%T of a %v reservation returned reservation %v, want %v", cmd, row.status, r.Reservation.ID, id)
 			}
 		}
 		type lines = []allocator.Line
 		type id = allocator.ReservationID
-		try(row.confirm, func(_ *shop, id id, _ lines) allocator.Command { return &allocator.Confirm{ID: id} })
-		try(row.confirmTooMuch, func(_ *shop, id id, l lines) allocator.Command { return &allocator.Confirm{ID: id, Lines: l} })
-		try(row.cancel, func(_ *shop, id id, _ lines) allocator.Command { return &allocator.Cancel{ID: id} })
-		try(row.extend, func(_ *shop, id id, _ lines) allocator.Command { return &allocator.Extend{ID: id, TTL: 500} })
-		try(row.extendTooLong, func(_ *shop, id id, _ lines) allocator.Command { return &allocator.Extend{ID: id, TTL: 5001} })
-		try(row.giveBack, func(s *shop, id id, _ lines) allocator.Command { return &allocator.Return{Key: s.key(), ID: id} })
-		try(row.returnToo, func(s *shop, id id, l lines) allocator.Command {
-			return &allocator.Return{Key: s.key(), ID: id, Lines: l}
+		try(row.confirm, func(_ *shardFixture, id id, _ lines) allocator.Command { return &allocator.Confirm{ID: id} })
+		try(row.confirmTooMuch, func(_ *shardFixture, id id, l lines) allocator.Command { return &allocator.Confirm{ID: id, Lines: l} })
+		try(row.cancel, func(_ *shardFixture, id id, _ lines) allocator.Command { return &allocator.Cancel{ID: id} })
+		try(row.extend, func(_ *shardFixture, id id, _ lines) allocator.Command { return &allocator.Extend{ID: id, TTL: 500} })
+		try(row.extendTooLong, func(_ *shardFixture, id id, _ lines) allocator.Command { return &allocator.Extend{ID: id, TTL: 5001} })
+		try(row.returnAll, func(s *shardFixture, id id, _ lines) allocator.Command {
+			return &allocator.Return{Key: s.nextKey(), ID: id}
 		})
-		try(allocator.CodeKeyReused, func(s *shop, id id, l lines) allocator.Command { // The key check comes first.
-			other := s.held(s.stock("other", 5, openPolicy()), 1, 0)
-			s.ok(&allocator.Confirm{ID: other})
-			c := &allocator.Return{Key: s.key(), Body: 1, ID: other}
-			s.ok(c)
+		try(row.returnTooMuch, func(s *shardFixture, id id, l lines) allocator.Command {
+			return &allocator.Return{Key: s.nextKey(), ID: id, Lines: l}
+		})
+		try(allocator.CodeKeyReused, func(s *shardFixture, id id, l lines) allocator.Command { // The key check comes first.
+			other := s.reserveUnits(s.createSKU("other", 5, unrestrictedPolicy()), 1, 0)
+			s.mustApply(&allocator.Confirm{ID: other})
+			c := &allocator.Return{Key: s.nextKey(), Body: 1, ID: other}
+			s.mustApply(c)
 			return &allocator.Return{Key: c.Key, Body: 2, ID: id, Lines: l}
 		})
 	}
@@ -211,14 +213,14 @@ func TestPrecedenceByStatus(t *testing.T) {
 func TestLateConfirm(t *testing.T) {
 	const reject, paused, buyer, units, partly = 1, 2, 4, 8, 16
 	for set := range 32 {
-		s := newShop(t)
-		p := openPolicy()
+		s := newFixture(t)
+		p := unrestrictedPolicy()
 		p.MaxPerBuyer = 10
-		a := s.stock("a", 6, p)
-		id := s.held(a, 5, 1)
-		s.endAs(id, allocator.StatusExpired)
+		a := s.createSKU("a", 6, p)
+		id := s.reserveUnits(a, 5, 1)
+		s.setStatus(id, allocator.StatusExpired)
 		if set&units != 0 {
-			s.held(a, 4, 2)
+			s.reserveUnits(a, 4, 2)
 		}
 		if set&reject != 0 {
 			p.LateConfirm = allocator.LateConfirmReject
@@ -226,8 +228,8 @@ func TestLateConfirm(t *testing.T) {
 		if set&buyer != 0 {
 			p.MaxPerBuyer = 2
 		}
-		s.ok(&allocator.PutSKU{SKU: a, Policy: p})
-		s.ok(&allocator.SetPaused{SKU: a, Paused: set&paused != 0})
+		s.mustApply(&allocator.PutSKU{SKU: a, Policy: p})
+		s.mustApply(&allocator.SetPaused{SKU: a, Paused: set&paused != 0})
 		c := &allocator.Confirm{ID: id}
 		if set&partly != 0 { // These 2 units are available and within every limit.
 			c.Lines = []allocator.Line{{SKU: a, Quantity: 2}}
@@ -237,12 +239,12 @@ func TestLateConfirm(t *testing.T) {
 			against &^= units | buyer
 		}
 		if against == 0 {
-			if r := s.ok(c); r.Replayed || r.Reservation.Status != allocator.StatusConfirmed {
+			if r := s.mustApply(c); r.Replayed || r.Reservation.Status != allocator.StatusConfirmed {
 				t.Errorf("reasons %05b: Confirm returned %+v, want a newly confirmed reservation", set, r)
 			}
 			continue
 		}
-		r := s.refused(c, allocator.CodeReservationExpired)
+		r := s.expectCode(c, allocator.CodeReservationExpired)
 		if mendable := against == units; mendable != (len(r.Shortages) == 1) {
 			t.Errorf("reasons %05b: Confirm returned the shortages %+v, want one only if just units are missing", set, r.Shortages)
 		}
@@ -252,8 +254,8 @@ func TestLateConfirm(t *testing.T) {
 // TestPutSKUPrecedence tries all combinations of reasons to reject a PutSKU.
 func TestPutSKUPrecedence(t *testing.T) {
 	const exists, create, noneMatch, match, safety, reused, full = 1, 2, 4, 8, 16, 32, 64
-	roomy, crowded := newShop(t), newShop(t)
-	crowded.fillOutbox(crowded.stock("filler", 0, openPolicy()))
+	roomy, crowded := newFixture(t), newFixture(t)
+	crowded.fillOutbox(crowded.createSKU("filler", 0, unrestrictedPolicy()))
 	for set := range 128 {
 		has := func(bit int) bool { return set&bit != 0 }
 		if has(noneMatch) && has(match) { // A command cannot have both conditions.
@@ -264,9 +266,9 @@ func TestPutSKUPrecedence(t *testing.T) {
 			s = crowded
 		}
 		target := fmt.Sprintf("target%d", set)
-		c := &allocator.PutSKU{Key: s.key(), Body: 1, SKU: sku(target, 0), Policy: openPolicy(), HasOnHand: has(create), IfNoneMatch: has(noneMatch)}
+		c := &allocator.PutSKU{Key: s.nextKey(), Body: 1, SKU: skuAnchoredAt(target, 0), Policy: unrestrictedPolicy(), HasOnHand: has(create), IfNoneMatch: has(noneMatch)}
 		if has(exists) {
-			s.stock(target, 5, openPolicy())
+			s.createSKU(target, 5, unrestrictedPolicy())
 		}
 		if has(create) {
 			c.OnHand = 5
@@ -278,7 +280,7 @@ func TestPutSKUPrecedence(t *testing.T) {
 			c.Policy.SafetyStock = 6
 		}
 		if has(reused) {
-			s.ok(&allocator.Restock{Key: c.Key, SKU: s.stock("other"+target, 1, openPolicy()), Quantity: 1})
+			s.mustApply(&allocator.Restock{Key: c.Key, SKU: s.createSKU("other"+target, 1, unrestrictedPolicy()), Quantity: 1})
 		}
 		want := allocator.CodeOK
 		switch {
@@ -295,7 +297,7 @@ func TestPutSKUPrecedence(t *testing.T) {
 		case has(full) && has(exists): // Creating a SKU sends no messages.
 			want = allocator.CodeOutboxFull
 		}
-		s.refused(c, want)
+		s.expectCode(c, want)
 		if t.Failed() {
 			t.Fatalf("the checks above failed for the reasons %07b", set)
 		}
@@ -303,10 +305,10 @@ func TestPutSKUPrecedence(t *testing.T) {
 }
 
 func TestDepositPrecedence(t *testing.T) {
-	s := newShop(t)
-	used := s.key()
-	s.ok(&allocator.Restock{Key: used, SKU: s.stock("a", 1, openPolicy()), Quantity: 1})
-	nowhere, brimful := sku("nowhere", 0), s.brimful()
+	s := newFixture(t)
+	used := s.nextKey()
+	s.mustApply(&allocator.Restock{Key: used, SKU: s.createSKU("a", 1, unrestrictedPolicy()), Quantity: 1})
+	nowhere, brimful := skuAnchoredAt("nowhere", 0), s.createSKUAtMaxOnHand()
 	for _, row := range []struct {
 		key  allocator.Key
 		sku  allocator.SKU
@@ -315,50 +317,50 @@ func TestDepositPrecedence(t *testing.T) {
 	}{
 		{used, nowhere, 1, allocator.CodeKeyReused},
 		{used, brimful, 1, allocator.CodeKeyReused},
-		{s.key(), nowhere, 1, allocator.CodeSKUNotFound},
-		{s.key(), nowhere, -1, allocator.CodeSKUNotFound},
-		{s.key(), brimful, 1, allocator.CodeQuantityLimitExceeded},
-		{s.key(), brimful, -allocator.MaxQuantity, allocator.CodeBelowReserved},
+		{s.nextKey(), nowhere, 1, allocator.CodeSKUNotFound},
+		{s.nextKey(), nowhere, -1, allocator.CodeSKUNotFound},
+		{s.nextKey(), brimful, 1, allocator.CodeQuantityLimitExceeded},
+		{s.nextKey(), brimful, -allocator.MaxQuantity, allocator.CodeBelowReserved},
 	} {
-		s.refused(&allocator.Adjust{Key: row.key, Body: 9, SKU: row.sku, Delta: row.qty, Reason: "x"}, row.want)
+		s.expectCode(&allocator.Adjust{Key: row.key, Body: 9, SKU: row.sku, Delta: row.qty, Reason: "x"}, row.want)
 		if row.key != used {
-			row.key = s.key()
+			row.key = s.nextKey()
 		}
 		if row.qty > 0 {
-			s.refused(&allocator.Restock{Key: row.key, Body: 9, SKU: row.sku, Quantity: row.qty}, row.want)
+			s.expectCode(&allocator.Restock{Key: row.key, Body: 9, SKU: row.sku, Quantity: row.qty}, row.want)
 		}
 	}
 	// The count would add a unit to the maximum.
-	s.refused(&allocator.Count{Key: s.key(), SKU: brimful, Counted: 1}, allocator.CodeQuantityLimitExceeded)
-	s.refused(&allocator.SetPaused{SKU: nowhere, Paused: true}, allocator.CodeSKUNotFound)
+	s.expectCode(&allocator.Count{Key: s.nextKey(), SKU: brimful, Counted: 1}, allocator.CodeQuantityLimitExceeded)
+	s.expectCode(&allocator.SetPaused{SKU: nowhere, Paused: true}, allocator.CodeSKUNotFound)
 }
 
 // createSKUAtMaxOnHand creates a SKU with allocator.MaxOnHand units, nearly all of which are reserved.
-func (s *shop) brimful() allocator.SKU {
-	p := openPolicy()
-	id := s.stock("brimful", allocator.MaxQuantity, p)
+func (s *shardFixture) createSKUAtMaxOnHand() allocator.SKU {
+	p := unrestrictedPolicy()
+	id := s.createSKU("brimful", allocator.MaxQuantity, p)
 	for range allocator.MaxOnHand/allocator.MaxQuantity - 1 { // Add 999 more of the largest restocks.
-		s.held(id, allocator.MaxQuantity, 0)
-		s.ok(&allocator.Restock{Key: s.key(), SKU: id, Quantity: allocator.MaxQuantity})
+		s.reserveUnits(id, allocator.MaxQuantity, 0)
+		s.mustApply(&allocator.Restock{Key: s.nextKey(), SKU: id, Quantity: allocator.MaxQuantity})
 	}
-	s.held(id, 1, 0)
+	s.reserveUnits(id, 1, 0)
 	return id
 }
 
 func TestTransferPrecedence(t *testing.T) {
-	s := newShop(t)
-	empty, last := s.stock("a", 0, openPolicy()), s.stock("b", 4, openPolicy())
+	s := newFixture(t)
+	empty, last := s.createSKU("a", 0, unrestrictedPolicy()), s.createSKU("b", 4, unrestrictedPolicy())
 	out := s.fillOutbox(empty)
-	s.refused(out, allocator.CodeOutboxFull)
-	s.refused(&allocator.TransferOut{SKU: last, To: 1, Quantity: 1}, allocator.CodeOutboxFull)
-	s.refused(&allocator.TransferOut{SKU: sku("none", 0), To: 1, Quantity: 1}, allocator.CodeSKUNotFound)
-	s.refused(&allocator.TransferOut{SKU: sku("none", 1), To: 1, Quantity: 1}, allocator.CodeSKUUnknown)
-	s.refused(&allocator.SetPaused{SKU: last, Paused: true}, allocator.CodeOutboxFull)
-	s.ok(&allocator.SetPaused{SKU: last, Paused: false})         // Nothing changes, so no message is sent.
-	s.ok(&allocator.TransferOut{SKU: empty, To: 1, Quantity: 1}) // There are no units to send.
-	s.ok(&allocator.TransferAck{To: 1, Through: 1})
-	if r := s.ok(&allocator.TransferOut{SKU: last, To: 1, Quantity: 1}); r.Granted != 1 {
+	s.expectCode(out, allocator.CodeOutboxFull)
+	s.expectCode(&allocator.TransferOut{SKU: last, To: 1, Quantity: 1}, allocator.CodeOutboxFull)
+	s.expectCode(&allocator.TransferOut{SKU: skuAnchoredAt("none", 0), To: 1, Quantity: 1}, allocator.CodeSKUNotFound)
+	s.expectCode(&allocator.TransferOut{SKU: skuAnchoredAt("none", 1), To: 1, Quantity: 1}, allocator.CodeSKUUnknown)
+	s.expectCode(&allocator.SetPaused{SKU: last, Paused: true}, allocator.CodeOutboxFull)
+	s.mustApply(&allocator.SetPaused{SKU: last, Paused: false})         // Nothing changes, so no message is sent.
+	s.mustApply(&allocator.TransferOut{SKU: empty, To: 1, Quantity: 1}) // There are no units to send.
+	s.mustApply(&allocator.TransferAck{To: 1, Through: 1})
+	if r := s.mustApply(&allocator.TransferOut{SKU: last, To: 1, Quantity: 1}); r.Granted != 1 {
 		t.Errorf("after an acknowledgment, TransferOut returned %+v, want 1 granted unit", r)
 	}
-	s.refused(&allocator.TransferOut{SKU: last, To: 1, Quantity: 1}, allocator.CodeOutboxFull)
+	s.expectCode(&allocator.TransferOut{SKU: last, To: 1, Quantity: 1}, allocator.CodeOutboxFull)
 }

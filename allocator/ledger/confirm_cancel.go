@@ -65,7 +65,7 @@ func (s *State) setReservationResult(h records.Handle) {
 	}
 }
 
-// linesOf returns the lines of a record. The result uses s.lineBuf, so the next call overwrites it.
+// drawPartOfReservation returns the lines of a record. The result uses s.lineBuf, so the next call overwrites it.
 func (s *State) linesOf(p *records.Page, r *records.Record) []allocator.Line {
 	lines := s.lineBuf[:r.Lines]
 	for i := range lines {

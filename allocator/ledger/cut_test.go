@@ -10,13 +10,13 @@ import (
 
 // transferCluster consists of three shards that transfer units of the SKU "a". It keeps every report that the
 // shards have produced.
-type chain struct {
+type transferCluster struct {
 	shards  [3]*testShard
 	reports [3][]allocator.BucketReport
 }
 
-func newChain(t *testing.T) *chain {
-	var ch chain
+func newTransferCluster(t *testing.T) *transferCluster {
+	var ch transferCluster
 	for i := range ch.shards {
 		s, err := New(Config{Shard: allocator.ShardID(i), Shards: 3})
 		if err != nil {
@@ -28,8 +28,8 @@ func newChain(t *testing.T) *chain {
 }
 
 // mustApply applies a command to one shard, and stores a report of each shard that has changed.
-func (ch *chain) do(shard int, c allocator.Command) allocator.Result {
-	r := ch.shards[shard].ok(c)
+func (ch *transferCluster) mustApply(shard int, c allocator.Command) allocator.Result {
+	r := ch.shards[shard].mustApply(c)
 	for i, s := range ch.shards {
 		report := s.Bucket("a")
 		if n := len(ch.reports[i]); n == 0 || ch.reports[i][n-1].Applied != report.Applied {
@@ -39,44 +39,44 @@ func (ch *chain) do(shard int, c allocator.Command) allocator.Result {
 	return r
 }
 
-func (ch *chain) send(from, to int, units allocator.Quantity) {
-	ch.do(from, &allocator.TransferOut{SKU: "a", To: allocator.ShardID(to), Quantity: units})
+func (ch *transferCluster) transferOut(from, to int, units allocator.Quantity) {
+	ch.mustApply(from, &allocator.TransferOut{SKU: "a", To: allocator.ShardID(to), Quantity: units})
 }
 
-func (ch *chain) arrive(from, to int) {
+func (ch *transferCluster) transferIn(from, to int) {
 	messages, first := ch.shards[from].Outbox(allocator.ShardID(to), 0, allocator.MaxMessages)
-	ch.do(to, &allocator.TransferIn{From: allocator.ShardID(from), First: first, Messages: messages})
+	ch.mustApply(to, &allocator.TransferIn{From: allocator.ShardID(from), First: first, Messages: messages})
 }
 
-func (ch *chain) acknowledge(from, to int) {
-	ch.do(from, &allocator.TransferAck{To: allocator.ShardID(to), Through: ch.shards[to].Vector().Received[from]})
+func (ch *transferCluster) acknowledge(from, to int) {
+	ch.mustApply(from, &allocator.TransferAck{To: allocator.ShardID(to), Through: ch.shards[to].Vector().Received[from]})
 }
 
 // transferInCircle transfers units from shard to shard in a circle, and reserves some of them.
-func (ch *chain) passUnits() {
+func (ch *transferCluster) transferInCircle() {
 	anchor := int(allocator.Anchor("a", 3))
 	b, c := (anchor+1)%3, (anchor+2)%3
-	ch.do(anchor, &allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: 100})
-	ch.send(anchor, b, 40)
-	ch.send(anchor, b, 7)
-	ch.arrive(anchor, b)
-	ch.send(b, c, 30)
-	ch.arrive(b, c)
+	ch.mustApply(anchor, &allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: 100})
+	ch.transferOut(anchor, b, 40)
+	ch.transferOut(anchor, b, 7)
+	ch.transferIn(anchor, b)
+	ch.transferOut(b, c, 30)
+	ch.transferIn(b, c)
 	ch.acknowledge(anchor, b)
-	ch.send(c, anchor, 30)
+	ch.transferOut(c, anchor, 30)
 	ch.acknowledge(b, c)
-	ch.arrive(c, anchor)
-	ch.do(b, &allocator.Reserve{Key: allocator.Key{1}, Lines: []allocator.Line{{SKU: "a", Quantity: 5}}})
-	ch.send(anchor, c, 1)
+	ch.transferIn(c, anchor)
+	ch.mustApply(b, &allocator.Reserve{Key: allocator.Key{1}, Lines: []allocator.Line{{SKU: "a", Quantity: 5}}})
+	ch.transferOut(anchor, c, 1)
 	ch.acknowledge(c, anchor)
-	ch.arrive(anchor, c)
+	ch.transferIn(anchor, c)
 }
 
 // TestCutsOfAllMoments combines every report of each shard with every report of the others. No cut may miss a unit.
 // An exact cut must balance, and must be usable for a backup.
 func TestCutsOfAllMoments(t *testing.T) {
-	ch := newChain(t)
-	ch.passUnits()
+	ch := newTransferCluster(t)
+	ch.transferInCircle()
 	consistent, exact := 0, 0
 	for _, r0 := range ch.reports[0] {
 		for _, r1 := range ch.reports[1] {
@@ -111,8 +111,8 @@ func TestCutsOfAllMoments(t *testing.T) {
 // TestNewestCut truncates the sequence of states of each shard. For each shard, allocator.Newest must choose the
 // newest state that is part of any exact cut.
 func TestNewestCut(t *testing.T) {
-	ch := newChain(t)
-	ch.passUnits()
+	ch := newTransferCluster(t)
+	ch.transferInCircle()
 	vectors := func(shard, n int) (all []allocator.Vector) {
 		for _, r := range ch.reports[shard][:n] {
 			all = append(all, r.Vector)
@@ -152,7 +152,7 @@ func TestNewestCut(t *testing.T) {
 	}
 }
 
-func (ch *chain) now() allocator.Cut {
+func (ch *transferCluster) currentCut() allocator.Cut {
 	var c allocator.Cut
 	for _, s := range ch.shards {
 		c = append(c, s.Bucket("a"))
@@ -161,36 +161,36 @@ func (ch *chain) now() allocator.Cut {
 }
 
 func TestCutSums(t *testing.T) {
-	ch := newChain(t)
+	ch := newTransferCluster(t)
 	anchor := int(allocator.Anchor("a", 3))
 	to := (anchor + 1) % 3
-	if c := ch.now(); c.Known() || !c.Complete(3) || c.Units() != 0 || !c.Balance().Balanced {
+	if c := ch.currentCut(); c.Known() || !c.Complete(3) || c.Units() != 0 || !c.Balance().Balanced {
 		t.Errorf("the cut of an unknown SKU has the balance %+v, want an empty, complete and balanced cut", c.Balance())
 	}
-	ch.do(anchor, &allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: 100, Policy: allocator.Policy{SafetyStock: 10}})
-	ch.send(anchor, to, 40)
+	ch.mustApply(anchor, &allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: 100, Policy: allocator.Policy{SafetyStock: 10}})
+	ch.transferOut(anchor, to, 40)
 	expect := func(available, moving allocator.Quantity) {
 		t.Helper()
-		c := ch.now()
+		c := ch.currentCut()
 		if !c.Known() || c.Available() != available || c.InTransit() != moving || c.Units() != available+moving || c.OnHand() != 100 {
 			t.Errorf("available %d, in transit %d, on hand %d; want %d, %d", c.Available(), c.InTransit(), c.OnHand(), available, moving)
 		}
 	}
 	expect(50, 40)
-	ch.arrive(anchor, to) // The units are still in the outbox, but count at the receiver.
+	ch.transferIn(anchor, to) // The units are still in the outbox, but count at the receiver.
 	expect(90, 0)
 	ch.acknowledge(anchor, to)
 	expect(90, 0)
 	want := allocator.PairBalance{From: allocator.ShardID(anchor), To: allocator.ShardID(to), Sent: 40, Received: 40}
-	if pairs := ch.now().Balance().Pairs; !slices.Equal(pairs, []allocator.PairBalance{want}) {
+	if pairs := ch.currentCut().Balance().Pairs; !slices.Equal(pairs, []allocator.PairBalance{want}) {
 		t.Errorf("the balance has the pairs %+v, want %+v", pairs, want)
 	}
 }
 
-func TestCutThatIsNotComplete(t *testing.T) {
-	ch := newChain(t)
-	ch.passUnits()
-	c := ch.now()
+func TestIncompleteCut(t *testing.T) {
+	ch := newTransferCluster(t)
+	ch.transferInCircle()
+	c := ch.currentCut()
 	for name, bad := range map[string]allocator.Cut{
 		"nothing": {}, "one missing": c[:2], "out of order": {c[1], c[0], c[2]}, "one twice": {c[0], c[0], c[2]},
 	} {
@@ -208,10 +208,10 @@ func flowTo(r *allocator.BucketReport, peer int) *allocator.Flow {
 }
 
 // TestBalanceDescribesMismatches corrupts one number at a time, and checks the description of the problem.
-func TestBalanceSaysWhatIsOff(t *testing.T) {
-	ch := newChain(t)
-	ch.passUnits()
-	ch.send(int(allocator.Anchor("a", 3)), (int(allocator.Anchor("a", 3))+1)%3, 3)
+func TestBalanceDescribesMismatches(t *testing.T) {
+	ch := newTransferCluster(t)
+	ch.transferInCircle()
+	ch.transferOut(int(allocator.Anchor("a", 3)), (int(allocator.Anchor("a", 3))+1)%3, 3)
 	anchor := int(allocator.Anchor("a", 3))
 	for want, damage := range map[string]func(r *allocator.BucketReport){
 		"inflow is":                  func(r *allocator.BucketReport) { r.Available++ },
@@ -223,7 +223,7 @@ func TestBalanceSaysWhatIsOff(t *testing.T) {
 		"which does not exist":       func(r *allocator.BucketReport) { r.Flows[0].Peer = 7 },
 		"one report from each shard": func(r *allocator.BucketReport) { r.Shard = 7 },
 	} {
-		c := ch.now()
+		c := ch.currentCut()
 		damage(&c[anchor])
 		if b := c.Balance(); b.Balanced || !strings.Contains(strings.Join(b.Problems, "\n"), want) {
 			t.Errorf("the problems are %q, want one that contains %q", b.Problems, want)

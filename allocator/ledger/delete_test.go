@@ -8,7 +8,7 @@ import (
 
 // TestRecreatedSKUIsFoundInOneProbe deletes and recreates a SKU many times. The deleted incarnations must not slow
 // down the lookup of the name.
-func TestSameNameAgainAndAgain(t *testing.T) {
+func TestRecreatedSKUIsFoundInOneProbe(t *testing.T) {
 	s, err := New(Config{Shards: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -28,14 +28,14 @@ func TestSameNameAgainAndAgain(t *testing.T) {
 		do(&allocator.DeleteSKU{SKU: "drop"})
 	}
 	do(&allocator.PutSKU{SKU: "drop", HasOnHand: true})
-	looks := 0
-	for p := s.stock.byName.Probe(hashSKU("drop")); ; looks++ {
+	probes := 0
+	for p := s.stock.byName.Probe(hashSKU("drop")); ; probes++ {
 		if _, ok := p.Next(); !ok {
 			break
 		}
 	}
-	if looks != 1 {
-		t.Errorf("the lookup probes %d buckets, want 1", looks)
+	if probes != 1 {
+		t.Errorf("the lookup probes %d buckets, want 1", probes)
 	}
 	if err := s.CheckInvariants(); err != nil {
 		t.Error(err)

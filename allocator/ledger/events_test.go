@@ -12,17 +12,17 @@ import (
 )
 
 // eventTables is the copy of the state that a consumer builds from events alone.
-type tables struct {
+type eventTables struct {
 	reservations map[allocator.ReservationID]allocator.Reservation
 	skus         map[allocator.SKU]allocator.SKUSummary
 	kinds        map[allocator.EventKind]int
 }
 
-func newTables() *tables {
-	return &tables{map[allocator.ReservationID]allocator.Reservation{}, map[allocator.SKU]allocator.SKUSummary{}, map[allocator.EventKind]int{}}
+func newEventTables() *eventTables {
+	return &eventTables{map[allocator.ReservationID]allocator.Reservation{}, map[allocator.SKU]allocator.SKUSummary{}, map[allocator.EventKind]int{}}
 }
 
-func (f *tables) hear(t *testing.T, events []byte) {
+func (f *eventTables) applyEvents(t *testing.T, events []byte) {
 	t.Helper()
 	for e, err := range allocator.DecodeEvents(events) {
 		if err != nil {
@@ -52,12 +52,12 @@ func (f *tables) hear(t *testing.T, events []byte) {
 // TestEventsTellEverything checks that tables built from the events alone equal the final state, and that all
 // replicas emit the same events.
 func TestEventsTellEverything(t *testing.T) {
-	log := Record(t, 182, replayLength())
-	heard, now := newTables(), newTables()
+	log := generateLog(t, 182, replayLength())
+	consumer, now := newEventTables(), newEventTables()
 	state, again := newState(t), newState(t)
 	for i, b := range log {
 		for _, s := range []*ledger.State{state, again} {
-			begin(t, s, b.stamp)
+			begin(t, s, b.timestamp)
 			for _, cmd := range b.cmds {
 				if _, err := s.Apply(cmd, nil); err != nil {
 					t.Fatal(err)
@@ -67,43 +67,43 @@ func TestEventsTellEverything(t *testing.T) {
 		if !bytes.Equal(state.Events(), again.Events()) {
 			t.Fatalf("the replicas emitted different events for batch %d, want equal events", i)
 		}
-		heard.hear(t, state.Events())
+		consumer.applyEvents(t, state.Events())
 		if i%10 == 0 {
-			again = restored(t, again.Freeze())
+			again = restoreView(t, again.Freeze())
 		}
 	}
 	for events := range state.Freeze().Events() {
-		now.hear(t, events)
+		now.applyEvents(t, events)
 	}
 	if len(now.reservations) == 0 || len(now.skus) == 0 {
 		t.Fatal("the log leaves no reservations or no SKUs, want some of both")
 	}
 	for id, r := range now.reservations {
-		told := heard.reservations[id]
-		told.Shipped, r.Shipped = nil, nil // A shipment by cutoff time emits only an event for the SKU.
-		if !reflect.DeepEqual(r, told) {
-			t.Errorf("reservation built from events:\n got %+v\nwant %+v", told, r)
+		fromEvents := consumer.reservations[id]
+		fromEvents.Shipped, r.Shipped = nil, nil // A shipment by cutoff time emits only an event for the SKU.
+		if !reflect.DeepEqual(r, fromEvents) {
+			t.Errorf("reservation built from events:\n got %+v\nwant %+v", fromEvents, r)
 		}
 	}
-	if !reflect.DeepEqual(now.skus, heard.skus) {
-		t.Errorf("SKUs built from events:\n got %+v\nwant %+v", heard.skus, now.skus)
+	if !reflect.DeepEqual(now.skus, consumer.skus) {
+		t.Errorf("SKUs built from events:\n got %+v\nwant %+v", consumer.skus, now.skus)
 	}
 	elsewhere := []allocator.EventKind{
 		allocator.EventReservation, allocator.EventSKU, allocator.EventReturnedLate, allocator.EventShippedLate,
 		allocator.EventSKULow, allocator.EventSKUSoldOut, allocator.EventSKUBack,
 	}
 	for kind := allocator.EventReserved; kind <= allocator.EventBuyerErased; kind++ {
-		if heard.kinds[kind] == 0 && !slices.Contains(elsewhere, kind) {
+		if consumer.kinds[kind] == 0 && !slices.Contains(elsewhere, kind) {
 			t.Errorf("the log has no event of kind %d, want at least one", kind)
 		}
 	}
 }
 
-func TestDecodeEventsRefusesDamage(t *testing.T) {
+func TestDecodeEventsRejectsTruncation(t *testing.T) {
 	s := newState(t)
 	begin(t, s, 5000)
-	for _, b := range Record(t, 3, 10) {
-		begin(t, s, b.stamp)
+	for _, b := range generateLog(t, 3, 10) {
+		begin(t, s, b.timestamp)
 		for _, cmd := range b.cmds {
 			if _, err := s.Apply(cmd, nil); err != nil {
 				t.Fatal(err)
@@ -132,9 +132,9 @@ func newState(t *testing.T) *ledger.State {
 	return s
 }
 
-func restored(t *testing.T, v *ledger.View) *ledger.State {
+func restoreView(t *testing.T, v *ledger.View) *ledger.State {
 	t.Helper()
-	s, err := ledger.Restore(bytes.NewReader(image(t, v)))
+	s, err := ledger.Restore(bytes.NewReader(snapshotBytes(t, v)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,9 +143,9 @@ func restored(t *testing.T, v *ledger.View) *ledger.State {
 
 // TestEventOfReturnAfterPurge checks that the event of a return contains the returned lines if the sale's record
 // has been purged.
-func TestEventOfALateReturn(t *testing.T) {
-	s := shopOf(t, replayConfig)
-	do := s.ok
+func TestEventOfReturnAfterPurge(t *testing.T) {
+	s := newFixtureWithConfig(t, replayConfig)
+	do := s.mustApply
 	sku := allocator.SKU("mug")
 	for allocator.Anchor(sku, replayShards) != replayConfig.Shard {
 		sku += "s"

@@ -7,50 +7,50 @@ import (
 )
 
 // purgeAllRecords fills the current page and advances the time, so that all existing records are purged.
-func (s *shop) forgetRecords() {
-	filler := s.stock("filler", 0, openPolicy())
+func (s *shardFixture) purgeAllRecords() {
+	filler := s.createSKU("filler", 0, unrestrictedPolicy())
 	for range 600 {
-		s.ok(&allocator.Restock{Key: s.key(), SKU: filler, Quantity: 1})
+		s.mustApply(&allocator.Restock{Key: s.nextKey(), SKU: filler, Quantity: 1})
 	}
 	for range 3 {
-		s.begin(s.Now() + shopRetention)
+		s.begin(s.Now() + fixtureRetention)
 	}
 }
 
 // TestExchangeAfterPurgeEnforcesBuyerLimit checks that an exchange still enforces the per-buyer limit when the sale
 // has only a receipt.
-func TestExchangeOfAReceiptKeepsToLimits(t *testing.T) {
+func TestExchangeAfterPurgeEnforcesBuyerLimit(t *testing.T) {
 	ann := allocator.Buyer{7}
-	for want, before := range map[allocator.Code]func(*shop, *allocator.Reserve) allocator.ReservationID{
+	for want, before := range map[allocator.Code]func(*shardFixture, *allocator.Reserve) allocator.ReservationID{
 		// The buyer logs in after reserving, in a cluster with several active shards.
-		allocator.CodeBuyerElsewhere: func(s *shop, c *allocator.Reserve) allocator.ReservationID {
-			id := s.ok(c).Reservation.ID
-			s.ok(&allocator.Change{Key: s.key(), ID: id, Buyer: ann, BuyerID: "ann", Lines: []allocator.Line{{SKU: s.stock("sock", 1, openPolicy()), Quantity: 1}}})
-			s.ok(&allocator.Confirm{ID: id})
-			s.forgetRecords()
+		allocator.CodeBuyerElsewhere: func(s *shardFixture, c *allocator.Reserve) allocator.ReservationID {
+			id := s.mustApply(c).Reservation.ID
+			s.mustApply(&allocator.Change{Key: s.nextKey(), ID: id, Buyer: ann, BuyerID: "ann", Lines: []allocator.Line{{SKU: s.createSKU("sock", 1, unrestrictedPolicy()), Quantity: 1}}})
+			s.mustApply(&allocator.Confirm{ID: id})
+			s.purgeAllRecords()
 			return id
 		},
 		// The buyer's counter is reset, and the buyer reserves up to the limit again.
-		allocator.CodeBuyerLimitExceeded: func(s *shop, c *allocator.Reserve) allocator.ReservationID {
+		allocator.CodeBuyerLimitExceeded: func(s *shardFixture, c *allocator.Reserve) allocator.ReservationID {
 			c.Buyer, c.BuyerID = ann, "ann"
-			id := s.ok(c).Reservation.ID
-			s.ok(&allocator.Confirm{ID: id})
-			s.forgetRecords()
-			s.ok(&allocator.CountBuyer{SKU: c.Lines[0].SKU, Buyer: ann, Reset: true})
-			c.Key = s.key()
-			s.ok(c)
+			id := s.mustApply(c).Reservation.ID
+			s.mustApply(&allocator.Confirm{ID: id})
+			s.purgeAllRecords()
+			s.mustApply(&allocator.CountBuyer{SKU: c.Lines[0].SKU, Buyer: ann, Reset: true})
+			c.Key = s.nextKey()
+			s.mustApply(c)
 			return id
 		},
 	} {
-		s, p := newShop(t), openPolicy()
-		s.ok(&allocator.BeginFacts{})
+		s, p := newFixture(t), unrestrictedPolicy()
+		s.mustApply(&allocator.BeginFacts{})
 		p.MaxPerBuyer, p.Group = 2, allocator.GroupOf("tee")
-		small, medium := []allocator.Line{{SKU: s.stock("s", 9, p), Quantity: 2}}, []allocator.Line{{SKU: s.stock("m", 9, p), Quantity: 2}}
-		c := &allocator.Exchange{ID: before(s, &allocator.Reserve{Key: s.key(), Lines: small}), Key: s.key(), Lines: medium}
+		small, medium := []allocator.Line{{SKU: s.createSKU("s", 9, p), Quantity: 2}}, []allocator.Line{{SKU: s.createSKU("m", 9, p), Quantity: 2}}
+		c := &allocator.Exchange{ID: before(s, &allocator.Reserve{Key: s.nextKey(), Lines: small}), Key: s.nextKey(), Lines: medium}
 		if want == allocator.CodeBuyerLimitExceeded {
 			c.InsteadOf = small
 		}
-		if r := s.do(c); r.Code != want || !r.Reservation.Receipt() {
+		if r := s.apply(c); r.Code != want || !r.Reservation.Receipt() {
 			t.Errorf("Exchange returned %+v, want %v for a receipt", r, want)
 		}
 	}

@@ -20,13 +20,13 @@ import (
 // fixed-size pages and their indexes, which need up to 123 KiB. Applying a command may allocate some of those
 // pages.
 const (
-	decodePerByte, decodeAlways   = 32, 32 << 10
-	restorePerByte, restoreAlways = 64, 1 << 20
-	applyPerByte, applyAlways     = 64, 256 << 10
+	decodePerByte, decodeFixedBytes   = 32, 32 << 10
+	restorePerByte, restoreFixedBytes = 64, 1 << 20
+	applyPerByte, applyFixedBytes     = 64, 256 << 10
 )
 
 // sampleCommands returns commands of every kind, with minimal and with maximal fields.
-func someCommands() []allocator.Command {
+func sampleCommands() []allocator.Command {
 	lines := []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: allocator.MaxQuantity}}
 	id := allocator.ReservationID{Shard: 3, Seq: 77}
 	policy := allocator.Policy{
@@ -122,7 +122,7 @@ func checkCommand(t *testing.T, data []byte) allocator.Command {
 	original := bytes.Clone(data)
 	var cmd allocator.Command
 	var invalid, undecoded error
-	fuzzing.InProportion(t, data, decodePerByte, decodeAlways, func() {
+	fuzzing.InProportion(t, data, decodePerByte, decodeFixedBytes, func() {
 		invalid = ledger.ValidateCommand(data)
 		cmd, undecoded = allocator.DecodeCommand(data)
 	})
@@ -145,7 +145,7 @@ func checkCommand(t *testing.T, data []byte) allocator.Command {
 // seedCommands adds every kind of command to the corpus. Long ones would only
 // slow the fuzzer down.
 func seedCommands(f *testing.F) {
-	for _, c := range someCommands() {
+	for _, c := range sampleCommands() {
 		if wire := c.AppendTo(nil); len(wire) < 1000 {
 			f.Add(wire)
 		}
@@ -161,7 +161,7 @@ func FuzzCommand(f *testing.F) {
 // truncated, extended and altered commands.
 func TestCommandRoundTrip(t *testing.T) {
 	kinds := map[allocator.Kind]bool{}
-	for _, c := range someCommands() {
+	for _, c := range sampleCommands() {
 		wire := c.AppendTo(nil)
 		kinds[c.Kind()] = true
 		got := checkCommand(t, bytes.Clone(wire))
@@ -198,9 +198,9 @@ func TestAppendLeft(t *testing.T) {
 	}
 }
 
-func TestInspectAllocatesNothing(t *testing.T) {
+func TestValidateCommandAllocatesNothing(t *testing.T) {
 	var p ledger.Preview
-	for _, c := range someCommands() {
+	for _, c := range sampleCommands() {
 		wire := c.AppendTo(nil)
 		n := testing.AllocsPerRun(10, func() {
 			if _, err := p.Inspect(wire); err != nil {
@@ -214,7 +214,7 @@ func TestInspectAllocatesNothing(t *testing.T) {
 }
 
 // TestInvalidCommandsAreRejected checks that validation keeps commands with out-of-range fields out of the log.
-func TestBeyondTheLimits(t *testing.T) {
+func TestInvalidCommandsAreRejected(t *testing.T) {
 	line := func(sku allocator.SKU, q allocator.Quantity) allocator.Line {
 		return allocator.Line{SKU: sku, Quantity: q}
 	}
@@ -266,8 +266,8 @@ func TestBeyondTheLimits(t *testing.T) {
 		"empty adjustment":      &allocator.Adjust{SKU: "a"},
 		"large adjustment":      &allocator.Adjust{SKU: "a", Delta: -allocator.MaxQuantity - 1},
 		"no messages":           &allocator.TransferIn{First: 1},
-		"message zero":          &allocator.TransferIn{Messages: unitsOf("a", 1)},
-		"message of no units":   &allocator.TransferIn{First: 1, Messages: unitsOf("a", 0)},
+		"message zero":          &allocator.TransferIn{Messages: transferMessages("a", 1)},
+		"message of no units":   &allocator.TransferIn{First: 1, Messages: transferMessages("a", 0)},
 		"too many messages":     &allocator.TransferIn{First: 1, Messages: make([]allocator.Message, allocator.MaxMessages+1)},
 	} {
 		if err := ledger.ValidateCommand(c.AppendTo(nil)); err == nil {
@@ -279,7 +279,7 @@ func TestBeyondTheLimits(t *testing.T) {
 // FuzzApply applies every input that the decoder accepts to a shard with stock.
 func FuzzApply(f *testing.F) {
 	seedCommands(f)
-	images := [][]byte{goodsImage(f), factsImage(f)}
+	images := [][]byte{sampleSnapshot(f), sampleFormat5Snapshot(f)}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if ledger.ValidateCommand(data) != nil {
 			return
@@ -297,7 +297,7 @@ func checkApply(t *testing.T, image, data []byte) {
 	}
 	begin(t, s, s.Now()+1)
 	var answer []byte
-	fuzzing.InProportion(t, data, applyPerByte, applyAlways, func() { answer, err = s.Apply(data, nil) })
+	fuzzing.InProportion(t, data, applyPerByte, applyFixedBytes, func() { answer, err = s.Apply(data, nil) })
 	if err != nil {
 		if cmd, _ := allocator.DecodeCommand(data); cmd.Kind() != allocator.KindAudit {
 			t.Fatalf("%T%+v passed ValidateCommand but stopped the replica with %v, want no error", cmd, cmd, err)
@@ -318,58 +318,58 @@ func checkApply(t *testing.T, image, data []byte) {
 }
 
 // sampleSnapshot returns a snapshot with some data of every type.
-func goodsImage(t testing.TB) []byte {
-	s := newShop(t)
-	p := openPolicy()
+func sampleSnapshot(t testing.TB) []byte {
+	s := newFixture(t)
+	p := unrestrictedPolicy()
 	p.MaxPerBuyer = 10
-	a, b := s.stock("a", 50, p), s.stock("b", 50, openPolicy())
+	a, b := s.createSKU("a", 50, p), s.createSKU("b", 50, unrestrictedPolicy())
 	for buyer, status := range []allocator.Status{
 		allocator.StatusConfirmed, allocator.StatusCanceled, allocator.StatusExpired,
 		allocator.StatusConfirmed, allocator.StatusReserved, allocator.StatusReserved,
 	} {
-		s.endAs(s.held(a, 1, byte(buyer)), status)
+		s.setStatus(s.reserveUnits(a, 1, byte(buyer)), status)
 	}
-	s.ok(&allocator.Reserve{Key: s.key(), Reference: "cart", Lines: []allocator.Line{{SKU: a, Quantity: 2}, {SKU: b, Quantity: 3}}})
-	s.ok(&allocator.TransferOut{SKU: a, To: 1, Quantity: 5})
-	s.ok(&allocator.SetPaused{SKU: b, Paused: true})
-	s.ok(&allocator.TransferIn{From: 1, First: 1, Messages: unitsOf(sku("c", 1), 9)})
-	s.ok(&allocator.PutSKU{Key: s.key(), SKU: sku("d", 0), HasOnHand: true, OnHand: 3, Policy: p, Metadata: []byte(`{"x":1}`)})
-	return image(t, s.Freeze())
+	s.mustApply(&allocator.Reserve{Key: s.nextKey(), Reference: "cart", Lines: []allocator.Line{{SKU: a, Quantity: 2}, {SKU: b, Quantity: 3}}})
+	s.mustApply(&allocator.TransferOut{SKU: a, To: 1, Quantity: 5})
+	s.mustApply(&allocator.SetPaused{SKU: b, Paused: true})
+	s.mustApply(&allocator.TransferIn{From: 1, First: 1, Messages: transferMessages(skuAnchoredAt("c", 1), 9)})
+	s.mustApply(&allocator.PutSKU{Key: s.nextKey(), SKU: skuAnchoredAt("d", 0), HasOnHand: true, OnHand: 3, Policy: p, Metadata: []byte(`{"x":1}`)})
+	return snapshotBytes(t, s.Freeze())
 }
 
 // sampleFormat5Snapshot returns a snapshot with the data that format 5 added: the keys in receipts, movement logs,
 // and movements that are not yet sent to the anchor.
-func factsImage(t testing.TB) []byte {
-	s := newShop(t)
-	s.ok(&allocator.BeginFacts{})
-	p := openPolicy()
+func sampleFormat5Snapshot(t testing.TB) []byte {
+	s := newFixture(t)
+	s.mustApply(&allocator.BeginFacts{})
+	p := unrestrictedPolicy()
 	p.MaxPerBuyer = 10
-	a, c := s.stock("a", 50, p), sku("c", 1)
-	s.ok(&allocator.TransferIn{From: 1, First: 1, Messages: unitsOf(c, 9)})
-	old := s.sold(a, 3, 1)
-	s.ok(&allocator.Ship{Key: s.key(), ID: old, Lines: []allocator.Line{{SKU: a, Quantity: 1}}, At: 9000})
-	s.forget()
-	s.ok(&allocator.Restock{Key: s.key(), SKU: a, Quantity: 5, At: 9000})
-	s.ok(&allocator.Count{Key: s.key(), SKU: a, Counted: 40, At: 10_000})
-	away := s.sold(c, 3, 2)
+	a, c := s.createSKU("a", 50, p), skuAnchoredAt("c", 1)
+	s.mustApply(&allocator.TransferIn{From: 1, First: 1, Messages: transferMessages(c, 9)})
+	old := s.sell(a, 3, 1)
+	s.mustApply(&allocator.Ship{Key: s.nextKey(), ID: old, Lines: []allocator.Line{{SKU: a, Quantity: 1}}, At: 9000})
+	s.purgeRecords()
+	s.mustApply(&allocator.Restock{Key: s.nextKey(), SKU: a, Quantity: 5, At: 9000})
+	s.mustApply(&allocator.Count{Key: s.nextKey(), SKU: a, Counted: 40, At: 10_000})
+	away := s.sell(c, 3, 2)
 	for at := range allocator.Millis(3) {
-		s.ok(&allocator.Ship{Key: s.key(), ID: away, Lines: []allocator.Line{{SKU: c, Quantity: 1}}, At: 8000 + 1000*at})
+		s.mustApply(&allocator.Ship{Key: s.nextKey(), ID: away, Lines: []allocator.Line{{SKU: c, Quantity: 1}}, At: 8000 + 1000*at})
 	}
-	s.held(a, 2, 1)
-	return image(t, s.Freeze())
+	s.reserveUnits(a, 2, 1)
+	return snapshotBytes(t, s.Freeze())
 }
 
 // sampleResults returns encoded results of real commands.
-func someResults(t testing.TB) [][]byte {
+func sampleResults(t testing.TB) [][]byte {
 	var all [][]byte
-	for _, b := range Record(t, 5, 40) {
-		all = append(all, b.answers...)
+	for _, b := range generateLog(t, 5, 40) {
+		all = append(all, b.results...)
 	}
 	return all
 }
 
 func FuzzResult(f *testing.F) {
-	for _, a := range someResults(f) {
+	for _, a := range sampleResults(f) {
 		f.Add(a)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) { checkResult(t, data) })
@@ -380,7 +380,7 @@ func checkResult(t *testing.T, data []byte) {
 	original := bytes.Clone(data)
 	r := allocator.Result{Shortages: make([]allocator.Shortage, 3), Version: 99, Reservation: allocator.Reservation{Ended: 5}}
 	var err error
-	fuzzing.InProportion(t, data, decodePerByte, decodeAlways, func() { err = allocator.DecodeResult(data, &r) })
+	fuzzing.InProportion(t, data, decodePerByte, decodeFixedBytes, func() { err = allocator.DecodeResult(data, &r) })
 	if err != nil {
 		return
 	}
@@ -395,7 +395,7 @@ func checkResult(t *testing.T, data []byte) {
 }
 
 func TestResultDamage(t *testing.T) {
-	for i, a := range someResults(t) {
+	for i, a := range sampleResults(t) {
 		checkResult(t, bytes.Clone(a))
 		if i%10 != 0 {
 			continue
@@ -416,7 +416,7 @@ func FuzzReservationID(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		var id allocator.ReservationID
 		var err error
-		fuzzing.InProportion(t, []byte(text), decodePerByte, decodeAlways, func() { id, err = allocator.IDMark(0).Parse(text) })
+		fuzzing.InProportion(t, []byte(text), decodePerByte, decodeFixedBytes, func() { id, err = allocator.IDMark(0).Parse(text) })
 		if err != nil {
 			return
 		}
@@ -463,31 +463,31 @@ func checkRestore(t *testing.T, data []byte) bool {
 	t.Helper()
 	var s *ledger.State
 	var err error
-	fuzzing.InProportion(t, data, restorePerByte, restoreAlways, func() { s, err = ledger.Restore(bytes.NewReader(data)) })
+	fuzzing.InProportion(t, data, restorePerByte, restoreFixedBytes, func() { s, err = ledger.Restore(bytes.NewReader(data)) })
 	if err != nil {
 		return false
 	}
 	if err := s.CheckInvariants(); err != nil {
 		t.Fatalf("Restore accepted a state that violates an invariant: %v", err)
 	}
-	written := image(t, s.Freeze())
-	if back, err := ledger.Restore(bytes.NewReader(written)); err != nil || !bytes.Equal(written, image(t, back.Freeze())) {
+	written := snapshotBytes(t, s.Freeze())
+	if back, err := ledger.Restore(bytes.NewReader(written)); err != nil || !bytes.Equal(written, snapshotBytes(t, back.Freeze())) {
 		t.Fatalf("a restored state cannot be saved and restored: %v", err)
 	}
-	goOn(t, s)
+	exerciseState(t, s)
 	return true
 }
 
 // exerciseState uses a state that was restored from corrupted bytes. The state may return errors, but must not
 // panic.
-func goOn(t *testing.T, s *ledger.State) {
+func exerciseState(t *testing.T, s *ledger.State) {
 	t.Helper()
 	_, _ = s.NextDue()
 	_ = s.Stats()
 	for _, to := range s.Destinations() {
 		s.Outbox(to, 0, 10)
 	}
-	for _, row := range anchoredBy(s) {
+	for _, row := range listAnchoredSKUs(s) {
 		s.Bucket(row.SKU)
 		c := &allocator.Reserve{Key: allocator.Key{0xab, 1}, Lines: []allocator.Line{{SKU: row.SKU, Quantity: 1}}}
 		_, _ = s.Apply(c.AppendTo(nil), nil)
@@ -505,38 +505,38 @@ func goOn(t *testing.T, s *ledger.State) {
 }
 
 func FuzzRestore(f *testing.F) {
-	goods := goodsImage(f)
-	f.Add(goods)
-	f.Add(factsImage(f))
-	f.Add(image(f, newShop(f).Freeze()))
-	f.Add(goods[:len(goods)/2])
+	snapshot := sampleSnapshot(f)
+	f.Add(snapshot)
+	f.Add(sampleFormat5Snapshot(f))
+	f.Add(snapshotBytes(f, newFixture(f).Freeze()))
+	f.Add(snapshot[:len(snapshot)/2])
 	f.Fuzz(func(t *testing.T, data []byte) { checkRestore(t, data) })
 }
 
 // TestRestoreDamage truncates a snapshot at every length and flips bits
 // everywhere.
 func TestRestoreDamage(t *testing.T) {
-	damage(t, goodsImage(t))
-	damage(t, factsImage(t))
+	checkCorruptedSnapshots(t, sampleSnapshot(t))
+	checkCorruptedSnapshots(t, sampleFormat5Snapshot(t))
 }
 
-func damage(t *testing.T, goods []byte) {
+func checkCorruptedSnapshots(t *testing.T, snapshot []byte) {
 	t.Helper()
-	if !checkRestore(t, goods) {
+	if !checkRestore(t, snapshot) {
 		t.Fatal("Restore rejected a valid snapshot, want success")
 	}
-	step := 1 + len(goods)/200
-	for n := 0; n < len(goods); n += step {
-		if checkRestore(t, goods[:n]) {
-			t.Errorf("Restore accepted the first %d of %d bytes, want an error", n, len(goods))
+	step := 1 + len(snapshot)/200
+	for n := 0; n < len(snapshot); n += step {
+		if checkRestore(t, snapshot[:n]) {
+			t.Errorf("Restore accepted the first %d of %d bytes, want an error", n, len(snapshot))
 		}
 		for _, flip := range []byte{0x01, 0x80, 0xff, 1 << (n % 8)} {
-			other := bytes.Clone(goods)
+			other := bytes.Clone(snapshot)
 			other[n] ^= flip
 			checkRestore(t, other)
 		}
 	}
-	if checkRestore(t, append(bytes.Clone(goods), 0)) {
+	if checkRestore(t, append(bytes.Clone(snapshot), 0)) {
 		t.Error("Restore accepted a snapshot with a trailing byte, want an error")
 	}
 }

@@ -15,23 +15,25 @@ import (
 )
 
 // pick draws a number from 0 to n-1. Low numbers are slightly more likely, so rare choices use the highest number.
-func (w *world) pick(n int, label string) int { return rapid.IntRange(0, n-1).Draw(w.T, label) }
+func (w *modelCluster) pick(n int, label string) int { return rapid.IntRange(0, n-1).Draw(w.T, label) }
 
 // drawSKU draws a SKU. It rarely draws the last one, which does not exist at first.
-func (w *world) drawSKU() allocator.SKU {
-	return worldSKUs[min(w.pick(16, "sku")*4/15, len(worldSKUs)-1)]
+func (w *modelCluster) drawSKU() allocator.SKU {
+	return modelSKUs[min(w.pick(16, "sku")*4/15, len(modelSKUs)-1)]
 }
 
-func (w *world) drawSpan(label string) allocator.Millis {
+func (w *modelCluster) drawDuration(label string) allocator.Millis {
 	return rapid.SampledFrom([]allocator.Millis{1, 5, 20, 100, 300}).Draw(w.T, label)
 }
 
-func (w *world) anchor(sku allocator.SKU) int { return int(allocator.Anchor(sku, len(w.shards))) }
+func (w *modelCluster) anchor(sku allocator.SKU) int {
+	return int(allocator.Anchor(sku, len(w.shards)))
+}
 
 // shardOf returns the shard of a reservation ID. It maps the ID of a nonexistent shard to an existing one.
-func (w *world) at(id allocator.ReservationID) int { return int(id.Shard) % len(w.shards) }
+func (w *modelCluster) shardOf(id allocator.ReservationID) int { return int(id.Shard) % len(w.shards) }
 
-func (w *world) newKey() allocator.Key {
+func (w *modelCluster) newKey() allocator.Key {
 	w.keys++
 	var k allocator.Key
 	binary.LittleEndian.PutUint32(k[:], w.keys)
@@ -39,13 +41,13 @@ func (w *world) newKey() allocator.Key {
 }
 
 // drawID draws a recent reservation, preferably in one of the given states.
-func (w *world) drawID(prefer ...allocator.Status) allocator.ReservationID {
+func (w *modelCluster) drawID(prefer ...allocator.Status) allocator.ReservationID {
 	if len(w.ids) == 0 || w.pick(30, "madeUp") == 29 {
 		return allocator.ReservationID{Shard: allocator.ShardID(w.pick(2, "idShard")), Seq: uint64(1 + w.pick(5000, "idSeq"))}
 	}
 	var likely []allocator.ReservationID
 	for _, id := range slices.Backward(w.ids) {
-		h := w.shards[w.at(id)].model.hold(id)
+		h := w.shards[w.shardOf(id)].model.findReservation(id)
 		if len(likely) < 6 && h != nil && slices.Contains(prefer, h.Status) {
 			likely = append(likely, id)
 		}
@@ -53,15 +55,15 @@ func (w *world) drawID(prefer ...allocator.Status) allocator.ReservationID {
 	if len(likely) == 0 || w.pick(5, "unlikely") == 4 {
 		likely = w.ids[max(0, len(w.ids)-12):]
 	}
-	if old := w.oldSales(); len(old) > 0 && w.pick(6, "old") == 5 {
+	if old := w.receiptOnlySales(); len(old) > 0 && w.pick(6, "old") == 5 {
 		likely = old
 	}
 	return likely[w.pick(len(likely), "id")]
 }
 
-func (w *world) drawLines(atMost int, qty allocator.Quantity) []allocator.Line {
+func (w *modelCluster) drawLines(atMost int, qty allocator.Quantity) []allocator.Line {
 	var lines []allocator.Line
-	for i, sku := range worldSKUs {
+	for i, sku := range modelSKUs {
 		often := 3 + i/4*9 // but the last one seldom
 		if len(lines) < atMost && w.pick(often, "inCart") == often-1 {
 			lines = append(lines, allocator.Line{SKU: sku, Quantity: allocator.Quantity(rapid.Int64Range(1, int64(qty)).Draw(w.T, "quantity"))})
@@ -70,7 +72,7 @@ func (w *world) drawLines(atMost int, qty allocator.Quantity) []allocator.Line {
 	return lines
 }
 
-func (w *world) reserve() {
+func (w *modelCluster) reserve() {
 	shard := w.pick(len(w.shards), "shard")
 	c := &allocator.Reserve{Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body"))}
 	c.Lines = w.drawLines(3, 8)
@@ -78,7 +80,7 @@ func (w *world) reserve() {
 		c.Lines = []allocator.Line{{SKU: w.drawSKU(), Quantity: 1}}
 	}
 	if w.pick(2, "ownTTL") > 0 {
-		c.TTL = w.drawSpan("ttl")
+		c.TTL = w.drawDuration("ttl")
 	}
 	if who := w.pick(3, "buyer"); who > 0 {
 		c.Buyer, c.BuyerID = allocator.Buyer{byte(who)}, string([]byte{'b', byte('0' + who)})
@@ -94,54 +96,54 @@ func (w *world) reserve() {
 	if c.Choice {
 		c.InStock = uint32(w.pick(4, "inStock"))
 	}
-	w.keyed = append(w.keyed, c)
-	w.do(shard, c)
+	w.keyedCommands = append(w.keyedCommands, c)
+	w.applyAndCheck(shard, c)
 }
 
 // joinWaitlist puts a buyer on a waitlist.
-func (w *world) wait() {
+func (w *modelCluster) joinWaitlist() {
 	shard, who := w.pick(len(w.shards), "shard"), 1+w.pick(2, "buyer")
 	c := &allocator.Wait{
-		Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body")), TTL: w.drawSpan("ttl"), Token: w.pick(4, "token") > 0,
+		Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body")), TTL: w.drawDuration("ttl"), Token: w.pick(4, "token") > 0,
 		Buyer: allocator.Buyer{byte(who)}, BuyerID: string([]byte{'b', byte('0' + who)}),
 		Lines: []allocator.Line{{SKU: w.drawSKU(), Quantity: allocator.Quantity(1 + w.pick(4, "quantity"))}},
 	}
-	if m := w.shards[shard].model; m.facts != 0 && w.pick(3, "inLine") == 2 {
-		c.Behind = m.now + w.drawSpan("behind")
+	if m := w.shards[shard].model; m.format5Since != 0 && w.pick(3, "inLine") == 2 {
+		c.Behind = m.now + w.drawDuration("behind")
 	}
-	w.keyed = append(w.keyed, c)
-	w.do(shard, c)
+	w.keyedCommands = append(w.keyedCommands, c)
+	w.applyAndCheck(shard, c)
 }
 
-func (w *world) turn() {
+func (w *modelCluster) unblockWaitlistEntry() {
 	id := w.drawID(allocator.StatusWaiting)
-	w.do(w.at(id), &allocator.Turn{ID: id})
+	w.applyAndCheck(w.shardOf(id), &allocator.Turn{ID: id})
 }
 
 // preorder reserves more units of a SKU than a shard has in stock, if the SKU allows backorders, and usually
 // confirms the reservation.
-func (w *world) preorder() {
+func (w *modelCluster) preorder() {
 	shard, sku := w.pick(len(w.shards), "shard"), w.drawSKU()
 	b := w.shards[shard].model.buckets[sku]
 	if b == nil || b.Available == 0 {
 		return
 	}
 	qty := min(b.Available, max(0, b.Available-b.Short)+allocator.Quantity(1+w.pick(4, "ahead")))
-	r := w.do(shard, &allocator.Reserve{Key: w.newKey(), Lines: []allocator.Line{{SKU: sku, Quantity: qty}}})
+	r := w.applyAndCheck(shard, &allocator.Reserve{Key: w.newKey(), Lines: []allocator.Line{{SKU: sku, Quantity: qty}}})
 	if r.Code == allocator.CodeOK && w.pick(4, "buys") > 0 {
-		w.do(shard, &allocator.Confirm{ID: r.Reservation.ID})
+		w.applyAndCheck(shard, &allocator.Confirm{ID: r.Reservation.ID})
 	}
 }
 
-func (w *world) drawKeyTime(shard int) allocator.Millis {
+func (w *modelCluster) drawKeyTime(shard int) allocator.Millis {
 	age := rapid.SampledFrom([]allocator.Millis{0, -50, retention - 1, retention, retention + 1, 3 * retention}).Draw(w.T, "keyAge")
 	return max(1, w.shards[shard].model.now-age)
 }
 
 // drawPartOfReservation draws some lines of a reservation. It sometimes draws too many units, or a SKU that the
 // reservation does not have.
-func (w *world) linesOf(id allocator.ReservationID) []allocator.Line {
-	h := w.shards[w.at(id)].model.hold(id)
+func (w *modelCluster) drawPartOfReservation(id allocator.ReservationID) []allocator.Line {
+	h := w.shards[w.shardOf(id)].model.findReservation(id)
 	if h == nil || w.pick(2, "part") == 0 {
 		return nil
 	}
@@ -158,32 +160,32 @@ func (w *world) linesOf(id allocator.ReservationID) []allocator.Line {
 	return lines
 }
 
-func (w *world) cancel() {
+func (w *modelCluster) cancel() {
 	id := w.drawID(allocator.StatusReserved, allocator.StatusWaiting)
-	w.do(w.at(id), &allocator.Cancel{ID: id})
+	w.applyAndCheck(w.shardOf(id), &allocator.Cancel{ID: id})
 }
 
-func (w *world) confirm() {
+func (w *modelCluster) confirm() {
 	id := w.drawID(allocator.StatusReserved, allocator.StatusExpired)
 	if w.pick(4, "again") == 3 {
 		id = w.drawID(allocator.StatusConfirmed)
 	}
-	c := &allocator.Confirm{ID: id, Lines: w.linesOf(id), Left: w.drawLeft(w.drawSKU())}
-	if h := w.shards[w.at(id)].model.hold(id); h != nil && w.pick(4, "ifMatch") == 3 {
+	c := &allocator.Confirm{ID: id, Lines: w.drawPartOfReservation(id), Left: w.drawClusterAvailable(w.drawSKU())}
+	if h := w.shards[w.shardOf(id)].model.findReservation(id); h != nil && w.pick(4, "ifMatch") == 3 {
 		c.IfMatch = max(1, h.Revision) + uint64(w.pick(3, "stale")/2)
 	}
-	w.do(w.at(id), c)
+	w.applyAndCheck(w.shardOf(id), c)
 }
 
-func (w *world) extend() {
+func (w *modelCluster) extend() {
 	id := w.drawID(allocator.StatusReserved)
-	w.do(w.at(id), &allocator.Extend{ID: id, TTL: w.drawSpan("ttl")})
+	w.applyAndCheck(w.shardOf(id), &allocator.Extend{ID: id, TTL: w.drawDuration("ttl")})
 }
 
 // change replaces the cart of a reservation, and sometimes its TTL, buyer or reference.
-func (w *world) change() {
+func (w *modelCluster) change() {
 	id := w.drawID(allocator.StatusReserved)
-	c := &allocator.Change{Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body")), ID: id, Left: w.drawLeft(w.drawSKU())}
+	c := &allocator.Change{Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body")), ID: id, Left: w.drawClusterAvailable(w.drawSKU())}
 	if w.pick(4, "lines") > 0 {
 		c.Lines = w.drawLines(4, 9)
 		c.Choice = w.pick(4, "choice") == 3
@@ -192,7 +194,7 @@ func (w *world) change() {
 		}
 	}
 	if w.pick(4, "ownTTL") == 3 {
-		c.TTL = w.drawSpan("ttl")
+		c.TTL = w.drawDuration("ttl")
 	}
 	if who := w.pick(6, "buyer"); who > 3 {
 		c.Buyer, c.BuyerID = allocator.Buyer{byte(who - 3)}, string([]byte{'b', byte('0' + who - 3)})
@@ -201,36 +203,36 @@ func (w *world) change() {
 	if c.HasReference {
 		c.Reference = rapid.SampledFrom([]string{"", "order-2"}).Draw(w.T, "text")
 	}
-	if h := w.shards[w.at(id)].model.hold(id); h != nil && w.pick(4, "ifMatch") == 3 {
+	if h := w.shards[w.shardOf(id)].model.findReservation(id); h != nil && w.pick(4, "ifMatch") == 3 {
 		c.IfMatch = max(1, h.Revision) + uint64(w.pick(2, "stale"))
 	}
 	if w.pick(6, "keyTells") == 5 {
-		c.KeyTime = w.drawKeyTime(w.at(id))
+		c.KeyTime = w.drawKeyTime(w.shardOf(id))
 	}
-	w.keyed = append(w.keyed, c)
-	w.do(w.at(id), c)
+	w.keyedCommands = append(w.keyedCommands, c)
+	w.applyAndCheck(w.shardOf(id), c)
 }
 
-func (w *world) giveBack() {
+func (w *modelCluster) returnUnits() {
 	id := w.drawID(allocator.StatusConfirmed)
-	c := &allocator.Return{Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body")), ID: id, Lines: w.linesOf(id)}
+	c := &allocator.Return{Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body")), ID: id, Lines: w.drawPartOfReservation(id)}
 	if w.pick(2, "late") > 0 {
 		c.Late = true
-		w.drawReturn(c)
+		w.drawReturnOptions(c)
 	}
-	w.keyed = append(w.keyed, c)
-	w.do(w.at(id), c)
+	w.keyedCommands = append(w.keyedCommands, c)
+	w.applyAndCheck(w.shardOf(id), c)
 }
 
 // drawReturnOptions draws which units a return takes, whether they are written off, and the time of the return.
-func (w *world) drawReturn(c *allocator.Return) {
+func (w *modelCluster) drawReturnOptions(c *allocator.Return) {
 	c.From = allocator.ReturnFrom(w.pick(3, "from"))
 	c.WriteOff = w.pick(3, "writeOff") == 2
-	c.At = w.drawAt(w.at(c.ID))
+	c.At = w.drawEventTime(w.shardOf(c.ID))
 }
 
 // ship ships a reservation, or a part of it.
-func (w *world) ship() {
+func (w *modelCluster) ship() {
 	if len(w.ids) == 0 {
 		return
 	}
@@ -238,41 +240,41 @@ func (w *world) ship() {
 	if w.pick(3, "old") == 2 {
 		id = w.ids[w.pick(len(w.ids), "id")]
 	}
-	c := &allocator.Ship{ID: id, Lines: w.linesOf(id), At: w.drawAt(w.at(id))}
+	c := &allocator.Ship{ID: id, Lines: w.drawPartOfReservation(id), At: w.drawEventTime(w.shardOf(id))}
 	if len(c.Lines) > 0 || w.pick(4, "keyed") == 3 {
 		c.Key = w.newKey()
-		w.keyed = append(w.keyed, c)
+		w.keyedCommands = append(w.keyedCommands, c)
 	}
 	if w.pick(6, "keyTells") == 5 {
-		c.KeyTime = w.drawKeyTime(w.at(id))
+		c.KeyTime = w.drawKeyTime(w.shardOf(id))
 	}
-	w.do(w.at(id), c)
+	w.applyAndCheck(w.shardOf(id), c)
 }
 
 // shipSoldBefore ships all units of a SKU that were sold until now, or before the end of some reservation.
-func (w *world) shipSold() {
+func (w *modelCluster) shipSoldBefore() {
 	shard, sku := w.pick(len(w.shards), "shard"), w.drawSKU()
 	m := w.shards[shard].model
 	before := m.now + allocator.Millis(w.pick(2, "future"))
-	if len(m.holds) > 0 && len(m.receipts) == 0 && m.soldOnce[sku] == m.awayOnce[sku] && w.pick(2, "some") > 0 {
-		before = m.holds[w.pick(len(m.holds), "hold")].Ended
+	if len(m.reservations) > 0 && len(m.receipts) == 0 && m.purgedSold[sku] == m.purgedShipped[sku] && w.pick(2, "some") > 0 {
+		before = m.reservations[w.pick(len(m.reservations), "hold")].Ended
 	}
 	for _, h := range m.receipts {
-		if max(h.Ended, h.shippedAt, h.ready)+1000 > m.now {
+		if max(h.Ended, h.shippedAt, h.readyAt)+1000 > m.now {
 			return
 		}
 	}
-	w.do(shard, &allocator.ShipSold{SKU: sku, Before: before, At: w.drawAt(shard)})
+	w.applyAndCheck(shard, &allocator.ShipSold{SKU: sku, Before: before, At: w.drawEventTime(shard)})
 }
 
 // returnOldSale returns units of an old reservation, whose record may have been purged.
-func (w *world) returnLate() {
+func (w *modelCluster) returnOldSale() {
 	if len(w.ids) == 0 {
 		return
 	}
 	id := w.ids[w.pick(len(w.ids), "id")]
 	c := &allocator.Return{Key: w.newKey(), ID: id, Late: true, Lines: w.drawLines(2, 4), Unkeyed: w.pick(4, "unkeyed") == 3}
-	if h := w.shards[w.at(id)].model.receipts[id]; h != nil && w.pick(2, "ofReceipt") > 0 {
+	if h := w.shards[w.shardOf(id)].model.receipts[id]; h != nil && w.pick(2, "ofReceipt") > 0 {
 		c.Lines = h.Lines[:w.pick(len(h.Lines), "lines")] // No lines means all remaining units.
 		c.Lines = slices.DeleteFunc(slices.Clone(c.Lines), func(l allocator.Line) bool { return l.Quantity == 0 })
 	}
@@ -280,97 +282,97 @@ func (w *world) returnLate() {
 		c.Buyer = allocator.Buyer{byte(who)}
 	}
 	if w.pick(4, "keyTells") == 3 {
-		c.KeyTime = w.drawKeyTime(w.at(id))
+		c.KeyTime = w.drawKeyTime(w.shardOf(id))
 	}
-	w.drawReturn(c)
-	w.keyed = append(w.keyed, c)
-	w.do(w.at(id), c)
+	w.drawReturnOptions(c)
+	w.keyedCommands = append(w.keyedCommands, c)
+	w.applyAndCheck(w.shardOf(id), c)
 }
 
 // setReturnWindow enables receipts, or changes the return window.
-func (w *world) keepReceipts() {
+func (w *modelCluster) setReturnWindow() {
 	span := rapid.SampledFrom([]allocator.Millis{60_000, 3000, 1}).Draw(w.T, "returnsFor")
-	w.do(w.pick(len(w.shards), "shard"), &allocator.KeepReceipts{For: span})
+	w.applyAndCheck(w.pick(len(w.shards), "shard"), &allocator.KeepReceipts{For: span})
 }
 
-func (w *world) countBuyer() {
+func (w *modelCluster) countBuyer() {
 	c := &allocator.CountBuyer{SKU: w.drawSKU(), Buyer: allocator.Buyer{byte(1 + w.pick(2, "buyer"))}, Reset: w.pick(3, "reset") == 2}
-	w.do(w.pick(len(w.shards), "shard"), c)
+	w.applyAndCheck(w.pick(len(w.shards), "shard"), c)
 }
 
-func (w *world) eraseBuyer() {
+func (w *modelCluster) eraseBuyer() {
 	who := byte(1 + w.pick(2, "buyer"))
-	w.do(w.pick(len(w.shards), "shard"), &allocator.EraseBuyer{Buyer: allocator.Buyer{who}, BuyerID: string([]byte{'b', '0' + who})})
+	w.applyAndCheck(w.pick(len(w.shards), "shard"), &allocator.EraseBuyer{Buyer: allocator.Buyer{who}, BuyerID: string([]byte{'b', '0' + who})})
 }
 
 // retry sends an earlier command with an idempotency key again, sometimes with another fingerprint.
-func (w *world) repeat() {
-	young := min(len(w.keyed), 12)
+func (w *modelCluster) retry() {
+	young := min(len(w.keyedCommands), 12)
 	if w.pick(3, "anyAge") == 2 {
-		young = len(w.keyed)
+		young = len(w.keyedCommands)
 	}
-	w.repeatOne(young)
+	w.retryOneOfLast(young)
 }
 
 // retryOneOfLast retries one of the given number of most recent commands with an idempotency key.
-func (w *world) repeatOne(last int) {
+func (w *modelCluster) retryOneOfLast(last int) {
 	if last == 0 {
 		return
 	}
-	cmd := w.keyed[len(w.keyed)-1-w.pick(last, "which")]
+	cmd := w.keyedCommands[len(w.keyedCommands)-1-w.pick(last, "which")]
 	other := w.pick(4, "otherBody") / 3
 	switch c := cmd.(type) {
 	case *allocator.Reserve:
 		again := *c
 		again.Body += allocator.Fingerprint(other)
-		w.do(w.pick(len(w.shards), "shard"), &again)
+		w.applyAndCheck(w.pick(len(w.shards), "shard"), &again)
 	case *allocator.Wait:
 		again := *c
 		again.Body += allocator.Fingerprint(other)
-		w.do(w.pick(len(w.shards), "shard"), &again)
+		w.applyAndCheck(w.pick(len(w.shards), "shard"), &again)
 	case *allocator.Change:
 		again := *c
 		again.Body += allocator.Fingerprint(other)
-		w.do(w.at(c.ID), &again)
+		w.applyAndCheck(w.shardOf(c.ID), &again)
 	case *allocator.Return:
 		again := *c
 		again.Body += allocator.Fingerprint(other)
-		w.do(w.at(c.ID), &again)
+		w.applyAndCheck(w.shardOf(c.ID), &again)
 	case *allocator.Ship:
 		again := *c
 		again.Body += allocator.Fingerprint(other)
-		w.do(w.at(c.ID), &again)
+		w.applyAndCheck(w.shardOf(c.ID), &again)
 	case *allocator.PutSKU:
 		again := *c
 		again.Body += allocator.Fingerprint(other)
-		w.do(w.anchor(c.SKU), &again)
+		w.applyAndCheck(w.anchor(c.SKU), &again)
 	case *allocator.Restock:
 		again := *c
 		again.Body += allocator.Fingerprint(other)
-		w.do(w.anchor(c.SKU), &again)
+		w.applyAndCheck(w.anchor(c.SKU), &again)
 	case *allocator.Count:
 		again := *c
 		again.Body += allocator.Fingerprint(other)
-		w.do(w.anchor(c.SKU), &again)
+		w.applyAndCheck(w.anchor(c.SKU), &again)
 	case *allocator.MoveStock:
 		again := *c
 		again.Body += allocator.Fingerprint(other)
-		w.do(w.anchor(c.SKU), &again)
+		w.applyAndCheck(w.anchor(c.SKU), &again)
 	case *allocator.Adjust:
 		again := *c
 		again.Body += allocator.Fingerprint(other)
-		w.do(w.anchor(c.SKU), &again)
+		w.applyAndCheck(w.anchor(c.SKU), &again)
 	}
 }
 
-func (w *world) advance() {
+func (w *modelCluster) advance() {
 	shard := w.pick(len(w.shards), "shard")
 	by := rapid.SampledFrom([]allocator.Millis{1, 0, 4, 30, 120, -7}).Draw(w.T, "by")
 	w.begin(shard, w.shards[shard].model.now+by)
 }
 
 // advancePastRetention advances every shard beyond the retention period, so that whole pages are purged.
-func (w *world) leap() {
+func (w *modelCluster) advancePastRetention() {
 	days := allocator.Millis(w.pick(12, "days")/11) * threeDays / 2
 	for i, m := range w.shards {
 		w.begin(i, m.model.now+retention+1+days)
@@ -379,28 +381,28 @@ func (w *world) leap() {
 }
 
 // createInitialSKUs creates all SKUs except the last one, and transfers their units to most shards.
-func (w *world) stockUp() {
-	for _, sku := range worldSKUs[:len(worldSKUs)-1] {
+func (w *modelCluster) createInitialSKUs() {
+	for _, sku := range modelSKUs[:len(modelSKUs)-1] {
 		c := w.drawPut(sku, true)
 		c.Policy.SafetyStock = min(c.Policy.SafetyStock, c.OnHand)
 		from := w.anchor(sku)
-		if r := w.do(from, c); r.Code != allocator.CodeOK {
+		if r := w.applyAndCheck(from, c); r.Code != allocator.CodeOK {
 			continue
 		}
 		for to := range w.shards {
 			if to != from && w.pick(4, "spread") > 0 {
-				w.do(from, &allocator.TransferOut{SKU: sku, To: allocator.ShardID(to), Quantity: c.OnHand / 4, Open: true})
+				w.applyAndCheck(from, &allocator.TransferOut{SKU: sku, To: allocator.ShardID(to), Quantity: c.OnHand / 4, Open: true})
 			}
 		}
 	}
 	for from, m := range w.shards {
 		for _, to := range m.real.Destinations() {
-			w.drainBox(from, to)
+			w.drainOutbox(from, to)
 		}
 	}
 }
 
-func (w *world) drawPut(sku allocator.SKU, create bool) *allocator.PutSKU {
+func (w *modelCluster) drawPut(sku allocator.SKU, create bool) *allocator.PutSKU {
 	c := &allocator.PutSKU{Key: w.newKey(), SKU: sku, HasOnHand: create}
 	if w.pick(4, "noKey") == 3 {
 		c.Key = allocator.Key{}
@@ -420,13 +422,13 @@ func (w *world) drawPut(sku allocator.SKU, create bool) *allocator.PutSKU {
 	return c
 }
 
-func (w *world) drawPolicy(now allocator.Millis) allocator.Policy {
+func (w *modelCluster) drawPolicy(now allocator.Millis) allocator.Policy {
 	p := allocator.Policy{
 		Version:           uint64(w.pick(3, "ignored")),
 		SafetyStock:       allocator.Quantity(rapid.SampledFrom([]int{0, 0, 1, 7}).Draw(w.T, "safety")),
 		MaxPerReservation: allocator.Quantity(rapid.SampledFrom([]int{0, 0, 0, 7, 4}).Draw(w.T, "maxPerReservation")),
 		MaxPerBuyer:       allocator.Quantity(rapid.SampledFrom([]int{0, 12, 6}).Draw(w.T, "maxPerBuyer")),
-		DefaultTTL:        w.drawSpan("defaultTTL"),
+		DefaultTTL:        w.drawDuration("defaultTTL"),
 		LateConfirm:       allocator.LateConfirm(w.pick(4, "late") / 3),
 		Watch:             w.pick(2, "watch") > 0,
 		RequireToken:      w.pick(6, "requireToken") == 5,
@@ -435,90 +437,90 @@ func (w *world) drawPolicy(now allocator.Millis) allocator.Policy {
 		LowAt:             allocator.Quantity(rapid.SampledFrom([]int{0, 0, 5}).Draw(w.T, "lowAt")),
 		BackorderLimit:    allocator.Quantity(rapid.SampledFrom([]int{0, 0, 3, 12}).Draw(w.T, "backorderLimit")),
 	}
-	p.MaxTTL = max(p.DefaultTTL, w.drawSpan("maxTTL"))
+	p.MaxTTL = max(p.DefaultTTL, w.drawDuration("maxTTL"))
 	switch w.pick(12, "window") {
 	case 4:
-		p.SaleStarts = now + w.drawSpan("starts")
+		p.SaleStarts = now + w.drawDuration("starts")
 	case 5:
-		p.SaleEnds = now + w.drawSpan("ends")
+		p.SaleEnds = now + w.drawDuration("ends")
 	case 11:
 		p.ExpectedAt = now + 1
 	}
 	return p
 }
 
-func (w *world) put() {
+func (w *modelCluster) putSKU() {
 	sku := w.drawSKU()
 	c := w.drawPut(sku, w.pick(3, "create") == 0)
 	c.IfNoneMatch = w.pick(6, "ifNoneMatch") == 5
 	if !c.IfNoneMatch && w.pick(3, "ifMatch") == 2 {
 		c.IfMatch = uint64(rapid.IntRange(1, 4).Draw(w.T, "version"))
 	}
-	c.Left = w.drawLeft(sku)
+	c.Left = w.drawClusterAvailable(sku)
 	if c.Key != (allocator.Key{}) {
-		w.keyed = append(w.keyed, c)
+		w.keyedCommands = append(w.keyedCommands, c)
 	}
-	w.do(w.anchor(sku), c)
+	w.applyAndCheck(w.anchor(sku), c)
 }
 
-func (w *world) pause() {
+func (w *modelCluster) pause() {
 	sku := w.drawSKU()
-	w.do(w.anchor(sku), &allocator.SetPaused{SKU: sku, Paused: w.pick(4, "paused") == 3})
+	w.applyAndCheck(w.anchor(sku), &allocator.SetPaused{SKU: sku, Paused: w.pick(4, "paused") == 3})
 }
 
 // updateStockAlerts proposes the pending stock alerts as a leader would, sometimes with units in other shards.
-func (w *world) noteSupply() {
+func (w *modelCluster) updateStockAlerts() {
 	shard := w.pick(len(w.shards), "shard")
 	m := w.shards[shard]
 	turned, _ := m.real.Turned(0, 100, 100, m.real.Now())
 	for _, l := range turned {
 		b := m.model.buckets[l.SKU]
-		if b == nil || l.Quantity != b.Available+b.Reserved || alertLevelFor(b.Policy, l.Quantity) == b.supply {
+		if b == nil || l.Quantity != b.Available+b.Reserved || alertLevelFor(b.Policy, l.Quantity) == b.alertLevel {
 			w.Fatalf("shard %d: the pending stock alert %+v does not match the model's bucket %+v", shard, l, b)
 		}
-		w.do(shard, &allocator.NoteSupply{SKU: l.SKU, Left: l.Quantity + allocator.Quantity(w.pick(3, "elsewhere"))})
+		w.applyAndCheck(shard, &allocator.NoteSupply{SKU: l.SKU, Left: l.Quantity + allocator.Quantity(w.pick(3, "elsewhere"))})
 	}
 }
 
-func (w *world) restock() {
+func (w *modelCluster) restock() {
 	c := &allocator.Restock{Key: w.newKey(), SKU: w.drawSKU(), Quantity: allocator.Quantity(1 + w.pick(30, "quantity")>>w.pick(4, "small")), Reference: "truck"}
-	c.At = w.drawAt(w.anchor(c.SKU))
-	w.keyed = append(w.keyed, c)
-	w.do(w.anchor(c.SKU), c)
+	c.At = w.drawEventTime(w.anchor(c.SKU))
+	w.keyedCommands = append(w.keyedCommands, c)
+	w.applyAndCheck(w.anchor(c.SKU), c)
 }
 
-func (w *world) adjust() {
+func (w *modelCluster) adjust() {
 	c := &allocator.Adjust{Key: w.newKey(), SKU: w.drawSKU(), Delta: allocator.Quantity(w.pick(40, "delta") - 20), Reason: "counted"}
 	if c.Delta == 0 {
 		c.Delta = 1
 	}
-	c.Left, c.At = w.drawLeft(c.SKU), w.drawAt(w.anchor(c.SKU))
-	w.keyed = append(w.keyed, c)
-	w.do(w.anchor(c.SKU), c)
+	c.Left, c.At = w.drawClusterAvailable(c.SKU), w.drawEventTime(w.anchor(c.SKU))
+	w.keyedCommands = append(w.keyedCommands, c)
+	w.applyAndCheck(w.anchor(c.SKU), c)
 }
 
-func (w *world) count() {
+func (w *modelCluster) count() {
 	c := &allocator.Count{Key: w.newKey(), SKU: w.drawSKU(), Counted: allocator.Quantity(w.pick(60, "counted")), Reason: "night"}
 	if b := w.shards[w.anchor(c.SKU)].model.buckets[c.SKU]; b != nil && w.pick(4, "near") > 0 {
 		c.Booked = b.stock().Booked
 		c.Counted = max(0, b.stock().OnHand-allocator.Quantity(w.pick(12, "lost"))+allocator.Quantity(w.pick(6, "found")))
 	}
-	c.Left, c.Repeat = w.drawLeft(c.SKU), w.pick(8, "repeat") == 7
-	c.At = w.drawAt(w.anchor(c.SKU))
+	c.Left, c.Repeat = w.drawClusterAvailable(c.SKU), w.pick(8, "repeat") == 7
+	c.At = w.drawEventTime(w.anchor(c.SKU))
 	if c.At != 0 {
 		c.Booked = 0
 	} else if w.pick(12, "wrong") == 11 {
 		c.Booked += allocator.Quantity(100 * w.pick(10, "far"))
 	}
-	w.keyed = append(w.keyed, c)
-	w.do(w.anchor(c.SKU), c)
+	w.keyedCommands = append(w.keyedCommands, c)
+	w.applyAndCheck(w.anchor(c.SKU), c)
 }
 
 // deleteSKU deletes a SKU, and usually recreates it.
-func (w *world) deleteSKU() {
+func (w *modelCluster) deleteSKU() {
 	sku := w.drawSKU()
 	if w.pick(4, "pause") > 0 {
-		w.do(w.anchor(sku), &allocator.SetPaused{SKU: sku, Paused: true})
+		w.applyAndCheck(w.anchor(sku), &allocator.SetPaused{SKU: sku, Paused: true})
 	}
 	w.deliverAll()
 	// Routers ensure that no units are reserved and that no other shard sells the SKU.
@@ -529,33 +531,33 @@ func (w *world) deleteSKU() {
 		}
 	}
 	c := &allocator.DeleteSKU{SKU: sku, IfMatch: uint64(w.pick(6, "version") / 5 * 3)}
-	if r := w.do(w.anchor(sku), c); r.Code == allocator.CodeOK {
+	if r := w.applyAndCheck(w.anchor(sku), c); r.Code == allocator.CodeOK {
 		w.deleted[sku] = true
 		if w.pick(4, "again") > 0 {
-			w.do(w.anchor(sku), w.drawPut(sku, true))
+			w.applyAndCheck(w.anchor(sku), w.drawPut(sku, true))
 		}
-		for _, cmd := range slices.Clone(w.keyed) { // The keys of the deleted SKU can be used again.
+		for _, cmd := range slices.Clone(w.keyedCommands) { // The keys of the deleted SKU can be used again.
 			if c, ok := cmd.(*allocator.Restock); ok && c.SKU == sku && w.pick(3, "anew") == 0 {
-				w.do(w.anchor(sku), c)
+				w.applyAndCheck(w.anchor(sku), c)
 			}
 		}
 	}
 }
 
-func (w *world) transfer() {
+func (w *modelCluster) transfer() {
 	if len(w.shards) == 1 {
 		return
 	}
 	from := w.pick(len(w.shards), "from")
 	to := (from + 1 + w.pick(len(w.shards)-1, "to")) % len(w.shards)
-	w.do(from, &allocator.TransferOut{
+	w.applyAndCheck(from, &allocator.TransferOut{
 		SKU: w.drawSKU(), To: allocator.ShardID(to), Quantity: allocator.Quantity(1 + w.pick(12, "quantity")),
 		Open: w.pick(2, "open") > 0,
 	})
 }
 
 // sendMessages puts some messages of an outbox on the network, starting at a random position.
-func (w *world) send() {
+func (w *modelCluster) sendMessages() {
 	from, to := w.pick(len(w.shards), "from"), w.pick(len(w.shards), "to")
 	m := w.shards[from]
 	after := m.model.vector.Acked[to] + uint64(w.pick(3, "after"))
@@ -571,12 +573,12 @@ func (w *world) send() {
 }
 
 // deliverPacket delivers a random recent packet. The packet stays on the network, so it can be delivered again.
-func (w *world) deliver() {
+func (w *modelCluster) deliverPacket() {
 	if len(w.network) == 0 {
 		return
 	}
 	p := w.network[len(w.network)-1-w.pick(min(len(w.network), 10), "packet")]
-	r := w.do(p.to, p.cmd)
+	r := w.applyAndCheck(p.to, p.cmd)
 	in, ok := p.cmd.(*allocator.TransferIn)
 	if ok && w.pick(3, "loseAnswer") < 2 {
 		w.network = append(w.network, packet{int(in.From), &allocator.TransferAck{To: allocator.ShardID(p.to), Through: r.Through}})
@@ -584,25 +586,25 @@ func (w *world) deliver() {
 }
 
 // acknowledge acknowledges all or some of the messages that a shard has received from another.
-func (w *world) acknowledge() {
+func (w *modelCluster) acknowledge() {
 	from, to := w.pick(len(w.shards), "from"), w.pick(len(w.shards), "to")
 	if from == to {
 		return
 	}
 	through := w.shards[to].model.vector.Received[from]
 	through -= min(through, uint64(w.pick(3, "late")))
-	w.do(from, &allocator.TransferAck{To: allocator.ShardID(to), Through: through})
+	w.applyAndCheck(from, &allocator.TransferAck{To: allocator.ShardID(to), Through: through})
 }
 
 // restart replaces a state by its restored snapshot.
-func (w *world) restart() {
+func (w *modelCluster) restart() {
 	m := w.shards[w.pick(len(w.shards), "shard")]
-	image := w.image(m.real.Freeze())
+	image := w.snapshotBytes(m.real.Freeze())
 	back, err := ledger.Restore(bytes.NewReader(image))
 	if err != nil {
 		w.Fatalf("Restore failed: %v", err)
 	}
-	if again := w.image(back.Freeze()); !bytes.Equal(image, again) {
+	if again := w.snapshotBytes(back.Freeze()); !bytes.Equal(image, again) {
 		w.Fatalf("the snapshot of %d bytes was restored and written again as %d different bytes, want equal bytes", len(image), len(again))
 	}
 	if back.Config() != m.real.Config() || back.Hash() != m.real.Hash() {
@@ -611,7 +613,7 @@ func (w *world) restart() {
 	m.real = back
 }
 
-func (w *world) image(v *ledger.View) []byte {
+func (w *modelCluster) snapshotBytes(v *ledger.View) []byte {
 	var b bytes.Buffer
 	n, err := v.WriteTo(&b)
 	if err != nil || n != int64(b.Len()) {
@@ -621,17 +623,17 @@ func (w *world) image(v *ledger.View) []byte {
 }
 
 // freeze takes a view, and checks that the previous one has not changed.
-func (w *world) freeze() {
+func (w *modelCluster) freeze() {
 	m := w.shards[w.pick(len(w.shards), "shard")]
-	if m.frozen != nil && !bytes.Equal(m.image, w.image(m.frozen)) {
+	if m.frozen != nil && !bytes.Equal(m.frozenSnapshot, w.snapshotBytes(m.frozen)) {
 		w.Fatalf("the snapshot of a frozen view changed, want it unchanged")
 	}
 	m.frozen = m.real.Freeze()
-	m.image = w.image(m.frozen)
+	m.frozenSnapshot = w.snapshotBytes(m.frozen)
 }
 
-func (w *world) audit() {
+func (w *modelCluster) verifyHash() {
 	shard := w.pick(len(w.shards), "shard")
 	s := w.shards[shard].real
-	w.do(shard, &allocator.Audit{Applied: s.Applied(), Hash: s.Hash()})
+	w.applyAndCheck(shard, &allocator.Audit{Applied: s.Applied(), Hash: s.Hash()})
 }

@@ -10,8 +10,8 @@ import (
 )
 
 // checkCluster adds up the units of every SKU over all shards.
-func (w *world) checkCluster() {
-	for _, sku := range worldSKUs {
+func (w *modelCluster) checkCluster() {
+	for _, sku := range modelSKUs {
 		if w.deleted[sku] && !w.drained { // Some shards may still have the deleted incarnation.
 			continue
 		}
@@ -33,18 +33,18 @@ func (w *world) checkCluster() {
 
 // checkPastCut draws an earlier report of each shard. Most such cuts are not exact. An exact cut must balance, and
 // a consistent cut must miss no unit.
-func (w *world) checkPastCut(sku allocator.SKU) {
+func (w *modelCluster) checkPastCut(sku allocator.SKU) {
 	cut := make(allocator.Cut, len(w.shards))
 	for i, m := range w.shards {
-		past := m.past[sku]
+		past := m.pastReports[sku]
 		cut[i] = past[len(past)-1-w.pick(min(len(past), 6), "age")]
 	}
 	w.checkCut(cut)
 }
 
 // checkCut compares the results of a cut's methods with independently computed sums.
-func (w *world) checkCut(cut allocator.Cut) {
-	consistent, exact := order(cut)
+func (w *modelCluster) checkCut(cut allocator.Cut) {
+	consistent, exact := classifyCut(cut)
 	if cut.Consistent() != consistent || cut.Exact() != exact {
 		w.Fatalf("consistent %v, exact %v; want %v, %v: %+v", cut.Consistent(), cut.Exact(), consistent, exact, cut)
 	}
@@ -79,7 +79,7 @@ func (w *world) checkCut(cut allocator.Cut) {
 }
 
 // checkTampered changes one number in an exact cut, and checks that the balance detects the change.
-func (w *world) checkTampered(cut allocator.Cut) {
+func (w *modelCluster) checkTampered(cut allocator.Cut) {
 	shard := w.pick(len(cut), "tampered")
 	r := &cut[shard]
 	if !r.Known {
@@ -101,7 +101,7 @@ func (w *world) checkTampered(cut allocator.Cut) {
 }
 
 // classifyCut derives from the flows alone whether a cut is consistent and whether it is exact.
-func order(cut allocator.Cut) (consistent, exact bool) {
+func classifyCut(cut allocator.Cut) (consistent, exact bool) {
 	consistent, exact = true, true
 	for s := range cut {
 		for d := range cut {
@@ -125,9 +125,9 @@ func flowOf(r *allocator.BucketReport, peer int) (f allocator.Flow) {
 
 // drain ends a program. It lets every reservation expire, and delivers and acknowledges all messages. All units
 // must then be in buckets.
-func (w *world) drain() {
+func (w *modelCluster) drain() {
 	for i, m := range w.shards {
-		w.runOut(i, m)
+		w.expireAllReservations(i, m)
 	}
 	w.deliverAll()
 	w.drained = true
@@ -136,12 +136,12 @@ func (w *world) drain() {
 }
 
 // deliverAll delivers all messages, including those that the deliveries cause.
-func (w *world) deliverAll() {
+func (w *modelCluster) deliverAll() {
 	for more := true; more; {
 		more = false
 		for from, m := range w.shards {
 			for _, to := range m.real.Destinations() {
-				w.drainBox(from, to)
+				w.drainOutbox(from, to)
 				more = true
 			}
 		}
@@ -149,9 +149,9 @@ func (w *world) deliverAll() {
 }
 
 // checkStock checks that each anchor knows the on-hand stock of all shards. All messages must have been delivered.
-func (w *world) checkStock() {
-	for _, sku := range worldSKUs {
-		w.checkPromised(sku)
+func (w *modelCluster) checkStock() {
+	for _, sku := range modelSKUs {
+		w.checkIssuedBackorders(sku)
 		m := w.shards[w.anchor(sku)]
 		if b := m.model.buckets[sku]; b != nil {
 			var held allocator.Quantity
@@ -166,22 +166,22 @@ func (w *world) checkStock() {
 	}
 }
 
-func (w *world) drainBox(from int, to allocator.ShardID) {
+func (w *modelCluster) drainOutbox(from int, to allocator.ShardID) {
 	giver := w.shards[from]
 	for range 1000 {
 		got, first := giver.real.Outbox(to, giver.model.vector.Acked[to], 3)
 		if len(got) == 0 {
 			return
 		}
-		r := w.do(int(to), &allocator.TransferIn{From: allocator.ShardID(from), First: first, Messages: got})
-		w.do(from, &allocator.TransferAck{To: to, Through: r.Through})
+		r := w.applyAndCheck(int(to), &allocator.TransferIn{From: allocator.ShardID(from), First: first, Messages: got})
+		w.applyAndCheck(from, &allocator.TransferAck{To: to, Through: r.Through})
 	}
 	w.Fatalf("the outbox of %d to %d does not become empty", from, to)
 }
 
 // expireAllReservations advances the time as an idle leader would, from one due time to the next, until no
 // reservation is open.
-func (w *world) runOut(shard int, m *member) {
+func (w *modelCluster) expireAllReservations(shard int, m *shardPair) {
 	for range 10_000 {
 		if s := m.real.Stats(); s.Live+s.Waiting == 0 {
 			return

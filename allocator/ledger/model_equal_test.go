@@ -43,19 +43,19 @@ func sameVector(a, b allocator.Vector) bool {
 // TestEqualityIsComplete changes every field of each type in turn, to find
 // fields that the comparisons above leave out.
 func TestEqualityIsComplete(t *testing.T) {
-	everyField(t, sameResult)
-	everyField(t, sameReservation)
-	everyField(t, func(a, b allocator.BucketReport) bool { return sameReport(&a, &b) })
-	everyField(t, sameVector)
+	checkEveryFieldCompared(t, sameResult)
+	checkEveryFieldCompared(t, sameReservation)
+	checkEveryFieldCompared(t, func(a, b allocator.BucketReport) bool { return sameReport(&a, &b) })
+	checkEveryFieldCompared(t, sameVector)
 }
 
-func everyField[T any](t *testing.T, same func(a, b T) bool) {
+func checkEveryFieldCompared[T any](t *testing.T, same func(a, b T) bool) {
 	t.Helper()
 	var zero T
 	for i := range reflect.TypeFor[T]().NumField() {
 		var other T
 		v := reflect.ValueOf(&other).Elem()
-		disturb(v.Field(i))
+		setNonZero(v.Field(i))
 		if same(zero, other) || !same(other, other) {
 			t.Errorf("the comparison of %T ignores the field %s, want every field compared", zero, v.Type().Field(i).Name)
 		}
@@ -63,12 +63,12 @@ func everyField[T any](t *testing.T, same func(a, b T) bool) {
 }
 
 // setNonZero sets v to a value other than zero.
-func disturb(v reflect.Value) {
+func setNonZero(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 	case reflect.Struct:
-		disturb(v.Field(0))
+		setNonZero(v.Field(0))
 	case reflect.Bool:
 		v.SetBool(true)
 	case reflect.String:

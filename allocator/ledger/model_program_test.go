@@ -21,17 +21,17 @@ import (
 
 const retention = 400 // A short period lets records be purged within one program.
 
-var worldSKUs = []allocator.SKU{"apple", "bread", "corn", "dates", "eggs"}
+var modelSKUs = []allocator.SKU{"apple", "bread", "corn", "dates", "eggs"}
 
 // shardPair is one shard as the implementation and as the model.
-type member struct {
+type shardPair struct {
 	real  *ledger.State
 	model *model
 	// frozen is an earlier view, and frozenSnapshot is the snapshot that it produced then. The snapshot must never
 	// change.
-	frozen *ledger.View
-	image  []byte
-	past   map[allocator.SKU][]allocator.BucketReport
+	frozen         *ledger.View
+	frozenSnapshot []byte
+	pastReports    map[allocator.SKU][]allocator.BucketReport
 }
 
 // packet is a command between shards. It stays on the network after its delivery, so that it can be duplicated.
@@ -40,38 +40,38 @@ type packet struct {
 	cmd allocator.Command
 }
 
-type world struct {
+type modelCluster struct {
 	*rapid.T
-	shards  []*member
-	network []packet
-	ids     []allocator.ReservationID
-	keyed   []allocator.Command // The commands with an idempotency key, for retries.
-	keys    uint32
-	lastSeq []uint64 // The last reservation sequence number of each shard.
-	deleted map[allocator.SKU]bool
-	read    map[allocator.SKU]allocator.Policy // See drawKnownPolicy.
-	drained bool                               // All messages have been delivered.
+	shards        []*shardPair
+	network       []packet
+	ids           []allocator.ReservationID
+	keyedCommands []allocator.Command // The commands with an idempotency key, for retries.
+	keys          uint32
+	lastSeq       []uint64 // The last reservation sequence number of each shard.
+	deleted       map[allocator.SKU]bool
+	stalePolicies map[allocator.SKU]allocator.Policy // See drawKnownPolicy.
+	drained       bool                               // All messages have been delivered.
 }
 
 func TestModelOneShard(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) { runWorld(t, 1) })
+	rapid.Check(t, func(t *rapid.T) { runRandomProgram(t, 1) })
 }
 
 func TestModelCluster(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) { runWorld(t, rapid.IntRange(2, 4).Draw(t, "shards")) })
+	rapid.Check(t, func(t *rapid.T) { runRandomProgram(t, rapid.IntRange(2, 4).Draw(t, "shards")) })
 }
 
-func runWorld(t *rapid.T, shards int) {
-	w := newWorld(t, shards)
+func runRandomProgram(t *rapid.T, shards int) {
+	w := newModelCluster(t, shards)
 	if w.pick(3, "facts") > 0 {
-		w.do(w.pick(shards, "shard"), &allocator.BeginFacts{})
+		w.applyAndCheck(w.pick(shards, "shard"), &allocator.BeginFacts{})
 	}
-	w.stockUp()
+	w.createInitialSKUs()
 	if w.pick(3, "facts") == 2 {
 		for i := range w.shards {
-			w.do(i, &allocator.BeginFacts{})
+			w.applyAndCheck(i, &allocator.BeginFacts{})
 		}
 	}
 	actions := w.actions()
@@ -85,8 +85,8 @@ func runWorld(t *rapid.T, shards int) {
 	w.drain()
 }
 
-func newWorld(t *rapid.T, shards int) *world {
-	w := &world{T: t, lastSeq: make([]uint64, shards), deleted: make(map[allocator.SKU]bool), read: make(map[allocator.SKU]allocator.Policy)}
+func newModelCluster(t *rapid.T, shards int) *modelCluster {
+	w := &modelCluster{T: t, lastSeq: make([]uint64, shards), deleted: make(map[allocator.SKU]bool), stalePolicies: make(map[allocator.SKU]allocator.Policy)}
 	expiries := rapid.SampledFrom([]int{1, 2, 5, 1000}).Draw(t, "expiriesPerStamp")
 	for i := range shards {
 		cfg := ledger.Config{Shard: allocator.ShardID(i), Shards: shards, Retention: retention, ExpiryPerStamp: expiries}
@@ -94,7 +94,7 @@ func newWorld(t *rapid.T, shards int) *world {
 		if err != nil {
 			t.Fatalf("New(%+v) returned %v, want no error", cfg, err)
 		}
-		w.shards = append(w.shards, &member{real: s, model: newModel(cfg), past: map[allocator.SKU][]allocator.BucketReport{}})
+		w.shards = append(w.shards, &shardPair{real: s, model: newModel(cfg), pastReports: map[allocator.SKU][]allocator.BucketReport{}})
 		w.begin(i, 1000)
 	}
 	return w
@@ -102,7 +102,7 @@ func newWorld(t *rapid.T, shards int) *world {
 
 // actions returns the possible steps of a program. Earlier steps are drawn more often (see pick), and so are steps
 // with a higher weight.
-func (w *world) actions() map[string]func(*rapid.T) {
+func (w *modelCluster) actions() map[string]func(*rapid.T) {
 	acts := map[string]func(*rapid.T){"": func(*rapid.T) { w.checkCluster() }}
 	add := func(weight int, name string, do func()) {
 		for range weight {
@@ -111,53 +111,53 @@ func (w *world) actions() map[string]func(*rapid.T) {
 	}
 	add(7, "reserve", w.reserve)
 	add(3, "confirm", w.confirm)
-	add(2, "wait", w.wait)
+	add(2, "wait", w.joinWaitlist)
 	add(2, "pre-order", w.preorder)
-	add(1, "turn", w.turn)
+	add(1, "turn", w.unblockWaitlistEntry)
 	add(2, "change", w.change)
-	add(2, "return", w.giveBack)
-	add(2, "return late", w.returnLate)
+	add(2, "return", w.returnUnits)
+	add(2, "return late", w.returnOldSale)
 	add(2, "ship", w.ship)
-	add(1, "ship sold", w.shipSold)
+	add(1, "ship sold", w.shipSoldBefore)
 	add(2, "advance", w.advance)
-	add(2, "deliver", w.deliver)
+	add(2, "deliver", w.deliverPacket)
 	add(2, "transfer", w.transfer)
-	add(2, "repeat", w.repeat)
-	add(2, "send", w.send)
+	add(2, "repeat", w.retry)
+	add(2, "send", w.sendMessages)
 	add(1, "cancel", w.cancel)
 	add(1, "extend", w.extend)
 	add(1, "count buyer", w.countBuyer)
 	add(1, "erase buyer", w.eraseBuyer)
-	add(1, "keep receipts", w.keepReceipts)
-	add(1, "enable format 5", w.beginFacts)
-	add(1, "put", w.put)
+	add(1, "keep receipts", w.setReturnWindow)
+	add(1, "enable format 5", w.enableFormat5)
+	add(1, "put", w.putSKU)
 	add(1, "pause", w.pause)
 	add(1, "restock", w.restock)
-	add(1, "supply", w.noteSupply)
+	add(1, "supply", w.updateStockAlerts)
 	add(1, "adjust", w.adjust)
 	add(2, "count", w.count)
 	add(2, "move", w.move)
-	add(1, "end allocations", w.endLoans)
+	add(1, "end allocations", w.endDueAllocations)
 	add(1, "delete", w.deleteSKU)
 	add(1, "acknowledge", w.acknowledge)
 	add(1, "restart", w.restart)
 	add(1, "freeze", w.freeze)
-	add(1, "audit", w.audit)
-	add(1, "burst", w.burst)
-	add(2, "leap", w.leap)
-	add(2, "grow old", w.growOld)
+	add(1, "audit", w.verifyHash)
+	add(1, "burst", w.fillPage)
+	add(2, "leap", w.advancePastRetention)
+	add(2, "grow old", w.purgeAndRetry)
 	return acts
 }
 
 // applyAndCheck applies one command to the state and the model of a shard, and compares everything.
-func (w *world) do(shard int, cmd allocator.Command) allocator.Result {
-	got := w.compare(shard, cmd)
+func (w *modelCluster) applyAndCheck(shard int, cmd allocator.Command) allocator.Result {
+	got := w.applyAndCompare(shard, cmd)
 	w.check(shard)
 	return got
 }
 
 // applyAndCompare applies one command to the state and the model of a shard, and compares only the results.
-func (w *world) compare(shard int, cmd allocator.Command) allocator.Result {
+func (w *modelCluster) applyAndCompare(shard int, cmd allocator.Command) allocator.Result {
 	m := w.shards[shard]
 	got := w.apply(m.real, cmd)
 	w.checkID(shard, cmd, got)
@@ -169,7 +169,7 @@ func (w *world) compare(shard int, cmd allocator.Command) allocator.Result {
 }
 
 // apply encodes a command and applies it to a state. It also checks the prediction for a reserve command.
-func (w *world) apply(s *ledger.State, cmd allocator.Command) allocator.Result {
+func (w *modelCluster) apply(s *ledger.State, cmd allocator.Command) allocator.Result {
 	wire := cmd.AppendTo(nil)
 	if err := ledger.ValidateCommand(wire); err != nil {
 		w.Fatalf("ValidateCommand(%T%+v): %v", cmd, cmd, err)
@@ -195,7 +195,7 @@ func (w *world) apply(s *ledger.State, cmd allocator.Command) allocator.Result {
 	if err := allocator.DecodeResult(out[len(prefix):], &r); err != nil {
 		w.Fatalf("DecodeResult of %T%+v: %v", cmd, cmd, err)
 	}
-	if reserve, ok := cmd.(*allocator.Reserve); ok != previewed || ok && !foreseen(outlook, r) {
+	if reserve, ok := cmd.(*allocator.Reserve); ok != previewed || ok && !predictionMatches(outlook, r) {
 		w.Fatalf("the prediction for %+v was %+v (decoded: %v), want it to match the result %+v",
 			reserve, outlook, previewed, r)
 	}
@@ -203,7 +203,7 @@ func (w *world) apply(s *ledger.State, cmd allocator.Command) allocator.Result {
 }
 
 // predictionMatches reports whether a prediction agrees with the actual result.
-func foreseen(o ledger.Outlook, r allocator.Result) bool {
+func predictionMatches(o ledger.Outlook, r allocator.Result) bool {
 	if o.Seen {
 		return r.Replayed || r.Code == allocator.CodeKeyReused
 	}
@@ -211,12 +211,12 @@ func foreseen(o ledger.Outlook, r allocator.Result) bool {
 }
 
 // checkID checks that the ID of a new reservation has the shard's number and a higher sequence number than before.
-func (w *world) checkID(shard int, cmd allocator.Command, got allocator.Result) {
+func (w *modelCluster) checkID(shard int, cmd allocator.Command, got allocator.Result) {
 	if k := cmd.Kind(); k != allocator.KindReserve && k != allocator.KindWait || got.Code != allocator.CodeOK || got.Replayed {
 		return
 	}
 	id := got.Reservation.ID
-	if id.Shard != allocator.ShardID(shard) || id.Seq <= w.lastSeq[shard] && len(w.shards[shard].model.holds) > 0 {
+	if id.Shard != allocator.ShardID(shard) || id.Seq <= w.lastSeq[shard] && len(w.shards[shard].model.reservations) > 0 {
 		w.Fatalf("shard %d issued the ID %v, want its own shard and a sequence number above %d", shard, id, w.lastSeq[shard])
 	}
 	if back, err := allocator.IDMark(0).Parse(id.String()); err != nil || back != id {
@@ -227,7 +227,7 @@ func (w *world) checkID(shard int, cmd allocator.Command, got allocator.Result) 
 }
 
 // begin advances a shard's time in the state and the model.
-func (w *world) begin(shard int, stamp allocator.Millis) {
+func (w *modelCluster) begin(shard int, stamp allocator.Millis) {
 	m := w.shards[shard]
 	receipts := map[allocator.ReservationID]bool{}
 	for id := range m.model.receipts {
@@ -237,16 +237,16 @@ func (w *world) begin(shard int, stamp allocator.Millis) {
 		w.Fatalf("Begin(%d): %v", stamp, err)
 	}
 	m.model.begin(stamp, func(id allocator.ReservationID) bool { return receipts[id] })
-	early, ok := m.model.forget(func(id allocator.ReservationID) bool { _, found := m.real.Reservation(id); return !found })
+	early, ok := m.model.purgeRecords(func(id allocator.ReservationID) bool { _, found := m.real.Reservation(id); return !found })
 	if !ok {
 		w.Fatalf("shard %d at %d: reservation %v was purged before its retention period ended", shard, m.real.Now(), early)
 	}
 	for id, h := range m.model.receipts {
 		if sale, there := m.real.Sale(id); there {
-			h.sold = sale.Ended
-		} else if !h.gone {
-			h.gone = true
-			if max(h.Ended, h.shippedAt, h.ready)+m.model.returnsFor >= m.model.now {
+			h.soldAt = sale.Ended
+		} else if !h.receiptPurged {
+			h.receiptPurged = true
+			if max(h.Ended, h.shippedAt, h.readyAt)+m.model.returnWindow >= m.model.now {
 				w.Fatalf("shard %d at %d: the receipt of %v was purged within its return window", shard, m.real.Now(), id)
 			}
 		}
@@ -255,7 +255,7 @@ func (w *world) begin(shard int, stamp allocator.Millis) {
 }
 
 // check compares everything that can be read from a shard.
-func (w *world) check(shard int) {
+func (w *modelCluster) check(shard int) {
 	m := w.shards[shard]
 	if err := m.real.CheckInvariants(); err != nil {
 		w.Fatalf("shard %d: invariants: %v", shard, err)
@@ -264,12 +264,12 @@ func (w *world) check(shard int) {
 		w.Fatalf("shard %d: now %d, applied %d; want %d, %d", shard, m.real.Now(), m.real.Applied(), m.model.now, m.model.applied)
 	}
 	w.checkOutbox(m)
-	for _, sku := range worldSKUs {
+	for _, sku := range modelSKUs {
 		w.checkBucket(m, sku)
 	}
-	for _, h := range m.model.holds {
+	for _, h := range m.model.reservations {
 		got, ok := m.real.Reservation(h.ID)
-		if want := h.read(); !ok || !sameReservation(got, want) {
+		if want := h.asRead(); !ok || !sameReservation(got, want) {
 			w.Fatalf("shard %d: reservation %v:\n got %+v, %v\nwant %+v", shard, h.ID, got, ok, want)
 		}
 	}
@@ -281,27 +281,27 @@ func (w *world) check(shard int) {
 }
 
 // checkSale compares a sale that has only a receipt with the model.
-func (w *world) checkSale(m *member, h *modelHold) {
+func (w *modelCluster) checkSale(m *shardPair, h *modelReservation) {
 	got, ok := m.real.Sale(h.ID)
-	want := h.read()
-	if m.model.facts == 0 {
+	want := h.asRead()
+	if m.model.format5Since == 0 {
 		want.Backordered = nil
 	}
 	want.BuyerID, want.Reference = "", ""
-	if !h.keyed {
+	if !h.receiptHasKey {
 		want.Revision = 0
 	}
 	want.Created = got.Created
 	want.Expires = got.Ended
 	want.Ended = got.Ended
 	rounding := got.Ended - h.Ended
-	wrongTimes := rounding < 0 || rounding > 999 || h.keyed && got.Created != h.Created
-	if ok == h.gone || ok && (!sameReservation(got, want) || wrongTimes) {
-		w.Fatalf("sale %v (receipt purged: %v):\n got %+v, %v\nwant %+v", h.ID, h.gone, got, ok, want)
+	wrongTimes := rounding < 0 || rounding > 999 || h.receiptHasKey && got.Created != h.Created
+	if ok == h.receiptPurged || ok && (!sameReservation(got, want) || wrongTimes) {
+		w.Fatalf("sale %v (receipt purged: %v):\n got %+v, %v\nwant %+v", h.ID, h.receiptPurged, got, ok, want)
 	}
 }
 
-func (w *world) checkBucket(m *member, sku allocator.SKU) {
+func (w *modelCluster) checkBucket(m *shardPair, sku allocator.SKU) {
 	got, want := m.real.Bucket(sku), m.model.report(sku)
 	if got.Hash != m.real.Hash() || got.Updated < got.Created || got.Updated > m.model.now {
 		w.Fatalf("bucket %s: hash %x, want %x; created %d, updated %d, want them in order and not in the future",
@@ -324,12 +324,12 @@ func (w *world) checkBucket(m *member, sku allocator.SKU) {
 	if !sameReport(&got, &want) {
 		w.Fatalf("bucket %s:\n got %+v\nwant %+v", sku, got, want)
 	}
-	if past := m.past[sku]; len(past) == 0 || past[len(past)-1].Applied != got.Applied {
-		m.past[sku] = append(past, got)
+	if past := m.pastReports[sku]; len(past) == 0 || past[len(past)-1].Applied != got.Applied {
+		m.pastReports[sku] = append(past, got)
 	}
 }
 
-func (w *world) checkOutbox(m *member) {
+func (w *modelCluster) checkOutbox(m *shardPair) {
 	var pending []allocator.ShardID
 	for to := range allocator.ShardID(len(w.shards)) {
 		after := m.model.vector.Acked[to]
@@ -350,10 +350,10 @@ func (w *world) checkOutbox(m *member) {
 	}
 }
 
-func (w *world) checkTotals(m *member) {
+func (w *modelCluster) checkTotals(m *shardPair) {
 	got, want := m.real.Stats(), m.model.totals()
-	if got.Records < len(m.model.holds) {
-		w.Fatalf("Stats reports %d records, want at least %d", got.Records, len(m.model.holds))
+	if got.Records < len(m.model.reservations) {
+		w.Fatalf("Stats reports %d records, want at least %d", got.Records, len(m.model.reservations))
 	}
 	want.Records = got.Records
 	want.Receipts = got.Receipts
@@ -365,9 +365,9 @@ func (w *world) checkTotals(m *member) {
 }
 
 // checkNextDue checks that NextDueTime is not later than the next expiry.
-func (w *world) checkNextDue(m *member) {
+func (w *modelCluster) checkNextDue(m *shardPair) {
 	var next allocator.Millis
-	for _, h := range m.model.holds {
+	for _, h := range m.model.reservations {
 		if h.Status == allocator.StatusReserved && (next == 0 || h.Expires < next) {
 			next = h.Expires
 		}

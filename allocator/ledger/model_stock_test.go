@@ -13,9 +13,9 @@ func (m *model) anchors(sku allocator.SKU) bool {
 }
 
 // createBucket adds an empty bucket.
-func (m *model) open(sku allocator.SKU, p allocator.Policy) *modelBucket {
+func (m *model) createBucket(sku allocator.SKU, p allocator.Policy) *modelBucket {
 	b := &modelBucket{
-		m: m, no: len(m.buckets), tickets: map[allocator.MessageKind][]modelTicket{},
+		m: m, index: len(m.buckets), tickets: map[allocator.MessageKind][]modelTicket{},
 		sent:     map[allocator.ShardID]allocator.Quantity{},
 		acked:    map[allocator.ShardID]allocator.Quantity{},
 		received: map[allocator.ShardID]allocator.Quantity{},
@@ -29,18 +29,18 @@ func (m *model) open(sku allocator.SKU, p allocator.Policy) *modelBucket {
 
 func (m *model) putSKU(c *allocator.PutSKU) allocator.Result {
 	b := m.buckets[c.SKU]
-	v := &verdict{}
+	v := &rejectionSet{}
 	if b == nil && !c.HasOnHand && !c.Policy.Composed {
-		v.refuse(allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU})
+		v.reject(allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU})
 	}
 	if c.IfNoneMatch && b != nil || c.IfMatch != 0 && (b == nil || b.Policy.Version != c.IfMatch) {
-		v.refuse(allocator.Result{Code: allocator.CodePreconditionFailed, SKU: c.SKU})
+		v.reject(allocator.Result{Code: allocator.CodePreconditionFailed, SKU: c.SKU})
 	}
 	if b != nil && c.HasOnHand {
-		v.refuse(allocator.Result{Code: allocator.CodeSKUExists, SKU: c.SKU})
+		v.reject(allocator.Result{Code: allocator.CodeSKUExists, SKU: c.SKU})
 	}
 	if b != nil && b.Policy.Composed != c.Policy.Composed {
-		v.refuse(composed(c.SKU))
+		v.reject(bundleRejection(c.SKU))
 	}
 	if v.Code != allocator.CodeOK {
 		return v.result()
@@ -54,29 +54,29 @@ func (m *model) putSKU(c *allocator.PutSKU) allocator.Result {
 func (m *model) createSKU(c *allocator.PutSKU) allocator.Result {
 	p := c.Policy
 	if p.SafetyStock > c.OnHand {
-		return belowReserved(allocator.Shortage{SKU: c.SKU, Requested: p.SafetyStock, Available: c.OnHand})
+		return belowReservedResult(allocator.Shortage{SKU: c.SKU, Requested: p.SafetyStock, Available: c.OnHand})
 	}
-	p.Version = 1 + m.deleted
+	p.Version = 1 + m.maxDeletedVersion
 	p.Paused = c.Paused
 	p.Short = false
 	p.Deleted = false
 	p.Born = 0
-	if m.deleted > 0 {
-		p.Born = max(m.now, m.bornLast+1)
+	if m.maxDeletedVersion > 0 {
+		p.Born = max(m.now, m.maxDeletedIncarnation+1)
 	}
-	b := m.open(c.SKU, p)
+	b := m.createBucket(c.SKU, p)
 	if p.Born != 0 {
-		m.spread(c.SKU)
+		m.broadcastPolicy(c.SKU)
 	}
 	b.Deposited, b.cameIn = c.OnHand, c.OnHand
 	b.Safety = p.SafetyStock
 	b.Available = c.OnHand - p.SafetyStock
 	b.Metadata = slices.Clone(c.Metadata)
 	if p.BackorderLimit+p.LowAt > 0 {
-		m.startReceipts()
+		m.ensureReceiptsEnabled()
 	}
-	if m.returnsFor != 0 {
-		b.supply = alertLevelFor(p, b.Available+p.BackorderLimit)
+	if m.returnWindow != 0 {
+		b.alertLevel = alertLevelFor(p, b.Available+p.BackorderLimit)
 	}
 	return allocator.Result{Version: p.Version, Created: true}
 }
@@ -84,8 +84,8 @@ func (m *model) createSKU(c *allocator.PutSKU) allocator.Result {
 func (m *model) updateSKU(b *modelBucket, c *allocator.PutSKU) allocator.Result {
 	p := c.Policy
 	more := p.SafetyStock - b.Safety
-	if more > 0 && more > b.Available+b.kept-b.Short {
-		return b.lacks(more)
+	if more > 0 && more > b.Available+b.setAsideUnits-b.Short {
+		return b.notEnoughInStockResult(more)
 	}
 	p.Version = b.Policy.Version + 1
 	p.Paused = b.Policy.Paused
@@ -94,26 +94,26 @@ func (m *model) updateSKU(b *modelBucket, c *allocator.PutSKU) allocator.Result 
 	p.Born = b.Policy.Born
 	before := b.Policy.MaxPerBuyer
 	b.Policy = p
-	m.limited(b, before)
+	m.scheduleLimitBackfill(b, before)
 	b.Safety += more
 	b.Available -= more
 	b.Metadata = slices.Clone(c.Metadata)
-	m.spread(c.SKU)
+	m.broadcastPolicy(c.SKU)
 	if p.BackorderLimit+p.LowAt+b.Short > 0 {
-		m.startReceipts()
+		m.ensureReceiptsEnabled()
 	}
-	m.settle([]allocator.SKU{c.SKU})
+	m.reconcile([]allocator.SKU{c.SKU})
 	return allocator.Result{Version: b.Policy.Version}
 }
 
 // notEnoughInStockResult returns the rejection for removing more available units than are in stock.
-func (b *modelBucket) lacks(qty allocator.Quantity) allocator.Result {
-	r := belowReserved(allocator.Shortage{SKU: b.SKU, Requested: qty + b.Short, Available: b.Available + b.kept, Known: true})
-	r.Requested, r.Available = qty, max(0, b.Available+b.kept-b.Short)
+func (b *modelBucket) notEnoughInStockResult(qty allocator.Quantity) allocator.Result {
+	r := belowReservedResult(allocator.Shortage{SKU: b.SKU, Requested: qty + b.Short, Available: b.Available + b.setAsideUnits, Known: true})
+	r.Requested, r.Available = qty, max(0, b.Available+b.setAsideUnits-b.Short)
 	return r
 }
 
-func belowReserved(s allocator.Shortage) allocator.Result {
+func belowReservedResult(s allocator.Shortage) allocator.Result {
 	return allocator.Result{
 		Code: allocator.CodeBelowReserved, SKU: s.SKU, Requested: s.Requested, Available: s.Available,
 		Shortages: []allocator.Shortage{s},
@@ -121,7 +121,7 @@ func belowReserved(s allocator.Shortage) allocator.Result {
 }
 
 // broadcastPolicy sends the policy of a SKU to every other shard.
-func (m *model) spread(sku allocator.SKU) {
+func (m *model) broadcastPolicy(sku allocator.SKU) {
 	for to := range m.outbox {
 		if allocator.ShardID(to) != m.cfg.Shard {
 			m.send(to, modelMessage{kind: allocator.MessagePolicy, sku: sku, name: sku})
@@ -143,7 +143,7 @@ func (m *model) setPaused(c *allocator.SetPaused) allocator.Result {
 	if b.Policy.Paused != c.Paused {
 		b.Policy.Paused = c.Paused
 		b.Policy.Version++
-		m.spread(c.SKU)
+		m.broadcastPolicy(c.SKU)
 	}
 	return allocator.Result{Version: b.Policy.Version}
 }
@@ -160,38 +160,38 @@ func alertLevelFor(p allocator.Policy, left allocator.Quantity) int {
 	return 0
 }
 
-func (m *model) noteSupply(c *allocator.NoteSupply) allocator.Result {
+func (m *model) updateStockAlertLevel(c *allocator.NoteSupply) allocator.Result {
 	b := m.buckets[c.SKU]
 	if b == nil {
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU}
 	}
-	m.startReceipts()
-	if now := alertLevelFor(b.Policy, max(c.Left, b.Available+b.Reserved)); now > b.supply || now < b.supply && m.now >= b.quiet {
-		if b.supply != 3 {
-			b.quiet = m.now + 60_000
+	m.ensureReceiptsEnabled()
+	if now := alertLevelFor(b.Policy, max(c.Left, b.Available+b.Reserved)); now > b.alertLevel || now < b.alertLevel && m.now >= b.alertQuietUntil {
+		if b.alertLevel != 3 {
+			b.alertQuietUntil = m.now + 60_000
 		}
-		b.supply = now
+		b.alertLevel = now
 	}
 	return allocator.Result{}
 }
 
 // bundleRejection returns the rejection for a command that needs a SKU with its own stock.
-func composed(sku allocator.SKU) allocator.Result {
+func bundleRejection(sku allocator.SKU) allocator.Result {
 	return allocator.Result{Code: allocator.CodeSKUComposed, SKU: sku}
 }
 
-func (m *model) deposit(c *allocator.Restock) allocator.Result {
+func (m *model) restock(c *allocator.Restock) allocator.Result {
 	b := m.buckets[c.SKU]
 	if b == nil {
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU}
 	}
 	if b.Policy.Composed {
-		return composed(c.SKU)
+		return bundleRejection(c.SKU)
 	}
 	b.Deposited += c.Quantity
 	b.Available += c.Quantity
-	b.quiet = 0
-	m.goods(b, c.Quantity, c.At, true)
+	b.alertQuietUntil = 0
+	m.recordStockMovement(b, c.Quantity, c.At, true)
 	return allocator.Result{Version: b.Policy.Version}
 }
 
@@ -201,22 +201,22 @@ func (m *model) adjust(c *allocator.Adjust) allocator.Result {
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU}
 	}
 	if b.Policy.Composed {
-		return composed(c.SKU)
+		return bundleRejection(c.SKU)
 	}
-	if c.Delta < 0 && -c.Delta > b.Available+b.kept-b.Short && !m.counted(b, c.At) {
-		return b.lacks(-c.Delta)
+	if c.Delta < 0 && -c.Delta > b.Available+b.setAsideUnits-b.Short && !m.includedInLastCount(b, c.At) {
+		return b.notEnoughInStockResult(-c.Delta)
 	}
 	b.Adjusted += c.Delta
 	b.Available += c.Delta
-	m.goods(b, c.Delta, c.At, true)
+	m.recordStockMovement(b, c.Delta, c.At, true)
 	return allocator.Result{Version: b.Policy.Version}
 }
 
 func (m *model) transferOut(c *allocator.TransferOut) allocator.Result {
 	b := m.buckets[c.SKU]
 	if b == nil {
-		v := &verdict{}
-		m.judgeUnknown(v, allocator.Line{SKU: c.SKU, Quantity: c.Quantity})
+		v := &rejectionSet{}
+		m.rejectUnknownSKU(v, allocator.Line{SKU: c.SKU, Quantity: c.Quantity})
 		return v.result()
 	}
 	grant := min(b.Available, c.Quantity)
@@ -224,8 +224,8 @@ func (m *model) transferOut(c *allocator.TransferOut) allocator.Result {
 	case grant > 0:
 		b.Available -= grant
 		b.sent[c.To] += grant
-		backordered, kind := m.handOut(b, grant), allocator.MessageAhead
-		if m.facts == 0 {
+		backordered, kind := m.issueBackorderedUnits(b, grant), allocator.MessageAhead
+		if m.format5Since == 0 {
 			kind = allocator.MessageBackordered
 		}
 		if grant > backordered {
@@ -258,15 +258,15 @@ func (m *model) transferIn(c *allocator.TransferIn) allocator.Result {
 
 func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
 	if msg.Kind >= allocator.MessageAhead || msg.Policy.ExpectedAt != 0 {
-		m.beginFacts()
+		m.enableFormat5()
 	}
-	b := m.bucketOf(msg)
+	b := m.findOrCreateBucket(msg)
 	if b != nil && msg.Kind == allocator.MessageWaits {
-		m.hearWaits(b, from, msg)
+		m.onWaitlistMessage(b, from, msg)
 		return
 	}
 	if b != nil && msg.Kind >= allocator.MessageHeldAhead {
-		m.hearAhead(b, from, msg)
+		m.onBackorderMessage(b, from, msg)
 		return
 	}
 	left := msg.Kind == allocator.MessageGone || msg.Kind == allocator.MessageLeft
@@ -274,53 +274,53 @@ func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
 		return
 	}
 	if left {
-		if m.startReceipts(); msg.Kind == allocator.MessageLeft {
-			m.beginFacts()
+		if m.ensureReceiptsEnabled(); msg.Kind == allocator.MessageLeft {
+			m.enableFormat5()
 		}
 		b.Shipping, b.Elsewhere = true, b.Elsewhere+msg.Quantity
-		m.goods(b, -msg.Quantity, allocator.Millis(msg.Ticket), false)
+		m.recordStockMovement(b, -msg.Quantity, allocator.Millis(msg.Ticket), false)
 		return
 	}
 	if msg.Policy.Deleted || msg.Policy.Born != 0 || msg.Policy.BackorderLimit+msg.Policy.LowAt != 0 || msg.Kind == allocator.MessageOffer || msg.Kind == allocator.MessageMoved {
-		m.startReceipts()
+		m.ensureReceiptsEnabled()
 	}
-	m.follow(b, msg.Policy)
+	m.adoptPolicyIfNewer(b, msg.Policy)
 	b.Available += msg.Quantity
 	b.received[from] += msg.Quantity
-	if msg.Kind == allocator.MessageBackordered && m.facts != 0 {
-		m.promise(b, msg.Quantity)
+	if msg.Kind == allocator.MessageBackordered && m.format5Since != 0 {
+		m.adjustIssuedBackorders(b, msg.Quantity)
 	}
 	if msg.Kind == allocator.MessageBackordered || msg.Kind >= allocator.MessageAhead {
-		m.handBack(b, msg.Quantity)
+		m.releaseBackorderedUnits(b, msg.Quantity)
 	}
 	switch {
 	case msg.Kind == allocator.MessageMoved && b.Policy.Deleted:
-		m.turnBack(b, msg)
+		m.returnMovedUnitsToSource(b, msg)
 	case msg.Kind == allocator.MessageMoved:
 		b.Elsewhere -= msg.Quantity
-		m.hearMoved(b, msg.Quantity, msg.From, msg.BackAt)
+		m.onMovedUnitsReceived(b, msg.Quantity, msg.From, msg.BackAt)
 	case msg.Kind == allocator.MessagePolicy:
 		b.pulled = 0
 	case msg.Kind == allocator.MessageOffer, msg.Kind == allocator.MessageOfferAhead:
-		m.fulfil(b, msg.Ticket, msg.Quantity)
+		m.applyWaitlistOffer(b, msg.Ticket, msg.Quantity)
 	case b.Policy.Short && !b.Anchor && from == allocator.Anchor(msg.SKU, m.cfg.Shards):
 		b.pulled += msg.Quantity
 	}
 	if b.Policy.Deleted {
-		m.leaveHouse(b)
+		m.writeOffDeletedStock(b)
 	}
 }
 
 // adoptPolicyIfNewer stores a policy from another shard if its version is higher.
-func (m *model) follow(b *modelBucket, p allocator.Policy) {
+func (m *model) adoptPolicyIfNewer(b *modelBucket, p allocator.Policy) {
 	if b.Anchor || p.Version <= b.Policy.Version {
 		return
 	}
 	dies, before := p.Deleted && !b.Policy.Deleted, b.Policy.MaxPerBuyer
 	b.Policy = p
-	m.limited(b, before)
+	m.scheduleLimitBackfill(b, before)
 	if dies {
-		m.bury(b)
+		m.retireBucket(b)
 	}
 }
 
@@ -328,40 +328,40 @@ func (m *model) transferAck(c *allocator.TransferAck) allocator.Result {
 	acked := max(m.vector.Acked[c.To], min(c.Through, m.vector.Sent[c.To]))
 	m.vector.Acked[c.To] = acked
 	box := m.outbox[c.To]
-	gone := upTo(box, acked)
+	gone := countMessagesThrough(box, acked)
 	m.outbox[c.To] = box[gone:]
 	for _, msg := range box[:gone] {
 		b := m.buckets[msg.sku]
-		if !msg.tells() {
+		if !msg.reportsShipment() {
 			b.acked[c.To] += msg.units()
 			continue
 		}
-		b.telling = false
-		m.reportGone(b, 0)
+		b.shipmentReportInFlight = false
+		m.reportShippedUnits(b, 0)
 	}
 	return allocator.Result{Through: acked}
 }
 
 // units returns the number of units that the message transfers.
 func (msg *modelMessage) units() allocator.Quantity {
-	if word(msg.kind) {
+	if isNotification(msg.kind) {
 		return 0
 	}
 	return msg.qty
 }
 
 // isNotification reports whether messages of a kind carry neither units nor a policy.
-func word(k allocator.MessageKind) bool {
+func isNotification(k allocator.MessageKind) bool {
 	return k == allocator.MessageGone || k == allocator.MessageLeft || k == allocator.MessageWaits || k >= allocator.MessageHeldAhead
 }
 
 // reportsShipment reports whether the message informs the anchor of shipped units.
-func (msg *modelMessage) tells() bool {
+func (msg *modelMessage) reportsShipment() bool {
 	return msg.kind == allocator.MessageGone || msg.kind == allocator.MessageLeft
 }
 
 // countMessagesThrough counts the messages of an outbox up to and including seq.
-func upTo(box []modelMessage, seq uint64) int {
+func countMessagesThrough(box []modelMessage, seq uint64) int {
 	n := 0
 	for n < len(box) && box[n].seq <= seq {
 		n++
@@ -374,7 +374,7 @@ func (m *model) report(sku allocator.SKU) allocator.BucketReport {
 	r := allocator.BucketReport{}
 	if b := m.buckets[sku]; b != nil {
 		r = b.BucketReport
-		r.Facts, r.Missing = m.facts != 0, b.missing()
+		r.Facts, r.Missing = m.format5Since != 0, b.shortfall()
 		for peer := range allocator.ShardID(m.cfg.Shards) {
 			if f := (allocator.Flow{Peer: peer, Sent: b.sent[peer], Acked: b.acked[peer], Received: b.received[peer]}); f.Sent+f.Received > 0 {
 				r.Flows = append(r.Flows, f)
@@ -406,7 +406,7 @@ func (m *model) messages(to allocator.ShardID, after uint64, most int) []allocat
 		if msg.seq > after && len(all) < most {
 			next := allocator.Message{Kind: msg.kind, SKU: msg.name, Quantity: msg.qty, Ticket: msg.ticket, From: msg.from, BackAt: msg.backAt}
 			next.Policy = m.buckets[msg.sku].Policy
-			if word(msg.kind) {
+			if isNotification(msg.kind) {
 				next.Policy = allocator.Policy{Born: next.Policy.Born}
 			}
 			all = append(all, next)
@@ -431,7 +431,7 @@ func (m *model) totals() allocator.Stats {
 			s.InTransit += msg.units()
 		}
 	}
-	for _, h := range m.holds {
+	for _, h := range m.reservations {
 		if h.Status == allocator.StatusReserved {
 			s.Live++
 		}

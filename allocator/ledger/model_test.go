@@ -24,64 +24,64 @@ type buyerAndSKU struct {
 // modelBucket is one SKU's stock in one shard.
 type modelBucket struct {
 	allocator.BucketReport
-	sent, acked, received map[allocator.ShardID]allocator.Quantity
-	supply                int                // The last alert level. See alertLevelFor.
-	quiet                 allocator.Millis   // No alert reports a higher level before this time.
-	countedAt             allocator.Millis   // The time of the last count that stated its time.
-	booked                []modelBooking     // Sorted by time. A non-anchor shard keeps only the unsent movements.
-	cameIn                allocator.Quantity // Anchor only: all units that ever came in.
-	told                  allocator.Quantity // The shipped units that were reported to the anchor.
-	telling               bool
-	pulled                allocator.Quantity // The requested units that stay in a non-anchor shard.
-	no                    int                // The position in the order of creation.
-	list                  []modelTicket      // Only the anchor has a waitlist.
-	gathers               bool               // Incoming units are set aside for the first entry.
-	until                 allocator.Millis
-	kept                  allocator.Quantity
-	promised              allocator.Quantity                      // Anchor only.
-	tickets               map[allocator.MessageKind][]modelTicket // The anchor's backorder tickets.
-	m                     *model
+	sent, acked, received  map[allocator.ShardID]allocator.Quantity
+	alertLevel             int                // The last alert level. See alertLevelFor.
+	alertQuietUntil        allocator.Millis   // No alert reports a higher level before this time.
+	lastCountAt            allocator.Millis   // The time of the last count that stated its time.
+	movements              []modelMovement    // Sorted by time. A non-anchor shard keeps only the unsent movements.
+	cameIn                 allocator.Quantity // Anchor only: all units that ever came in.
+	shippedReported        allocator.Quantity // The shipped units that were reported to the anchor.
+	shipmentReportInFlight bool
+	pulled                 allocator.Quantity // The requested units that stay in a non-anchor shard.
+	index                  int                // The position in the order of creation.
+	waitlist               []modelTicket      // Only the anchor has a waitlist.
+	setsAsideUnits         bool               // Incoming units are set aside for the first entry.
+	setAsideDeadline       allocator.Millis
+	setAsideUnits          allocator.Quantity
+	issuedBackorders       allocator.Quantity                      // Anchor only.
+	tickets                map[allocator.MessageKind][]modelTicket // The anchor's backorder tickets.
+	m                      *model
 }
 
 // modelReservation is a reservation together with its internal state.
-type modelHold struct {
+type modelReservation struct {
 	allocator.Reservation
-	m       *model
-	key     allocator.Key
-	buyer   allocator.Buyer
-	counted map[allocator.SKU]bool // The lines that count against the per-buyer limit.
-	refused bool                   // A late confirmation was rejected.
-	moved   bool                   // A change replaced the buyer with one whom another shard counts.
-	part    bool
-	keyed   bool
-	gone    bool
-	sold    allocator.Millis // A receipt rounds this time up by at most a second.
-	chosen  bool             // The request allowed alternative SKUs.
+	m                   *model
+	key                 allocator.Key
+	buyer               allocator.Buyer
+	counted             map[allocator.SKU]bool // The lines that count against the per-buyer limit.
+	lateConfirmRejected bool                   // A late confirmation was rejected.
+	buyerOnOtherShard   bool                   // A change replaced the buyer with one whom another shard counts.
+	partiallyConfirmed  bool
+	receiptHasKey       bool
+	receiptPurged       bool
+	soldAt              allocator.Millis // A receipt rounds this time up by at most a second.
+	hadAlternatives     bool             // The request allowed alternative SKUs.
 
-	firstBuyer allocator.Buyer // The buyer in the original request.
-	over       bool            // The return window has ended once, even if it was extended later.
+	firstBuyer        allocator.Buyer // The buyer in the original request.
+	returnWindowEnded bool            // The return window has ended once, even if it was extended later.
 
 	// returnedShipped is the part of returned that had been shipped.
-	shipped, returned, back map[allocator.SKU]allocator.Quantity
-	shippedAt               allocator.Millis
-	backordered             map[allocator.SKU]allocator.Quantity
-	ahead                   bool
-	ready                   allocator.Millis                // When the last backordered unit arrived.
-	allAway                 map[allocator.SKU]bool          // The lines that the shipment cutoff covers.
-	buried                  map[allocator.SKU]allocator.SKU // The model's names for the deleted SKUs of the lines.
+	shipped, returned, returnedShipped map[allocator.SKU]allocator.Quantity
+	shippedAt                          allocator.Millis
+	backordered                        map[allocator.SKU]allocator.Quantity
+	isUnfilledPreorder                 bool
+	readyAt                            allocator.Millis                // When the last backordered unit arrived.
+	shippedByCutoff                    map[allocator.SKU]bool          // The lines that the shipment cutoff covers.
+	deletedSKUNames                    map[allocator.SKU]allocator.SKU // The model's names for the deleted SKUs of the lines.
 
-	waited bool // The reservation started on a waitlist.
-	ttl    allocator.Millis
+	waited   bool // The reservation started on a waitlist.
+	offerTTL allocator.Millis
 }
 
 // modelRecord is the record that an idempotency key refers to.
 type modelRecord struct {
-	kind  allocator.Kind
-	body  allocator.Fingerprint
-	first allocator.Result
-	hold  *modelHold // It is nil for commands that create no reservation.
-	of    *modelBucket
-	over  bool
+	kind        allocator.Kind
+	body        allocator.Fingerprint
+	result      allocator.Result
+	reservation *modelReservation // It is nil for commands that create no reservation.
+	bucket      *modelBucket
+	purgeable   bool
 }
 
 // modelMessage is one entry of an outbox.
@@ -99,29 +99,29 @@ type modelMessage struct {
 
 // model is the reference model of one shard.
 type model struct {
-	cfg     ledger.Config
-	now     allocator.Millis
-	budget  int // The expiries that are still allowed at this timestamp.
-	buckets map[allocator.SKU]*modelBucket
-	holds   []*modelHold // Sorted by ID.
-	keys    map[allocator.Key]*modelRecord
-	bought  map[buyerAndSKU]allocator.Quantity
+	cfg          ledger.Config
+	now          allocator.Millis
+	expiryBudget int // The expiries that are still allowed at this timestamp.
+	buckets      map[allocator.SKU]*modelBucket
+	reservations []*modelReservation // Sorted by ID.
+	keys         map[allocator.Key]*modelRecord
+	bought       map[buyerAndSKU]allocator.Quantity
 	// These fields count the sold units whose records have been purged.
-	soldOnce   map[allocator.SKU]allocator.Quantity
-	awayOnce   map[allocator.SKU]allocator.Quantity // The shipped part of purgedSold.
-	boughtOnce map[buyerAndSKU]allocator.Quantity
-	receipts   map[allocator.ReservationID]*modelHold // The sales without a record.
-	returnsFor allocator.Millis                       // Zero until receipts are enabled.
-	deleted    uint64
-	bornLast   allocator.Millis
-	lastOld    uint64
-	newest     uint64           // The highest sequence number so far.
-	outbox     [][]modelMessage // Indexed by destination.
-	facts      allocator.Millis // Zero until format 5 is enabled.
-	restored   allocator.Millis // Keys up to this time may have been used.
-	vector     allocator.Vector
-	applied    uint64
-	stats      allocator.Stats // Only the cumulative counters.
+	purgedSold            map[allocator.SKU]allocator.Quantity
+	purgedShipped         map[allocator.SKU]allocator.Quantity // The shipped part of purgedSold.
+	purgedBought          map[buyerAndSKU]allocator.Quantity
+	receipts              map[allocator.ReservationID]*modelReservation // The sales without a record.
+	returnWindow          allocator.Millis                              // Zero until receipts are enabled.
+	maxDeletedVersion     uint64
+	maxDeletedIncarnation allocator.Millis
+	lastSeqBeforeReceipts uint64
+	lastSeq               uint64           // The highest sequence number so far.
+	outbox                [][]modelMessage // Indexed by destination.
+	format5Since          allocator.Millis // Zero until format 5 is enabled.
+	keysUncertainUntil    allocator.Millis // Keys up to this time may have been used.
+	vector                allocator.Vector
+	applied               uint64
+	stats                 allocator.Stats // Only the cumulative counters.
 }
 
 func newModel(cfg ledger.Config) *model {
@@ -131,11 +131,11 @@ func newModel(cfg ledger.Config) *model {
 		keys:    map[allocator.Key]*modelRecord{},
 		bought:  map[buyerAndSKU]allocator.Quantity{},
 
-		soldOnce:   map[allocator.SKU]allocator.Quantity{},
-		awayOnce:   map[allocator.SKU]allocator.Quantity{},
-		boughtOnce: map[buyerAndSKU]allocator.Quantity{},
-		receipts:   map[allocator.ReservationID]*modelHold{},
-		outbox:     make([][]modelMessage, cfg.Shards),
+		purgedSold:    map[allocator.SKU]allocator.Quantity{},
+		purgedShipped: map[allocator.SKU]allocator.Quantity{},
+		purgedBought:  map[buyerAndSKU]allocator.Quantity{},
+		receipts:      map[allocator.ReservationID]*modelReservation{},
+		outbox:        make([][]modelMessage, cfg.Shards),
 		vector: allocator.Vector{
 			Sent:     make([]uint64, cfg.Shards),
 			Acked:    make([]uint64, cfg.Shards),
@@ -146,60 +146,60 @@ func newModel(cfg ledger.Config) *model {
 
 // begin advances the time and expires the due reservations, oldest first. hasReceipt reports whether the
 // implementation has the receipt of a sale.
-func (m *model) begin(stamp allocator.Millis, has func(allocator.ReservationID) bool) {
+func (m *model) begin(stamp allocator.Millis, hasReceipt func(allocator.ReservationID) bool) {
 	advanced := stamp > m.now
 	if advanced {
 		m.now = stamp
-		m.budget = m.cfg.ExpiryPerStamp
+		m.expiryBudget = m.cfg.ExpiryPerStamp
 	}
-	m.ageKeys()
-	due := m.due()
-	for _, h := range due[:min(len(due), m.budget)] {
+	m.markPurgeableKeys()
+	due := m.overdueReservations()
+	for _, h := range due[:min(len(due), m.expiryBudget)] {
 		if h.Status == allocator.StatusWaiting {
-			m.stopWaiting(h, allocator.StatusExpired)
+			m.endWaitlistEntry(h, allocator.StatusExpired)
 		} else {
 			m.release(h)
 			m.end(h, allocator.StatusExpired)
 		}
-		m.settle(slices.DeleteFunc(slices.Clone(worldSKUs), func(sku allocator.SKU) bool { return heldOf(h.Lines, sku) == 0 }))
-		m.budget--
+		m.reconcile(slices.DeleteFunc(slices.Clone(modelSKUs), func(sku allocator.SKU) bool { return quantityOf(h.Lines, sku) == 0 }))
+		m.expiryBudget--
 	}
-	m.openSales()
+	m.serveAllWaitlists()
 	for sku, b := range m.buckets {
 		if advanced && b.Counting {
 			b.Counting = false
-			m.recount(sku, has)
+			m.backfillLimit(sku, hasReceipt)
 		}
 	}
 }
 
 // backfillLimit counts the units that buyers had of a SKU before it got a limit. For a deleted SKU, it removes the
 // counters.
-func (m *model) recount(sku allocator.SKU, has func(allocator.ReservationID) bool) {
+func (m *model) backfillLimit(sku allocator.SKU, hasReceipt func(allocator.ReservationID) bool) {
 	if m.buckets[sku].Policy.Deleted {
 		mine := func(who buyerAndSKU, _ allocator.Quantity) bool { return who.sku == sku }
 		maps.DeleteFunc(m.bought, mine)
-		maps.DeleteFunc(m.boughtOnce, mine)
-		for _, h := range m.holds {
-			maps.DeleteFunc(h.counted, func(name allocator.SKU, _ bool) bool { return h.sku(name) == sku })
+		maps.DeleteFunc(m.purgedBought, mine)
+		for _, h := range m.reservations {
+			maps.DeleteFunc(h.counted, func(name allocator.SKU, _ bool) bool { return h.modelSKU(name) == sku })
 		}
 		return
 	}
-	for who, units := range m.boughtOnce {
+	for who, units := range m.purgedBought {
 		if who.sku == sku {
 			m.bought[who] -= units
-			delete(m.boughtOnce, who)
+			delete(m.purgedBought, who)
 		}
 	}
 	for id, h := range m.receipts {
-		if units := heldOf(h.Lines, sku); h.buyer != (allocator.Buyer{}) && h.sku(sku) == sku && has(id) {
+		if units := quantityOf(h.Lines, sku); h.buyer != (allocator.Buyer{}) && h.modelSKU(sku) == sku && hasReceipt(id) {
 			m.bought[buyerAndSKU{h.buyer, sku}] += units
-			m.boughtOnce[buyerAndSKU{h.buyer, sku}] += units
+			m.purgedBought[buyerAndSKU{h.buyer, sku}] += units
 		}
 	}
-	for _, h := range m.holds {
-		open := h.open() || h.Status == allocator.StatusConfirmed
-		if units := heldOf(h.Lines, sku); open && units > 0 && h.sku(sku) == sku && h.buyer != (allocator.Buyer{}) && !h.counted[sku] && !m.elsewhere(h) {
+	for _, h := range m.reservations {
+		open := h.isOpen() || h.Status == allocator.StatusConfirmed
+		if units := quantityOf(h.Lines, sku); open && units > 0 && h.modelSKU(sku) == sku && h.buyer != (allocator.Buyer{}) && !h.counted[sku] && !m.buyerCountedElsewhere(h) {
 			h.counted[sku] = true
 			m.bought[buyerAndSKU{h.buyer, sku}] += units
 		}
@@ -208,15 +208,15 @@ func (m *model) recount(sku allocator.SKU, has func(allocator.ReservationID) boo
 
 // scheduleLimitBackfill schedules a backfill for the next timestamp if a SKU has just received a limit, or was
 // deleted with one.
-func (m *model) limited(b *modelBucket, before allocator.Quantity) {
-	b.Counting = b.Counting || (before == 0 || b.Policy.Deleted) && b.Policy.MaxPerBuyer != 0 && m.returnsFor != 0
+func (m *model) scheduleLimitBackfill(b *modelBucket, before allocator.Quantity) {
+	b.Counting = b.Counting || (before == 0 || b.Policy.Deleted) && b.Policy.MaxPerBuyer != 0 && m.returnWindow != 0
 }
 
 // overdueReservations returns the overdue reservations, sorted by expiry time and ID.
-func (m *model) due() []*modelHold {
-	var due []*modelHold
-	for _, h := range m.holds {
-		if h.open() && h.Expires <= m.now {
+func (m *model) overdueReservations() []*modelReservation {
+	var due []*modelReservation
+	for _, h := range m.reservations {
+		if h.isOpen() && h.Expires <= m.now {
 			due = append(due, h)
 		}
 	}
@@ -224,27 +224,27 @@ func (m *model) due() []*modelHold {
 	return due
 }
 
-func (m *model) end(h *modelHold, s allocator.Status) {
+func (m *model) end(h *modelReservation, s allocator.Status) {
 	h.Status = s
 	h.Ended = m.now
-	h.sold = m.now
+	h.soldAt = m.now
 	m.stats.EndedBy[s]++
 }
 
 // release makes all units of an open reservation available again. The lines keep their quantities, for display.
-func (m *model) release(h *modelHold) {
+func (m *model) release(h *modelReservation) {
 	for _, l := range h.Lines {
-		b := m.buckets[h.sku(l.SKU)]
+		b := m.buckets[h.modelSKU(l.SKU)]
 		b.Reserved -= l.Quantity
 		b.Available += l.Quantity
 		m.uncount(h, l.SKU, l.Quantity)
-		m.giveUp(h, l.SKU, l.Quantity, 0)
+		m.reduceLineBackordered(h, l.SKU, l.Quantity, 0)
 	}
 }
 
-func (m *model) uncount(h *modelHold, sku allocator.SKU, qty allocator.Quantity) {
+func (m *model) uncount(h *modelReservation, sku allocator.SKU, qty allocator.Quantity) {
 	if h.counted[sku] {
-		m.bought[buyerAndSKU{h.buyer, h.sku(sku)}] -= qty
+		m.bought[buyerAndSKU{h.buyer, h.modelSKU(sku)}] -= qty
 	}
 }
 
@@ -252,57 +252,57 @@ func (m *model) uncount(h *modelHold, sku allocator.SKU, qty allocator.Quantity)
 func (m *model) apply(cmd allocator.Command, got allocator.Result) allocator.Result {
 	m.applied++
 	known := slices.Clone(m.vector.Received)
-	r := m.decide(cmd, got)
+	r := m.dispatch(cmd, got)
 	r.At = m.now
 	switch c := cmd.(type) { // Reconcile the SKUs in the same order as the implementation.
 	case *allocator.TransferIn:
 		for i, msg := range c.Messages {
 			if c.First+uint64(i) > known[c.From] {
-				m.settle([]allocator.SKU{msg.SKU})
+				m.reconcile([]allocator.SKU{msg.SKU})
 			}
 		}
 	case *allocator.MoveStock:
-		m.settle([]allocator.SKU{c.SKU, c.To})
+		m.reconcile([]allocator.SKU{c.SKU, c.To})
 	}
-	m.settle(worldSKUs)
+	m.reconcile(modelSKUs)
 	return r
 }
 
-func (m *model) decide(cmd allocator.Command, got allocator.Result) allocator.Result {
-	if newerThanFacts(cmd) {
-		m.beginFacts()
+func (m *model) dispatch(cmd allocator.Command, got allocator.Result) allocator.Result {
+	if requiresFormat5(cmd) {
+		m.enableFormat5()
 	}
 	switch c := cmd.(type) {
 	case *allocator.Reserve:
-		return m.keyed(keyOf(c, c.Key, c.Body), got, func() allocator.Result { return m.reserve(c, got.Reservation.ID) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return m.reserve(c, got.Reservation.ID) })
 	case *allocator.Wait:
-		return m.keyed(keyOf(c, c.Key, c.Body), got, func() allocator.Result { return m.wait(c, got.Reservation.ID) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return m.joinWaitlist(c, got.Reservation.ID) })
 	case *allocator.Return:
-		return m.keyed(keyOf(c, c.Key, c.Body), got, func() allocator.Result { return m.giveBack(c, got) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return m.applyReturn(c, got) })
 	case *allocator.Change:
-		return m.keyed(keyOf(c, c.Key, c.Body), got, func() allocator.Result { return settled(m.change(c), c.Left) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return finalizeResult(m.change(c), c.Left) })
 	case *allocator.PutSKU:
-		return m.keyed(keyOf(c, c.Key, c.Body), got, func() allocator.Result { return settled(m.putSKU(c), c.Left) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return finalizeResult(m.putSKU(c), c.Left) })
 	case *allocator.Restock:
-		return m.keyed(keyOf(c, c.Key, c.Body), got, func() allocator.Result { return m.deposit(c) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return m.restock(c) })
 	case *allocator.Adjust:
-		return m.keyed(keyOf(c, c.Key, c.Body), got, func() allocator.Result { return settled(m.adjust(c), c.Left) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return finalizeResult(m.adjust(c), c.Left) })
 	case *allocator.MoveStock:
-		return m.keyed(keyOf(c, c.Key, c.Body), got, func() allocator.Result { return settled(m.moveStock(c), c.Left) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return finalizeResult(m.moveStock(c), c.Left) })
 	case *allocator.Ship:
-		return m.keyed(keyOf(c, c.Key, c.Body), got, func() allocator.Result { return m.ship(c, got) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return m.ship(c, got) })
 	case *allocator.ShipSold:
-		return m.shipSold(c)
+		return m.shipUnitsSoldBefore(c)
 	case *allocator.Count:
-		return m.keyed(keyOf(c, c.Key, c.Body), got, func() allocator.Result { return m.count(c, got) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return m.applyInventoryCount(c, got) })
 	case *allocator.KeepReceipts:
-		m.keepReceipts(c.For)
+		m.setReturnWindow(c.For)
 		return allocator.Result{}
 	case *allocator.BeginFacts:
-		m.beginFacts()
+		m.enableFormat5()
 		return allocator.Result{}
 	case *allocator.Turn:
-		m.turn(c.ID)
+		m.unblockWaitlistEntry(c.ID)
 	case *allocator.CountBuyer:
 		return m.countBuyer(c)
 	case *allocator.EraseBuyer:
@@ -318,7 +318,7 @@ func (m *model) decide(cmd allocator.Command, got allocator.Result) allocator.Re
 	case *allocator.SetPaused:
 		return m.setPaused(c)
 	case *allocator.NoteSupply:
-		return m.noteSupply(c)
+		return m.updateStockAlertLevel(c)
 	case *allocator.TransferOut:
 		return m.transferOut(c)
 	case *allocator.TransferIn:
@@ -330,23 +330,23 @@ func (m *model) decide(cmd allocator.Command, got allocator.Result) allocator.Re
 }
 
 // modelOp contains the parts of a command that determine its idempotency.
-type requestKey struct {
-	sku  allocator.SKU           // The SKU that the command changes, if any.
-	id   allocator.ReservationID // The reservation that the command changes, if any.
-	key  allocator.Key
-	kind allocator.Kind
-	body allocator.Fingerprint
-	open bool // Attempts with other lines follow if this one is rejected.
+type modelOp struct {
+	sku             allocator.SKU           // The SKU that the command changes, if any.
+	id              allocator.ReservationID // The reservation that the command changes, if any.
+	key             allocator.Key
+	kind            allocator.Kind
+	body            allocator.Fingerprint
+	hasAlternatives bool // Attempts with other lines follow if this one is rejected.
 
 	fromShipped bool // The command returns shipped units, which may become possible later.
-	onlyRepeat  bool // The command is a count or a move that may only replay a stored result.
+	replayOnly  bool // The command is a count or a move that may only replay a stored result.
 }
 
-func keyOf(c allocator.Command, k allocator.Key, b allocator.Fingerprint) requestKey {
-	r := requestKey{key: k, kind: c.Kind(), body: b}
+func newModelOp(c allocator.Command, k allocator.Key, b allocator.Fingerprint) modelOp {
+	r := modelOp{key: k, kind: c.Kind(), body: b}
 	switch c := c.(type) {
 	case *allocator.Change:
-		r.open, r.id = c.Choice, c.ID
+		r.hasAlternatives, r.id = c.Choice, c.ID
 	case *allocator.PutSKU:
 		r.sku = c.SKU
 	case *allocator.Restock:
@@ -354,9 +354,9 @@ func keyOf(c allocator.Command, k allocator.Key, b allocator.Fingerprint) reques
 	case *allocator.Adjust:
 		r.sku = c.SKU
 	case *allocator.MoveStock:
-		r.sku, r.onlyRepeat = c.SKU, c.Repeat
+		r.sku, r.replayOnly = c.SKU, c.Repeat
 	case *allocator.Count:
-		r.sku, r.onlyRepeat = c.SKU, c.Repeat
+		r.sku, r.replayOnly = c.SKU, c.Repeat
 	case *allocator.Return:
 		r.fromShipped, r.id = c.From == allocator.FromShipped, c.ID
 	case *allocator.Ship:
@@ -366,7 +366,7 @@ func keyOf(c allocator.Command, k allocator.Key, b allocator.Fingerprint) reques
 }
 
 // finalizeResult makes a rejection for missing units final if left contains the cluster-wide stock of the SKU.
-func settled(r allocator.Result, left allocator.Left) allocator.Result {
+func finalizeResult(r allocator.Result, left allocator.Left) allocator.Result {
 	for _, s := range r.Shortages {
 		if s.SKU == left.SKU {
 			ahead := allocator.Quantity(0) // Available units that are not in stock.
@@ -385,29 +385,29 @@ func settled(r allocator.Result, left allocator.Left) allocator.Result {
 
 // applyIdempotently replays the result of a known key. For a new key, it applies the command. It stores the result
 // if the command succeeded, or if a delayed duplicate must not override the rejection.
-func (m *model) keyed(k requestKey, got allocator.Result, do func() allocator.Result) allocator.Result {
+func (m *model) applyIdempotently(k modelOp, got allocator.Result, do func() allocator.Result) allocator.Result {
 	if rec := m.recordOf(k.key, got); rec != nil {
 		if rec.kind != k.kind || rec.body != k.body {
 			return allocator.Result{Code: allocator.CodeKeyReused}
 		}
-		if r, ok := m.repeatLate(rec, k, got); ok {
+		if r, ok := m.replayFromReceipt(rec, k, got); ok {
 			return r
 		}
-		first := rec.first
+		first := rec.result
 		first.Replayed = true
-		if rec.hold != nil {
-			if rec.hold.Revision > 0 || rec.hold.chosen || rec.hold.waited {
-				first.Reservation = rec.hold.view()
+		if rec.reservation != nil {
+			if rec.reservation.Revision > 0 || rec.reservation.hadAlternatives || rec.reservation.waited {
+				first.Reservation = rec.reservation.asResult()
 				first.Reservation.Status, first.Reservation.Ended = allocator.StatusReserved, 0
-				if rec.hold.Revision == 0 && !rec.hold.waited {
-					first.Reservation.Expires = rec.first.Reservation.Expires
+				if rec.reservation.Revision == 0 && !rec.reservation.waited {
+					first.Reservation.Expires = rec.result.Reservation.Expires
 				}
 			}
-			if rec.hold.waited {
+			if rec.reservation.waited {
 				first.Reservation.Status = allocator.StatusWaiting
 			}
-			first.Reservation.StatusNow, first.Reservation.Backordered = rec.hold.Status, rec.hold.view().Backordered
-			first.Reservation.Ready = rec.hold.view().Ready
+			first.Reservation.StatusNow, first.Reservation.Backordered = rec.reservation.Status, rec.reservation.asResult().Backordered
+			first.Reservation.Ready = rec.reservation.asResult().Ready
 		}
 		return first
 	}
@@ -418,19 +418,19 @@ func (m *model) keyed(k requestKey, got allocator.Result, do func() allocator.Re
 		keep = keep || k.fromShipped && r.Code == allocator.CodeLinesExceedReservation
 	case allocator.KindReserve, allocator.KindWait, allocator.KindShip:
 	case allocator.KindChange: // Store the rejections that a later attempt might not get.
-		keep = r.Code == allocator.CodeOK || r.Code >= allocator.CodeSKUNotFound && r.Code != allocator.CodePreconditionFailed && r.Code != allocator.CodeSKUComposed && len(r.Shortages) == 0 && !k.open
+		keep = r.Code == allocator.CodeOK || r.Code >= allocator.CodeSKUNotFound && r.Code != allocator.CodePreconditionFailed && r.Code != allocator.CodeSKUComposed && len(r.Shortages) == 0 && !k.hasAlternatives
 	default:
-		keep = len(r.Shortages) == 0 && !k.onlyRepeat
+		keep = len(r.Shortages) == 0 && !k.replayOnly
 	}
-	keep = keep && (r.Code == allocator.CodeOK || m.facts == 0 || !isFact[k.kind])
+	keep = keep && (r.Code == allocator.CodeOK || m.format5Since == 0 || !reportsPhysicalEvent[k.kind])
 	if keep && k.key != (allocator.Key{}) {
-		rec := &modelRecord{kind: k.kind, body: k.body, first: r}
-		rec.first.At = m.now
-		if m.returnsFor != 0 {
-			rec.of = m.buckets[k.sku]
+		rec := &modelRecord{kind: k.kind, body: k.body, result: r}
+		rec.result.At = m.now
+		if m.returnWindow != 0 {
+			rec.bucket = m.buckets[k.sku]
 		}
 		if k.kind == allocator.KindReserve || k.kind == allocator.KindWait {
-			rec.hold = m.holds[len(m.holds)-1]
+			rec.reservation = m.reservations[len(m.reservations)-1]
 		}
 		m.keys[k.key] = rec
 	}
@@ -441,14 +441,14 @@ func (m *model) keyed(k requestKey, got allocator.Result, do func() allocator.Re
 // that created no reservation. After that, it follows the implementation's result.
 func (m *model) recordOf(k allocator.Key, got allocator.Result) *modelRecord {
 	rec := m.keys[k]
-	if rec != nil && rec.of != nil && rec.of.Policy.Deleted {
+	if rec != nil && rec.bucket != nil && rec.bucket.Policy.Deleted {
 		delete(m.keys, k)
 		return nil
 	}
-	if rec == nil || rec.hold != nil && !rec.hold.gone || rec.hold == nil && !rec.over {
+	if rec == nil || rec.reservation != nil && !rec.reservation.receiptPurged || rec.reservation == nil && !rec.purgeable {
 		return rec
 	}
-	if rec.hold == nil && (got.Replayed || got.Code == allocator.CodeKeyReused) {
+	if rec.reservation == nil && (got.Replayed || got.Code == allocator.CodeKeyReused) {
 		return rec
 	}
 	delete(m.keys, k)
@@ -457,51 +457,51 @@ func (m *model) recordOf(k allocator.Key, got allocator.Result) *modelRecord {
 
 // purgeRecords removes the reservations that the implementation has purged. If one was purged before its retention
 // period ended, purgeRecords returns its ID and false.
-func (m *model) forget(gone func(allocator.ReservationID) bool) (early allocator.ReservationID, ok bool) {
-	kept := m.holds[:0:0]
+func (m *model) purgeRecords(gone func(allocator.ReservationID) bool) (early allocator.ReservationID, ok bool) {
+	kept := m.reservations[:0:0]
 	ok = true
-	for _, h := range m.holds {
+	for _, h := range m.reservations {
 		switch {
 		case !gone(h.ID):
 			kept = append(kept, h)
-		case h.open() || h.Ended+m.cfg.Retention > m.now:
+		case h.isOpen() || h.Ended+m.cfg.Retention > m.now:
 			early, ok = h.ID, false
 		default:
-			h.keyed = m.facts != 0 && h.Status == allocator.StatusConfirmed
-			if !h.keyed {
+			h.receiptHasKey = m.format5Since != 0 && h.Status == allocator.StatusConfirmed
+			if !h.receiptHasKey {
 				delete(m.keys, h.key)
 			}
-			m.remember(h)
+			m.keepPurgedSale(h)
 		}
 	}
-	m.holds = kept
+	m.reservations = kept
 	for _, h := range m.receipts {
-		h.over = h.over || max(h.Ended, h.shippedAt, h.ready)+m.returnsFor < m.now
+		h.returnWindowEnded = h.returnWindowEnded || max(h.Ended, h.shippedAt, h.readyAt)+m.returnWindow < m.now
 	}
 	return early, ok
 }
 
 // keepPurgedSale keeps the units of a sale whose record was purged, as a receipt or, before receipts are enabled,
 // in the totals.
-func (m *model) remember(h *modelHold) {
+func (m *model) keepPurgedSale(h *modelReservation) {
 	if h.Status != allocator.StatusConfirmed {
 		return
 	}
-	if m.returnsFor != 0 {
+	if m.returnWindow != 0 {
 		m.receipts[h.ID] = h
 	}
 	for _, l := range h.Lines {
-		if m.returnsFor == 0 {
-			m.soldOnce[h.sku(l.SKU)] += l.Quantity
+		if m.returnWindow == 0 {
+			m.purgedSold[h.modelSKU(l.SKU)] += l.Quantity
 		}
 		if h.counted[l.SKU] {
-			m.boughtOnce[buyerAndSKU{h.buyer, h.sku(l.SKU)}] += l.Quantity
+			m.purgedBought[buyerAndSKU{h.buyer, h.modelSKU(l.SKU)}] += l.Quantity
 		}
 	}
 }
 
-func (m *model) hold(id allocator.ReservationID) *modelHold {
-	for _, h := range m.holds {
+func (m *model) findReservation(id allocator.ReservationID) *modelReservation {
+	for _, h := range m.reservations {
 		if h.ID == id {
 			return h
 		}
@@ -510,33 +510,33 @@ func (m *model) hold(id allocator.ReservationID) *modelHold {
 }
 
 // asRead returns a copy of the reservation as a read returns it.
-func (h *modelHold) read() allocator.Reservation {
+func (h *modelReservation) asRead() allocator.Reservation {
 	r, shipped := h.Reservation, map[allocator.SKU]allocator.Quantity{}
 	for _, l := range h.Lines {
-		shipped[l.SKU] = h.away(l.SKU) + h.back[l.SKU]
+		shipped[l.SKU] = h.netShipped(l.SKU) + h.returnedShipped[l.SKU]
 	}
 	r.Lines = slices.Clone(h.Lines)
-	r.Shipped = h.listed(shipped)
-	r.Returned = h.listed(h.returned)
-	r.Backordered = h.listed(h.backordered)
+	r.Shipped = h.toLines(shipped)
+	r.Returned = h.toLines(h.returned)
+	r.Backordered = h.toLines(h.backordered)
 	if len(r.Backordered) == 0 {
-		r.Ready = h.ready
+		r.Ready = h.readyAt
 	}
 	return r
 }
 
 // asResult returns a copy of the reservation as a command's result contains it. Before format 5, a result omits the
 // units that were shipped by a cutoff.
-func (h *modelHold) view() allocator.Reservation {
-	r := h.read()
-	if h.m.facts == 0 {
-		r.Shipped = h.listed(h.shipped)
+func (h *modelReservation) asResult() allocator.Reservation {
+	r := h.asRead()
+	if h.m.format5Since == 0 {
+		r.Shipped = h.toLines(h.shipped)
 	}
 	return r
 }
 
 // toLines converts quantities to lines, in the order of the reservation's lines.
-func (h *modelHold) listed(all map[allocator.SKU]allocator.Quantity) (lines []allocator.Line) {
+func (h *modelReservation) toLines(all map[allocator.SKU]allocator.Quantity) (lines []allocator.Line) {
 	for _, l := range h.Lines {
 		if qty := all[l.SKU]; qty > 0 {
 			lines = append(lines, allocator.Line{SKU: l.SKU, Quantity: qty})
@@ -546,20 +546,20 @@ func (h *modelHold) listed(all map[allocator.SKU]allocator.Quantity) (lines []al
 }
 
 // resultWithReservation returns a result that contains a reservation.
-func about(h *modelHold, code allocator.Code) allocator.Result {
-	return allocator.Result{Code: code, Reservation: h.view()}
+func resultWithReservation(h *modelReservation, code allocator.Code) allocator.Result {
+	return allocator.Result{Code: code, Reservation: h.asResult()}
 }
 
 // rejectionSet collects rejections. It keeps the one with the highest precedence, for the first line that has it.
-type verdict struct {
+type rejectionSet struct {
 	allocator.Result
-	short []allocator.Shortage
+	shortages []allocator.Shortage
 	// For a request with alternatives: the SKUs whose lack of units outranks their limits.
-	lacks map[allocator.SKU]bool
+	lacksUnits map[allocator.SKU]bool
 }
 
-func (v *verdict) refuse(r allocator.Result) {
-	if v.lacks[r.SKU] && r.Code > allocator.CodeSaleNotOpen && r.Code < allocator.CodeInsufficientStock {
+func (v *rejectionSet) reject(r allocator.Result) {
+	if v.lacksUnits[r.SKU] && r.Code > allocator.CodeSaleNotOpen && r.Code < allocator.CodeInsufficientStock {
 		return
 	}
 	if v.Code == allocator.CodeOK || r.Code < v.Code {
@@ -568,10 +568,10 @@ func (v *verdict) refuse(r allocator.Result) {
 }
 
 // result returns the rejection, with the shortages if a transfer could resolve it.
-func (v *verdict) result() allocator.Result {
+func (v *rejectionSet) result() allocator.Result {
 	r := v.Result
 	if r.Code == allocator.CodeSKUUnknown || r.Code == allocator.CodeInsufficientStock {
-		r.Shortages = v.short
+		r.Shortages = v.shortages
 	}
 	return r
 }

@@ -13,7 +13,7 @@ import (
 
 // TestStructSizes checks the sizes that determine the memory per reservation. It also checks that the most numerous
 // types contain no pointers for the garbage collector to scan.
-func TestShapes(t *testing.T) {
+func TestStructSizes(t *testing.T) {
 	for _, c := range []struct {
 		of   any
 		size uintptr
@@ -59,8 +59,8 @@ func newTestShard(t testing.TB) *testShard {
 	}
 	c := &testShard{State: s, t: t}
 	c.begin(1000)
-	c.ok(&allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: allocator.MaxQuantity})
-	c.ok(&allocator.PutSKU{SKU: "cart", HasOnHand: true, OnHand: allocator.MaxQuantity})
+	c.mustApply(&allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: allocator.MaxQuantity})
+	c.mustApply(&allocator.PutSKU{SKU: "cart", HasOnHand: true, OnHand: allocator.MaxQuantity})
 	return c
 }
 
@@ -71,7 +71,7 @@ func (c *testShard) begin(stamp allocator.Millis) {
 	}
 }
 
-func (c *testShard) ok(cmd allocator.Command) allocator.Result {
+func (c *testShard) mustApply(cmd allocator.Command) allocator.Result {
 	c.t.Helper()
 	out, err := c.Apply(cmd.AppendTo(nil), nil)
 	if err != nil {
@@ -89,10 +89,10 @@ func (c *testShard) reserve(ttl allocator.Millis) allocator.ReservationID {
 	c.keys++
 	r := &allocator.Reserve{TTL: ttl, Lines: []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "cart", Quantity: 2}}, Reference: fmt.Sprint("order ", c.keys)}
 	binary.BigEndian.PutUint64(r.Key[:], c.keys)
-	return c.ok(r).Reservation.ID
+	return c.mustApply(r).Reservation.ID
 }
 
-func (c *testShard) image(v *View) []byte {
+func (c *testShard) snapshotBytes(v *View) []byte {
 	c.t.Helper()
 	var b bytes.Buffer
 	if _, err := v.WriteTo(&b); err != nil {
@@ -101,7 +101,7 @@ func (c *testShard) image(v *View) []byte {
 	return b.Bytes()
 }
 
-func (c *testShard) sound() {
+func (c *testShard) checkInvariants() {
 	c.t.Helper()
 	if err := c.CheckInvariants(); err != nil {
 		c.t.Fatal(err)
@@ -123,7 +123,7 @@ func TestViewOutlivesItsPages(t *testing.T) {
 		for i := range 3 * records.PerPage {
 			id := c.reserve(10 + allocator.Millis(i%7))
 			if i%3 == 0 {
-				c.ok(&allocator.Extend{ID: id, TTL: 40})
+				c.mustApply(&allocator.Extend{ID: id, TTL: 40})
 			}
 			last = append(last, id)
 		}
@@ -131,21 +131,21 @@ func TestViewOutlivesItsPages(t *testing.T) {
 			slots = max(slots, uint64(slot)+1)
 		}
 		v := c.Freeze()
-		views = append(views, kept{v, c.image(v)})
+		views = append(views, kept{v, c.snapshotBytes(v)})
 		for _, id := range last[len(last)/2:] {
-			c.ok(&allocator.Confirm{ID: id, Lines: []allocator.Line{{SKU: "cart", Quantity: 1}}})
+			c.mustApply(&allocator.Confirm{ID: id, Lines: []allocator.Line{{SKU: "cart", Quantity: 1}}})
 		}
 		last = nil
 		for range 20 * (round % 3) {
 			c.begin(c.Now() + 10)
 		}
-		c.sound()
+		c.checkInvariants()
 	}
 	if c.records.Last()/records.PerPage < 2*slots {
 		t.Errorf("%d page slots hold %d records, want slots to be reused", slots, c.records.Last())
 	}
 	for i, k := range views {
-		if !bytes.Equal(k.image, c.image(k.view)) {
+		if !bytes.Equal(k.image, c.snapshotBytes(k.view)) {
 			t.Errorf("the snapshot of view %d changed, want it unchanged", i)
 		}
 	}
@@ -153,22 +153,22 @@ func TestViewOutlivesItsPages(t *testing.T) {
 
 // TestPageClosesWhenTimeOffsetOverflows advances the time until a creation time no longer fits into the page's
 // 32-bit offset.
-func TestPageOfLongAgo(t *testing.T) {
+func TestPageClosesWhenTimeOffsetOverflows(t *testing.T) {
 	c := newTestShard(t)
 	old := c.reserve(allocator.MaxTTL)
 	for range 3 {
-		c.ok(&allocator.Extend{ID: old, TTL: allocator.MaxTTL})
+		c.mustApply(&allocator.Extend{ID: old, TTL: allocator.MaxTTL})
 		c.begin(c.Now() + allocator.MaxTTL - 1)
 	}
 	young := c.reserve(1000)
-	c.sound()
+	c.checkInvariants()
 	if young.Seq != records.PerPage+1 {
 		t.Errorf("the reservation at time %d has the number %d, want %d", c.Now(), young.Seq, records.PerPage+1)
 	}
 	if r, ok := c.Reservation(young); !ok || r.Created != c.Now() {
 		t.Errorf("Reservation returned %+v, %v; want a reservation that was created now", r, ok)
 	}
-	again, err := Restore(bytes.NewReader(c.image(c.Freeze())))
+	again, err := Restore(bytes.NewReader(c.snapshotBytes(c.Freeze())))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -176,21 +176,21 @@ func TestPageOfLongAgo(t *testing.T) {
 	if next := c.reserve(1000); next.Seq != young.Seq+1 {
 		t.Errorf("after a restart the next reservation has the number %d, want %d", next.Seq, young.Seq+1)
 	}
-	c.ok(&allocator.Cancel{ID: old})
+	c.mustApply(&allocator.Cancel{ID: old})
 	c.begin(c.Now() + 101)
 	if _, ok := c.Reservation(old); ok {
 		t.Error("the partly filled page still exists after its retention period, want it purged")
 	}
-	c.sound()
+	c.checkInvariants()
 }
 
 // TestPurgeIsBounded checks that only a limited number of pages is purged at one timestamp, however many batches
 // have that timestamp. The other pages must be purged later.
-func TestReleaseIsBounded(t *testing.T) {
+func TestPurgeIsBounded(t *testing.T) {
 	c := newTestShard(t)
 	const pages = 3 * maxPagePurgesPerTimestamp
 	for range pages * records.PerPage {
-		c.ok(&allocator.Cancel{ID: c.reserve(1000)})
+		c.mustApply(&allocator.Cancel{ID: c.reserve(1000)})
 	}
 	at := func(stamp allocator.Millis, want int) {
 		t.Helper()
@@ -210,7 +210,7 @@ func TestReleaseIsBounded(t *testing.T) {
 	if due, ok := c.NextDue(); ok {
 		t.Errorf("the next due time is %d, want nothing due", due)
 	}
-	c.sound()
+	c.checkInvariants()
 }
 
 // TestRecordOutlivesItsKey retries a key with a creation time at every millisecond. The record must replay its
@@ -221,9 +221,9 @@ func TestRecordOutlivesItsKey(t *testing.T) {
 	cmd := &allocator.Reserve{KeyTime: made, Lines: []allocator.Line{{SKU: "a", Quantity: 1}}}
 	for i := range byte(records.PerPage - 1) {
 		cmd.Key = allocator.Key{1, i}
-		c.ok(&allocator.Cancel{ID: c.ok(cmd).Reservation.ID})
+		c.mustApply(&allocator.Cancel{ID: c.mustApply(cmd).Reservation.ID})
 	}
-	c.ok(&allocator.Cancel{ID: c.reserve(1)})
+	c.mustApply(&allocator.Cancel{ID: c.reserve(1)})
 	for now := made; now < made+3*c.cfg.Retention; now++ {
 		c.begin(now)
 		out, err := c.Apply(cmd.AppendTo(nil), nil)
@@ -243,7 +243,7 @@ func TestRecordOutlivesItsKey(t *testing.T) {
 	}
 }
 
-func TestOutboxGoesRound(t *testing.T) {
+func TestOutboxFreesChunks(t *testing.T) {
 	var o, frozen outbox
 	for round := range uint64(2000) {
 		for i := range round % 7 {
@@ -271,7 +271,7 @@ func TestOutboxGoesRound(t *testing.T) {
 	}
 }
 
-func TestPurchasesComeAndGo(t *testing.T) {
+func TestBuyerCountersAreReused(t *testing.T) {
 	p := newBuyerCounters()
 	p.epoch = 1
 	slots := map[uint32]allocator.Quantity{}

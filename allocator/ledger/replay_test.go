@@ -16,12 +16,12 @@ import (
 )
 
 // logEntry is one batch of commands, with the results of the first run.
-type batch struct {
-	stamp   allocator.Millis
-	cmds    [][]byte
-	answers [][]byte
-	hash    uint64
-	image   []byte // The snapshot after the batch. Only some entries have one.
+type logEntry struct {
+	timestamp allocator.Millis
+	cmds      [][]byte
+	results   [][]byte
+	hash      uint64
+	snapshot  []byte // The snapshot after the batch. Only some entries have one.
 }
 
 const replayShards = 3
@@ -36,30 +36,30 @@ func replayLength() int {
 }
 
 // logGenerator creates a random log by applying commands as it draws them.
-type recorder struct {
-	t     testing.TB
-	rnd   *rand.Rand
-	state *ledger.State
-	skus  []allocator.SKU
-	ids   []allocator.ReservationID
-	first [replayShards]uint64 // The next message number of each simulated shard.
-	sent  []allocator.Reserve  // Kept for retries.
-	told  []allocator.Command  // The other commands with a key, kept for retries.
-	keys  uint64
+type logGenerator struct {
+	t              testing.TB
+	rnd            *rand.Rand
+	state          *ledger.State
+	skus           []allocator.SKU
+	ids            []allocator.ReservationID
+	nextMessageSeq [replayShards]uint64 // The next message number of each simulated shard.
+	reserves       []allocator.Reserve  // Kept for retries.
+	keyedCommands  []allocator.Command  // The other commands with a key, kept for retries.
+	keys           uint64
 }
 
 // generateLog creates a log of n entries. The rules of format 5 start in the middle, and the newest rules in the
 // last quarter.
-func Record(t testing.TB, seed uint64, n int) []batch {
+func generateLog(t testing.TB, seed uint64, n int) []logEntry {
 	state, err := ledger.New(replayConfig)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &recorder{t: t, rnd: rand.New(rand.NewPCG(seed, 1)), state: state, first: [replayShards]uint64{1, 1, 1}}
+	r := &logGenerator{t: t, rnd: rand.New(rand.NewPCG(seed, 1)), state: state, nextMessageSeq: [replayShards]uint64{1, 1, 1}}
 	for i := range 40 {
 		r.skus = append(r.skus, allocator.SKU("sku-"+string(rune('a'+i%26))+string(rune('0'+i/26))))
 	}
-	log := make([]batch, 0, n)
+	log := make([]logEntry, 0, n)
 	stamp := allocator.Millis(5000)
 	for i := range n {
 		if r.rnd.IntN(4) > 0 {
@@ -72,18 +72,18 @@ func Record(t testing.TB, seed uint64, n int) []batch {
 		if i == 3*n/4 {
 			cmds = []allocator.Command{&allocator.RaiseRules{To: allocator.NewestRules}}
 		}
-		log = append(log, r.batch(stamp, cmds))
+		log = append(log, r.applyEntry(stamp, cmds))
 	}
 	return log
 }
 
 // applyEntry applies the commands as one log entry. It replaces each nil command with a random one.
-func (r *recorder) batch(stamp allocator.Millis, cmds []allocator.Command) batch {
-	b := batch{stamp: stamp}
+func (r *logGenerator) applyEntry(stamp allocator.Millis, cmds []allocator.Command) logEntry {
+	b := logEntry{timestamp: stamp}
 	begin(r.t, r.state, stamp)
 	for _, cmd := range cmds {
 		if cmd == nil {
-			cmd = r.command()
+			cmd = r.drawCommand()
 		}
 		wire := cmd.AppendTo(nil)
 		answer, err := r.state.Apply(wire, nil)
@@ -97,11 +97,11 @@ func (r *recorder) batch(stamp allocator.Millis, cmds []allocator.Command) batch
 		if (cmd.Kind() == allocator.KindReserve || cmd.Kind() == allocator.KindWait) && res.Code == allocator.CodeOK {
 			r.ids = append(r.ids, res.Reservation.ID)
 		}
-		b.cmds, b.answers = append(b.cmds, wire), append(b.answers, answer)
+		b.cmds, b.results = append(b.cmds, wire), append(b.results, answer)
 	}
 	b.hash = r.state.Hash()
 	if r.rnd.IntN(20) == 0 {
-		b.image = image(r.t, r.state.Freeze())
+		b.snapshot = snapshotBytes(r.t, r.state.Freeze())
 	}
 	if err := r.state.CheckInvariants(); err != nil {
 		r.t.Fatalf("invariants at %d: %v", stamp, err)
@@ -116,7 +116,7 @@ func begin(t testing.TB, s *ledger.State, stamp allocator.Millis) {
 	}
 }
 
-func image(t testing.TB, v *ledger.View) []byte {
+func snapshotBytes(t testing.TB, v *ledger.View) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if n, err := v.WriteTo(&b); err != nil || n != int64(b.Len()) {
@@ -125,72 +125,72 @@ func image(t testing.TB, v *ledger.View) []byte {
 	return b.Bytes()
 }
 
-func (r *recorder) sku() allocator.SKU { return r.skus[r.rnd.IntN(len(r.skus))] }
+func (r *logGenerator) drawSKU() allocator.SKU { return r.skus[r.rnd.IntN(len(r.skus))] }
 
 // drawAnchoredSKU draws a SKU that this shard anchors.
-func (r *recorder) ours() allocator.SKU {
+func (r *logGenerator) drawAnchoredSKU() allocator.SKU {
 	for {
-		if s := r.sku(); allocator.Anchor(s, replayShards) == replayConfig.Shard {
+		if s := r.drawSKU(); allocator.Anchor(s, replayShards) == replayConfig.Shard {
 			return s
 		}
 	}
 }
 
-func (r *recorder) id() allocator.ReservationID {
+func (r *logGenerator) drawID() allocator.ReservationID {
 	if len(r.ids) == 0 {
 		return allocator.ReservationID{Shard: 1, Seq: 1}
 	}
 	return r.ids[len(r.ids)-1-r.rnd.IntN(min(len(r.ids), 300))]
 }
 
-func (r *recorder) key() allocator.Key {
+func (r *logGenerator) nextKey() allocator.Key {
 	r.keys++
 	var k allocator.Key
 	binary.LittleEndian.PutUint64(k[4:], r.keys*0x9e3779b97f4a7c15)
 	return k
 }
 
-func (r *recorder) command() allocator.Command {
+func (r *logGenerator) drawCommand() allocator.Command {
 	switch n := r.rnd.IntN(100); {
 	case n < 40:
-		return r.reserve()
+		return r.drawReserve()
 	case n < 50:
-		c := &allocator.Confirm{ID: r.id()}
+		c := &allocator.Confirm{ID: r.drawID()}
 		if r.state.Facts() {
 			c.IfMatch = uint64(r.rnd.IntN(20) / 18)
 		}
 		return c
 	case n < 58:
-		return &allocator.Cancel{ID: r.id()}
+		return &allocator.Cancel{ID: r.drawID()}
 	case n < 60:
-		return &allocator.Extend{ID: r.id(), TTL: allocator.Millis(1 + r.rnd.IntN(900))}
+		return &allocator.Extend{ID: r.drawID(), TTL: allocator.Millis(1 + r.rnd.IntN(900))}
 	case n < 62:
-		return r.change()
+		return r.drawChange()
 	case n < 63:
-		return r.wait()
+		return r.drawWait()
 	case n < 64:
-		return r.tell(&allocator.Return{Key: r.key(), ID: r.id()})
+		return r.keepForRetry(&allocator.Return{Key: r.nextKey(), ID: r.drawID()})
 	case n < 66 && len(r.ids) > 0:
-		return r.late()
-	case n < 67 && len(r.told) > 0:
-		return r.told[r.rnd.IntN(len(r.told))]
-	case n < 70 && len(r.sent) > 0:
-		again := r.sent[len(r.sent)-1-r.rnd.IntN(min(len(r.sent), 500))]
+		return r.drawCommandForOldSale()
+	case n < 67 && len(r.keyedCommands) > 0:
+		return r.keyedCommands[r.rnd.IntN(len(r.keyedCommands))]
+	case n < 70 && len(r.reserves) > 0:
+		again := r.reserves[len(r.reserves)-1-r.rnd.IntN(min(len(r.reserves), 500))]
 		return &again
 	case n < 88:
-		return r.admin()
+		return r.drawSKUCommand()
 	}
-	return r.transfer()
+	return r.drawTransfer()
 }
 
 // keepForRetry stores a command so that it can be retried later, and returns it.
-func (r *recorder) tell(c allocator.Command) allocator.Command {
-	r.told = append(r.told, c)
+func (r *logGenerator) keepForRetry(c allocator.Command) allocator.Command {
+	r.keyedCommands = append(r.keyedCommands, c)
 	return c
 }
 
 // drawEventTime draws the time of a physical event. Zero means now.
-func (r *recorder) at() allocator.Millis {
+func (r *logGenerator) drawEventTime() allocator.Millis {
 	if !r.state.Facts() || r.rnd.IntN(2) == 0 {
 		return 0
 	}
@@ -199,7 +199,7 @@ func (r *recorder) at() allocator.Millis {
 
 // drawCommandForOldSale draws a command for sales whose records may be purged: a return, a shipment, an erasure, or
 // a change of the return window.
-func (r *recorder) late() allocator.Command {
+func (r *logGenerator) drawCommandForOldSale() allocator.Command {
 	if r.rnd.IntN(4) == 0 {
 		return &allocator.KeepReceipts{For: allocator.Millis(3000 + r.rnd.IntN(20_000))}
 	}
@@ -208,23 +208,23 @@ func (r *recorder) late() allocator.Command {
 	case 4:
 		return &allocator.EraseBuyer{Buyer: allocator.Buyer{25, 1}, BuyerID: "rare", Parts: 1}
 	case 0:
-		return r.tell(&allocator.Ship{Key: r.key(), ID: id, At: r.at()})
+		return r.keepForRetry(&allocator.Ship{Key: r.nextKey(), ID: id, At: r.drawEventTime()})
 	case 1:
-		return &allocator.ShipSold{SKU: r.sku(), Before: r.state.Now(), At: r.at()}
+		return &allocator.ShipSold{SKU: r.drawSKU(), Before: r.state.Now(), At: r.drawEventTime()}
 	}
-	return r.tell(&allocator.Return{Key: r.key(), ID: id, Late: true, From: allocator.ReturnFrom(r.rnd.IntN(3)), WriteOff: r.rnd.IntN(3) == 0, At: r.at()})
+	return r.keepForRetry(&allocator.Return{Key: r.nextKey(), ID: id, Late: true, From: allocator.ReturnFrom(r.rnd.IntN(3)), WriteOff: r.rnd.IntN(3) == 0, At: r.drawEventTime()})
 }
 
 // drawWait draws a waitlist entry, usually for more units than are available.
-func (r *recorder) wait() allocator.Command {
+func (r *logGenerator) drawWait() allocator.Command {
 	return &allocator.Wait{
-		Key: r.key(), TTL: allocator.Millis(1 + r.rnd.IntN(800)), Buyer: allocator.Buyer{byte(r.rnd.IntN(25)), 1}, BuyerID: "buyer",
-		Lines: []allocator.Line{{SKU: r.sku(), Quantity: allocator.Quantity(1 + r.rnd.IntN(600))}},
+		Key: r.nextKey(), TTL: allocator.Millis(1 + r.rnd.IntN(800)), Buyer: allocator.Buyer{byte(r.rnd.IntN(25)), 1}, BuyerID: "buyer",
+		Lines: []allocator.Line{{SKU: r.drawSKU(), Quantity: allocator.Quantity(1 + r.rnd.IntN(600))}},
 	}
 }
 
-func (r *recorder) change() allocator.Command {
-	c := &allocator.Change{Key: r.key(), ID: r.id(), Lines: r.lines(1 + r.rnd.IntN(4)), HasReference: r.rnd.IntN(2) == 0}
+func (r *logGenerator) drawChange() allocator.Command {
+	c := &allocator.Change{Key: r.nextKey(), ID: r.drawID(), Lines: r.drawLines(1 + r.rnd.IntN(4)), HasReference: r.rnd.IntN(2) == 0}
 	if c.HasReference {
 		c.Reference = "changed"
 	}
@@ -232,10 +232,10 @@ func (r *recorder) change() allocator.Command {
 }
 
 // drawLines draws a cart with at least one SKU.
-func (r *recorder) lines(most int) (lines []allocator.Line) {
+func (r *logGenerator) drawLines(most int) (lines []allocator.Line) {
 	picked := map[allocator.SKU]bool{}
 	for range most {
-		picked[r.sku()] = true
+		picked[r.drawSKU()] = true
 	}
 	for _, sku := range r.skus {
 		if picked[sku] {
@@ -246,8 +246,8 @@ func (r *recorder) lines(most int) (lines []allocator.Line) {
 	return lines
 }
 
-func (r *recorder) reserve() allocator.Command {
-	c := allocator.Reserve{Key: r.key(), Body: 1, Lines: r.lines(1 + r.rnd.IntN(3)*r.rnd.IntN(2))}
+func (r *logGenerator) drawReserve() allocator.Command {
+	c := allocator.Reserve{Key: r.nextKey(), Body: 1, Lines: r.drawLines(1 + r.rnd.IntN(3)*r.rnd.IntN(2))}
 	if r.rnd.IntN(2) == 0 {
 		c.TTL = allocator.Millis(1 + r.rnd.IntN(800))
 	}
@@ -259,24 +259,24 @@ func (r *recorder) reserve() allocator.Command {
 	if r.rnd.IntN(5) == 0 {
 		c.Reference = string(bytes.Repeat([]byte("r"), r.rnd.IntN(allocator.MaxReferenceLen)))
 	}
-	r.sent = append(r.sent, c)
+	r.reserves = append(r.reserves, c)
 	return &c
 }
 
-func (r *recorder) admin() allocator.Command {
+func (r *logGenerator) drawSKUCommand() allocator.Command {
 	switch r.rnd.IntN(10) {
 	case 9:
-		return &allocator.DeleteSKU{SKU: r.ours()}
+		return &allocator.DeleteSKU{SKU: r.drawAnchoredSKU()}
 	case 8:
-		return r.tell(&allocator.Count{Key: r.key(), SKU: r.ours(), Counted: allocator.Quantity(r.rnd.IntN(300)), Booked: allocator.Quantity(r.rnd.IntN(300)), At: r.at()})
+		return r.keepForRetry(&allocator.Count{Key: r.nextKey(), SKU: r.drawAnchoredSKU(), Counted: allocator.Quantity(r.rnd.IntN(300)), Booked: allocator.Quantity(r.rnd.IntN(300)), At: r.drawEventTime()})
 	case 0, 1:
-		return r.tell(&allocator.Restock{Key: r.key(), SKU: r.ours(), Quantity: allocator.Quantity(1 + r.rnd.IntN(300)), At: r.at()})
+		return r.keepForRetry(&allocator.Restock{Key: r.nextKey(), SKU: r.drawAnchoredSKU(), Quantity: allocator.Quantity(1 + r.rnd.IntN(300)), At: r.drawEventTime()})
 	case 2:
-		return r.tell(&allocator.Adjust{Key: r.key(), SKU: r.ours(), Delta: allocator.Quantity(r.rnd.IntN(20)*2 - 19), Reason: "counted", At: r.at()})
+		return r.keepForRetry(&allocator.Adjust{Key: r.nextKey(), SKU: r.drawAnchoredSKU(), Delta: allocator.Quantity(r.rnd.IntN(20)*2 - 19), Reason: "counted", At: r.drawEventTime()})
 	case 3:
-		return &allocator.SetPaused{SKU: r.ours(), Paused: r.rnd.IntN(4) == 0}
+		return &allocator.SetPaused{SKU: r.drawAnchoredSKU(), Paused: r.rnd.IntN(4) == 0}
 	}
-	c := &allocator.PutSKU{Key: r.key(), SKU: r.ours(), HasOnHand: r.rnd.IntN(2) == 0}
+	c := &allocator.PutSKU{Key: r.nextKey(), SKU: r.drawAnchoredSKU(), HasOnHand: r.rnd.IntN(2) == 0}
 	if c.HasOnHand {
 		c.OnHand = allocator.Quantity(100 + r.rnd.IntN(400))
 	}
@@ -289,51 +289,51 @@ func (r *recorder) admin() allocator.Command {
 }
 
 // drawTransfer draws a transfer command in either direction. The other shards are simulated.
-func (r *recorder) transfer() allocator.Command {
+func (r *logGenerator) drawTransfer() allocator.Command {
 	peer := allocator.ShardID(2 * r.rnd.IntN(2))
 	switch r.rnd.IntN(3) {
 	case 0:
-		return &allocator.TransferOut{SKU: r.sku(), To: peer, Quantity: allocator.Quantity(1 + r.rnd.IntN(20)), Open: r.rnd.IntN(2) == 0}
+		return &allocator.TransferOut{SKU: r.drawSKU(), To: peer, Quantity: allocator.Quantity(1 + r.rnd.IntN(20)), Open: r.rnd.IntN(2) == 0}
 	case 1:
 		return &allocator.TransferAck{To: peer, Through: r.state.Vector().Acked[peer] + uint64(r.rnd.IntN(4))}
 	}
-	c := &allocator.TransferIn{From: peer, First: r.first[peer]}
+	c := &allocator.TransferIn{From: peer, First: r.nextMessageSeq[peer]}
 	for range 1 + r.rnd.IntN(4) {
-		if at := r.at(); at != 0 && r.rnd.IntN(3) == 0 {
-			c.Messages = append(c.Messages, allocator.Message{Kind: allocator.MessageLeft, SKU: r.ours(), Quantity: allocator.Quantity(r.rnd.IntN(9)*2 - 5), Ticket: uint64(at)})
+		if at := r.drawEventTime(); at != 0 && r.rnd.IntN(3) == 0 {
+			c.Messages = append(c.Messages, allocator.Message{Kind: allocator.MessageLeft, SKU: r.drawAnchoredSKU(), Quantity: allocator.Quantity(r.rnd.IntN(9)*2 - 5), Ticket: uint64(at)})
 			continue
 		}
-		sku := r.sku()
+		sku := r.drawSKU()
 		p := allocator.Policy{Version: uint64(1 + r.rnd.IntN(9)), DefaultTTL: 300, MaxTTL: 1000, Born: r.state.Bucket(sku).Policy.Born}
 		c.Messages = append(c.Messages, allocator.Message{Kind: allocator.MessageUnits, SKU: sku, Quantity: allocator.Quantity(1 + r.rnd.IntN(50)), Policy: p})
 	}
 	if r.rnd.IntN(4) > 0 { // Otherwise, the next batch reuses the same numbers.
-		r.first[peer] += uint64(len(c.Messages))
+		r.nextMessageSeq[peer] += uint64(len(c.Messages))
 	}
 	return c
 }
 
 // replayLog applies a log to a new state and checks it against the first run. disturb runs after each command, and
 // may replace the state.
-func replayed(t *testing.T, log []batch, disturb func(*ledger.State, allocator.Millis) *ledger.State) *ledger.State {
+func replayLog(t *testing.T, log []logEntry, disturb func(*ledger.State, allocator.Millis) *ledger.State) *ledger.State {
 	t.Helper()
 	s, err := ledger.New(replayConfig)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i, b := range log {
-		begin(t, s, b.stamp)
+		begin(t, s, b.timestamp)
 		for j, cmd := range b.cmds {
 			answer, err := s.Apply(cmd, nil)
-			if err != nil || !bytes.Equal(answer, b.answers[j]) {
-				t.Fatalf("batch %d, command %d: Apply returned %x, %v; want %x as in the first run", i, j, answer, err, b.answers[j])
+			if err != nil || !bytes.Equal(answer, b.results[j]) {
+				t.Fatalf("batch %d, command %d: Apply returned %x, %v; want %x as in the first run", i, j, answer, err, b.results[j])
 			}
-			s = disturb(s, b.stamp)
+			s = disturb(s, b.timestamp)
 		}
 		if s.Hash() != b.hash {
 			t.Fatalf("batch %d: the hash is %x, want %x as in the first run", i, s.Hash(), b.hash)
 		}
-		if b.image != nil && !bytes.Equal(b.image, image(t, s.Freeze())) {
+		if b.snapshot != nil && !bytes.Equal(b.snapshot, snapshotBytes(t, s.Freeze())) {
 			t.Fatalf("batch %d: the snapshot differs from that of the first run, want equal bytes", i)
 		}
 	}
@@ -342,10 +342,10 @@ func replayed(t *testing.T, log []batch, disturb func(*ledger.State, allocator.M
 
 func TestReplay(t *testing.T) {
 	t.Parallel()
-	log := Record(t, 1, replayLength())
+	log := generateLog(t, 1, replayLength())
 	rnd := rand.New(rand.NewPCG(7, 7))
 	restart := func(s *ledger.State) *ledger.State {
-		back, err := ledger.Restore(bytes.NewReader(image(t, s.Freeze())))
+		back, err := ledger.Restore(bytes.NewReader(snapshotBytes(t, s.Freeze())))
 		if err != nil {
 			t.Fatalf("Restore returned %v, want no error", err)
 		}
@@ -381,7 +381,7 @@ func TestReplay(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := replayed(t, log, c.disturb)
+			s := replayLog(t, log, c.disturb)
 			if err := s.CheckInvariants(); err != nil {
 				t.Error(err)
 			}
@@ -390,12 +390,12 @@ func TestReplay(t *testing.T) {
 }
 
 // TestReplayLogHasVariety checks that the random log contains enough different outcomes for the other tests.
-func TestReplayIsMeaningful(t *testing.T) {
-	log := Record(t, 1, replayLength())
+func TestReplayLogHasVariety(t *testing.T) {
+	log := generateLog(t, 1, replayLength())
 	codes := map[allocator.Code]int{}
 	replays := 0
 	for _, b := range log {
-		for _, a := range b.answers {
+		for _, a := range b.results {
 			var r allocator.Result
 			if err := allocator.DecodeResult(a, &r); err != nil {
 				t.Fatal(err)
@@ -406,7 +406,7 @@ func TestReplayIsMeaningful(t *testing.T) {
 			}
 		}
 	}
-	s := replayed(t, log, func(s *ledger.State, _ allocator.Millis) *ledger.State { return s })
+	s := replayLog(t, log, func(s *ledger.State, _ allocator.Millis) *ledger.State { return s })
 	ended := s.Stats().EndedBy
 	t.Logf("codes %v, replays %d, stats %+v", codes, replays, s.Stats())
 	if len(codes) < 10 || replays < 10 || ended[allocator.StatusExpired] < 100 {
@@ -416,19 +416,19 @@ func TestReplayIsMeaningful(t *testing.T) {
 }
 
 // TestDifferentLogsHaveDifferentHashes rules out a constant hash, which would pass the tests above.
-func TestOtherLogsDiffer(t *testing.T) {
-	a, b := newShop(t), newShop(t)
+func TestDifferentLogsHaveDifferentHashes(t *testing.T) {
+	a, b := newFixture(t), newFixture(t)
 	if a.Hash() != b.Hash() {
 		t.Fatalf("two empty states have the hashes %x and %x, want equal hashes", a.Hash(), b.Hash())
 	}
-	a.stock("a", 5, openPolicy())
-	b.stock("a", 6, openPolicy())
+	a.createSKU("a", 5, unrestrictedPolicy())
+	b.createSKU("a", 6, unrestrictedPolicy())
 	if a.Hash() == b.Hash() {
 		t.Errorf("states with different stock both have the hash %x, want different hashes", a.Hash())
 	}
 	seen := map[uint64]bool{a.Hash(): true}
 	for range 100 { // Repeated and rejected commands must change the hash too.
-		a.do(&allocator.Cancel{ID: allocator.ReservationID{Seq: 1}})
+		a.apply(&allocator.Cancel{ID: allocator.ReservationID{Seq: 1}})
 		if seen[a.Hash()] {
 			t.Fatalf("the hash %x occurred twice, want a new hash after each command", a.Hash())
 		}
@@ -438,19 +438,19 @@ func TestOtherLogsDiffer(t *testing.T) {
 
 // TestHashCoversExpiriesAndTimestamps applies the same commands with a lower expiry limit or with other timestamps.
 // The states differ, so the hashes must differ too.
-func TestHashSeesWhatHappened(t *testing.T) {
-	run := func(expiries int, later allocator.Millis) *shop {
-		state, err := ledger.New(ledger.Config{Shards: 2, Retention: shopRetention, ExpiryPerStamp: expiries})
+func TestHashCoversExpiriesAndTimestamps(t *testing.T) {
+	run := func(expiries int, later allocator.Millis) *shardFixture {
+		state, err := ledger.New(ledger.Config{Shards: 2, Retention: fixtureRetention, ExpiryPerStamp: expiries})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := &shop{TB: t, State: state}
+		s := &shardFixture{TB: t, State: state}
 		s.begin(10_000)
-		a := s.stock("a", 5, openPolicy())
-		s.held(a, 1, 0)
-		s.held(a, 1, 0)
+		a := s.createSKU("a", 5, unrestrictedPolicy())
+		s.reserveUnits(a, 1, 0)
+		s.reserveUnits(a, 1, 0)
 		s.begin(10_100 + later)
-		s.ok(&allocator.SetPaused{SKU: a}) // The result does not depend on the reservations.
+		s.mustApply(&allocator.SetPaused{SKU: a}) // The result does not depend on the reservations.
 		return s
 	}
 	first := run(2, 0)
@@ -471,8 +471,8 @@ func TestHashSeesWhatHappened(t *testing.T) {
 // TestAuditFindsADifference checks that the leader's hash at an earlier checkpoint is accepted, and that a
 // different hash stops the replica.
 func TestAuditFindsADifference(t *testing.T) {
-	s := newShop(t)
-	a := s.stock("a", 5, openPolicy())
+	s := newFixture(t)
+	a := s.createSKU("a", 5, unrestrictedPolicy())
 	if _, _, ok := s.Checkpoint(); ok {
 		t.Error("there is a checkpoint after one command, want none")
 	}
@@ -486,8 +486,8 @@ func TestAuditFindsADifference(t *testing.T) {
 	if !ok || applied == 0 || applied > s.Applied() {
 		t.Fatalf("Checkpoint = %d, %x, %v after %d commands, want an earlier checkpoint", applied, hash, ok, s.Applied())
 	}
-	s.ok(&allocator.Audit{Applied: applied, Hash: hash})
-	s.ok(&allocator.Audit{Applied: s.Applied() + 1_000_000, Hash: hash}) // This replica has no checkpoint for that count.
+	s.mustApply(&allocator.Audit{Applied: applied, Hash: hash})
+	s.mustApply(&allocator.Audit{Applied: s.Applied() + 1_000_000, Hash: hash}) // This replica has no checkpoint for that count.
 	wrong := &allocator.Audit{Applied: applied, Hash: hash + 1}
 	if _, err := s.Apply(wrong.AppendTo(nil), nil); err == nil {
 		t.Error("Apply accepted a wrong hash, want an error")
@@ -496,33 +496,33 @@ func TestAuditFindsADifference(t *testing.T) {
 
 // TestViewsOutlivePurgedPages checks that a view stays unchanged while its pages are modified and purged, and their
 // memory is reused.
-func TestViewsOutliveDroppedPages(t *testing.T) {
-	s := newShop(t)
-	a := s.stock("a", 10_000, openPolicy())
+func TestViewsOutlivePurgedPages(t *testing.T) {
+	s := newFixture(t)
+	a := s.createSKU("a", 10_000, unrestrictedPolicy())
 	fill := func(text string) {
 		for range 1500 {
-			c := &allocator.Reserve{Key: s.key(), BuyerID: text, Reference: text, Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
-			s.ok(c)
+			c := &allocator.Reserve{Key: s.nextKey(), BuyerID: text, Reference: text, Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
+			s.mustApply(c)
 		}
 	}
 	fill("first")
 	early := s.Freeze()
-	before := image(t, early)
+	before := snapshotBytes(t, early)
 	fill("still the first page")
-	s.pass(2*shopRetention, 50) // All reservations expire and are purged.
+	s.advanceTime(2*fixtureRetention, 50) // All reservations expire and are purged.
 	fill("other")
 	s.Freeze()
-	s.pass(2*shopRetention, 50)
+	s.advanceTime(2*fixtureRetention, 50)
 	fill("another")
-	if !bytes.Equal(before, image(t, early)) {
+	if !bytes.Equal(before, snapshotBytes(t, early)) {
 		t.Error("the view's snapshot changed when its pages were reused, want it unchanged")
 	}
 }
 
 // TestViewsWithConcurrentApply writes snapshots of several views from other goroutines while commands are applied.
 // It is most useful with the race detector.
-func TestViewsWhileTheStateMovesOn(t *testing.T) {
-	log := Record(t, 3, replayLength()/3)
+func TestViewsWithConcurrentApply(t *testing.T) {
+	log := generateLog(t, 3, replayLength()/3)
 	s, err := ledger.New(replayConfig)
 	if err != nil {
 		t.Fatal(err)
@@ -530,7 +530,7 @@ func TestViewsWhileTheStateMovesOn(t *testing.T) {
 	type written struct{ before, after []byte }
 	var open []chan written
 	for i, b := range log {
-		begin(t, s, b.stamp)
+		begin(t, s, b.timestamp)
 		for _, cmd := range b.cmds {
 			if _, err := s.Apply(cmd, nil); err != nil {
 				t.Fatal(err)
@@ -539,7 +539,7 @@ func TestViewsWhileTheStateMovesOn(t *testing.T) {
 		if i%20 != 7 {
 			continue
 		}
-		view, before := s.Freeze(), image(t, s.Freeze())
+		view, before := s.Freeze(), snapshotBytes(t, s.Freeze())
 		done := make(chan written, 1)
 		go func() {
 			var b bytes.Buffer

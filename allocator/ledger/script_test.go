@@ -62,9 +62,9 @@ func runScript(t *testing.T, path string) {
 
 // script is a running script with its small cluster.
 type script struct {
-	shards map[int]*State
-	n      int
-	on     int // The shard that the current line addresses.
+	shards       map[int]*State
+	numShards    int
+	currentShard int // The shard that the current line addresses.
 }
 
 // run runs the lines of a block and returns their output. Each output line is preceded by a line break.
@@ -74,7 +74,7 @@ func (sc *script) run(input string) string {
 		if strings.HasPrefix(line, "#") {
 			continue
 		}
-		for _, printed := range strings.Split(sc.line(line), "\n") {
+		for _, printed := range strings.Split(sc.runLine(line), "\n") {
 			if printed != "" {
 				out.WriteString("\n" + printed)
 			}
@@ -88,11 +88,11 @@ func (sc *script) run(input string) string {
 	return out.String()
 }
 
-func (sc *script) line(line string) string {
+func (sc *script) runLine(line string) string {
 	words := strings.Fields(line)
-	sc.on = 0
+	sc.currentShard = 0
 	if strings.HasPrefix(words[0], "@") {
-		sc.on, _ = strconv.Atoi(words[0][1:])
+		sc.currentShard, _ = strconv.Atoi(words[0][1:])
 		words = words[1:]
 	}
 	a := arguments{verb: words[0], named: map[string]string{}}
@@ -158,7 +158,7 @@ func (a *arguments) lines() (lines []allocator.Line) {
 func (a *arguments) id(sc *script) allocator.ReservationID {
 	for _, w := range a.bare {
 		if seq, err := strconv.ParseUint(strings.TrimPrefix(w, "#"), 10, 64); err == nil {
-			return allocator.ReservationID{Shard: allocator.ShardID(sc.on), Seq: seq}
+			return allocator.ReservationID{Shard: allocator.ShardID(sc.currentShard), Seq: seq}
 		}
 	}
 	return allocator.ReservationID{}

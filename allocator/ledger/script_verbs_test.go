@@ -18,18 +18,18 @@ func init() {
 		"cluster": (*script).cluster, // shards= retention= expiries=
 		"begin":   (*script).begin,   // stamp
 		"restart": (*script).restart,
-		"bucket":  (*script).bucket, // SKU [last_pause]
-		"get":     (*script).get,    // #id [late]
-		"place":   (*script).place,  // SKU #id of=
-		"open":    (*script).open,   // SKU preorders=
+		"bucket":  (*script).bucket,           // SKU [last_pause]
+		"get":     (*script).get,              // #id [late]
+		"place":   (*script).waitlistPosition, // SKU #id of=
+		"open":    (*script).search,           // SKU preorders=
 		"stats":   (*script).stats,
 		"due":     (*script).due,
-		"stock":   (*script).stock,   // SKU
-		"loans":   (*script).loans,   // SKU
-		"events":  (*script).events,  // since the last begin
-		"crowd":   (*script).crowd,   // SKU
-		"deliver": (*script).deliver, // to= [lost] [unacknowledged]
-		"balance": (*script).balance, // SKU
+		"stock":   (*script).stock,       // SKU
+		"loans":   (*script).allocations, // SKU
+		"events":  (*script).events,      // since the last begin
+		"crowd":   (*script).fillPage,    // SKU
+		"deliver": (*script).deliver,     // to= [lost] [unacknowledged]
+		"balance": (*script).balance,     // SKU
 	}
 	for verb, command := range scriptCommands {
 		scriptVerbs[verb] = func(sc *script, a *arguments) string { return sc.apply(command(sc, a)) }
@@ -124,7 +124,7 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 	"move": func(sc *script, a *arguments) allocator.Command { // SKU key= to= n= back_at=
 		to := allocator.SKU(a.text("to"))
 		return &allocator.MoveStock{
-			Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), To: to, Policy: sc.shards[int(allocator.Anchor(to, sc.n))].Bucket(to).Policy,
+			Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), To: to, Policy: sc.shards[int(allocator.Anchor(to, sc.numShards))].Bucket(to).Policy,
 			Quantity: allocator.Quantity(a.number("n")), BackAt: allocator.Millis(a.number("back_at")), KeyTime: allocator.Millis(a.number("keytime")),
 		}
 	},
@@ -182,12 +182,12 @@ func (a *arguments) policy() allocator.Policy {
 	return p
 }
 
-func (sc *script) state() *State { return sc.shards[sc.on] }
+func (sc *script) state() *State { return sc.shards[sc.currentShard] }
 
 func (sc *script) cluster(a *arguments) string {
-	sc.n = max(1, int(a.number("shards")))
-	for i := range sc.n {
-		s, err := New(Config{Shard: allocator.ShardID(i), Shards: sc.n, Retention: allocator.Millis(a.number("retention")), ExpiryPerStamp: int(a.number("expiries"))})
+	sc.numShards = max(1, int(a.number("shards")))
+	for i := range sc.numShards {
+		s, err := New(Config{Shard: allocator.ShardID(i), Shards: sc.numShards, Retention: allocator.Millis(a.number("retention")), ExpiryPerStamp: int(a.number("expiries"))})
 		if err != nil {
 			return err.Error()
 		}
@@ -295,7 +295,7 @@ func (sc *script) restart(*arguments) string {
 	if err != nil {
 		return err.Error()
 	}
-	sc.shards[sc.on] = s
+	sc.shards[sc.currentShard] = s
 	return ""
 }
 
@@ -345,7 +345,7 @@ func (sc *script) stock(a *arguments) string {
 	return printStock(sc.state().stockLevelsOf(sc.state().stock.at(bucketNo)))
 }
 
-func (sc *script) loans(a *arguments) string {
+func (sc *script) allocations(a *arguments) string {
 	text := "loans:"
 	for _, l := range sc.state().Loans(allocator.SKU(a.bare[0]), allocator.MaxMoment) {
 		text += fmt.Sprintf(" %d of %s until %d", l.Units, l.Home, l.At)
@@ -378,7 +378,7 @@ func (sc *script) events(*arguments) string {
 
 // waitlistPosition prints the position of a reservation on a SKU's waitlist. The argument of= is the reservation's
 // home shard.
-func (sc *script) place(a *arguments) string {
+func (sc *script) waitlistPosition(a *arguments) string {
 	id := a.id(sc)
 	id.Shard = allocator.ShardID(a.number("of"))
 	return fmt.Sprintf("place %d", sc.state().Place(allocator.SKU(a.bare[0]), id))
@@ -396,7 +396,7 @@ func (sc *script) get(a *arguments) string {
 }
 
 // search prints the open reservations or the pre-orders of a SKU.
-func (sc *script) open(a *arguments) string {
+func (sc *script) search(a *arguments) string {
 	text := "open:"
 	preorders := map[string]allocator.Preorders{"waiting": allocator.PreordersWaiting, "ready": allocator.PreordersReady}[a.text("preorders")]
 	for _, r := range sc.state().Freeze().Open(allocator.OpenFilter{SKU: allocator.SKU(a.bare[0]), Sold: preorders != 0, Preorders: preorders}, 10) {
@@ -412,12 +412,12 @@ func (sc *script) stats(*arguments) string {
 }
 
 // fillPage reserves and cancels as many times as a page has records, so that older records can be purged.
-func (sc *script) crowd(a *arguments) string {
+func (sc *script) fillPage(a *arguments) string {
 	next := sc.state().records.Last()
 	for i := range uint64(records.PerPage) {
 		key := key16(fmt.Sprint("crowd", next+i))
 		sc.apply(&allocator.Reserve{Key: key, Lines: []allocator.Line{{SKU: allocator.SKU(a.bare[0]), Quantity: 1}}})
-		sc.apply(&allocator.Cancel{ID: allocator.ReservationID{Shard: allocator.ShardID(sc.on), Seq: next + i + 1}})
+		sc.apply(&allocator.Cancel{ID: allocator.ReservationID{Shard: allocator.ShardID(sc.currentShard), Seq: next + i + 1}})
 	}
 	return ""
 }
@@ -433,16 +433,16 @@ func (sc *script) due(*arguments) string {
 // deliver delivers the current shard's outbox to another shard. With the flag "lost", the messages do not arrive.
 // With the flag "unacknowledged", the acknowledgment does not arrive.
 func (sc *script) deliver(a *arguments) string {
-	from, to := sc.on, int(a.number("to"))
+	from, to := sc.currentShard, int(a.number("to"))
 	messages, first := sc.state().Outbox(allocator.ShardID(to), uint64(a.number("after")), allocator.MaxMessages)
 	text := fmt.Sprintf("%d messages from %d", len(messages), first)
 	if len(messages) == 0 || a.flag("lost") {
 		return text
 	}
-	sc.on = to
+	sc.currentShard = to
 	text += "\n" + sc.apply(&allocator.TransferIn{From: allocator.ShardID(from), First: first, Messages: messages})
 	through := sc.state().Vector().Received[from]
-	sc.on = from
+	sc.currentShard = from
 	if a.flag("unacknowledged") {
 		return text
 	}
@@ -451,7 +451,7 @@ func (sc *script) deliver(a *arguments) string {
 
 func (sc *script) balance(a *arguments) string {
 	var c allocator.Cut
-	for i := range sc.n {
+	for i := range sc.numShards {
 		c = append(c, sc.shards[i].Bucket(allocator.SKU(a.bare[0])))
 	}
 	b := c.Balance()

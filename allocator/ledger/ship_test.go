@@ -19,8 +19,8 @@ func (c *testShard) nextKey() (key allocator.Key) {
 // sellOne reserves and confirms one unit of a SKU.
 func (c *testShard) sellOne(sku allocator.SKU) allocator.ReservationID {
 	c.t.Helper()
-	id := c.ok(&allocator.Reserve{Key: c.nextKey(), Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}).Reservation.ID
-	c.ok(&allocator.Confirm{ID: id})
+	id := c.mustApply(&allocator.Reserve{Key: c.nextKey(), Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}).Reservation.ID
+	c.mustApply(&allocator.Confirm{ID: id})
 	return id
 }
 
@@ -32,10 +32,10 @@ func TestShipSoldIgnoresOtherSKUs(t *testing.T) {
 	name := func(i int) allocator.SKU { return allocator.SKU(fmt.Sprint("sku-", i)) }
 	for _, stored := range []string{"records", "receipts", "snapshot"} {
 		c := newTestShard(t)
-		c.ok(&allocator.RaiseRules{To: allocator.NewestRules})
+		c.mustApply(&allocator.RaiseRules{To: allocator.NewestRules})
 		earlier := make([]allocator.ReservationID, skus)
 		for i := range skus {
-			c.ok(&allocator.PutSKU{SKU: name(i), HasOnHand: true, OnHand: 1, Policy: allocator.Policy{BackorderLimit: 5}})
+			c.mustApply(&allocator.PutSKU{SKU: name(i), HasOnHand: true, OnHand: 1, Policy: allocator.Policy{BackorderLimit: 5}})
 			c.sellOne(name(i))
 			earlier[i] = c.sellOne("cart")
 		}
@@ -43,13 +43,13 @@ func TestShipSoldIgnoresOtherSKUs(t *testing.T) {
 		for i := range skus {
 			switch restock := (&allocator.Restock{Key: c.nextKey(), SKU: name(i), Quantity: 1}); i % 3 {
 			case 0:
-				c.ok(restock)
+				c.mustApply(restock)
 				c.sellOne(name(i))
 			case 1:
 				c.sellOne(name(i))
 			case 2:
-				c.ok(restock)
-				c.ok(&allocator.Exchange{Key: c.nextKey(), ID: earlier[i], Lines: []allocator.Line{{SKU: name(i), Quantity: 1}}})
+				c.mustApply(restock)
+				c.mustApply(&allocator.Exchange{Key: c.nextKey(), ID: earlier[i], Lines: []allocator.Line{{SKU: name(i), Quantity: 1}}})
 			}
 		}
 		for range otherSales {
@@ -59,7 +59,7 @@ func TestShipSoldIgnoresOtherSKUs(t *testing.T) {
 			c.begin(5000 + i)
 		}
 		if stored == "snapshot" {
-			restored, err := Restore(bytes.NewReader(c.image(c.Freeze())))
+			restored, err := Restore(bytes.NewReader(c.snapshotBytes(c.Freeze())))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -70,7 +70,7 @@ func TestShipSoldIgnoresOtherSKUs(t *testing.T) {
 		for round, want := range []uint64{2 * skus, skus} {
 			visited := c.records.SalesVisited()
 			for i := range skus {
-				c.ok(&allocator.ShipSold{SKU: name(i), Before: cutoff})
+				c.mustApply(&allocator.ShipSold{SKU: name(i), Before: cutoff})
 				if got := c.Bucket(name(i)); got.Gone != 1 || got.Committed != 1 {
 					t.Fatalf("%s: %s has %d shipped and %d committed units, want 1 of each", stored, name(i), got.Gone, got.Committed)
 				}
@@ -79,7 +79,7 @@ func TestShipSoldIgnoresOtherSKUs(t *testing.T) {
 				t.Errorf("%s: round %d visited %d sales, want %d", stored, round+1, got, want)
 			}
 		}
-		c.sound()
+		c.checkInvariants()
 	}
 }
 
@@ -88,18 +88,18 @@ func TestShipSoldIgnoresOtherSKUs(t *testing.T) {
 func TestSalesIndexDropsPurgedSales(t *testing.T) {
 	t.Parallel()
 	c := newTestShard(t)
-	c.ok(&allocator.RaiseRules{To: allocator.NewestRules})
-	c.ok(&allocator.KeepReceipts{For: 2000})
-	c.ok(&allocator.PutSKU{SKU: "preordered", HasOnHand: true, Policy: allocator.Policy{BackorderLimit: 1}})
+	c.mustApply(&allocator.RaiseRules{To: allocator.NewestRules})
+	c.mustApply(&allocator.KeepReceipts{For: 2000})
+	c.mustApply(&allocator.PutSKU{SKU: "preordered", HasOnHand: true, Policy: allocator.Policy{BackorderLimit: 1}})
 	lines := []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "preordered", Quantity: 1}}
-	c.ok(&allocator.Confirm{ID: c.ok(&allocator.Reserve{Key: c.nextKey(), Lines: lines}).Reservation.ID})
+	c.mustApply(&allocator.Confirm{ID: c.mustApply(&allocator.Reserve{Key: c.nextKey(), Lines: lines}).Reservation.ID})
 	for range 50 {
 		for range records.PerPage {
 			c.sellOne("a")
 		}
 		c.begin(c.Now() + 1000)
 	}
-	c.ok(&allocator.ShipSold{SKU: "a", Before: c.Now()})
+	c.mustApply(&allocator.ShipSold{SKU: "a", Before: c.Now()})
 	stats := c.Stats()
 	if got, most := c.records.SalesVisited(), uint64(stats.Records+stats.Receipts+records.PerPage); got > most {
 		t.Errorf("the index had %d entries, want at most %d", got, most)
@@ -107,24 +107,24 @@ func TestSalesIndexDropsPurgedSales(t *testing.T) {
 	if got := c.Bucket("a").Committed; got != 1 {
 		t.Errorf("%d units are committed, want only the unit of the pre-order", got)
 	}
-	c.sound()
+	c.checkInvariants()
 }
 
 // TestShipSoldWithFutureCutoff checks that a cutoff in the future does not apply to later sales.
 func TestShipSoldWithFutureCutoff(t *testing.T) {
 	t.Parallel()
 	c := newTestShard(t)
-	c.ok(&allocator.RaiseRules{To: allocator.NewestRules})
+	c.mustApply(&allocator.RaiseRules{To: allocator.NewestRules})
 	c.sellOne("a")
 	c.begin(c.Now() + 1)
-	c.ok(&allocator.ShipSold{SKU: "a", Before: c.Now() + 60_000})
+	c.mustApply(&allocator.ShipSold{SKU: "a", Before: c.Now() + 60_000})
 	later := c.sellOne("a")
 	c.begin(c.Now() + 120_000)
 	if got := c.Bucket("a"); got.Gone != 1 || got.Committed != 1 {
 		t.Errorf("%d units are shipped and %d committed, want 1 of each", got.Gone, got.Committed)
 	}
-	if c.ok(&allocator.Ship{ID: later}).Replayed {
+	if c.mustApply(&allocator.Ship{ID: later}).Replayed {
 		t.Error("the later sale was already marked as shipped")
 	}
-	c.sound()
+	c.checkInvariants()
 }

@@ -16,53 +16,53 @@ import (
 // the buyer must never exceed the limit.
 func TestSplit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := newSplitWorld(t)
+		w := newSplitCluster(t)
 		t.Repeat(map[string]func(*rapid.T){
 			"": w.check,
 			"split": func(*rapid.T) {
-				w.at[0].Split(2)
+				w.shards[0].Split(2)
 				w.split = true
 			},
-			"a replica catches up": func(t *rapid.T) { w.old[w.which.Draw(t, "replica")] = w.copy(w.at[0]) },
+			"a replica catches up": func(t *rapid.T) { w.replicas[w.drawIndex.Draw(t, "replica")] = w.cloneViaSnapshot(w.shards[0]) },
 			"reserve at shard 0": func(t *rapid.T) {
-				r := w.requests[w.request.Draw(t, "request")]
-				if here, _ := w.at[0].Decides(r); !here {
-					w.cleared[string(r)] = true
+				r := w.requests[w.drawRequest.Draw(t, "request")]
+				if here, _ := w.shards[0].Decides(r); !here {
+					w.movedRequests[string(r)] = true
 				}
 				w.reserve(0, r)
 			},
 			"reserve at its new home": func(t *rapid.T) {
-				r, old := w.requests[w.request.Draw(t, "request")], w.old[w.which.Draw(t, "replica")]
+				r, old := w.requests[w.drawRequest.Draw(t, "request")], w.replicas[w.drawIndex.Draw(t, "replica")]
 				if here, _ := old.Decides(r); old.IsSplit() && !here {
-					w.cleared[string(r)] = true
+					w.movedRequests[string(r)] = true
 				}
-				if w.cleared[string(r)] {
+				if w.movedRequests[string(r)] {
 					w.reserve(1, r)
 				}
 			},
 			"end": func(t *rapid.T) {
-				if len(w.made) > 0 {
-					id := rapid.SampledFrom(w.made).Draw(t, "reservation")
+				if len(w.reservations) > 0 {
+					id := rapid.SampledFrom(w.reservations).Draw(t, "reservation")
 					w.do(int(id.Shard), rapid.SampledFrom([]allocator.Command{
-						&allocator.Cancel{ID: id}, &allocator.Confirm{ID: id}, &allocator.Return{Key: allocator.Key{byte(len(w.made)), 9}, ID: id},
+						&allocator.Cancel{ID: id}, &allocator.Confirm{ID: id}, &allocator.Return{Key: allocator.Key{byte(len(w.reservations)), 9}, ID: id},
 					}).Draw(t, "how"))
 				}
 			},
 			"give to another": func(t *rapid.T) {
-				if len(w.made) == 0 {
+				if len(w.reservations) == 0 {
 					return
 				}
 				w.changes++
-				c := &allocator.Change{Key: allocator.Key{w.changes, 8}, ID: rapid.SampledFrom(w.made).Draw(t, "reservation"), Buyer: w.who, BuyerID: "b"}
+				c := &allocator.Change{Key: allocator.Key{w.changes, 8}, ID: rapid.SampledFrom(w.reservations).Draw(t, "reservation"), Buyer: w.buyer, BuyerID: "b"}
 				if rapid.Bool().Draw(t, "a friend") {
 					c.Buyer, c.BuyerID = allocator.Buyer(allocator.KeyAt(allocator.Key{2}, 1, 2)), "friend"
 				}
 				w.do(int(c.ID.Shard), c)
 			},
-			"enable format 5": func(t *rapid.T) { w.do(w.which.Draw(t, "shard"), &allocator.BeginFacts{}) },
+			"enable format 5": func(t *rapid.T) { w.do(w.drawIndex.Draw(t, "shard"), &allocator.BeginFacts{}) },
 			"time passes": func(t *rapid.T) {
 				w.now += 60
-				for _, s := range w.at {
+				for _, s := range w.shards {
 					w.must(s.Begin(w.now))
 				}
 			},
@@ -72,35 +72,35 @@ func TestSplit(t *testing.T) {
 
 const splitLimit = 2
 
-type splitWorld struct {
-	t              *rapid.T
-	at             [2]*ledger.State
-	old            [2]*ledger.State // Possibly stale replicas of shard 0.
-	now            allocator.Millis
-	split          bool
-	requests       [][]byte
-	cleared        map[string]bool // The requests that shard 0 has left to the new home.
-	got            map[string]allocator.ReservationID
-	made           []allocator.ReservationID
-	who            allocator.Buyer // The buyer whose limit is checked.
-	changes        byte
-	which, request *rapid.Generator[int]
+type splitCluster struct {
+	t                      *rapid.T
+	shards                 [2]*ledger.State
+	replicas               [2]*ledger.State // Possibly stale replicas of shard 0.
+	now                    allocator.Millis
+	split                  bool
+	requests               [][]byte
+	movedRequests          map[string]bool // The requests that shard 0 has left to the new home.
+	idByRequest            map[string]allocator.ReservationID
+	reservations           []allocator.ReservationID
+	buyer                  allocator.Buyer // The buyer whose limit is checked.
+	changes                byte
+	drawIndex, drawRequest *rapid.Generator[int]
 }
 
-func newSplitWorld(t *rapid.T) *splitWorld {
-	w := &splitWorld{t: t, now: 1000, cleared: map[string]bool{}, got: map[string]allocator.ReservationID{}}
+func newSplitCluster(t *rapid.T) *splitCluster {
+	w := &splitCluster{t: t, now: 1000, movedRequests: map[string]bool{}, idByRequest: map[string]allocator.ReservationID{}}
 	policy := allocator.Policy{Version: 1, MaxPerBuyer: splitLimit, DefaultTTL: 100, MaxTTL: 100}
-	for i := range w.at {
+	for i := range w.shards {
 		s, err := ledger.New(ledger.Config{Shard: allocator.ShardID(i), Shards: 2, InUse: 1})
 		w.must(err)
 		w.must(s.Begin(w.now))
-		w.at[i] = s
+		w.shards[i] = s
 	}
 	for _, sku := range []allocator.SKU{"a", "b"} {
 		w.do(0, &allocator.PutSKU{SKU: sku, HasOnHand: true, OnHand: 1000, Policy: policy})
 		w.do(1, &allocator.TransferIn{From: 0, First: uint64(sku[0]-'a') + 1, Messages: []allocator.Message{{Kind: allocator.MessageUnits, SKU: sku, Quantity: 1000, Policy: policy}}})
 	}
-	w.old = [2]*ledger.State{w.copy(w.at[0]), w.copy(w.at[0])}
+	w.replicas = [2]*ledger.State{w.cloneViaSnapshot(w.shards[0]), w.cloneViaSnapshot(w.shards[0])}
 	buyer := allocator.Buyer(allocator.KeyAt(allocator.Key{1}, 1, 2))
 	for i, lines := range [][]allocator.Line{{{SKU: "a", Quantity: 1}}, {{SKU: "a", Quantity: 2}}, {{SKU: "b", Quantity: 2}}, {{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 1}}} {
 		r := &allocator.Reserve{Key: allocator.KeyAt(allocator.Key{0, byte(i + 1)}, 1, 2), Lines: lines}
@@ -109,19 +109,19 @@ func newSplitWorld(t *rapid.T) *splitWorld {
 		r.Buyer, r.BuyerID = buyer, "b"
 		w.requests = append(w.requests, r.AppendTo(nil))
 	}
-	w.who = buyer
-	w.which, w.request = rapid.IntRange(0, 1), rapid.IntRange(0, len(w.requests)-1)
+	w.buyer = buyer
+	w.drawIndex, w.drawRequest = rapid.IntRange(0, 1), rapid.IntRange(0, len(w.requests)-1)
 	return w
 }
 
-func (w *splitWorld) must(err error) {
+func (w *splitCluster) must(err error) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
 }
 
 // cloneViaSnapshot returns a replica that was restored from a snapshot of s.
-func (w *splitWorld) copy(s *ledger.State) *ledger.State {
+func (w *splitCluster) cloneViaSnapshot(s *ledger.State) *ledger.State {
 	var b bytes.Buffer
 	_, err := s.Freeze().WriteTo(&b)
 	w.must(err)
@@ -133,39 +133,39 @@ func (w *splitWorld) copy(s *ledger.State) *ledger.State {
 	return again
 }
 
-func (w *splitWorld) do(shard int, cmd allocator.Command) allocator.Result {
+func (w *splitCluster) do(shard int, cmd allocator.Command) allocator.Result {
 	return w.apply(shard, cmd.AppendTo(nil))
 }
 
-func (w *splitWorld) apply(shard int, cmd []byte) (r allocator.Result) {
-	out, err := w.at[shard].Apply(cmd, nil)
+func (w *splitCluster) apply(shard int, cmd []byte) (r allocator.Result) {
+	out, err := w.shards[shard].Apply(cmd, nil)
 	w.must(err)
 	w.must(allocator.DecodeResult(out, &r))
 	return r
 }
 
-func (w *splitWorld) reserve(shard int, cmd []byte) {
+func (w *splitCluster) reserve(shard int, cmd []byte) {
 	r := w.apply(shard, cmd)
 	if r.Code != allocator.CodeOK {
 		return
 	}
 	id := r.Reservation.ID
-	if first, ok := w.got[string(cmd)]; ok && first != id {
+	if first, ok := w.idByRequest[string(cmd)]; ok && first != id {
 		w.t.Fatalf("one key got the reservations %v and %v, want only one", first, id)
 	} else if !ok {
-		w.got[string(cmd)] = id
-		w.made = append(w.made, id)
+		w.idByRequest[string(cmd)] = id
+		w.reservations = append(w.reservations, id)
 	}
 }
 
 // check verifies the invariants, and that the buyer is within the limit across both shards.
-func (w *splitWorld) check(t *rapid.T) {
+func (w *splitCluster) check(t *rapid.T) {
 	has := map[allocator.SKU]allocator.Quantity{}
-	for _, s := range w.at {
+	for _, s := range w.shards {
 		w.must(s.CheckInvariants())
 	}
-	for _, id := range w.made {
-		r, ok := w.at[id.Shard].Reservation(id)
+	for _, id := range w.reservations {
+		r, ok := w.shards[id.Shard].Reservation(id)
 		if ok && r.BuyerID == "b" && (r.Status == allocator.StatusReserved || r.Status == allocator.StatusConfirmed) {
 			for _, l := range r.Lines {
 				has[l.SKU] += l.Quantity
@@ -198,44 +198,44 @@ func TestSplitChangesLevels(t *testing.T) {
 
 // TestSplitWaitlistCapacity checks that a shard activated by a split gets only its share of a waitlist. Shard 0
 // keeps the full capacity, because its entries can last for weeks.
-func TestSplitWaitingList(t *testing.T) {
+func TestSplitWaitlistCapacity(t *testing.T) {
 	for shard, places := range []int{ledger.MaxWaiting, ledger.MaxWaiting / 2} {
 		state, err := ledger.New(ledger.Config{Shard: allocator.ShardID(shard), Shards: 2, InUse: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := &shop{TB: t, State: state}
+		s := &shardFixture{TB: t, State: state}
 		s.begin(10_000)
 		if shard == 0 {
-			s.ok(&allocator.PutSKU{SKU: "a", HasOnHand: true, Policy: openPolicy()})
+			s.mustApply(&allocator.PutSKU{SKU: "a", HasOnHand: true, Policy: unrestrictedPolicy()})
 			s.Split(2)
 		} else {
-			s.ok(&allocator.TransferIn{First: 1, Messages: unitsOf("a", 1)})
+			s.mustApply(&allocator.TransferIn{First: 1, Messages: transferMessages("a", 1)})
 		}
 		wait := func() allocator.Command {
-			w := s.wait("a", 2).(*allocator.Wait)
+			w := s.waitCommand("a", 2).(*allocator.Wait)
 			w.Buyer = allocator.Buyer(allocator.KeyAt(allocator.Key{9}, allocator.ShardID(shard), 2))
 			return w
 		}
 		for range places {
-			s.ok(wait())
+			s.mustApply(wait())
 		}
-		s.refused(wait(), allocator.CodeWaitlistFull)
+		s.expectCode(wait(), allocator.CodeWaitlistFull)
 	}
 }
 
 // TestSplitCart checks that a cart from before a split cannot add a SKU whose per-buyer limit another shard now
 // enforces.
 func TestSplitCart(t *testing.T) {
-	s := &shop{TB: t}
-	s.split()
+	s := &shardFixture{TB: t}
+	s.resetToSplitCluster()
 	s.Split(1)
-	limited := openPolicy()
+	limited := unrestrictedPolicy()
 	limited.MaxPerBuyer = 3
-	a, b := s.stock("a", 5, openPolicy()), s.stock("b", 5, limited)
-	cart := s.held(a, 1, 9)
+	a, b := s.createSKU("a", 5, unrestrictedPolicy()), s.createSKU("b", 5, limited)
+	cart := s.reserveUnits(a, 1, 9)
 	s.Split(2)
-	r := s.refused(&allocator.Change{ID: cart, Key: s.key(), Lines: []allocator.Line{{SKU: a, Quantity: 1}, {SKU: b, Quantity: 1}}}, allocator.CodeBuyerLimitExceeded)
+	r := s.expectCode(&allocator.Change{ID: cart, Key: s.nextKey(), Lines: []allocator.Line{{SKU: a, Quantity: 1}, {SKU: b, Quantity: 1}}}, allocator.CodeBuyerLimitExceeded)
 	if r.Available != 0 {
 		t.Errorf("the rejection says that the buyer can get %d more units, want 0", r.Available)
 	}

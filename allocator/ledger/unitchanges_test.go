@@ -38,17 +38,21 @@ func TestUnitChangesOfEachOperation(t *testing.T) {
 	type id = allocator.ReservationID
 	hats := func(n allocator.Quantity) []allocator.Line { return []allocator.Line{{SKU: "hat", Quantity: n}} }
 	mugs := []allocator.Line{{SKU: "mug", Quantity: 4}}
-	confirm := func(s *shop, r id) { s.ok(&allocator.Confirm{ID: r}) }
-	cancel := func(s *shop, r id) { s.ok(&allocator.Cancel{ID: r}) }
-	expire := func(s *shop, _ id) { s.begin(s.Now() + 5000) }
-	ship := func(s *shop, r id) { s.ok(&allocator.Ship{Key: s.key(), ID: r}) }
-	giveBack := func(s *shop, r id) { s.ok(&allocator.Return{Key: s.key(), ID: r, Lines: hats(2), Late: true}) }
-	waitForFour := func(s *shop, _ id) {
-		s.held("hat", 2, 0)
-		s.ok(s.wait("hat", 4))
+	confirm := func(s *shardFixture, r id) { s.mustApply(&allocator.Confirm{ID: r}) }
+	cancel := func(s *shardFixture, r id) { s.mustApply(&allocator.Cancel{ID: r}) }
+	expire := func(s *shardFixture, _ id) { s.begin(s.Now() + 5000) }
+	ship := func(s *shardFixture, r id) { s.mustApply(&allocator.Ship{Key: s.nextKey(), ID: r}) }
+	giveBack := func(s *shardFixture, r id) {
+		s.mustApply(&allocator.Return{Key: s.nextKey(), ID: r, Lines: hats(2), Late: true})
 	}
-	restock := func(s *shop, _ id) { s.ok(&allocator.Restock{Key: s.key(), SKU: "hat", Quantity: 2}) }
-	type steps = []func(*shop, id)
+	waitForFour := func(s *shardFixture, _ id) {
+		s.reserveUnits("hat", 2, 0)
+		s.mustApply(s.waitCommand("hat", 4))
+	}
+	restock := func(s *shardFixture, _ id) {
+		s.mustApply(&allocator.Restock{Key: s.nextKey(), SKU: "hat", Quantity: 2})
+	}
+	type steps = []func(*shardFixture, id)
 	for name, c := range map[string]struct {
 		steps steps // The last step is measured.
 		want  changeTotals
@@ -65,24 +69,26 @@ func TestUnitChangesOfEachOperation(t *testing.T) {
 		"set aside":           {steps{waitForFour, restock}, changeTotals{"hat": {SetAside: 2, OnHand: 2}}},
 		"waitlist offer":      {steps{waitForFour, restock, restock}, changeTotals{"hat": {Reserved: 4, SetAside: -2, OnHand: 2}}},
 		"partial confirm": {
-			steps{func(s *shop, r id) { s.ok(&allocator.Confirm{ID: r, Lines: hats(1)}) }},
+			steps{func(s *shardFixture, r id) { s.mustApply(&allocator.Confirm{ID: r, Lines: hats(1)}) }},
 			changeTotals{"hat": {Sold: 1, Released: 2}},
 		},
 		"cart change": {
-			steps{func(s *shop, r id) { s.ok(&allocator.Change{Key: s.key(), ID: r, Lines: mugs}) }},
+			steps{func(s *shardFixture, r id) { s.mustApply(&allocator.Change{Key: s.nextKey(), ID: r, Lines: mugs}) }},
 			changeTotals{"hat": {Released: 3}, "mug": {Reserved: 4}},
 		},
 		"exchange": {
-			steps{confirm, func(s *shop, r id) { s.ok(&allocator.Exchange{Key: s.key(), ID: r, Lines: mugs, InsteadOf: hats(2)}) }},
+			steps{confirm, func(s *shardFixture, r id) {
+				s.mustApply(&allocator.Exchange{Key: s.nextKey(), ID: r, Lines: mugs, InsteadOf: hats(2)})
+			}},
 			changeTotals{"hat": {Returned: 2, Settled: 2}, "mug": {Reserved: 4, Sold: 4}},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := shopOf(t, ledger.Config{Shards: 1})
-			s.ok(&allocator.BeginFacts{})
-			s.ok(&allocator.PutSKU{SKU: "hat", HasOnHand: true, OnHand: 5})
-			s.ok(&allocator.PutSKU{SKU: "mug", HasOnHand: true, OnHand: 5})
-			reservation := s.ok(&allocator.Reserve{Key: s.key(), TTL: 1000, Lines: hats(3)}).Reservation.ID
+			s := newFixtureWithConfig(t, ledger.Config{Shards: 1})
+			s.mustApply(&allocator.BeginFacts{})
+			s.mustApply(&allocator.PutSKU{SKU: "hat", HasOnHand: true, OnHand: 5})
+			s.mustApply(&allocator.PutSKU{SKU: "mug", HasOnHand: true, OnHand: 5})
+			reservation := s.mustApply(&allocator.Reserve{Key: s.nextKey(), TTL: 1000, Lines: hats(3)}).Reservation.ID
 			for _, step := range c.steps {
 				s.begin(s.Now() + 1)
 				step(s, reservation)
@@ -97,15 +103,15 @@ func TestUnitChangesOfEachOperation(t *testing.T) {
 }
 
 // scarceStockFixture draws random commands for a few SKUs that often sell out.
-type scarceShop struct {
-	*shop
+type scarceStockFixture struct {
+	*shardFixture
 	random *rand.Rand
 	ids    []allocator.ReservationID
 }
 
 var scarceSKUs = []allocator.SKU{"backordered", "hat", "mug"}
 
-func (s *scarceShop) command() allocator.Command {
+func (s *scarceStockFixture) command() allocator.Command {
 	sku := scarceSKUs[s.random.IntN(len(scarceSKUs))]
 	other := scarceSKUs[(slices.Index(scarceSKUs, sku)+1)%len(scarceSKUs)]
 	units := allocator.Quantity(1 + s.random.IntN(4))
@@ -117,7 +123,7 @@ func (s *scarceShop) command() allocator.Command {
 		age := s.random.IntN(1 + s.random.IntN(len(s.ids))>>s.random.IntN(8)) // Mostly recent reservations.
 		id = s.ids[len(s.ids)-1-age]
 	}
-	key := s.key()
+	key := s.nextKey()
 	commands := []allocator.Command{
 		&allocator.Reserve{Key: key, TTL: 3000, Lines: lines},
 		&allocator.Reserve{Key: key, TTL: 3000, Lines: cart},
@@ -142,21 +148,21 @@ func (s *scarceShop) command() allocator.Command {
 func TestUnitChangesExplainTheStock(t *testing.T) {
 	accepted := make(map[allocator.Kind]bool)
 	for seed := range uint64(8) {
-		s := &scarceShop{shop: shopOf(t, ledger.Config{Shards: 1, Retention: 4000}), random: rand.New(rand.NewPCG(seed, 0))}
-		s.ok(&allocator.BeginFacts{})
-		s.ok(&allocator.KeepReceipts{For: 1_000_000})
+		s := &scarceStockFixture{shardFixture: newFixtureWithConfig(t, ledger.Config{Shards: 1, Retention: 4000}), random: rand.New(rand.NewPCG(seed, 0))}
+		s.mustApply(&allocator.BeginFacts{})
+		s.mustApply(&allocator.KeepReceipts{For: 1_000_000})
 		if seed%2 == 0 {
-			s.ok(&allocator.RaiseRules{To: allocator.NewestRules})
+			s.mustApply(&allocator.RaiseRules{To: allocator.NewestRules})
 		}
-		s.ok(&allocator.PutSKU{SKU: "backordered", HasOnHand: true, Policy: allocator.Policy{BackorderLimit: 6}})
-		s.ok(&allocator.PutSKU{SKU: "hat", HasOnHand: true})
-		s.ok(&allocator.PutSKU{SKU: "mug", HasOnHand: true})
+		s.mustApply(&allocator.PutSKU{SKU: "backordered", HasOnHand: true, Policy: allocator.Policy{BackorderLimit: 6}})
+		s.mustApply(&allocator.PutSKU{SKU: "hat", HasOnHand: true})
+		s.mustApply(&allocator.PutSKU{SKU: "mug", HasOnHand: true})
 		totals := changeTotals{}
 		for range 400 {
 			s.begin(s.Now() + allocator.Millis(s.random.IntN(1000)))
 			for range s.random.IntN(6) {
 				command := s.command()
-				result := s.do(command)
+				result := s.apply(command)
 				accepted[command.Kind()] = accepted[command.Kind()] || result.Code == allocator.CodeOK
 				if id := result.Reservation.ID; id.Seq != 0 && !slices.Contains(s.ids, id) {
 					s.ids = append(s.ids, id)
@@ -182,8 +188,8 @@ func TestUnitChangesExplainTheStock(t *testing.T) {
 // TestUnitChangesOfOneShardAmongSeveral covers transfers, offers from other shards and the rules of all formats.
 func TestUnitChangesOfOneShardAmongSeveral(t *testing.T) {
 	s, totals := newState(t), changeTotals{}
-	for _, entry := range Record(t, 182, replayLength()) {
-		begin(t, s, entry.stamp)
+	for _, entry := range generateLog(t, 182, replayLength()) {
+		begin(t, s, entry.timestamp)
 		for _, command := range entry.cmds {
 			if _, err := s.Apply(command, nil); err != nil {
 				t.Fatal(err)

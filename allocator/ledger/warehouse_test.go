@@ -32,36 +32,36 @@ import (
 )
 
 const (
-	minute   = allocator.Millis(60_000)
-	day      = 24 * 60 * minute
-	returns  = 45 * day
-	patience = 15 * day // Every event is reported within this time.
+	minute         = allocator.Millis(60_000)
+	day            = 24 * 60 * minute
+	returnWindow   = 45 * day
+	maxReportDelay = 15 * day // Every event is reported within this time.
 )
 
 // warehouseSKUs are the SKUs of the simulation. Orders for the last one are always canceled, and only serve to fill
 // pages of records so that those are purged. Mugs ship by truck, which takes all sold mugs at once. The other SKUs
 // ship in parcels.
-var daySKUs = []allocator.SKU{"mug", "outlet", "shirt", "stall"}
+var warehouseSKUs = []allocator.SKU{"mug", "outlet", "shirt", "stall"}
 
 // unitsBySKU contains a quantity for each SKU.
-type units map[allocator.SKU]allocator.Quantity
+type unitsBySKU map[allocator.SKU]allocator.Quantity
 
-func (u units) add(more units, times allocator.Quantity) {
+func (u unitsBySKU) add(more unitsBySKU, times allocator.Quantity) {
 	for sku, q := range more {
 		u[sku] += q * times
 	}
 }
 
 // negated returns the quantities with the opposite sign.
-func (u units) gone() units {
-	change := units{}
+func (u unitsBySKU) negated() unitsBySKU {
+	change := unitsBySKU{}
 	change.add(u, -1)
 	return change
 }
 
 // lines converts the positive quantities to the lines of a command.
-func (u units) lines() (lines []allocator.Line) {
-	for _, sku := range daySKUs {
+func (u unitsBySKU) lines() (lines []allocator.Line) {
+	for _, sku := range warehouseSKUs {
 		if u[sku] > 0 {
 			lines = append(lines, allocator.Line{SKU: sku, Quantity: u[sku]})
 		}
@@ -70,26 +70,26 @@ func (u units) lines() (lines []allocator.Line) {
 }
 
 // simCommand is a command for one shard, with a description for the trace.
-type deed struct {
-	what  string
-	shard int
-	cmd   allocator.Command
-	at    allocator.Millis // When the command was accepted, or when the event that it reports happened.
+type simCommand struct {
+	description string
+	shard       int
+	cmd         allocator.Command
+	at          allocator.Millis // When the command was accepted, or when the event that it reports happened.
 }
 
 // physicalEvent is an event in the warehouse, together with the command that reports it.
-type fact struct {
-	deed
-	order  *shopOrder
-	counts bool
-	shelf  units // The change of the units on the shelf. For an inventory count, the counted units.
-	sold   units // The change of the committed units.
-	told   bool
-	lost   bool // The event will never be reported. An inventory count will reveal its effect.
+type physicalEvent struct {
+	simCommand
+	order           *simOrder
+	isCount         bool
+	shelfChange     unitsBySKU // The change of the units on the shelf. For an inventory count, the counted units.
+	committedChange unitsBySKU // The change of the committed units.
+	reported        bool
+	neverReported   bool // The event will never be reported. An inventory count will reveal its effect.
 }
 
 // warehouse is the state of one simulation.
-type house struct {
+type warehouse struct {
 	testing.TB
 	seed    uint64
 	rnd     *rand.Rand
@@ -98,18 +98,18 @@ type house struct {
 	now     allocator.Millis
 	keys    uint32
 
-	shelf  units // The units that are physically in the warehouse.
-	sold   units // The committed units, according to the reported events.
-	limits units
-	shared bool // The outlet and shirt SKUs share one limit.
-	ahead  units
-	ready  map[allocator.ReservationID]int // The number of ready events of each reservation.
-	sales  []*shopOrder                    // The confirmed orders, in the order of confirmation.
-	bought map[buyerAndSKU]allocator.Quantity
-	facts  []*fact
-	orders []*shopOrder
-	done   []deed // The accepted commands, except for reservations.
-	story  []string
+	shelf           unitsBySKU // The units that are physically in the warehouse.
+	committed       unitsBySKU // The committed units, according to the reported events.
+	buyerLimits     unitsBySKU
+	sharesLimit     bool // The outlet and shirt SKUs share one limit.
+	backorderLimits unitsBySKU
+	readyEvents     map[allocator.ReservationID]int // The number of ready events of each reservation.
+	sales           []*simOrder                     // The confirmed orders, in the order of confirmation.
+	bought          map[buyerAndSKU]allocator.Quantity
+	events          []*physicalEvent
+	orders          []*simOrder
+	accepted        []simCommand // The accepted commands, except for reservations.
+	trace           []string
 }
 
 // TestDays runs the warehouse simulation with many seeds, or only with the seed that testseed.Env sets.
@@ -126,20 +126,20 @@ func TestDays(t *testing.T) {
 		t.Run(fmt.Sprintf("%d shards", shards), func(t *testing.T) {
 			t.Parallel()
 			for round := range rounds {
-				h := openHouse(t, firstSeed+round, shards)
+				h := newWarehouse(t, firstSeed+round, shards)
 				for range 400 {
 					h.step()
 				}
-				h.close()
+				h.finish()
 			}
 		})
 	}
 }
 
-func openHouse(t testing.TB, seed uint64, shards int) *house {
-	h := &house{
+func newWarehouse(t testing.TB, seed uint64, shards int) *warehouse {
+	h := &warehouse{
 		TB: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, uint64(shards))), now: 1_800_000_000_000,
-		shelf: units{}, sold: units{}, limits: units{}, ahead: units{}, ready: map[allocator.ReservationID]int{}, bought: map[buyerAndSKU]allocator.Quantity{},
+		shelf: unitsBySKU{}, committed: unitsBySKU{}, buyerLimits: unitsBySKU{}, backorderLimits: unitsBySKU{}, readyEvents: map[allocator.ReservationID]int{}, bought: map[buyerAndSKU]allocator.Quantity{},
 	}
 	for i := range shards {
 		s, err := ledger.New(ledger.Config{Shard: allocator.ShardID(i), Shards: shards})
@@ -148,28 +148,28 @@ func openHouse(t testing.TB, seed uint64, shards int) *house {
 		}
 		h.shards = append(h.shards, s)
 	}
-	h.pass(1000)
+	h.advanceTime(1000)
 	for i := range h.shards {
-		h.apply(i, &allocator.KeepReceipts{For: returns})
+		h.apply(i, &allocator.KeepReceipts{For: returnWindow})
 		h.apply(i, &allocator.RaiseRules{To: allocator.NewestRules})
 	}
-	for _, sku := range daySKUs {
+	for _, sku := range warehouseSKUs {
 		h.shelf[sku] = 10
-		c := &allocator.PutSKU{Key: h.key(), SKU: sku, Policy: h.policy(sku), HasOnHand: true, OnHand: 10}
-		h.facts = append(h.facts, &fact{deed: deed{"the first 10 " + string(sku), h.anchor(sku), c, h.now}, shelf: units{sku: 10}})
-		h.tell(h.facts[len(h.facts)-1])
+		c := &allocator.PutSKU{Key: h.nextKey(), SKU: sku, Policy: h.policy(sku), HasOnHand: true, OnHand: 10}
+		h.events = append(h.events, &physicalEvent{simCommand: simCommand{"the first 10 " + string(sku), h.anchor(sku), c, h.now}, shelfChange: unitsBySKU{sku: 10}})
+		h.report(h.events[len(h.events)-1])
 	}
 	return h
 }
 
 // step advances the time, performs one random action, and checks the ledger.
-func (h *house) step() {
+func (h *warehouse) step() {
 	acts := []func(){
-		h.order, h.order, h.order, h.askAgain, h.askAgain, h.pay, h.pay, h.pay, h.change, h.cancel, h.extend,
-		h.parcel, h.parcel, h.parcel, h.hurry, h.truck, h.back, h.back, h.refund, h.spoil,
-		h.deliver, h.deliver, h.adjust, h.vanish, h.count, h.move, h.limit, h.pause, h.crowd, h.restart, h.sellAhead, h.join,
-		h.exchange, h.exchange, h.group,
-		h.tellSome, h.tellSome, h.tellSome, h.repeat, h.repeat, h.repeat, h.repeat,
+		h.placeOrder, h.placeOrder, h.placeOrder, h.retryReserve, h.retryReserve, h.pay, h.pay, h.pay, h.change, h.cancel, h.extend,
+		h.shipParcel, h.shipParcel, h.shipParcel, h.shipBeforeConfirm, h.shipTruck, h.returnShipped, h.returnShipped, h.cancelUnshipped, h.damageSoldUnits,
+		h.restock, h.restock, h.adjust, h.loseUnits, h.countRandomShelf, h.move, h.changeBuyerLimit, h.pause, h.fillRecordPages, h.restart, h.changeBackorderLimit, h.joinWaitlist,
+		h.exchange, h.exchange, h.toggleLimitGroup,
+		h.reportSomeEvents, h.reportSomeEvents, h.reportSomeEvents, h.retryAccepted, h.retryAccepted, h.retryAccepted, h.retryAccepted,
 	}
 	// The seed decides how busy the warehouse is.
 	spans := []allocator.Millis{minute, minute, minute, 20 * minute, 180 * minute, 2 * day}[:3+h.seed%4]
@@ -177,19 +177,19 @@ func (h *house) step() {
 	if h.rnd.IntN(3) == 0 { // Put several steps into one second.
 		span = 300
 	}
-	h.pass(1 + allocator.Millis(h.rnd.Int64N(int64(span))))
-	h.catchUp()
-	h.trade()
+	h.advanceTime(1 + allocator.Millis(h.rnd.Int64N(int64(span))))
+	h.reportOverdueEvents()
+	h.transferRandomly()
 	acts[h.rnd.IntN(len(acts))]()
 	h.check()
-	h.checkOrder()
+	h.checkBackorderSequence()
 }
 
 // advanceTime moves the clock of the simulation and of all shards forward.
-func (h *house) pass(span allocator.Millis) {
+func (h *warehouse) advanceTime(span allocator.Millis) {
 	h.now += span
 	for i, s := range h.shards {
-		h.listen(i)
+		h.collectEvents(i)
 		if err := s.Begin(h.now); err != nil {
 			h.failf("", "Begin failed: %v", err)
 		}
@@ -197,32 +197,32 @@ func (h *house) pass(span allocator.Millis) {
 }
 
 // finish counts all shelves, reports the remaining events, and compares the ledger with the shelves.
-func (h *house) close() {
-	h.pass(minute)
-	for _, sku := range daySKUs {
+func (h *warehouse) finish() {
+	h.advanceTime(minute)
+	for _, sku := range warehouseSKUs {
 		h.countShelf(sku)
 	}
 	for range 3 { // Some events are accepted only after others.
-		for _, i := range h.rnd.Perm(len(h.facts)) {
-			if f := h.facts[i]; !f.told && !f.lost {
-				h.pass(1 + allocator.Millis(h.rnd.Int64N(int64(minute))))
-				h.tell(f)
+		for _, i := range h.rnd.Perm(len(h.events)) {
+			if f := h.events[i]; !f.reported && !f.neverReported {
+				h.advanceTime(1 + allocator.Millis(h.rnd.Int64N(int64(minute))))
+				h.report(f)
 			}
 		}
 	}
-	h.pass(patience)
-	h.catchUp()
+	h.advanceTime(maxReportDelay)
+	h.reportOverdueEvents()
 	h.deliverAll()
-	h.checkBooks()
-	h.checkOrder()
-	h.pass(1)
-	h.checkReady()
-	sold := units{}
+	h.checkStockLevels()
+	h.checkBackorderSequence()
+	h.advanceTime(1)
+	h.checkReadyEvents()
+	sold := unitsBySKU{}
 	for _, o := range h.orders {
-		sold.add(o.house(), 1)
+		sold.add(o.unshipped(), 1)
 	}
-	for _, sku := range daySKUs {
-		if all, onHand := h.stock(sku); onHand != h.shelf[sku] || all.Committed != sold[sku] {
+	for _, sku := range warehouseSKUs {
+		if all, onHand := h.totalStock(sku); onHand != h.shelf[sku] || all.Committed != sold[sku] {
 			h.failf(string(sku), "the ledger has %d units on hand and %d committed, want %d and %d",
 				onHand, all.Committed, h.shelf[sku], sold[sku])
 		}
@@ -231,7 +231,7 @@ func (h *house) close() {
 
 // check compares the ledger with the reported events. With several shards, it checks only occasionally, because it
 // must first deliver all messages.
-func (h *house) check() {
+func (h *warehouse) check() {
 	if len(h.shards) > 1 {
 		if h.rnd.IntN(8) > 0 {
 			return
@@ -240,10 +240,10 @@ func (h *house) check() {
 	} else {
 		h.checkLimits()
 	}
-	h.checkBooks()
+	h.checkStockLevels()
 }
 
-func (h *house) checkBooks() {
+func (h *warehouse) checkStockLevels() {
 	for i, s := range h.shards {
 		if h.rnd.IntN(8) > 0 { // The invariant check is slow.
 			break
@@ -252,37 +252,37 @@ func (h *house) checkBooks() {
 			h.failf("", "shard %d: %v", i, err)
 		}
 	}
-	for _, sku := range daySKUs {
-		all, onHand := h.stock(sku)
-		told, _ := h.allTold(sku)
-		notThere := all.Reserved + all.Committed + all.Safety - told
-		free := max(0, h.ahead[sku]-notThere)
-		if onHand != max(0, told) || all.Committed != h.sold[sku] || all.Available != free {
+	for _, sku := range warehouseSKUs {
+		all, onHand := h.totalStock(sku)
+		expected, _ := h.expectedOnHand(sku)
+		notInStock := all.Reserved + all.Committed + all.Safety - expected
+		free := max(0, h.backorderLimits[sku]-notInStock)
+		if onHand != max(0, expected) || all.Committed != h.committed[sku] || all.Available != free {
 			h.failf(string(sku), "the ledger has %d units on hand, %d committed and %d available, want %d, %d and %d",
-				onHand, all.Committed, all.Available, told, h.sold[sku], free)
+				onHand, all.Committed, all.Available, expected, h.committed[sku], free)
 		}
-		h.checkLacking(sku, notThere)
+		h.checkBackordersAndShortfall(sku, notInStock)
 	}
 }
 
 // expectedOnHand returns the last reported count of a SKU plus the reported movements since, and the time of that
 // count.
-func (h *house) allTold(sku allocator.SKU) (onHand allocator.Quantity, since allocator.Millis) {
-	for _, f := range h.facts {
-		if _, of := f.shelf[sku]; f.told && f.counts && of {
-			onHand, since = f.shelf[sku], f.at
+func (h *warehouse) expectedOnHand(sku allocator.SKU) (onHand allocator.Quantity, since allocator.Millis) {
+	for _, f := range h.events {
+		if _, affectsSKU := f.shelfChange[sku]; f.reported && f.isCount && affectsSKU {
+			onHand, since = f.shelfChange[sku], f.at
 		}
 	}
-	for _, f := range h.facts {
-		if f.told && !f.counts && f.at > since {
-			onHand += f.shelf[sku]
+	for _, f := range h.events {
+		if f.reported && !f.isCount && f.at > since {
+			onHand += f.shelfChange[sku]
 		}
 	}
 	return onHand, since
 }
 
 // totalStock adds up the stock levels of a SKU over all shards.
-func (h *house) stock(sku allocator.SKU) (all allocator.BucketReport, onHand allocator.Quantity) {
+func (h *warehouse) totalStock(sku allocator.SKU) (all allocator.BucketReport, onHand allocator.Quantity) {
 	for _, s := range h.shards {
 		r := s.Bucket(sku)
 		all.Available, all.Reserved = all.Available+r.Available, all.Reserved+r.Reserved
@@ -295,74 +295,74 @@ func (h *house) stock(sku allocator.SKU) (all allocator.BucketReport, onHand all
 }
 
 // recordEvent records a physical event. It reports half of the events at once.
-func (h *house) happens(f *fact) {
+func (h *warehouse) recordEvent(f *physicalEvent) {
 	f.at = h.now
-	h.facts = append(h.facts, f)
-	if !f.counts {
-		h.shelf.add(f.shelf, 1)
+	h.events = append(h.events, f)
+	if !f.isCount {
+		h.shelf.add(f.shelfChange, 1)
 	}
-	h.note("%s", f.what)
+	h.tracef("%s", f.description)
 	if h.rnd.IntN(2) > 0 {
-		h.tell(f)
+		h.report(f)
 	}
 }
 
 // report sends the command for an event. A rejected report may be accepted later. For example, damaged units cannot
 // be removed while buyers have reserved all units. An adjustment from before the last count must be accepted,
 // because the count has already removed the units.
-func (h *house) tell(f *fact) {
-	if r := h.do(f.what, f.shard, f.cmd); r.Code == allocator.CodeOK {
-		f.told = true
+func (h *warehouse) report(f *physicalEvent) {
+	if r := h.submit(f.description, f.shard, f.cmd); r.Code == allocator.CodeOK {
+		f.reported = true
 		if f.order != nil {
-			f.order.acted = true
+			f.order.changedSinceCheck = true
 		}
-		h.sold.add(f.sold, 1)
+		h.committed.add(f.committedChange, 1)
 	} else if c, ok := f.cmd.(*allocator.Adjust); ok {
-		if _, since := h.allTold(c.SKU); f.at <= since {
-			h.failf(string(c.SKU), "%s: the adjustment precedes the last count and was rejected, want success", f.what)
+		if _, since := h.expectedOnHand(c.SKU); f.at <= since {
+			h.failf(string(c.SKU), "%s: the adjustment precedes the last count and was rejected, want success", f.description)
 		}
 	}
 }
 
-func (h *house) tellSome() {
-	for _, f := range h.facts {
-		if !f.told && !f.lost && h.rnd.IntN(3) == 0 {
-			h.tell(f)
+func (h *warehouse) reportSomeEvents() {
+	for _, f := range h.events {
+		if !f.reported && !f.neverReported && h.rnd.IntN(3) == 0 {
+			h.report(f)
 		}
 	}
 }
 
 // reportOverdueEvents reports the events that are older than maxReportDelay. An event that concerns an order must
 // now be accepted.
-func (h *house) catchUp() {
-	for _, f := range h.facts {
-		if f.told || f.lost || f.at+patience > h.now {
+func (h *warehouse) reportOverdueEvents() {
+	for _, f := range h.events {
+		if f.reported || f.neverReported || f.at+maxReportDelay > h.now {
 			continue
 		}
-		for _, other := range h.facts { // The event may depend on a later event of its order.
-			if f.order != nil && other.order == f.order && !other.told {
-				h.tell(other)
+		for _, other := range h.events { // The event may depend on a later event of its order.
+			if f.order != nil && other.order == f.order && !other.reported {
+				h.report(other)
 			}
 		}
-		if !f.told {
-			h.tell(f)
+		if !f.reported {
+			h.report(f)
 		}
-		if !f.told && f.order != nil {
-			h.failf(f.order.name, "the overdue report %q was rejected, want success", f.what)
+		if !f.reported && f.order != nil {
+			h.failf(f.order.name, "the overdue report %q was rejected, want success", f.description)
 		}
-		f.lost = !f.told
+		f.neverReported = !f.reported
 	}
 }
 
 // retryAccepted sends an accepted command again, and checks that the retry changes nothing.
-func (h *house) repeat() {
-	d := h.done[h.rnd.IntN(len(h.done))]
-	if d.at+returns < h.now {
+func (h *warehouse) retryAccepted() {
+	d := h.accepted[h.rnd.IntN(len(h.accepted))]
+	if d.at+returnWindow < h.now {
 		return
 	}
-	before := h.picture()
-	r := h.do("again: "+d.what, d.shard, d.cmd)
-	h.unchanged(d.what, before)
+	before := h.allReports()
+	r := h.submit("again: "+d.description, d.shard, d.cmd)
+	h.checkUnchanged(d.description, before)
 	over := allocator.CodeReturnPeriodOver
 	switch d.cmd.(type) {
 	case *allocator.Cancel, *allocator.Extend, *allocator.Change: // The reservation may have been purged.
@@ -371,12 +371,12 @@ func (h *house) repeat() {
 		over = allocator.CodeReservationCanceled
 	}
 	if r.Code != allocator.CodeOK && r.Code != over {
-		h.failf("", "the retry of the accepted command %q returned %v, want success", d.what, r.Code)
+		h.failf("", "the retry of the accepted command %q returned %v, want success", d.description, r.Code)
 	}
 }
 
-func (h *house) unchanged(what string, before [][]allocator.BucketReport) {
-	for i, all := range h.picture() {
+func (h *warehouse) checkUnchanged(what string, before [][]allocator.BucketReport) {
+	for i, all := range h.allReports() {
 		for j, now := range all {
 			if !reflect.DeepEqual(before[i][j], now) {
 				h.failf(string(now.SKU), "the retry of %q changed shard %d:\nbefore %+v\nafter  %+v",
@@ -387,10 +387,10 @@ func (h *house) unchanged(what string, before [][]allocator.BucketReport) {
 }
 
 // allReports returns the report of every SKU from every shard.
-func (h *house) picture() [][]allocator.BucketReport {
+func (h *warehouse) allReports() [][]allocator.BucketReport {
 	all := make([][]allocator.BucketReport, len(h.shards))
 	for i, s := range h.shards {
-		for _, sku := range daySKUs {
+		for _, sku := range warehouseSKUs {
 			r := s.Bucket(sku)
 			r.Applied, r.Hash = 0, 0
 			r.Shipping = false // The shard may have received its first bucket of the SKU since.
@@ -402,31 +402,31 @@ func (h *house) picture() [][]allocator.BucketReport {
 
 // submit applies a command as a shard's leader would. If units are missing, it pulls them from the other shards and
 // tries again. If they are still missing, it attaches the cluster-wide stock to make the result final.
-func (h *house) do(what string, shard int, cmd allocator.Command) allocator.Result {
+func (h *warehouse) submit(what string, shard int, cmd allocator.Command) allocator.Result {
 	r := h.apply(shard, cmd)
 	if len(r.Shortages) > 0 {
 		for _, short := range r.Shortages {
-			h.gather(short.SKU, shard)
+			h.pullAllUnits(short.SKU, shard)
 		}
 		r = h.apply(shard, cmd)
 	}
 	reserves := cmd.Kind() == allocator.KindReserve || cmd.Kind() == allocator.KindWait
 	if !reserves && len(r.Shortages) > 0 {
 		short := r.Shortages[0]
-		r = h.send(shard, allocator.Left{SKU: short.SKU, Units: short.Available}.AppendTo(cmd.AppendTo(nil)))
+		r = h.applyEncoded(shard, allocator.Left{SKU: short.SKU, Units: short.Available}.AppendTo(cmd.AppendTo(nil)))
 	}
-	h.note("   %s: %v%s", what, r.Code, map[bool]string{true: " (replayed)"}[r.Replayed])
+	h.tracef("   %s: %v%s", what, r.Code, map[bool]string{true: " (replayed)"}[r.Replayed])
 	if !reserves && r.Code == allocator.CodeOK && !r.Replayed {
-		h.done = append(h.done, deed{what, shard, cmd, h.now})
+		h.accepted = append(h.accepted, simCommand{what, shard, cmd, h.now})
 	}
 	return r
 }
 
-func (h *house) apply(shard int, cmd allocator.Command) allocator.Result {
-	return h.send(shard, cmd.AppendTo(nil))
+func (h *warehouse) apply(shard int, cmd allocator.Command) allocator.Result {
+	return h.applyEncoded(shard, cmd.AppendTo(nil))
 }
 
-func (h *house) send(shard int, cmd []byte) (r allocator.Result) {
+func (h *warehouse) applyEncoded(shard int, cmd []byte) (r allocator.Result) {
 	out, err := h.shards[shard].Apply(cmd, nil)
 	if err == nil {
 		err = allocator.DecodeResult(out, &r)
@@ -439,7 +439,7 @@ func (h *house) send(shard int, cmd []byte) (r allocator.Result) {
 }
 
 // pullAllUnits transfers all available units of a SKU to one shard.
-func (h *house) gather(sku allocator.SKU, to int) {
+func (h *warehouse) pullAllUnits(sku allocator.SKU, to int) {
 	h.deliverAll()
 	for i := range h.shards {
 		if i != to {
@@ -449,7 +449,7 @@ func (h *house) gather(sku allocator.SKU, to int) {
 	h.deliverAll()
 }
 
-func (h *house) deliverAll() {
+func (h *warehouse) deliverAll() {
 	for more := true; more; {
 		more = false
 		for from, s := range h.shards {
@@ -464,13 +464,13 @@ func (h *house) deliverAll() {
 }
 
 // transferRandomly transfers units between the shards, and delivers messages late, twice or out of order.
-func (h *house) trade() {
+func (h *warehouse) transferRandomly() {
 	n := len(h.shards)
 	if n == 1 {
 		return
 	}
 	from, to := h.rnd.IntN(n), allocator.ShardID(h.rnd.IntN(n))
-	h.apply(from, &allocator.TransferOut{SKU: daySKUs[h.rnd.IntN(len(daySKUs))], To: to, Quantity: allocator.Quantity(h.rnd.IntN(9)), Open: true})
+	h.apply(from, &allocator.TransferOut{SKU: warehouseSKUs[h.rnd.IntN(len(warehouseSKUs))], To: to, Quantity: allocator.Quantity(h.rnd.IntN(9)), Open: true})
 	if messages, first := h.shards[from].Outbox(to, 0, 1+h.rnd.IntN(5)); len(messages) > 0 {
 		h.network = append(h.network, packet{int(to), &allocator.TransferIn{From: allocator.ShardID(from), First: first, Messages: messages}})
 	}
@@ -484,20 +484,20 @@ func (h *house) trade() {
 }
 
 // fillRecordPages fills pages of records with reservations that are canceled at once.
-func (h *house) crowd() {
+func (h *warehouse) fillRecordPages() {
 	for i := range h.shards {
-		h.gather("stall", i)
+		h.pullAllUnits("stall", i)
 		for range 300 {
-			r := h.apply(i, &allocator.Reserve{Key: h.key(), Lines: []allocator.Line{{SKU: "stall", Quantity: 1}}})
+			r := h.apply(i, &allocator.Reserve{Key: h.nextKey(), Lines: []allocator.Line{{SKU: "stall", Quantity: 1}}})
 			h.apply(i, &allocator.Cancel{ID: r.Reservation.ID})
 		}
 	}
 }
 
 // restart replaces the state of a random shard with its restored snapshot.
-func (h *house) restart() {
+func (h *warehouse) restart() {
 	i := h.rnd.IntN(len(h.shards))
-	h.listen(i)
+	h.collectEvents(i)
 	var image bytes.Buffer
 	_, err := h.shards[i].Freeze().WriteTo(&image)
 	if err == nil {
@@ -508,26 +508,26 @@ func (h *house) restart() {
 	}
 }
 
-func (h *house) anchor(sku allocator.SKU) int { return int(allocator.Anchor(sku, len(h.shards))) }
+func (h *warehouse) anchor(sku allocator.SKU) int { return int(allocator.Anchor(sku, len(h.shards))) }
 
-func (h *house) drawSKU() allocator.SKU { return daySKUs[h.rnd.IntN(3)] }
+func (h *warehouse) drawSKU() allocator.SKU { return warehouseSKUs[h.rnd.IntN(3)] }
 
-func (h *house) key() (k allocator.Key) {
+func (h *warehouse) nextKey() (k allocator.Key) {
 	h.keys++
 	binary.LittleEndian.PutUint32(k[:], h.keys)
 	return k
 }
 
-func (h *house) note(format string, args ...any) {
+func (h *warehouse) tracef(format string, args ...any) {
 	at := h.now - 1_800_000_000_000
-	h.story = append(h.story, fmt.Sprintf("day %3d %6ds %s", at/day, at%day/1000, fmt.Sprintf(format, args...)))
+	h.trace = append(h.trace, fmt.Sprintf("day %3d %6ds %s", at/day, at%day/1000, fmt.Sprintf(format, args...)))
 }
 
 // failf fails the test. It prints the seed and the last lines of the trace that mention subject, which is an order
 // or a SKU.
-func (h *house) failf(of, format string, args ...any) {
+func (h *warehouse) failf(subject, format string, args ...any) {
 	h.Helper()
-	story := slices.DeleteFunc(h.story, func(line string) bool { return !strings.Contains(line, of) })
+	story := slices.DeleteFunc(h.trace, func(line string) bool { return !strings.Contains(line, subject) })
 	story = story[max(0, len(story)-60):]
-	h.Fatalf("seed %d: %s: %s\n%s", h.seed, of, fmt.Sprintf(format, args...), strings.Join(story, "\n"))
+	h.Fatalf("seed %d: %s: %s\n%s", h.seed, subject, fmt.Sprintf(format, args...), strings.Join(story, "\n"))
 }

@@ -19,22 +19,22 @@ func (m *model) moveStock(c *allocator.MoveStock) allocator.Result {
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU}
 	}
 	if b.Policy.Composed {
-		return composed(c.SKU)
+		return bundleRejection(c.SKU)
 	}
-	m.startReceipts()
+	m.ensureReceiptsEnabled()
 	if c.Back {
-		return m.endLoan(b, c)
+		return m.endAllocation(b, c)
 	}
-	to := m.receiver(c)
+	to := m.resolveMoveTarget(c)
 	switch {
 	case to == nil:
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.To}
 	case to.Policy.Composed:
-		return composed(c.To)
-	case c.Quantity > b.Available+b.kept-b.Short:
-		return b.lacks(c.Quantity)
+		return bundleRejection(c.To)
+	case c.Quantity > b.Available+b.setAsideUnits-b.Short:
+		return b.notEnoughInStockResult(c.Quantity)
 	}
-	m.moveTo(b, to, c.Quantity, c.BackAt)
+	m.moveUnitsToSKU(b, to, c.Quantity, c.BackAt)
 	units := c.Quantity
 	for i := range b.Loans {
 		if l := &b.Loans[i]; l.Home == c.To {
@@ -42,52 +42,52 @@ func (m *model) moveStock(c *allocator.MoveStock) allocator.Result {
 			l.Units, units = l.Units-paid, units-paid
 		}
 	}
-	b.dropLoans()
+	b.removeEmptyAllocations()
 	return allocator.Result{Version: b.Policy.Version}
 }
 
 // resolveMoveTarget returns this shard's bucket of the SKU that receives a move, or nil if that SKU does not exist.
-func (m *model) receiver(c *allocator.MoveStock) *modelBucket {
+func (m *model) resolveMoveTarget(c *allocator.MoveStock) *modelBucket {
 	if m.anchors(c.To) {
 		return m.buckets[c.To]
 	}
-	b := m.bucketOf(allocator.Message{Kind: allocator.MessagePolicy, SKU: c.To, Policy: c.Policy})
-	m.follow(b, c.Policy)
+	b := m.findOrCreateBucket(allocator.Message{Kind: allocator.MessagePolicy, SKU: c.To, Policy: c.Policy})
+	m.adoptPolicyIfNewer(b, c.Policy)
 	if b.Policy.Deleted {
 		return nil
 	}
 	return b
 }
 
-func (m *model) moveTo(from, to *modelBucket, units allocator.Quantity, backAt allocator.Millis) {
+func (m *model) moveUnitsToSKU(from, to *modelBucket, units allocator.Quantity, backAt allocator.Millis) {
 	from.Adjusted -= units
 	from.Available -= units
 	to.Adjusted += units
 	if !from.Policy.Deleted {
-		m.goods(from, -units, 0, true)
+		m.recordStockMovement(from, -units, 0, true)
 	}
 	if to.Anchor {
 		to.Available += units
-		m.hearMoved(to, units, from.SKU, backAt)
+		m.onMovedUnitsReceived(to, units, from.SKU, backAt)
 		return
 	}
 	peer := allocator.Anchor(to.SKU, m.cfg.Shards)
 	to.sent[peer] += units
 	m.stats.Transfers++
 	m.stats.UnitsSent += units
-	m.send(int(peer), modelMessage{kind: allocator.MessagePolicy, sku: from.name(), name: from.SKU})
+	m.send(int(peer), modelMessage{kind: allocator.MessagePolicy, sku: from.modelName(), name: from.SKU})
 	m.send(int(peer), modelMessage{kind: allocator.MessageMoved, sku: to.SKU, name: to.SKU, qty: units, from: from.SKU, ticket: uint64(from.Policy.Born), backAt: backAt})
 }
 
 // returnMovedUnitsToSource sends moved units back if their target SKU was deleted while they were in transit.
-func (m *model) turnBack(b *modelBucket, msg allocator.Message) {
+func (m *model) returnMovedUnitsToSource(b *modelBucket, msg allocator.Message) {
 	if home := m.buckets[msg.From]; home != nil && home.Policy.Born == allocator.Millis(msg.Ticket) {
-		m.moveTo(b, home, msg.Quantity, 0)
+		m.moveUnitsToSKU(b, home, msg.Quantity, 0)
 	}
 }
 
-func (m *model) hearMoved(b *modelBucket, units allocator.Quantity, from allocator.SKU, backAt allocator.Millis) {
-	m.goods(b, units, 0, backAt == 0)
+func (m *model) onMovedUnitsReceived(b *modelBucket, units allocator.Quantity, from allocator.SKU, backAt allocator.Millis) {
+	m.recordStockMovement(b, units, 0, backAt == 0)
 	if backAt == 0 {
 		return
 	}
@@ -100,11 +100,11 @@ func (m *model) hearMoved(b *modelBucket, units allocator.Quantity, from allocat
 	b.Loans = append(b.Loans, allocator.Loan{SKU: b.SKU, Home: from, At: backAt, Units: units})
 }
 
-func (b *modelBucket) dropLoans() {
+func (b *modelBucket) removeEmptyAllocations() {
 	b.Loans = slices.DeleteFunc(slices.Clone(b.Loans), func(l allocator.Loan) bool { return l.Units == 0 })
 }
 
-func (m *model) endLoan(b *modelBucket, c *allocator.MoveStock) allocator.Result {
+func (m *model) endAllocation(b *modelBucket, c *allocator.MoveStock) allocator.Result {
 	for i := range b.Loans {
 		l := &b.Loans[i]
 		if l.Home != c.To || l.At != c.BackAt {
@@ -116,55 +116,55 @@ func (m *model) endLoan(b *modelBucket, c *allocator.MoveStock) allocator.Result
 			unsold, goes = 0, 0
 		}
 		if goes > 0 {
-			to := m.receiver(c)
+			to := m.resolveMoveTarget(c)
 			if to == nil {
 				return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.To}
 			}
 			if to.Policy.Composed {
-				return composed(c.To)
+				return bundleRejection(c.To)
 			}
-			m.moveTo(b, to, goes, 0)
+			m.moveUnitsToSKU(b, to, goes, 0)
 		}
 		l.Units = unsold - goes
 		break
 	}
-	b.dropLoans()
+	b.removeEmptyAllocations()
 	return allocator.Result{}
 }
 
 // drawKnownPolicy returns the policy of a SKU as a router knows it, which is either the current one or a stale one.
-func (w *world) policyOf(sku allocator.SKU) (p allocator.Policy, ok bool) {
-	if p, ok = w.read[sku]; ok && w.pick(4, "old policy") == 3 {
+func (w *modelCluster) drawKnownPolicy(sku allocator.SKU) (p allocator.Policy, ok bool) {
+	if p, ok = w.stalePolicies[sku]; ok && w.pick(4, "old policy") == 3 {
 		return p, true
 	}
 	b := w.shards[w.anchor(sku)].model.buckets[sku]
 	if b == nil {
 		return p, false
 	}
-	w.read[sku] = b.Policy
+	w.stalePolicies[sku] = b.Policy
 	return b.Policy, true
 }
 
 // move moves units to another SKU, usually as an allocation with a due time.
-func (w *world) move() {
+func (w *modelCluster) move() {
 	c := &allocator.MoveStock{Key: w.newKey(), SKU: w.drawSKU(), To: w.drawSKU(), Quantity: allocator.Quantity(1 + w.pick(12, "quantity"))}
 	if c.To == c.SKU {
-		c.To = worldSKUs[(slices.Index(worldSKUs, c.SKU)+1)%len(worldSKUs)]
+		c.To = modelSKUs[(slices.Index(modelSKUs, c.SKU)+1)%len(modelSKUs)]
 	}
 	var ok bool
-	c.Policy, ok = w.policyOf(c.To)
+	c.Policy, ok = w.drawKnownPolicy(c.To)
 	if !ok {
 		return
 	}
 	c.BackAt = allocator.Millis(rapid.SampledFrom([]int{2000, 1000, 0}).Draw(w.T, "backAt"))
-	c.Left, c.Repeat = w.drawLeft(c.SKU), w.pick(8, "repeat") == 7
-	w.keyed = append(w.keyed, c)
-	w.do(w.anchor(c.SKU), c)
+	c.Left, c.Repeat = w.drawClusterAvailable(c.SKU), w.pick(8, "repeat") == 7
+	w.keyedCommands = append(w.keyedCommands, c)
+	w.applyAndCheck(w.anchor(c.SKU), c)
 }
 
 // endDueAllocations proposes the end of the due allocations as a leader would, sometimes with units in other
 // shards.
-func (w *world) endLoans() {
+func (w *modelCluster) endDueAllocations() {
 	shard := w.pick(len(w.shards), "shard")
 	m := w.shards[shard]
 	for _, l := range m.real.Loans("", 2000) {
@@ -172,10 +172,10 @@ func (w *world) endLoans() {
 		c := &allocator.MoveStock{SKU: l.SKU, To: l.Home, Quantity: l.Units, BackAt: l.At, Back: true}
 		c.Left = allocator.Left{SKU: l.SKU, Units: b.Available + b.Reserved + allocator.Quantity(w.pick(3, "elsewhere"))}
 		var ok bool
-		c.Policy, ok = w.policyOf(l.Home)
+		c.Policy, ok = w.drawKnownPolicy(l.Home)
 		if !ok {
 			c.Policy.Deleted = true
 		}
-		w.do(shard, c)
+		w.applyAndCheck(shard, c)
 	}
 }

@@ -11,7 +11,7 @@ import (
 func runLines(t *testing.T, sc *script, lines ...string) (output string) {
 	t.Helper()
 	for _, line := range lines {
-		output = sc.line(line)
+		output = sc.runLine(line)
 		for _, s := range sc.shards {
 			if s.fatalErr != nil {
 				t.Fatalf("%q stopped the shard: %v", line, s.fatalErr)
@@ -21,7 +21,7 @@ func runLines(t *testing.T, sc *script, lines ...string) (output string) {
 	return output
 }
 
-func TestJournalLengthIsBounded(t *testing.T) {
+func TestMovementLogLengthIsBounded(t *testing.T) {
 	t.Parallel()
 	const start, movements = 1_000_000, maxMovements + 100
 	sc := &script{shards: map[int]*State{}}

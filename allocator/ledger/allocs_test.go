@@ -12,10 +12,10 @@ import (
 
 func TestApplyAllocatesNothing(t *testing.T) {
 	c := newTestShard(t)
-	c.ok(&allocator.PutSKU{SKU: "b", HasOnHand: true, OnHand: allocator.MaxQuantity, Policy: allocator.Policy{MaxPerBuyer: allocator.MaxOnHand}})
-	c.ok(&allocator.BeginFacts{})
+	c.mustApply(&allocator.PutSKU{SKU: "b", HasOnHand: true, OnHand: allocator.MaxQuantity, Policy: allocator.Policy{MaxPerBuyer: allocator.MaxOnHand}})
+	c.mustApply(&allocator.BeginFacts{})
 	old := c.reserve(50)
-	c.ok(&allocator.Confirm{ID: old})
+	c.mustApply(&allocator.Confirm{ID: old})
 	for range records.PerPage {
 		c.reserve(1)
 	}
@@ -54,14 +54,14 @@ func TestApplyAllocatesNothing(t *testing.T) {
 			t.Errorf("%s: Apply made %v allocations per call, want fewer than 1", name, got)
 		}
 	}
-	c.sound()
+	c.checkInvariants()
 }
 
 // TestPrefetchChangesNothing calls Prefetch with valid and invalid commands of all kinds.
-func TestWarmChangesNothing(t *testing.T) {
+func TestPrefetchChangesNothing(t *testing.T) {
 	c := newTestShard(t)
 	id := c.reserve(1000)
-	before := c.image(c.Freeze())
+	before := c.snapshotBytes(c.Freeze())
 	var batch [][]byte
 	for kind := range 256 {
 		for _, length := range []int{1, 5, 16, 17, 40} {
@@ -76,7 +76,7 @@ func TestWarmChangesNothing(t *testing.T) {
 		c.Warm(batch[:n])
 		batch = batch[n:]
 	}
-	if !bytes.Equal(before, c.image(c.Freeze())) {
+	if !bytes.Equal(before, c.snapshotBytes(c.Freeze())) {
 		t.Error("the snapshot changed after prefetching, want it unchanged")
 	}
 }

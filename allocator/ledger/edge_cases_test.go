@@ -17,10 +17,10 @@ import (
 )
 
 func TestReadsWithOddArguments(t *testing.T) {
-	s := newShop(t)
-	a := s.stock("a", 9, openPolicy())
+	s := newFixture(t)
+	a := s.createSKU("a", 9, unrestrictedPolicy())
 	for range 3 {
-		s.ok(&allocator.TransferOut{SKU: a, To: 1, Quantity: 1})
+		s.mustApply(&allocator.TransferOut{SKU: a, To: 1, Quantity: 1})
 	}
 	for _, c := range []struct {
 		to    allocator.ShardID
@@ -50,10 +50,10 @@ func TestReadsWithOddArguments(t *testing.T) {
 
 // TestReadsShareNoMemory checks that modifying the result of a read does not affect the state.
 func TestReadsShareNoMemory(t *testing.T) {
-	s := newShop(t)
-	a := s.stock("a", 9, openPolicy())
-	id := s.held(a, 2, 1)
-	s.ok(&allocator.TransferOut{SKU: a, To: 1, Quantity: 1})
+	s := newFixture(t)
+	a := s.createSKU("a", 9, unrestrictedPolicy())
+	id := s.reserveUnits(a, 2, 1)
+	s.mustApply(&allocator.TransferOut{SKU: a, To: 1, Quantity: 1})
 	r, _ := s.Reservation(id)
 	b, v := s.Bucket(a), s.Vector()
 	r.Lines[0].Quantity = 99
@@ -72,12 +72,12 @@ func TestReadsShareNoMemory(t *testing.T) {
 }
 
 func TestListing(t *testing.T) {
-	s := newShop(t)
+	s := newFixture(t)
 	units := map[allocator.SKU]allocator.Quantity{}
 	var names []allocator.SKU
 	var order ledger.Names
 	for i := range 300 {
-		id := s.stock(fmt.Sprintf("%c%d", "xyz"[i%3], i*7919%1000), allocator.Quantity(i+1), openPolicy())
+		id := s.createSKU(fmt.Sprintf("%c%d", "xyz"[i%3], i*7919%1000), allocator.Quantity(i+1), unrestrictedPolicy())
 		units[id] = allocator.Quantity(i + 1)
 		names = append(names, id)
 		if i%70 == 0 { // Extend the index while SKUs are being added.
@@ -85,7 +85,7 @@ func TestListing(t *testing.T) {
 		}
 	}
 	slices.Sort(names)
-	s.ok(&allocator.Adjust{SKU: names[0], Delta: 5, Key: s.key(), Reason: "found"})
+	s.mustApply(&allocator.Adjust{SKU: names[0], Delta: 5, Key: s.nextKey(), Reason: "found"})
 	units[names[0]] += 5
 	view := s.Freeze()
 	order = order.Of(view)
@@ -156,7 +156,7 @@ func TestConfigIsChecked(t *testing.T) {
 }
 
 // TestAnchorsAreEvenlyDistributed checks that every shard anchors about its share of the SKUs.
-func TestAnchors(t *testing.T) {
+func TestAnchorsAreEvenlyDistributed(t *testing.T) {
 	for _, shards := range []int{1, 3, 16, 100} {
 		count := make([]int, shards)
 		const perShard = 64
@@ -171,7 +171,7 @@ func TestAnchors(t *testing.T) {
 
 // TestInactiveShardsGetNoMessages checks that the only active shard anchors every SKU and sends no messages to the
 // others. A snapshot must keep that configuration.
-func TestIdleShards(t *testing.T) {
+func TestInactiveShardsGetNoMessages(t *testing.T) {
 	s, err := ledger.New(ledger.Config{Shards: 6, InUse: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -204,13 +204,13 @@ func TestIdleShards(t *testing.T) {
 
 // TestTransfersWithInvalidPeers sends transfer commands that name the shard itself or a shard that does not exist.
 // The decoder accepts them, because it does not know the cluster. They must not move any units.
-func TestStrangeShards(t *testing.T) {
-	s := newShop(t)
-	a := s.stock("a", 9, openPolicy())
+func TestTransfersWithInvalidPeers(t *testing.T) {
+	s := newFixture(t)
+	a := s.createSKU("a", 9, unrestrictedPolicy())
 	for _, peer := range []allocator.ShardID{0, 2, allocator.MaxShards - 1} {
 		for _, c := range []allocator.Command{
 			&allocator.TransferOut{SKU: a, To: peer, Quantity: 1},
-			&allocator.TransferIn{From: peer, First: 1, Messages: unitsOf(a, 1)},
+			&allocator.TransferIn{From: peer, First: 1, Messages: transferMessages(a, 1)},
 			&allocator.TransferAck{To: peer, Through: 1},
 		} {
 			if _, err := s.Apply(c.AppendTo(nil), nil); err != nil {
@@ -226,13 +226,13 @@ func TestStrangeShards(t *testing.T) {
 // TestPolicyNeverGoesBack checks that a shard ignores the old policy in a transfer from a shard that has missed a
 // policy change.
 func TestPolicyNeverGoesBack(t *testing.T) {
-	s := newShop(t)
-	foreign := sku("foreign", 1)
+	s := newFixture(t)
+	foreign := skuAnchoredAt("foreign", 1)
 	for i, version := range []uint64{2, 5, 3, 5, 1, 6} {
-		msg := unitsOf(foreign, 1)
+		msg := transferMessages(foreign, 1)
 		msg[0].Policy.Version = version
 		msg[0].Policy.MaxPerReservation = allocator.Quantity(10*version + uint64(i))
-		s.ok(&allocator.TransferIn{From: 1, First: uint64(i + 1), Messages: msg})
+		s.mustApply(&allocator.TransferIn{From: 1, First: uint64(i + 1), Messages: msg})
 		want := []allocator.Quantity{20, 51, 51, 51, 51, 65}[i]
 		if b := s.Bucket(foreign); b.Policy.MaxPerReservation != want || b.Available != allocator.Quantity(i+1) {
 			t.Errorf("after version %d, the bucket is %+v, want the limit %d and %d available units", version, b, want, i+1)
@@ -243,14 +243,14 @@ func TestPolicyNeverGoesBack(t *testing.T) {
 // TestAcknowledgementsAreClamped checks that the acknowledged sequence number never exceeds the last sent one, and
 // never decreases.
 func TestAcknowledgementsAreClamped(t *testing.T) {
-	s := newShop(t)
-	a := s.stock("a", 9, openPolicy())
-	send := func() { s.ok(&allocator.TransferOut{SKU: a, To: 1, Quantity: 1}) }
+	s := newFixture(t)
+	a := s.createSKU("a", 9, unrestrictedPolicy())
+	send := func() { s.mustApply(&allocator.TransferOut{SKU: a, To: 1, Quantity: 1}) }
 	send()
 	send()
 	send()
 	for _, c := range []struct{ through, want uint64 }{{0, 0}, {2, 2}, {1, 2}, {100, 3}, {1 << 48, 3}, {0, 3}} {
-		if r := s.ok(&allocator.TransferAck{To: 1, Through: c.through}); r.Through != c.want || s.Vector().Acked[1] != c.want {
+		if r := s.mustApply(&allocator.TransferAck{To: 1, Through: c.through}); r.Through != c.want || s.Vector().Acked[1] != c.want {
 			t.Errorf("acknowledging %d returned the sequence number %d, want %d", c.through, r.Through, c.want)
 		}
 	}
@@ -263,18 +263,18 @@ func TestAcknowledgementsAreClamped(t *testing.T) {
 // TestLongOutbox compares an outbox of many messages with a slice. It reads the outbox from random positions,
 // acknowledges parts of it, and restores it from snapshots.
 func TestLongOutbox(t *testing.T) {
-	s := newShop(t)
-	a := s.stock("a", 1_000_000, openPolicy())
+	s := newFixture(t)
+	a := s.createSKU("a", 1_000_000, unrestrictedPolicy())
 	rnd := rand.New(rand.NewPCG(4, 2))
 	var sent []allocator.Quantity // Message n is at index n-1.
 	acked := uint64(0)
 	for range 120 {
 		for range rnd.IntN(40) {
 			sent = append(sent, allocator.Quantity(1+rnd.IntN(200)))
-			s.ok(&allocator.TransferOut{SKU: a, To: 1, Quantity: sent[len(sent)-1]})
+			s.mustApply(&allocator.TransferOut{SKU: a, To: 1, Quantity: sent[len(sent)-1]})
 		}
 		acked = min(acked+uint64(rnd.IntN(34)), uint64(len(sent)))
-		s.ok(&allocator.TransferAck{To: 1, Through: acked})
+		s.mustApply(&allocator.TransferAck{To: 1, Through: acked})
 		after, most := acked+rnd.Uint64N(uint64(len(sent))-acked+1), 1+rnd.IntN(600)
 		want := sent[after:min(len(sent), int(after)+most)]
 		got, first := s.Outbox(1, after, most)
@@ -296,9 +296,9 @@ func TestLongOutbox(t *testing.T) {
 }
 
 // restart replaces the state by a restored snapshot.
-func (s *shop) restart() {
+func (s *shardFixture) restart() {
 	s.Helper()
-	back, err := ledger.Restore(bytes.NewReader(image(s, s.Freeze())))
+	back, err := ledger.Restore(bytes.NewReader(snapshotBytes(s, s.Freeze())))
 	if err != nil {
 		s.Fatalf("Restore: %v", err)
 	}
@@ -308,26 +308,26 @@ func (s *shop) restart() {
 // TestIDsAfterARestore checks that the ID of a reservation that is missing from a backup is never issued again,
 // however often the backup is restored. Otherwise, its owner could cancel another buyer's reservation.
 func TestIDsAfterARestore(t *testing.T) {
-	s := newShop(t)
-	a := s.stock("a", 1_000, openPolicy())
-	kept := s.held(a, 1, 0)
-	backup := image(t, s.Freeze())
+	s := newFixture(t)
+	a := s.createSKU("a", 1_000, unrestrictedPolicy())
+	kept := s.reserveUnits(a, 1, 0)
+	backup := snapshotBytes(t, s.Freeze())
 	var lost []allocator.ReservationID
 	for life := range allocator.Millis(3) {
-		lost = append(lost, s.held(a, 1, 0))
+		lost = append(lost, s.reserveUnits(a, 1, 0))
 		back, err := ledger.Restore(bytes.NewReader(backup))
 		if err != nil {
 			t.Fatal(err)
 		}
 		back.Restored(1_798_000_000_000 + life*60_000) // This time is in the year 2026.
 		s.State = back
-		s.held(a, 1, 0)
+		s.reserveUnits(a, 1, 0)
 		s.restart()
 		for _, id := range lost {
-			s.refused(&allocator.Cancel{ID: id}, allocator.CodeReservationNotFound)
+			s.expectCode(&allocator.Cancel{ID: id}, allocator.CodeReservationNotFound)
 		}
 	}
-	s.ok(&allocator.Cancel{ID: kept})
+	s.mustApply(&allocator.Cancel{ID: kept})
 	s.begin(s.Now() + 10_000)
 	if left := s.Stats().Records; left != 1 { // One record is in the page that is still being filled.
 		t.Errorf("%d records are left after all reservations have ended, want 1", left)
@@ -336,50 +336,50 @@ func TestIDsAfterARestore(t *testing.T) {
 
 // TestOnlyAnchorAcceptsSKUChanges checks that a shard that merely has units of a SKU rejects commands that change
 // the SKU.
-func TestAdministrationIsTheAnchors(t *testing.T) {
-	s := newShop(t)
-	foreign := sku("foreign", 1)
-	s.ok(&allocator.TransferIn{From: 1, First: 1, Messages: unitsOf(foreign, 7)})
+func TestOnlyAnchorAcceptsSKUChanges(t *testing.T) {
+	s := newFixture(t)
+	foreign := skuAnchoredAt("foreign", 1)
+	s.mustApply(&allocator.TransferIn{From: 1, First: 1, Messages: transferMessages(foreign, 7)})
 	for _, c := range []allocator.Command{
-		&allocator.PutSKU{SKU: foreign, Policy: openPolicy()},
-		&allocator.PutSKU{SKU: sku("new", 1), HasOnHand: true, OnHand: 5, Policy: openPolicy()},
+		&allocator.PutSKU{SKU: foreign, Policy: unrestrictedPolicy()},
+		&allocator.PutSKU{SKU: skuAnchoredAt("new", 1), HasOnHand: true, OnHand: 5, Policy: unrestrictedPolicy()},
 		&allocator.SetPaused{SKU: foreign, Paused: true},
-		&allocator.Restock{Key: s.key(), SKU: foreign, Quantity: 1},
-		&allocator.Adjust{Key: s.key(), SKU: foreign, Delta: -1, Reason: "x"},
+		&allocator.Restock{Key: s.nextKey(), SKU: foreign, Quantity: 1},
+		&allocator.Adjust{Key: s.nextKey(), SKU: foreign, Delta: -1, Reason: "x"},
 	} {
-		s.refused(c, allocator.CodeSKUNotFound)
-		if b := s.Bucket(foreign); b.Available != 7 || b.Policy.Version != 1 || b.Policy.Paused || s.Bucket(sku("new", 1)).Known {
+		s.expectCode(c, allocator.CodeSKUNotFound)
+		if b := s.Bucket(foreign); b.Available != 7 || b.Policy.Version != 1 || b.Policy.Paused || s.Bucket(skuAnchoredAt("new", 1)).Known {
 			t.Errorf("after %T, the bucket is %+v, want it unchanged", c, b)
 		}
 	}
 }
 
 // TestPolicyTTLDefaults checks that zero TTLs in a policy stand for the default TTL and the maximum TTL.
-func TestDefaultsOfAPolicy(t *testing.T) {
-	s := newShop(t)
-	a := s.stock("a", 9, allocator.Policy{})
-	r := s.ok(&allocator.Reserve{Key: s.key(), Lines: []allocator.Line{{SKU: a, Quantity: 1}}})
+func TestPolicyTTLDefaults(t *testing.T) {
+	s := newFixture(t)
+	a := s.createSKU("a", 9, allocator.Policy{})
+	r := s.mustApply(&allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: a, Quantity: 1}}})
 	if got := r.Reservation.Expires - s.Now(); got != allocator.DefaultTTL {
 		t.Errorf("a reservation without a TTL lasts %d ms, want %d", got, allocator.DefaultTTL)
 	}
-	r = s.ok(&allocator.Reserve{Key: s.key(), TTL: allocator.MaxTTL, Lines: []allocator.Line{{SKU: a, Quantity: 1}}})
+	r = s.mustApply(&allocator.Reserve{Key: s.nextKey(), TTL: allocator.MaxTTL, Lines: []allocator.Line{{SKU: a, Quantity: 1}}})
 	if got := r.Reservation.Expires - s.Now(); got != allocator.MaxTTL {
 		t.Errorf("a reservation with the maximum TTL lasts %d ms, want %d", got, allocator.MaxTTL)
 	}
 }
 
 // TestTimesInSlowlyFillingPage checks the stored times when a page of records takes months to fill.
-func TestQuietPage(t *testing.T) {
+func TestTimesInSlowlyFillingPage(t *testing.T) {
 	const month = 30 * 24 * 3600 * 1000
-	s := newShop(t)
-	a := s.stock("a", 9, openPolicy())
+	s := newFixture(t)
+	a := s.createSKU("a", 9, unrestrictedPolicy())
 	for range 6 {
-		c := &allocator.Reserve{Key: s.key(), TTL: 5000, Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
-		first := s.ok(c)
+		c := &allocator.Reserve{Key: s.nextKey(), TTL: 5000, Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
+		first := s.mustApply(c)
 		if r := first.Reservation; r.Created != s.Now() || r.Expires != s.Now()+5000 {
 			t.Errorf("the reservation from time %d is %+v, want that creation time and a TTL of 5000", s.Now(), r)
 		}
-		if again := s.ok(c); again.Reservation.Created != s.Now() || again.Reservation.Expires != s.Now()+5000 {
+		if again := s.mustApply(c); again.Reservation.Created != s.Now() || again.Reservation.Expires != s.Now()+5000 {
 			t.Errorf("the replay at time %d is %+v, want that creation time and a TTL of 5000", s.Now(), again.Reservation)
 		}
 		if got, _ := s.Reservation(first.Reservation.ID); got.Created != s.Now() {
@@ -396,7 +396,7 @@ func TestEmptyStateSnapshot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !checkRestore(t, image(t, s.Freeze())) {
+		if !checkRestore(t, snapshotBytes(t, s.Freeze())) {
 			t.Errorf("Restore rejected the empty snapshot of a cluster with %d shards, want success", shards)
 		}
 	}
@@ -405,17 +405,17 @@ func TestEmptyStateSnapshot(t *testing.T) {
 // TestWatchedFollowsThePolicies checks the watched SKUs after a creation, a policy change, a transfer and a
 // restart.
 func TestWatchedFollowsThePolicies(t *testing.T) {
-	s := newShop(t)
-	watch := openPolicy()
+	s := newFixture(t)
+	watch := unrestrictedPolicy()
 	watch.Watch = true
-	a, b := s.stock("a", 9, watch), s.stock("b", 9, openPolicy())
-	s.held(a, 2, 1)
-	s.ok(&allocator.TransferOut{SKU: a, To: 1, Quantity: 3})
-	foreign := sku("f", 1)
-	from1 := unitsOf(foreign, 5)
+	a, b := s.createSKU("a", 9, watch), s.createSKU("b", 9, unrestrictedPolicy())
+	s.reserveUnits(a, 2, 1)
+	s.mustApply(&allocator.TransferOut{SKU: a, To: 1, Quantity: 3})
+	foreign := skuAnchoredAt("f", 1)
+	from1 := transferMessages(foreign, 5)
 	from1[0].Policy = watch
 	from1[0].Policy.Version = 1
-	s.ok(&allocator.TransferIn{From: 1, First: 1, Messages: from1})
+	s.mustApply(&allocator.TransferIn{From: 1, First: 1, Messages: from1})
 	want := []allocator.Watched{{SKU: a, Available: 4, Reserved: 2, Transit: 3}, {SKU: foreign, Available: 5}}
 	check := func(want []allocator.Watched) {
 		t.Helper()
@@ -429,13 +429,13 @@ func TestWatchedFollowsThePolicies(t *testing.T) {
 	if got := s.Watched(1); !slices.Equal(got, want[:1]) {
 		t.Errorf("with a limit of 1, the watched SKUs are %+v, want %+v", got, want[:1])
 	}
-	s.ok(&allocator.PutSKU{SKU: a, Policy: openPolicy()})
-	s.ok(&allocator.PutSKU{SKU: b, Policy: watch})
+	s.mustApply(&allocator.PutSKU{SKU: a, Policy: unrestrictedPolicy()})
+	s.mustApply(&allocator.PutSKU{SKU: b, Policy: watch})
 	check([]allocator.Watched{{SKU: b, Available: 9}, want[1]})
 }
 
 // listAnchoredSKUs returns the SKUs that a shard anchors.
-func anchoredBy(s *ledger.State) (all []allocator.SKUSummary) {
+func listAnchoredSKUs(s *ledger.State) (all []allocator.SKUSummary) {
 	view := s.Freeze()
 	for sku := range view.SKUs(ledger.Names{}.Of(view), "", "") {
 		all = append(all, sku.Summary())

@@ -13,31 +13,31 @@ import (
 )
 
 // advanceTime advances the log time in steps, as a busy leader would.
-func (s *shop) pass(span, step allocator.Millis) {
+func (s *shardFixture) advanceTime(span, step allocator.Millis) {
 	s.Helper()
 	for end := s.Now() + span; s.Now() < end; {
 		s.begin(min(end, s.Now()+step))
 	}
 }
 
-func TestFinishedRecordsGo(t *testing.T) {
-	s := newShop(t)
-	a := s.stock("a", 10_000, openPolicy())
+func TestEndedRecordsArePurged(t *testing.T) {
+	s := newFixture(t)
+	a := s.createSKU("a", 10_000, unrestrictedPolicy())
 	const n = 2000
 	ids := make([]allocator.ReservationID, n)
 	for i := range ids {
-		ids[i] = s.held(a, 1, 0)
+		ids[i] = s.reserveUnits(a, 1, 0)
 	}
 	for i, id := range ids {
-		s.endAs(id, []allocator.Status{allocator.StatusConfirmed, allocator.StatusCanceled}[i%2])
+		s.setStatus(id, []allocator.Status{allocator.StatusConfirmed, allocator.StatusCanceled}[i%2])
 	}
-	s.pass(shopRetention-1, 100)
+	s.advanceTime(fixtureRetention-1, 100)
 	for _, id := range ids {
 		if _, ok := s.Reservation(id); !ok {
 			t.Fatalf("%v was purged 1 ms before its retention period ended, want it retained", id)
 		}
 	}
-	s.pass(200, 1)
+	s.advanceTime(200, 1)
 	kept := 0
 	for _, id := range ids {
 		if _, ok := s.Reservation(id); ok {
@@ -50,7 +50,7 @@ func TestFinishedRecordsGo(t *testing.T) {
 	if got := s.Bucket(a).Committed; got != n/2 {
 		t.Errorf("committed %d, want %d: units outlive their records", got, n/2)
 	}
-	s.refused(&allocator.Confirm{ID: ids[0]}, allocator.CodeReservationNotFound)
+	s.expectCode(&allocator.Confirm{ID: ids[0]}, allocator.CodeReservationNotFound)
 }
 
 // TestManyKeys uses tens of thousands of keys and buyers at once, and releases
@@ -60,38 +60,38 @@ func TestManyKeys(t *testing.T) {
 	if testing.Short() {
 		n = 5_000
 	}
-	s := newShop(t)
-	p := openPolicy()
+	s := newFixture(t)
+	p := unrestrictedPolicy()
 	p.MaxPerBuyer = 1
-	a := s.stock("a", allocator.Quantity(n), p)
+	a := s.createSKU("a", allocator.Quantity(n), p)
 	cmds := make([]allocator.Reserve, n)
 	ids := make([]allocator.ReservationID, n)
 	for i := range cmds {
-		k := s.key()
+		k := s.nextKey()
 		cmds[i] = allocator.Reserve{Key: k, Buyer: allocator.Buyer(k), BuyerID: "b", Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
-		ids[i] = s.ok(&cmds[i]).Reservation.ID
+		ids[i] = s.mustApply(&cmds[i]).Reservation.ID
 	}
 	if st := s.Stats(); st.Live != n || st.Purchases != n || st.Available != 0 {
 		t.Fatalf("the stats are %+v, want %d reservations and counters, and no available units", st, n)
 	}
 	order := rand.New(rand.NewPCG(3, 3)).Perm(n)
 	for _, i := range order {
-		if r := s.ok(&cmds[i]); !r.Replayed || r.Reservation.ID != ids[i] {
+		if r := s.mustApply(&cmds[i]); !r.Replayed || r.Reservation.ID != ids[i] {
 			t.Fatalf("the retry of key %d returned %+v, want a replay of %v", i, r, ids[i])
 		}
-		s.ok(&allocator.Cancel{ID: ids[i]})
+		s.mustApply(&allocator.Cancel{ID: ids[i]})
 	}
 	s.restart()
 	if st := s.Stats(); st.Live != 0 || st.Purchases != 0 || st.Available != allocator.Quantity(n) {
 		t.Fatalf("the stats are %+v, want no reservations or counters, and %d available units", st, n)
 	}
-	s.begin(s.Now() + shopRetention)
+	s.begin(s.Now() + fixtureRetention)
 	for range 500 { // Only a few pages are purged at each timestamp.
 		begin(t, s.State, s.Now()+1)
 	}
 	for _, i := range order[:100] {
 		onLastPage := ids[i].Seq+256 > ids[n-1].Seq
-		if r := s.ok(&cmds[i]); r.Replayed && !onLastPage {
+		if r := s.mustApply(&cmds[i]); r.Replayed && !onLastPage {
 			t.Fatalf("after its retention period, key %d returned the replay %+v, want a new reservation", i, r)
 		}
 	}
@@ -100,18 +100,18 @@ func TestManyKeys(t *testing.T) {
 // TestMemoryIsSteady checks that constant traffic over many retention periods does not increase the number of
 // records, even with some long-lived reservations.
 func TestMemoryIsSteady(t *testing.T) {
-	s := newShop(t)
-	a := s.stock("a", 1_000_000, openPolicy())
+	s := newFixture(t)
+	a := s.createSKU("a", 1_000_000, unrestrictedPolicy())
 	peak := 0
 	for round := range 40 {
 		for i := range 200 {
-			c := &allocator.Reserve{Key: s.key(), TTL: 50, Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
+			c := &allocator.Reserve{Key: s.nextKey(), TTL: 50, Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
 			if i == 0 {
 				c.TTL = 3000
 			}
-			s.ok(c)
+			s.mustApply(c)
 		}
-		s.pass(shopRetention/5, 50)
+		s.advanceTime(fixtureRetention/5, 50)
 		if round == 20 {
 			peak = s.Stats().Records
 		}
@@ -122,51 +122,51 @@ func TestMemoryIsSteady(t *testing.T) {
 }
 
 // TestOpenReservationKeepsItsPage checks that a page is never purged while it has an open reservation.
-func TestLongHoldKeepsItsNeighbours(t *testing.T) {
-	s := newShop(t)
-	a := s.stock("a", 10_000, openPolicy())
-	c := &allocator.Reserve{Key: s.key(), TTL: 5000, Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
-	long := s.ok(c).Reservation.ID
+func TestOpenReservationKeepsItsPage(t *testing.T) {
+	s := newFixture(t)
+	a := s.createSKU("a", 10_000, unrestrictedPolicy())
+	c := &allocator.Reserve{Key: s.nextKey(), TTL: 5000, Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
+	long := s.mustApply(c).Reservation.ID
 	for range 1000 {
-		s.ok(&allocator.Cancel{ID: s.held(a, 1, 0)})
+		s.mustApply(&allocator.Cancel{ID: s.reserveUnits(a, 1, 0)})
 	}
-	s.pass(4000, 100)
+	s.advanceTime(4000, 100)
 	if r, ok := s.Reservation(long); !ok || r.Status != allocator.StatusReserved {
 		t.Fatalf("the long-lived reservation is %+v, %v; want it still reserved", r, ok)
 	}
-	if r := s.ok(c); !r.Replayed || r.Reservation.ID != long {
+	if r := s.mustApply(c); !r.Replayed || r.Reservation.ID != long {
 		t.Errorf("the retry returned %+v, want a replay of the long-lived reservation", r)
 	}
 }
 
 // TestBuyerLimitOutlivesRecords checks that purchases still count against the limit after their records are purged.
 func TestBuyerLimitOutlivesRecords(t *testing.T) {
-	s := newShop(t)
-	p := openPolicy()
+	s := newFixture(t)
+	p := unrestrictedPolicy()
 	p.MaxPerBuyer = 4
-	a := s.stock("a", 10_000, p)
-	bought := s.held(a, 3, 1)
-	s.ok(&allocator.Confirm{ID: bought})
+	a := s.createSKU("a", 10_000, p)
+	bought := s.reserveUnits(a, 3, 1)
+	s.mustApply(&allocator.Confirm{ID: bought})
 	for range 600 {
-		s.ok(&allocator.Cancel{ID: s.held(a, 1, 0)})
+		s.mustApply(&allocator.Cancel{ID: s.reserveUnits(a, 1, 0)})
 	}
-	s.pass(3*shopRetention, 10)
+	s.advanceTime(3*fixtureRetention, 10)
 	if _, ok := s.Reservation(bought); ok {
 		t.Fatal("the record still exists, want it purged before the check")
 	}
-	c := &allocator.Reserve{Key: s.key(), Buyer: allocator.Buyer{1}, BuyerID: "buyer-1", Lines: []allocator.Line{{SKU: a, Quantity: 2}}}
-	if r := s.refused(c, allocator.CodeBuyerLimitExceeded); r.Available != 1 || r.Limit != 4 {
+	c := &allocator.Reserve{Key: s.nextKey(), Buyer: allocator.Buyer{1}, BuyerID: "buyer-1", Lines: []allocator.Line{{SKU: a, Quantity: 2}}}
+	if r := s.expectCode(c, allocator.CodeBuyerLimitExceeded); r.Available != 1 || r.Limit != 4 {
 		t.Errorf("the buyer may take %d of %d, want 1 of 4", r.Available, r.Limit)
 	}
-	s.held(a, 1, 1)
+	s.reserveUnits(a, 1, 1)
 }
 
 // TestExtremeTimestamps checks that a timestamp near the maximum is either rejected or works. An overflow must not
 // make a reservation expire at once.
-func TestFarMoments(t *testing.T) {
+func TestExtremeTimestamps(t *testing.T) {
 	for _, stamp := range []allocator.Millis{1 << 50, 1<<50 + 1, 1 << 62, math.MaxInt64 - 1, math.MaxInt64} {
-		s := newShop(t)
-		a := s.stock("a", 5, openPolicy())
+		s := newFixture(t)
+		a := s.createSKU("a", 5, unrestrictedPolicy())
 		old := s.Now()
 		if err := s.Begin(stamp); err != nil {
 			if s.Now() != old {
@@ -174,18 +174,18 @@ func TestFarMoments(t *testing.T) {
 			}
 			continue
 		}
-		r := s.ok(&allocator.Reserve{Key: s.key(), TTL: 5000, Lines: []allocator.Line{{SKU: a, Quantity: 1}}})
+		r := s.mustApply(&allocator.Reserve{Key: s.nextKey(), TTL: 5000, Lines: []allocator.Line{{SKU: a, Quantity: 1}}})
 		if r.Reservation.Expires != s.Now()+5000 || r.Reservation.Expires < stamp {
 			t.Errorf("at %d a reservation of 5 s expires at %d, want 5000 ms later", stamp, r.Reservation.Expires)
 		}
-		if r := s.ok(&allocator.Extend{ID: r.Reservation.ID, TTL: 5000}); r.Reservation.Expires < stamp {
+		if r := s.mustApply(&allocator.Extend{ID: r.Reservation.ID, TTL: 5000}); r.Reservation.Expires < stamp {
 			t.Errorf("at %d an extended reservation expires at %d, want a later time", stamp, r.Reservation.Expires)
 		}
 		if err := s.CheckInvariants(); err != nil {
 			t.Errorf("invariant violated at time %d: %v", stamp, err)
 		}
 	}
-	s := newShop(t)
+	s := newFixture(t)
 	if err := s.Begin(-5); err == nil && s.Now() != 10_000 {
 		t.Errorf("Begin(-5) moved the time to %d, want 10000", s.Now())
 	}
@@ -193,27 +193,27 @@ func TestFarMoments(t *testing.T) {
 
 // TestFutureKeyTimeIsNotOld checks that a key time in the far future does not overflow.
 func TestFutureKeyTimeIsNotOld(t *testing.T) {
-	s := newShop(t)
-	a := s.stock("a", 5, openPolicy())
-	for _, at := range []allocator.Millis{s.Now() + 1, 1 << 50, math.MaxInt64 - shopRetention + 1, math.MaxInt64} {
-		c := &allocator.Reserve{Key: s.key(), KeyTime: at, Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
+	s := newFixture(t)
+	a := s.createSKU("a", 5, unrestrictedPolicy())
+	for _, at := range []allocator.Millis{s.Now() + 1, 1 << 50, math.MaxInt64 - fixtureRetention + 1, math.MaxInt64} {
+		c := &allocator.Reserve{Key: s.nextKey(), KeyTime: at, Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
 		if ledger.ValidateCommand(c.AppendTo(nil)) == nil {
-			s.ok(c)
+			s.mustApply(c)
 		}
 	}
 }
 
 // TestExpiryContinuesAtNextTimestamp makes more reservations due than can expire at one timestamp.
-func TestExpiryGoesOnAfterTheBound(t *testing.T) {
-	state, err := ledger.New(ledger.Config{Shards: 2, Retention: shopRetention, ExpiryPerStamp: 10})
+func TestExpiryContinuesAtNextTimestamp(t *testing.T) {
+	state, err := ledger.New(ledger.Config{Shards: 2, Retention: fixtureRetention, ExpiryPerStamp: 10})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &shop{TB: t, State: state}
+	s := &shardFixture{TB: t, State: state}
 	s.begin(10_000)
-	a := s.stock("a", 100, openPolicy())
+	a := s.createSKU("a", 100, unrestrictedPolicy())
 	for range 35 {
-		s.held(a, 1, 0)
+		s.reserveUnits(a, 1, 0)
 	}
 	s.begin(s.Now() + 100)
 	for _, want := range []int{25, 15, 5, 0} {
@@ -235,26 +235,26 @@ func TestExpiryGoesOnAfterTheBound(t *testing.T) {
 
 // TestReplaysReturnOriginalResult checks that a retry gets the original result, regardless of later commands and
 // restarts.
-func TestReplaysGiveTheFirstAnswer(t *testing.T) {
-	s := newShop(t)
-	a, b := s.stock("a", 50, openPolicy()), sku("b", 0)
-	hold := &allocator.Reserve{Key: s.key(), Body: 1, Reference: "cart", Lines: []allocator.Line{{SKU: a, Quantity: 9}}}
-	first := s.ok(hold)
+func TestReplaysReturnOriginalResult(t *testing.T) {
+	s := newFixture(t)
+	a, b := s.createSKU("a", 50, unrestrictedPolicy()), skuAnchoredAt("b", 0)
+	hold := &allocator.Reserve{Key: s.nextKey(), Body: 1, Reference: "cart", Lines: []allocator.Line{{SKU: a, Quantity: 9}}}
+	first := s.mustApply(hold)
 	id := first.Reservation.ID
-	create := &allocator.PutSKU{Key: s.key(), SKU: b, HasOnHand: true, OnHand: 5, Policy: openPolicy()}
-	cmds, answers := []allocator.Command{hold, create}, []allocator.Result{first, s.ok(create)}
-	do := func(c allocator.Command) { cmds, answers = append(cmds, c), append(answers, s.ok(c)) }
+	create := &allocator.PutSKU{Key: s.nextKey(), SKU: b, HasOnHand: true, OnHand: 5, Policy: unrestrictedPolicy()}
+	cmds, answers := []allocator.Command{hold, create}, []allocator.Result{first, s.mustApply(create)}
+	do := func(c allocator.Command) { cmds, answers = append(cmds, c), append(answers, s.mustApply(c)) }
 	s.begin(s.Now() + 5)
-	s.ok(&allocator.Extend{ID: id, TTL: 500})
-	s.ok(&allocator.Confirm{ID: id, Lines: []allocator.Line{{SKU: a, Quantity: 7}}})
-	do(&allocator.Return{Key: s.key(), ID: id, Lines: []allocator.Line{{SKU: a, Quantity: 2}}})
-	do(&allocator.Restock{Key: s.key(), SKU: b, Quantity: 3})
-	do(&allocator.PutSKU{Key: s.key(), SKU: b, Policy: openPolicy()})
-	do(&allocator.Adjust{Key: s.key(), SKU: b, Delta: -1, Reason: "broken"})
-	do(&allocator.Return{Key: s.key(), ID: id})
-	s.ok(&allocator.SetPaused{SKU: b, Paused: true})
+	s.mustApply(&allocator.Extend{ID: id, TTL: 500})
+	s.mustApply(&allocator.Confirm{ID: id, Lines: []allocator.Line{{SKU: a, Quantity: 7}}})
+	do(&allocator.Return{Key: s.nextKey(), ID: id, Lines: []allocator.Line{{SKU: a, Quantity: 2}}})
+	do(&allocator.Restock{Key: s.nextKey(), SKU: b, Quantity: 3})
+	do(&allocator.PutSKU{Key: s.nextKey(), SKU: b, Policy: unrestrictedPolicy()})
+	do(&allocator.Adjust{Key: s.nextKey(), SKU: b, Delta: -1, Reason: "broken"})
+	do(&allocator.Return{Key: s.nextKey(), ID: id})
+	s.mustApply(&allocator.SetPaused{SKU: b, Paused: true})
 	s.begin(s.Now() + 5)
-	before := s.picture()
+	before := s.observableState()
 	for range 2 {
 		for i, c := range cmds {
 			want := answers[i]
@@ -262,13 +262,13 @@ func TestReplaysGiveTheFirstAnswer(t *testing.T) {
 			if c == allocator.Command(hold) {
 				want.Reservation.StatusNow = allocator.StatusConfirmed
 			}
-			if got := s.refused(c, allocator.CodeOK); !sameResult(got, want) {
+			if got := s.expectCode(c, allocator.CodeOK); !sameResult(got, want) {
 				t.Errorf("replay of %T:\n got %+v\nwant %+v", c, got, want)
 			}
 		}
 		s.restart()
 	}
-	if after := s.picture(); !reflect.DeepEqual(before, after) || s.Bucket(b).Available != 7 {
+	if after := s.observableState(); !reflect.DeepEqual(before, after) || s.Bucket(b).Available != 7 {
 		t.Errorf("replays changed the state:\nbefore %+v\nafter  %+v", before, after)
 	}
 }

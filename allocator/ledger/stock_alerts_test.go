@@ -11,10 +11,10 @@ import (
 
 // TestStockAlerts proposes the pending alerts after each command, as a leader would. Each change of the level must
 // be reported once, and reserved units must count as unsold.
-func TestSupply(t *testing.T) {
-	s := shopOf(t, ledger.Config{Shards: 1})
-	do := s.ok
-	var told []string
+func TestStockAlerts(t *testing.T) {
+	s := newFixtureWithConfig(t, ledger.Config{Shards: 1})
+	do := s.mustApply
+	var alerts []string
 	keys := 0
 	hold := func(units allocator.Quantity) allocator.ReservationID {
 		t.Helper()
@@ -70,32 +70,32 @@ func TestSupply(t *testing.T) {
 					t.Fatal(err)
 				}
 				name := map[allocator.EventKind]string{allocator.EventSKULow: "low", allocator.EventSKUSoldOut: "sold out", allocator.EventSKUBack: "back"}[e.Kind]
-				told = append(told, fmt.Sprint(name, " ", e.Change))
+				alerts = append(alerts, fmt.Sprint(name, " ", e.Change))
 			}
-			s.State = restored(t, s.Freeze())
+			s.State = restoreView(t, s.Freeze())
 		}
-		if got := strings.Join(told, ", "); got != step.want {
+		if got := strings.Join(alerts, ", "); got != step.want {
 			t.Errorf("%s: got the alerts %q, want %q", step.name, got, step.want)
 		}
-		told = nil
+		alerts = nil
 	}
 }
 
 // TestStockAlertsAfterUpgrade enables stock alerts while a SKU is sold out at its anchor but has units in another
 // shard. The transfer of those units must cause no alert, but their sale must.
-func TestSupplyAfterUpgrade(t *testing.T) {
-	s := shopOf(t, ledger.Config{Shards: 2, Shard: allocator.Anchor("mug", 2)})
-	var told []allocator.EventKind
+func TestStockAlertsAfterUpgrade(t *testing.T) {
+	s := newFixtureWithConfig(t, ledger.Config{Shards: 2, Shard: allocator.Anchor("mug", 2)})
+	var alerts []allocator.EventKind
 	do := func(c allocator.Command) (r allocator.Result) {
 		t.Helper()
 		s.begin(s.Now() + 1)
-		r = s.ok(c)
+		r = s.mustApply(c)
 		for e, err := range allocator.DecodeEvents(s.Events()) {
 			if err != nil {
 				t.Fatal(err)
 			}
 			if e.Kind >= allocator.EventSKULow && e.Kind <= allocator.EventSKUBack {
-				told = append(told, e.Kind)
+				alerts = append(alerts, e.Kind)
 			}
 		}
 		return r
@@ -107,12 +107,12 @@ func TestSupplyAfterUpgrade(t *testing.T) {
 	do(&allocator.KeepReceipts{For: allocator.MaxReturnsFor})
 	do(&allocator.TransferIn{From: other, First: 1, Messages: []allocator.Message{{Kind: allocator.MessageUnits, SKU: "mug", Quantity: 1, Policy: policy}}})
 	do(&allocator.NoteSupply{SKU: "mug", Left: 1})
-	if len(told) > 0 {
-		t.Errorf("got the alerts %v after a transfer, want none", told)
+	if len(alerts) > 0 {
+		t.Errorf("got the alerts %v after a transfer, want none", alerts)
 	}
 	do(&allocator.Confirm{ID: do(&allocator.Reserve{Key: allocator.Key{1}, Lines: []allocator.Line{{SKU: "mug", Quantity: 1}}}).Reservation.ID})
 	do(&allocator.NoteSupply{SKU: "mug"})
-	if len(told) != 1 || told[0] != allocator.EventSKUSoldOut {
-		t.Errorf("got the alerts %v after the last unit was sold, want one sold-out alert", told)
+	if len(alerts) != 1 || alerts[0] != allocator.EventSKUSoldOut {
+		t.Errorf("got the alerts %v after the last unit was sold, want one sold-out alert", alerts)
 	}
 }

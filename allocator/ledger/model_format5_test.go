@@ -11,39 +11,39 @@ import (
 )
 
 // modelMovement is the change of a SKU's book inventory within one second.
-type modelBooking struct {
+type modelMovement struct {
 	second, units allocator.Quantity
 }
 
 const threeDays = allocator.Millis(3 * 24 * 3600 * 1000)
 
-func (m *model) beginFacts() {
-	if m.facts != 0 {
+func (m *model) enableFormat5() {
+	if m.format5Since != 0 {
 		return
 	}
-	m.startReceipts()
-	m.facts = 1
+	m.ensureReceiptsEnabled()
+	m.format5Since = 1
 	if m.applied > 1 { // Otherwise, this is the shard's first command.
-		m.facts, m.restored = m.now, max(0, m.now-m.cfg.Retention)
+		m.format5Since, m.keysUncertainUntil = m.now, max(0, m.now-m.cfg.Retention)
 	}
-	for _, b := range m.inOrder() {
-		m.reportGone(b, 0)
+	for _, b := range m.bucketsInCreationOrder() {
+		m.reportShippedUnits(b, 0)
 	}
-	m.beginBacklogs()
-	for _, b := range m.inOrder() {
-		if b.Anchor && !b.Policy.Deleted && (len(b.list)+len(b.tickets) > 0 || b.Short != 0) {
-			m.settleOne(b)
+	m.issueTicketsForLegacyBackorders()
+	for _, b := range m.bucketsInCreationOrder() {
+		if b.Anchor && !b.Policy.Deleted && (len(b.waitlist)+len(b.tickets) > 0 || b.Short != 0) {
+			m.reconcileBucket(b)
 		}
 	}
 }
 
 // reportsPhysicalEvent contains the kinds of commands that describe an event in the warehouse.
-var isFact = map[allocator.Kind]bool{
+var reportsPhysicalEvent = map[allocator.Kind]bool{
 	allocator.KindReturn: true, allocator.KindShip: true, allocator.KindRestock: true, allocator.KindAdjust: true, allocator.KindCount: true,
 }
 
 // requiresFormat5 reports whether a command uses a feature of format 5.
-func newerThanFacts(cmd allocator.Command) bool {
+func requiresFormat5(cmd allocator.Command) bool {
 	var at allocator.Millis
 	switch c := cmd.(type) {
 	case *allocator.Ship:
@@ -69,51 +69,51 @@ func newerThanFacts(cmd allocator.Command) bool {
 }
 
 // keyMayHaveBeenPurged reports whether an unknown key is so old that it may have been used before.
-func (m *model) tooOld(kind allocator.Kind, made allocator.Millis) bool {
+func (m *model) keyMayHaveBeenPurged(kind allocator.Kind, made allocator.Millis) bool {
 	if made == 0 {
 		return false
 	}
-	forgets := m.facts == 0 || kind == allocator.KindChange
-	return made <= m.restored || forgets && made+m.cfg.Retention < m.now
+	forgets := m.format5Since == 0 || kind == allocator.KindChange
+	return made <= m.keysUncertainUntil || forgets && made+m.cfg.Retention < m.now
 }
 
 // markPurgeableKeys marks the keys that the implementation may have purged by now. The key of a successful command
 // lasts for the return window.
-func (m *model) ageKeys() {
+func (m *model) markPurgeableKeys() {
 	for _, rec := range m.keys {
-		ends := rec.first.At + m.cfg.Retention
-		if m.facts != 0 && rec.first.Code == allocator.CodeOK && rec.kind != allocator.KindChange {
-			ends = max(ends, rec.first.At+m.returnsFor)
+		ends := rec.result.At + m.cfg.Retention
+		if m.format5Since != 0 && rec.result.Code == allocator.CodeOK && rec.kind != allocator.KindChange {
+			ends = max(ends, rec.result.At+m.returnWindow)
 		}
-		rec.over = rec.over || ends < m.now
+		rec.purgeable = rec.purgeable || ends < m.now
 	}
 }
 
 // replayFromReceipt returns the replay for a key that has only a receipt, which shows the current state. It returns
 // false if the key still has a record. For commands other than reservations, only the implementation's result
 // reveals which is the case.
-func (m *model) repeatLate(rec *modelRecord, k requestKey, got allocator.Result) (r allocator.Result, ok bool) {
+func (m *model) replayFromReceipt(rec *modelRecord, k modelOp, got allocator.Result) (r allocator.Result, ok bool) {
 	r.Replayed = true
-	if h := rec.hold; h != nil {
-		if m.hold(h.ID) != nil {
+	if h := rec.reservation; h != nil {
+		if m.findReservation(h.ID) != nil {
 			return r, false
 		}
-		r = m.left(h, r)
+		r = m.withReceipt(h, r)
 		r.Reservation.Status = allocator.StatusReserved
 		r.Reservation.StatusNow = allocator.StatusConfirmed
 		r.Reservation.Ended = 0
 		if h.waited {
 			r.Reservation.Status = allocator.StatusWaiting
 		}
-		r.Reservation.BuyerID, r.Reservation.Reference = rec.first.Reservation.BuyerID, rec.first.Reservation.Reference
+		r.Reservation.BuyerID, r.Reservation.Reference = rec.result.Reservation.BuyerID, rec.result.Reservation.Reference
 		if h.buyer != h.firstBuyer {
 			r.Reservation.BuyerID = ""
 		}
 		return r, true
 	}
-	first := rec.first
+	first := rec.result
 	first.Replayed, first.At = true, m.now
-	if m.facts == 0 || first.Code != allocator.CodeOK || k.kind == allocator.KindChange || rec.first.At+m.cfg.Retention >= m.now || sameResult(first, got) {
+	if m.format5Since == 0 || first.Code != allocator.CodeOK || k.kind == allocator.KindChange || rec.result.At+m.cfg.Retention >= m.now || sameResult(first, got) {
 		return r, false
 	}
 	if k.sku != "" {
@@ -125,7 +125,7 @@ func (m *model) repeatLate(rec *modelRecord, k requestKey, got allocator.Result)
 		}
 		return r, true
 	}
-	if h, show := m.sale(k.id); h != nil {
+	if h, show := m.findSale(k.id); h != nil {
 		return show(r), true
 	}
 	r.Reservation = allocator.Reservation{ID: k.id, Status: allocator.StatusConfirmed}
@@ -133,35 +133,35 @@ func (m *model) repeatLate(rec *modelRecord, k requestKey, got allocator.Result)
 }
 
 // withReceipt adds a sale that has only a receipt to a result.
-func (m *model) left(h *modelHold, r allocator.Result) allocator.Result {
-	now := h.view()
+func (m *model) withReceipt(h *modelReservation, r allocator.Result) allocator.Result {
+	now := h.asResult()
 	r.Reservation = allocator.Reservation{ID: h.ID, Status: h.Status, Lines: now.Lines, Shipped: now.Shipped, Returned: now.Returned}
-	if m.facts == 0 {
+	if m.format5Since == 0 {
 		return r
 	}
 	r.Reservation.Backordered, r.Reservation.Ready = now.Backordered, now.Ready
 	r.Reservation.Created = h.Created
-	r.Reservation.Expires = h.sold
-	r.Reservation.Ended = h.sold
+	r.Reservation.Expires = h.soldAt
+	r.Reservation.Ended = h.soldAt
 	r.Reservation.Revision = h.Revision
-	if !h.keyed {
-		r.Reservation.Created, r.Reservation.Revision = h.sold, 0
+	if !h.receiptHasKey {
+		r.Reservation.Created, r.Reservation.Revision = h.soldAt, 0
 	}
 	return r
 }
 
 // rejectWithoutRecord returns the rejection for a command on a reservation that has no record.
-func (m *model) sold(id allocator.ReservationID) allocator.Result {
-	if h := m.receipts[id]; h != nil && m.facts != 0 && !h.gone {
-		return m.left(h, allocator.Result{Code: allocator.CodeReservationConfirmed})
+func (m *model) rejectWithoutRecord(id allocator.ReservationID) allocator.Result {
+	if h := m.receipts[id]; h != nil && m.format5Since != 0 && !h.receiptPurged {
+		return m.withReceipt(h, allocator.Result{Code: allocator.CodeReservationConfirmed})
 	}
 	return allocator.Result{Code: allocator.CodeReservationNotFound}
 }
 
 // replayConfirm returns the result for a confirmation of a reservation that is already confirmed.
-func (m *model) confirmAgain(h *modelHold, c *allocator.Confirm, r allocator.Result) allocator.Result {
+func (m *model) replayConfirm(h *modelReservation, c *allocator.Confirm, r allocator.Result) allocator.Result {
 	requested := c.Lines
-	if m.facts == 0 {
+	if m.format5Since == 0 {
 		r.Replayed = true
 		return r
 	}
@@ -176,7 +176,7 @@ func (m *model) confirmAgain(h *modelHold, c *allocator.Confirm, r allocator.Res
 	switch {
 	case back:
 		r.Code = allocator.CodeReservationCanceled
-	case c.IfMatch != 0 && c.IfMatch != max(1, h.Revision), len(requested) > 0 && !slices.Equal(requested, sold), len(requested) == 0 && h.part:
+	case c.IfMatch != 0 && c.IfMatch != max(1, h.Revision), len(requested) > 0 && !slices.Equal(requested, sold), len(requested) == 0 && h.partiallyConfirmed:
 		r.Code = allocator.CodeReservationConfirmed
 	default:
 		r.Code, r.Replayed = allocator.CodeOK, true
@@ -185,13 +185,15 @@ func (m *model) confirmAgain(h *modelHold, c *allocator.Confirm, r allocator.Res
 }
 
 // countsAllUnitsOfBuyer reports whether this shard's counters include all units of every buyer.
-func (m *model) countsAll() bool { return m.facts != 0 && m.cfg.Shards == 1 }
+func (m *model) countsAllUnitsOfBuyer() bool { return m.format5Since != 0 && m.cfg.Shards == 1 }
 
 // buyerCountedElsewhere reports whether another shard counts the units of a reservation's buyer.
-func (m *model) elsewhere(h *modelHold) bool { return h.moved && !m.countsAll() }
+func (m *model) buyerCountedElsewhere(h *modelReservation) bool {
+	return h.buyerOnOtherShard && !m.countsAllUnitsOfBuyer()
+}
 
 // clampToSaleTime returns the time of a shipment or return, which is never before the sale. Zero means now.
-func notBefore(sold, at allocator.Millis) allocator.Millis {
+func clampToSaleTime(sold, at allocator.Millis) allocator.Millis {
 	if at == 0 {
 		return 0
 	}
@@ -207,42 +209,42 @@ func (m *model) secondOf(at allocator.Millis) allocator.Quantity {
 }
 
 // logMovement records a change of the book inventory.
-func (b *modelBucket) book(second, units allocator.Quantity) {
-	b.booked = append(b.booked, modelBooking{second, units})
-	slices.SortStableFunc(b.booked, func(x, y modelBooking) int { return cmp.Compare(x.second, y.second) })
+func (b *modelBucket) logMovement(second, units allocator.Quantity) {
+	b.movements = append(b.movements, modelMovement{second, units})
+	slices.SortStableFunc(b.movements, func(x, y modelMovement) int { return cmp.Compare(x.second, y.second) })
 }
 
 // recordStockMovement records at the anchor that units came in or went out. permanent is true if the SKU keeps
 // incoming units, as opposed to an allocation.
-func (m *model) goods(b *modelBucket, units allocator.Quantity, at allocator.Millis, own bool) {
+func (m *model) recordStockMovement(b *modelBucket, units allocator.Quantity, at allocator.Millis, permanent bool) {
 	b.cameIn += max(0, units)
-	if m.facts == 0 || units == 0 {
+	if m.format5Since == 0 || units == 0 {
 		return
 	}
-	b.book(m.secondOf(at), units)
-	if before := max(0, b.Available-b.Short-units); own && units > 0 {
+	b.logMovement(m.secondOf(at), units)
+	if before := max(0, b.Available-b.Short-units); permanent && units > 0 {
 		for i := range b.Loans {
 			if l := &b.Loans[i]; l.At <= m.now {
 				l.Units = min(l.Units, before)
 				before -= l.Units
 			}
 		}
-		b.dropLoans()
+		b.removeEmptyAllocations()
 	}
-	if m.counted(b, at) {
-		b.correct(-units)
+	if m.includedInLastCount(b, at) {
+		b.applyCountCorrection(-units)
 	}
 }
 
 // includedInLastCount reports whether a movement at the given time happened before the last inventory count.
-func (m *model) counted(b *modelBucket, at allocator.Millis) bool {
-	return at != 0 && b.countedAt != 0 && m.secondOf(at) <= allocator.Quantity(b.countedAt/1000)
+func (m *model) includedInLastCount(b *modelBucket, at allocator.Millis) bool {
+	return at != 0 && b.lastCountAt != 0 && m.secondOf(at) <= allocator.Quantity(b.lastCountAt/1000)
 }
 
 // bookInventoryAt returns the book inventory at the end of a second.
-func (b *modelBucket) bookedAt(second allocator.Quantity) allocator.Quantity {
+func (b *modelBucket) bookInventoryAt(second allocator.Quantity) allocator.Quantity {
 	booked := b.stock().Booked
-	for _, c := range b.booked {
+	for _, c := range b.movements {
 		if c.second > second {
 			booked -= c.units
 		}
@@ -251,15 +253,15 @@ func (b *modelBucket) bookedAt(second allocator.Quantity) allocator.Quantity {
 }
 
 // sendOldestMovement sends the anchor the oldest second of movements that it does not know yet.
-func (m *model) tellLeft(b *modelBucket) {
-	for !b.telling && len(b.booked) > 0 {
-		second, units := b.booked[0].second, allocator.Quantity(0)
-		for len(b.booked) > 0 && b.booked[0].second == second {
-			units += b.booked[0].units
-			b.booked = b.booked[1:]
+func (m *model) sendOldestMovement(b *modelBucket) {
+	for !b.shipmentReportInFlight && len(b.movements) > 0 {
+		second, units := b.movements[0].second, allocator.Quantity(0)
+		for len(b.movements) > 0 && b.movements[0].second == second {
+			units += b.movements[0].units
+			b.movements = b.movements[1:]
 		}
 		if units != 0 {
-			b.telling = true
+			b.shipmentReportInFlight = true
 			m.send(int(allocator.Anchor(b.SKU, m.cfg.Shards)), modelMessage{kind: allocator.MessageLeft, sku: b.SKU, name: b.SKU, qty: units, ticket: uint64(second*1000 + 999)})
 		}
 	}
@@ -268,11 +270,11 @@ func (m *model) tellLeft(b *modelBucket) {
 // validateBookInventory checks the book inventory that a count states. A value above all incoming units must be
 // rejected, and a value that was reached recently must be accepted. In between, the model follows the
 // implementation.
-func (m *model) bookedTooHigh(b *modelBucket, c *allocator.Count, got allocator.Result) (r allocator.Result, refused bool) {
+func (m *model) validateBookInventory(b *modelBucket, c *allocator.Count, got allocator.Result) (r allocator.Result, refused bool) {
 	lately := b.stock().Booked
-	for _, change := range b.booked {
-		lately = max(lately, b.bookedAt(change.second))
+	for _, change := range b.movements {
+		lately = max(lately, b.bookInventoryAt(change.second))
 	}
 	refused = c.Booked > b.cameIn || c.Booked > lately && got.Code == allocator.CodeBookedTooHigh
-	return allocator.Result{Code: allocator.CodeBookedTooHigh, SKU: c.SKU, Requested: c.Booked, Limit: got.Limit}, m.facts != 0 && refused
+	return allocator.Result{Code: allocator.CodeBookedTooHigh, SKU: c.SKU, Requested: c.Booked, Limit: got.Limit}, m.format5Since != 0 && refused
 }

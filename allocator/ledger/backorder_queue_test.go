@@ -10,17 +10,17 @@ import (
 
 // TestLargeRestockFillsPreordersInOrder restocks for more pre-orders than one timestamp can serve. The rest must be
 // served in order at later timestamps, without a further command, and across restarts.
-func TestLargeDelivery(t *testing.T) {
+func TestLargeRestockFillsPreordersInOrder(t *testing.T) {
 	const orders = 5000
-	s := shopOf(t, ledger.Config{Shards: 1})
-	s.ok(&allocator.BeginFacts{})
-	s.ok(&allocator.PutSKU{SKU: "a", HasOnHand: true, Policy: allocator.Policy{BackorderLimit: orders}})
+	s := newFixtureWithConfig(t, ledger.Config{Shards: 1})
+	s.mustApply(&allocator.BeginFacts{})
+	s.mustApply(&allocator.PutSKU{SKU: "a", HasOnHand: true, Policy: allocator.Policy{BackorderLimit: orders}})
 	for range orders {
-		id := s.ok(&allocator.Reserve{Key: s.key(), Lines: []allocator.Line{{SKU: "a", Quantity: 1}}}).Reservation.ID
-		s.ok(&allocator.Confirm{ID: id})
+		id := s.mustApply(&allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: "a", Quantity: 1}}}).Reservation.ID
+		s.mustApply(&allocator.Confirm{ID: id})
 	}
 	s.begin(s.Now() + 1)
-	s.ok(&allocator.Restock{SKU: "a", Quantity: orders - 1})
+	s.mustApply(&allocator.Restock{SKU: "a", Quantity: orders - 1})
 	ready, stamps := uint64(0), 1
 	for ; ; stamps++ {
 		for e, err := range allocator.DecodeEvents(s.Events()) {

@@ -8,20 +8,22 @@ import (
 	"stockade/allocator"
 )
 
-func (w *world) beginFacts() { w.do(w.pick(len(w.shards), "shard"), &allocator.BeginFacts{}) }
+func (w *modelCluster) enableFormat5() {
+	w.applyAndCheck(w.pick(len(w.shards), "shard"), &allocator.BeginFacts{})
+}
 
 // drawEventTime draws the time of a physical event, which is often zero for now. A non-zero time enables format 5,
 // so it is rare before that format is enabled.
-func (w *world) drawAt(shard int) allocator.Millis {
+func (w *modelCluster) drawEventTime(shard int) allocator.Millis {
 	m := w.shards[shard].model
-	if m.facts == 0 && w.pick(30, "first") < 29 || w.pick(2, "dated") == 0 {
+	if m.format5Since == 0 && w.pick(30, "first") < 29 || w.pick(2, "dated") == 0 {
 		return 0
 	}
 	return max(1, m.now-rapid.SampledFrom([]allocator.Millis{0, 300, 1000, 2500, -1500}).Draw(w.T, "ago"))
 }
 
 // drawClusterAvailable sometimes returns the statement that all shards together have at most one unit of a SKU.
-func (w *world) drawLeft(sku allocator.SKU) (l allocator.Left) {
+func (w *modelCluster) drawClusterAvailable(sku allocator.SKU) (l allocator.Left) {
 	if w.pick(4, "left") == 3 {
 		l = allocator.Left{SKU: sku, Units: allocator.Quantity(w.pick(2, "units"))}
 	}
@@ -29,9 +31,9 @@ func (w *world) drawLeft(sku allocator.SKU) (l allocator.Left) {
 }
 
 // receiptOnlySales returns the sales that no longer have a record.
-func (w *world) oldSales() (old []allocator.ReservationID) {
+func (w *modelCluster) receiptOnlySales() (old []allocator.ReservationID) {
 	for _, id := range w.ids {
-		if w.shards[w.at(id)].model.receipts[id] != nil {
+		if w.shards[w.shardOf(id)].model.receipts[id] != nil {
 			old = append(old, id)
 		}
 	}
@@ -40,16 +42,16 @@ func (w *world) oldSales() (old []allocator.ReservationID) {
 
 // fillPage creates enough reservations to fill most of a page, because only full pages are purged. It cancels most
 // of them at once, so that few units are needed.
-func (w *world) burst() {
+func (w *modelCluster) fillPage() {
 	shard := w.pick(len(w.shards), "shard")
 	sku := w.drawSKU()
-	ttl := w.drawSpan("ttl")
+	ttl := w.drawDuration("ttl")
 	ids := len(w.ids)
 	for i := range 240 {
 		c := &allocator.Reserve{Key: w.newKey(), TTL: ttl, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}
-		got := w.compare(shard, c)
+		got := w.applyAndCompare(shard, c)
 		if got.Code == allocator.CodeOK && i%20 > 0 {
-			w.compare(shard, &allocator.Cancel{ID: got.Reservation.ID})
+			w.applyAndCompare(shard, &allocator.Cancel{ID: got.Reservation.ID})
 		}
 	}
 	w.ids = w.ids[:min(len(w.ids), ids+2)]
@@ -58,12 +60,12 @@ func (w *world) burst() {
 
 // purgeAndRetry creates so many records that the earlier ones are purged and only receipts remain. It then retries
 // some earlier commands.
-func (w *world) growOld() {
+func (w *modelCluster) purgeAndRetry() {
 	for range 2 {
-		w.burst()
+		w.fillPage()
 	}
-	w.leap()
+	w.advancePastRetention()
 	for range 5 {
-		w.repeatOne(len(w.keyed))
+		w.retryOneOfLast(len(w.keyedCommands))
 	}
 }
