@@ -73,7 +73,9 @@ func (s *State) onUnsoldUnitsReceived(bucketNo uint32, m *allocator.Message) {
 
 // recordReturnedUnits updates a bucket for the return of sold units, some unshipped and some shipped, and reports
 // the change to the anchor. A zero time means now.
-func (s *State) recordReturnedUnits(bucketNo uint32, unshipped, shipped allocator.Quantity, writeOff bool, at allocator.Millis) {
+func (s *State) recordReturnedUnits(
+	bucketNo uint32, unshipped, shipped allocator.Quantity, writeOff bool, at allocator.Millis,
+) {
 	s.stock.returnSoldUnits(bucketNo, unshipped, shipped, writeOff)
 	b := s.stock.edit(bucketNo)
 	if s.usesRules6() && shipped > 0 && !writeOff && !b.isAnchor && !b.policy.Deleted {

@@ -13,7 +13,7 @@ import (
 // bookkeeping. bucket.notInStock also includes units that an inventory count did not find. While it exceeds the limit,
 // nothing is available, and freed or incoming units cover the excess first (see reconcileBucket).
 //
-// A shard sells its in-stock units first. A line that receives other units records how many of its units are
+// A reservation takes the in-stock units first. A line that receives other units records how many of its units are
 // backordered. Units that are not in stock travel between shards in separate messages. In a non-anchor shard,
 // bucket.notInStock counts only the available units that are not in stock.
 //
@@ -127,7 +127,9 @@ func (s *State) setLineBackordered(
 
 // backorderedAfterReduction returns how many units of a line remain backordered when the line releases some units
 // and keeps the rest. From format 5 on, a line releases its backordered units first.
-func (s *persistentState) backorderedAfterReduction(backordered, reduction, remaining allocator.Quantity) allocator.Quantity {
+func (s *persistentState) backorderedAfterReduction(
+	backordered, reduction, remaining allocator.Quantity,
+) allocator.Quantity {
 	if s.format5Since == 0 {
 		return min(backordered, remaining)
 	}
@@ -140,7 +142,8 @@ func (s *State) reduceLineBackordered(
 	progress *records.Moves, indexInPage uint8, line int, reduction, remaining allocator.Quantity,
 ) (backordered allocator.Quantity) {
 	if backordered := allocator.Quantity(progress.Of(indexInPage, line).Backordered); backordered > 0 {
-		return s.setLineBackordered(progress, indexInPage, line, s.backorderedAfterReduction(backordered, reduction, remaining))
+		stillBackordered := s.backorderedAfterReduction(backordered, reduction, remaining)
+		return s.setLineBackordered(progress, indexInPage, line, stillBackordered)
 	}
 	return 0
 }

@@ -69,7 +69,9 @@ func (s *stock) hasBackorderTickets(b *bucket) bool {
 // requestBackorderTicket gives a line a ticket for its backordered units at the SKU's anchor. kind is
 // allocator.MessageHeldAhead for an open reservation and allocator.MessageSoldAhead for a confirmed one. An open
 // reservation can do without a ticket, so it gets none if the outbox is half full.
-func (s *State) requestBackorderTicket(kind allocator.MessageKind, bucketNo uint32, seq uint64, units allocator.Quantity) {
+func (s *State) requestBackorderTicket(
+	kind allocator.MessageKind, bucketNo uint32, seq uint64, units allocator.Quantity,
+) {
 	switch b := s.stock.at(bucketNo); {
 	case units == 0 || s.format5Since == 0 || b.policy.Deleted:
 	case b.isAnchor:
@@ -82,14 +84,14 @@ func (s *State) requestBackorderTicket(kind allocator.MessageKind, bucketNo uint
 // enqueueBackorderTicket appends a ticket to a queue at the anchor. Most tickets of open reservations become
 // obsolete quickly, so their queue keeps only the newest MaxWaitlistEntries tickets.
 func (s *State) enqueueBackorderTicket(kind allocator.MessageKind, bucketNo uint32, t ticket) {
-	l := s.stock.editBackorderQueues(bucketNo)
+	queues := s.stock.editBackorderQueues(bucketNo)
 	if kind == allocator.MessageSoldAhead {
-		l.confirmed.tickets = append(l.confirmed.tickets, t)
+		queues.confirmed.tickets = append(queues.confirmed.tickets, t)
 		return
 	}
-	l.reserved.tickets = append(l.reserved.tickets, t)
-	if len(l.reserved.tickets) > MaxWaiting {
-		l.reserved.pop()
+	queues.reserved.tickets = append(queues.reserved.tickets, t)
+	if len(queues.reserved.tickets) > MaxWaiting {
+		queues.reserved.pop()
 	}
 }
 
@@ -97,10 +99,10 @@ func (s *State) enqueueBackorderTicket(kind allocator.MessageKind, bucketNo uint
 // it reaches the work limit of the timestamp, or if the outbox to a ticket's home shard is half full.
 func (s *State) serveBackorderTickets(bucketNo uint32) {
 	for b := s.stock.at(bucketNo); s.stock.hasBackorderTickets(b) && b.unassignedInStock() > 0; b = s.stock.at(bucketNo) {
-		l := s.stock.editBackorderQueues(bucketNo)
-		q := &l.confirmed
+		queues := s.stock.editBackorderQueues(bucketNo)
+		q := &queues.confirmed
 		if len(q.tickets) == 0 {
-			q = &l.reserved
+			q = &queues.reserved
 		}
 		t := q.tickets[0]
 		if s.clock.numTicketsServed == maxTicketsPerTimestamp || s.outboxes[t.homeShard].halfFull() {
@@ -113,7 +115,8 @@ func (s *State) serveBackorderTickets(bucketNo uint32) {
 		if t.homeShard == s.cfg.Shard {
 			used = s.fillBackorder(bucketNo, t.seq, units)
 		} else {
-			s.outboxes[t.homeShard].push(outboxEntry{kind: allocator.MessageCame, bucket: bucketNo, quantity: units, ticket: t.seq})
+			entry := outboxEntry{kind: allocator.MessageCame, bucket: bucketNo, quantity: units, ticket: t.seq}
+			s.outboxes[t.homeShard].push(entry)
 		}
 		s.adjustIssuedBackorders(bucketNo, -used)
 		q.unitsGivenToFirst += uint32(units)

@@ -48,7 +48,7 @@ type bucket struct {
 	hasShipments           bool               // A client has reported a shipment of this SKU.
 	countCorrection        allocator.Quantity // Anchor only: on-hand stock minus book inventory. It can be negative.
 	lastCountAt            allocator.Millis   // Anchor only: the time of the last inventory count that stated its time.
-	notInStock             allocator.Quantity // Available, reserved or sold units that are not in stock. See backorder.go.
+	notInStock             allocator.Quantity // Available, reserved or sold units not in stock. See backorder.go.
 	issuedBackorders       allocator.Quantity // Anchor only: the not-in-stock units issued to reservations and shards.
 	alertQuietUntil        allocator.Millis   // No alert reports a higher level before this time. See stock_alerts.go.
 	alertLevel             stockAlertLevel    // Anchor only: the level that the last stock alert reported.
@@ -56,7 +56,8 @@ type bucket struct {
 
 	hasWaitlist     bool   // Anchor only: the SKU has a waitlist.
 	waitlistEntries uint32 // The number of waitlist entries whose home is this shard.
-	setAsideUnits   uint32 // Anchor only: the units in the reserved account that are set aside for the first waitlist entry.
+	// Anchor only: reserved-account units that wait for the first waitlist entry.
+	setAsideUnits uint32
 
 	// pulledUnits is the number of available units that a non-anchor shard has requested. They stay here even if the
 	// SKU keeps its stock at the anchor.
@@ -126,7 +127,8 @@ func (b *bucket) checkInvariant() error {
 	if signs < 0 || sum != b.deposited+b.adjusted+b.received {
 		return fmt.Errorf("%w: bucket for SKU %s: available %d, reserved %d, committed %d, safety "+
 			"%d, deposited %d, adjusted %d, received %d, sent %d, in transit %d, shipped %d", ErrInvariant, b.sku(),
-			b.accounts[accountAvailable], b.accounts[accountReserved], b.accounts[accountCommitted], b.accounts[accountSafety],
+			b.accounts[accountAvailable], b.accounts[accountReserved],
+			b.accounts[accountCommitted], b.accounts[accountSafety],
 			b.deposited, b.adjusted, b.received, b.sent, b.inTransit, b.shipped)
 	}
 	return nil
@@ -413,11 +415,27 @@ func (s *stock) estimateMemory() int64 {
 		backlogs += int64(len(l.confirmed.tickets)+len(l.reserved.tickets)) * ticketSize
 	}
 	return backlogs + int64(s.buckets.Cap())*bucketSize + int64(s.flows.Cap())*flowSize +
-		int64(s.metadata.Cap())*sliceSize + int64(s.movementLogs.Cap())*movementLogSize + s.metadataBytes + s.byName.Bytes()
+		int64(s.metadata.Cap())*sliceSize + int64(s.movementLogs.Cap())*movementLogSize +
+		s.metadataBytes + s.byName.Bytes()
 }
 
 func hashSKU(name allocator.SKU) uint64 { return container.HashBytes(container.HashSeed, []byte(name)) }
 
 func hashDeletedSKU(name allocator.SKU, incarnation allocator.Millis) uint64 {
 	return container.HashPair(container.HashSeed, hashSKU(name), uint64(incarnation))
+}
+
+// setPolicy replaces a bucket's policy and returns the bucket. It also updates the name index, the limit groups and
+// the list of watched SKUs.
+func (s *stock) setPolicy(bucketNo uint32, p allocator.Policy) *bucket {
+	b := s.edit(bucketNo)
+	before := b.indexHash()
+	s.updateLimitGroups(bucketNo, &b.policy, &p)
+	b.policy = p
+	if after := b.indexHash(); after != before {
+		s.byName.Remove(before, bucketNo)
+		s.byName.Insert(after, bucketNo)
+	}
+	s.updateWatchedList(bucketNo, p.Watch)
+	return b
 }

@@ -28,8 +28,8 @@ type bulkJob struct {
 	bytes   int                   // The entries' share of allocator.BulkJobBudget.
 }
 
-// readBulkJobs stores the bulk jobs of the cluster. Jobs are evicted and purged in the order of their creation. An evicted
-// job loses its entries but keeps its ID, so that it is not mistaken for a new job.
+// readBulkJobs stores the bulk jobs of the cluster. Jobs are evicted and purged in the order of their creation. An
+// evicted job loses its entries but keeps its ID, so that it is not mistaken for a new job.
 type bulkJobs struct {
 	all        []*bulkJob // The oldest job is first.
 	numEvicted int        // The number of jobs at the start of all that were evicted.

@@ -1,6 +1,8 @@
 package ledger
 
 import (
+	"slices"
+
 	"stockade/allocator"
 	"stockade/allocator/internal/container"
 )
@@ -24,7 +26,8 @@ type buyerCounters struct {
 	firstFreeRef     uint32 // The head of the list of free counters.
 	epoch            uint64
 
-	// skuCountByBuyer contains the number of SKUs of which each buyer has units. It is nil unless the cluster was split.
+	// skuCountByBuyer contains the number of SKUs of which each buyer has units. It is nil unless the cluster was
+	// split.
 	skuCountByBuyer map[allocator.Buyer]uint32
 }
 
@@ -138,4 +141,27 @@ func (p *buyerCounters) reset(ref uint32) {
 func (p *buyerCounters) estimateMemory() int64 {
 	const entryBytes = 40
 	return int64(p.entries.Cap())*entryBytes + p.byBuyerAndBucket.Bytes()
+}
+
+// readOrResetBuyerCount sets the result to the units that count against a buyer's limit for a SKU and its limit
+// group. It also resets the counters if the command asks for that.
+func (s *State) readOrResetBuyerCount(cmd *allocator.CountBuyer) {
+	if s.belongsToOtherHome(&allocator.Key{}, &cmd.Buyer) {
+		s.result.Code = allocator.CodeMoved
+		return
+	}
+	buckets := s.stock.limitGroups[cmd.Group]
+	counted := allocator.Quantity(0)
+	// If this shard has no bucket of the SKU, it has never sold any of its units.
+	if bucketNo, known := s.stock.find(cmd.SKU); known && !slices.Contains(buckets, bucketNo) {
+		buckets = append([]uint32{bucketNo}, buckets...)
+	}
+	for _, bucketNo := range buckets {
+		counterRef := s.buyerCounters.find(&cmd.Buyer, bucketNo)
+		counted += s.buyerCounters.units(counterRef)
+		if cmd.Reset && counterRef != 0 {
+			s.buyerCounters.reset(counterRef)
+		}
+	}
+	s.result.Granted = counted
 }

@@ -68,10 +68,10 @@ var rejectionByStatus = [...]allocator.Code{
 // changePlan describes how a change or an exchange will modify a reservation. It is computed and validated before
 // anything is modified.
 type changePlan struct {
-	asReserve             allocator.Reserve // The TTL and the buyer after the change, in the form that validateLine takes.
+	asReserve             allocator.Reserve // The TTL and buyer after the change, as validateLine takes them.
 	requestedTTL          allocator.Millis  // The TTL that the command requests, or zero.
 	changesBuyer          bool              // The command gives the reservation another buyer.
-	buyerCountedElsewhere bool              // An earlier change replaced the buyer, and another shard counts that buyer's units.
+	buyerCountedElsewhere bool              // The buyer was replaced earlier, and another shard counts that buyer.
 	buyerCountedHere      bool              // This shard counts all of the buyer's units for per-buyer limits.
 	lines                 []changeLine
 }
@@ -118,13 +118,13 @@ func (s *State) planChange(p *records.Page, r *records.Record, at int, cmd *allo
 			l.newQuantity = l.oldQuantity
 		}
 	}
-	for n, a := range cmd.Lines {
-		l := s.findOrAddPlanLine(&plan, a.SKU)
-		l.newQuantity = a.Quantity
-		l.Quantity = max(0, a.Quantity-l.oldQuantity)
+	for n, line := range cmd.Lines {
+		l := s.findOrAddPlanLine(&plan, line.SKU)
+		l.newQuantity = line.Quantity
+		l.Quantity = max(0, line.Quantity-l.oldQuantity)
 		l.requireInStock = cmd.InStock>>n&1 != 0
 	}
-	slices.SortFunc(plan.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
+	slices.SortFunc(plan.lines, func(line, b changeLine) int { return cmp.Compare(line.SKU, b.SKU) })
 	return plan
 }
 
@@ -194,7 +194,8 @@ func (s *persistentState) validateChangeLine(plan *changePlan, l *changeLine) (c
 	}
 	b := s.stock.at(l.bucket)
 	switch {
-	case code == allocator.CodeBuyerLimitExceeded && s.usesRules6() && s.belongsToOtherHome(&allocator.Key{}, &plan.asReserve.Buyer):
+	case code == allocator.CodeBuyerLimitExceeded && s.usesRules6() &&
+		s.belongsToOtherHome(&allocator.Key{}, &plan.asReserve.Buyer):
 		return allocator.CodeBuyerElsewhere // A split has given the buyer another home shard.
 	case b.policy.MaxPerBuyer == 0 || !plan.changesBuyer && !(plan.buyerCountedElsewhere && l.Quantity > 0):
 		return code
@@ -261,7 +262,8 @@ func (s *State) applyLineChanges(plan *changePlan, seq uint64) []changeLine {
 		switch {
 		case l.Quantity > 0:
 			s.reserveAdditionalUnits(l, &plan.asReserve.Buyer, seq)
-		case plan.changesBuyer && plan.buyerCountedHere && l.newQuantity > 0 && s.stock.at(l.bucket).policy.MaxPerBuyer != 0:
+		case plan.changesBuyer && plan.buyerCountedHere && l.newQuantity > 0 &&
+			s.stock.at(l.bucket).policy.MaxPerBuyer != 0:
 			l.recordLine.Purchase = s.addToBuyerCounter(&plan.asReserve.Buyer, l.bucket, l.newQuantity)
 		}
 	}
@@ -306,13 +308,13 @@ func (s *State) countGrownLineForBuyer(buyer *allocator.Buyer, l records.Held, a
 
 // writeLines stores the lines of a reservation and increments its revision.
 func (s *State) writeLines(h records.Handle, lines []changeLine) {
-	var all [allocator.MaxLines]records.Held
+	var recordLines [allocator.MaxLines]records.Held
 	for i := range lines {
-		all[i] = lines[i].recordLine
+		recordLines[i] = lines[i].recordLine
 	}
 	p := s.records.Edit(h.Slot)
 	r := &p.Records[h.At]
-	s.records.ReplaceLines(p, r, all[:len(lines)], max(1, p.Revision(r))+1)
+	s.records.ReplaceLines(p, r, recordLines[:len(lines)], max(1, p.Revision(r))+1)
 	s.rewriteBackorderedLines(&p.Moves, uint8(h.At), lines)
 }
 

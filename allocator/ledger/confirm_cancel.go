@@ -102,33 +102,33 @@ func (s *State) selectReservationUnits(h records.Handle, requested []allocator.L
 // selectUnits returns the quantity that a command requests from each line of a reservation, in the order of the
 // reservation's lines. An empty request selects all units. If the command requests more units than a line has,
 // selectUnits sets a rejection and returns false. The result uses s.linePlanBuf.
-func (s *State) selectUnits(reserved, requested []allocator.Line) ([]linePlan, bool) {
-	lines := s.linePlanBuf[:len(reserved)]
+func (s *State) selectUnits(existing, requested []allocator.Line) ([]linePlan, bool) {
+	lines := s.linePlanBuf[:len(existing)]
 	for i := range lines {
-		lines[i] = linePlan{Line: reserved[i], hasBucket: true}
+		lines[i] = linePlan{Line: existing[i], hasBucket: true}
 		if len(requested) != 0 {
 			lines[i].Quantity = 0
 		}
 	}
-	for _, a := range requested {
-		i := indexOfSKU(lines, a.SKU)
+	for _, line := range requested {
+		i := indexOfSKU(lines, line.SKU)
 		units := allocator.Quantity(0)
 		if i >= 0 {
-			units = reserved[i].Quantity
+			units = existing[i].Quantity
 		}
-		if a.Quantity > units {
-			s.rejectExcessQuantity(a, units)
+		if line.Quantity > units {
+			s.rejectExcessQuantity(line, units)
 			return nil, false
 		}
-		lines[i].Quantity = a.Quantity
+		lines[i].Quantity = line.Quantity
 	}
 	return lines, true
 }
 
 // rejectExcessQuantity rejects a command that names more units of a SKU than the reservation has.
-func (s *State) rejectExcessQuantity(requested allocator.Line, reserved allocator.Quantity) {
+func (s *State) rejectExcessQuantity(requested allocator.Line, lineUnits allocator.Quantity) {
 	s.result.Code = allocator.CodeLinesExceedReservation
-	s.setRejectionDetails(requested.SKU, requested.Quantity, reserved)
+	s.setRejectionDetails(requested.SKU, requested.Quantity, lineUnits)
 }
 
 // indexOfSKU returns the index of a SKU's line, or -1 if there is no such line.
@@ -184,7 +184,8 @@ func (s *State) confirm(cmd *allocator.Confirm) {
 		sold := lines[i].Quantity
 		s.stock.move(l.Bucket, accountReserved, accountCommitted, sold)
 		s.releaseLineUnits(l, accountReserved, allocator.Quantity(l.Units)-sold, sold)
-		s.releaseBackorderedUnits(l.Bucket, s.reduceLineBackordered(&page.Moves, uint8(h.At), i, allocator.Quantity(l.Units)-sold, sold))
+		backordered := s.reduceLineBackordered(&page.Moves, uint8(h.At), i, allocator.Quantity(l.Units)-sold, sold)
+		s.releaseBackorderedUnits(l.Bucket, backordered)
 		l.Units = uint32(sold)
 	}
 	s.endReservation(h, allocator.StatusConfirmed)
@@ -262,7 +263,7 @@ func (s *State) releaseLineUnits(l *records.Held, from account, q, rest allocato
 // confirmExpired confirms an expired reservation by taking its units again, if the policies and limits allow that.
 // If only units are missing, the result lists them, because a transfer may bring them. A final rejection is stored
 // in the record, so that a delayed duplicate cannot sell units after the client has seen a failure.
-func (s *State) confirmExpired(h records.Handle, lines []linePlan, left allocator.Left) {
+func (s *State) confirmExpired(h records.Handle, lines []linePlan, clusterAvailable allocator.Left) {
 	p, r := s.records.At(h)
 	buyer := p.BuyerOf(r)
 	allowed := r.Flags&records.FlagRefused == 0
@@ -290,7 +291,7 @@ func (s *State) confirmExpired(h records.Handle, lines []linePlan, left allocato
 	}
 	if !allowed || len(s.result.Shortages) > 0 {
 		s.rejectWithReservation(allocator.CodeReservationExpired, h)
-		if s.finalizeResult(left) {
+		if s.finalizeResult(clusterAvailable) {
 			s.records.Edit(h.Slot).Records[h.At].Flags |= records.FlagRefused
 		}
 		return
@@ -343,7 +344,8 @@ func (s *State) releaseAllUnits(h records.Handle) {
 	for i := range int(r.Lines) {
 		l := page.Line(r, i)
 		s.releaseLineUnits(l, accountReserved, allocator.Quantity(l.Units), 0)
-		s.releaseBackorderedUnits(l.Bucket, s.reduceLineBackordered(&page.Moves, uint8(h.At), i, allocator.Quantity(l.Units), 0))
+		backordered := s.reduceLineBackordered(&page.Moves, uint8(h.At), i, allocator.Quantity(l.Units), 0)
+		s.releaseBackorderedUnits(l.Bucket, backordered)
 	}
 }
 

@@ -9,7 +9,7 @@ import "stockade/allocator"
 //	on hand == book inventory + bucket.countCorrection
 //
 // If a count finds fewer units than are reserved and committed, it removes all available units, and the remainder is
-// a shortfall. allocator.Policy.Short then tells all shards to send freed units to the anchor, where the units cover
+// a shortfall. allocator.Policy.Short then makes all shards send freed units to the anchor, where the units cover
 // the shortfall before anything is sold.
 
 // applyInventoryCount applies an allocator.Count. It ignores a count that is older than the last one.
@@ -79,7 +79,9 @@ func (s *State) setCountResult(bucketNo uint32) {
 
 // computeCountCorrection returns by how many units an inventory count at the given time changes the on-hand stock. If
 // the count cannot be applied, it sets a rejection and returns false.
-func (s *State) computeCountCorrection(bucketNo uint32, cmd *allocator.Count, at allocator.Millis) (change allocator.Quantity, ok bool) {
+func (s *State) computeCountCorrection(
+	bucketNo uint32, cmd *allocator.Count, at allocator.Millis,
+) (change allocator.Quantity, ok bool) {
 	booked := cmd.Booked
 	switch {
 	case cmd.At != 0:
@@ -138,7 +140,8 @@ func (s *State) reconcileBucket(bucketNo uint32) {
 	s.serveWaitlist(bucketNo)
 	s.serveBackorderTickets(bucketNo)
 	b = s.stock.at(bucketNo)
-	short := b.deficitBeyondBackorderLimit() > 0 || s.numHomeShards > 1 && (b.hasWaitlist || s.stock.hasBackorderTickets(b) || s.shortfall(b) > 0)
+	short := b.deficitBeyondBackorderLimit() > 0 ||
+		s.numHomeShards > 1 && (b.hasWaitlist || s.stock.hasBackorderTickets(b) || s.shortfall(b) > 0)
 	if b.policy.Short != short && !s.anyOutboxFull() {
 		s.setPolicyShortFlag(bucketNo, short)
 	}
@@ -149,11 +152,11 @@ func (s *State) reconcileBucket(bucketNo uint32) {
 func (s *State) reconcileNonAnchorBucket(bucketNo uint32) {
 	s.sendSurplusToAnchor(bucketNo, s.messageKindsForFreedUnits())
 	b := s.stock.at(bucketNo)
-	free := b.accounts[accountAvailable]
-	if b.notInStock > free || b.pulledUnits > free {
+	available := b.accounts[accountAvailable]
+	if b.notInStock > available || b.pulledUnits > available {
 		b = s.stock.edit(bucketNo)
-		b.notInStock = min(b.notInStock, free)
-		b.pulledUnits = min(b.pulledUnits, free)
+		b.notInStock = min(b.notInStock, available)
+		b.pulledUnits = min(b.pulledUnits, available)
 	}
 }
 

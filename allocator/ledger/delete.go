@@ -63,7 +63,9 @@ func (m *deletedSKUMaxima) observe(p allocator.Policy) {
 // nextVersionAndIncarnation returns the first version and the incarnation for a new SKU. Until the first SKU is
 // deleted, every new SKU has version 1 and incarnation 0. Afterwards, the incarnation is normally the creation
 // time.
-func (m deletedSKUMaxima) nextVersionAndIncarnation(now allocator.Millis) (version uint64, incarnation allocator.Millis) {
+func (m deletedSKUMaxima) nextVersionAndIncarnation(
+	now allocator.Millis,
+) (version uint64, incarnation allocator.Millis) {
 	if m.maxVersion == 0 {
 		return 1, 0
 	}
@@ -93,12 +95,12 @@ func (s *State) findOrCreateBucket(sku allocator.SKU, policy allocator.Policy) u
 // createBucketFromMessage creates a bucket with a policy that was received from another shard. If another
 // incarnation of the SKU has a bucket, it marks the older of the two as deleted.
 func (s *State) createBucketFromMessage(sku allocator.SKU, policy allocator.Policy) uint32 {
-	live, nameInUse := s.stock.find(sku)
+	current, nameInUse := s.stock.find(sku)
 	bucketNo := s.stock.createBucket(sku, allocator.Anchor(sku, s.cfg.InUse) == s.cfg.Shard, s.clock.now)
 	s.stock.setPolicy(bucketNo, policy)
 	if nameInUse {
-		older := live
-		if policy.Born < s.stock.at(live).policy.Born {
+		older := current
+		if policy.Born < s.stock.at(current).policy.Born {
 			older = bucketNo
 		}
 		s.stock.setPolicy(older, markedDeleted(s.stock.at(older).policy))

@@ -51,13 +51,13 @@ func (s *State) emitResultAsEvent(kind allocator.EventKind) {
 // emitEventForPurgedSale emits the event for a return or a shipment of a sale that has no record. The event
 // contains the lines that the command returned or shipped, and the totals from s.result.
 func (s *State) emitEventForPurgedSale(kind allocator.EventKind, id allocator.ReservationID, lines []allocator.Line) {
-	now := &s.result.Reservation
-	a := allocator.Result{At: s.clock.now}
-	a.Reservation = allocator.Reservation{
+	current := &s.result.Reservation
+	result := allocator.Result{At: s.clock.now}
+	result.Reservation = allocator.Reservation{
 		ID: id, Status: allocator.StatusConfirmed, Lines: lines,
-		Shipped: now.Shipped, Returned: now.Returned, Backordered: now.Backordered, Ready: now.Ready,
+		Shipped: current.Shipped, Returned: current.Returned, Backordered: current.Backordered, Ready: current.Ready,
 	}
-	s.events = allocator.AppendEvent(s.events, kind, a.AppendTo(nil))
+	s.events = allocator.AppendEvent(s.events, kind, result.AppendTo(nil))
 }
 
 // emitSKUEvent emits an event with the current state of a SKU.

@@ -50,7 +50,8 @@ func (s *State) selectExchangedUnits(sale *saleRef, requested []allocator.Line) 
 		s.result.Code = allocator.CodeReservationShipped
 		return false
 	}
-	return len(requested) == 0 || s.selectReturnedUnits(sale, &allocator.Return{Lines: requested, From: allocator.FromUnshipped})
+	return len(requested) == 0 ||
+		s.selectReturnedUnits(sale, &allocator.Return{Lines: requested, From: allocator.FromUnshipped})
 }
 
 // planExchange compares a sale with an exchange command. The lines of the plan are sorted by SKU, so the existing
@@ -75,19 +76,20 @@ func (s *State) planExchange(sale *saleRef, cmd *allocator.Exchange) (plan chang
 			l.recordLine.Purchase = *sold.counterRef
 			continue
 		}
-		// A receipt does not refer to a counter. A counter with fewer purged units than the line was reset after the sale.
+		// A receipt does not refer to a counter. A counter with fewer purged units than the line was reset after
+		// the sale.
 		counterRef := s.buyerCounters.find(&sale.buyer, sold.bucket)
 		if counterRef != 0 && s.buyerCounters.entries.At(counterRef-1).purgedUnits >= l.oldQuantity {
 			l.recordLine.Purchase = counterRef
 		}
 	}
-	for n, a := range cmd.Lines {
-		l := s.findOrAddPlanLine(&plan, a.SKU)
-		l.newQuantity += a.Quantity
-		l.Quantity = a.Quantity
+	for n, line := range cmd.Lines {
+		l := s.findOrAddPlanLine(&plan, line.SKU)
+		l.newQuantity += line.Quantity
+		l.Quantity = line.Quantity
 		l.requireInStock = cmd.InStock>>n&1 != 0
 	}
-	slices.SortFunc(plan.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
+	slices.SortFunc(plan.lines, func(line, b changeLine) int { return cmp.Compare(line.SKU, b.SKU) })
 	return plan
 }
 
@@ -109,20 +111,20 @@ func (s *persistentState) validateExchange(plan *changePlan) (firstCode allocato
 // rewriteSaleLines replaces the lines of a sale with the lines of a plan, and returns the updated sale. Existing
 // lines keep their units, and new lines start with zero units.
 func (s *State) rewriteSaleLines(sale *saleRef, lines []changeLine) *saleRef {
-	var all [allocator.MaxLines]records.Held
+	var recordLines [allocator.MaxLines]records.Held
 	first, _ := sale.lineProgress.Search(sale.indexInPage, 0)
 	for i := range lines {
-		all[i].Bucket = lines[i].bucket
+		recordLines[i].Bucket = lines[i].bucket
 		if lines[i].oldIndexPlusOne == 0 {
 			continue
 		}
 		old := &sale.lineBuf[lines[i].oldIndexPlusOne-1]
-		all[i].Units = *old.units
+		recordLines[i].Units = *old.units
 		if old.counterRef != nil {
-			all[i].Purchase = *old.counterRef
+			recordLines[i].Purchase = *old.counterRef
 		}
 		if lines[i].Quantity == 0 {
-			all[i].Bucket = old.bucket
+			recordLines[i].Bucket = old.bucket
 		}
 	}
 	for at := first; at < len(*sale.lineProgress) && (*sale.lineProgress)[at].Place == sale.indexInPage; at++ {
@@ -130,12 +132,12 @@ func (s *State) rewriteSaleLines(sale *saleRef, lines []changeLine) *saleRef {
 		m.Line = uint8(slices.IndexFunc(lines, func(l changeLine) bool { return l.oldIndexPlusOne == int(m.Line)+1 }))
 	}
 	if sale.receiptOnly {
-		s.records.Receipts.ReplaceLines(sale.id.Seq, all[:len(lines)])
+		s.records.Receipts.ReplaceLines(sale.id.Seq, recordLines[:len(lines)])
 		return s.saleFromReceipt(sale.id)
 	}
 	p := s.records.Edit(sale.record.Slot)
 	r := &p.Records[sale.record.At]
-	s.records.ReplaceLines(p, r, all[:len(lines)], p.Revision(r))
+	s.records.ReplaceLines(p, r, recordLines[:len(lines)], p.Revision(r))
 	return s.saleFromRecord(sale.id, sale.record)
 }
 

@@ -24,8 +24,16 @@ type idempotentOp struct {
 	reservationID allocator.ReservationID // Zero if the command changes a SKU.
 }
 
-// applyIdempotently calls apply, unless the key was used before or is too old to tell. apply reports whether its
-// result is final. A final result is stored under the key.
+// reservationOp returns the idempotentOp of a command that changes a reservation.
+func reservationOp(
+	kind allocator.Kind, id allocator.ReservationID, key allocator.Key, fingerprint allocator.Fingerprint,
+	keyTime allocator.Millis,
+) idempotentOp {
+	return idempotentOp{kind: kind, key: key, fingerprint: fingerprint, keyTime: keyTime, reservationID: id}
+}
+
+// applyIdempotently calls apply, unless the key was used before or is so old that it may have been purged. apply
+// reports whether its result is final. A final result is stored under the key.
 //
 // Final rejections are stored too, because a delayed duplicate must not take effect after the client has seen a
 // failure. The exception is the report of a physical event, which can become valid later and is then retried with
@@ -52,19 +60,22 @@ func (s *State) applyIdempotently(op idempotentOp, apply func() (final bool)) er
 // transfer may bring them. If the leader has attached the cluster-wide stock of a missing SKU in left, no transfer
 // can help. finalizeResult then removes the shortages from the result, which makes it final. A rejection for a full
 // outbox is never final.
-func (s *State) finalizeResult(left allocator.Left) bool {
-	a := &s.result
-	at := slices.IndexFunc(a.Shortages, func(short allocator.Shortage) bool { return short.SKU == left.SKU })
+func (s *State) finalizeResult(clusterAvailable allocator.Left) bool {
+	result := &s.result
+	at := slices.IndexFunc(result.Shortages, func(shortage allocator.Shortage) bool {
+		return shortage.SKU == clusterAvailable.SKU
+	})
 	if at >= 0 {
-		requested := a.Shortages[at].Requested
+		requested := result.Shortages[at].Requested
 		backorderable := allocator.Quantity(0) // Available units that are not in stock. See rejectIfNotEnoughInStock.
-		if a.Code == allocator.CodeBelowReserved {
-			backorderable = requested - a.Requested
+		if result.Code == allocator.CodeBelowReserved {
+			backorderable = requested - result.Requested
 		}
-		a.Shortages = a.Shortages[:0]
-		s.setRejectionDetails(left.SKU, requested-backorderable, max(0, left.Units-backorderable))
+		result.Shortages = result.Shortages[:0]
+		available := max(0, clusterAvailable.Units-backorderable)
+		s.setRejectionDetails(clusterAvailable.SKU, requested-backorderable, available)
 	}
-	return len(a.Shortages) == 0 && a.Code != allocator.CodeOutboxFull
+	return len(result.Shortages) == 0 && result.Code != allocator.CodeOutboxFull
 }
 
 // replayIfKeyKnown reports whether the key was used before. If so, it sets the result to a replay, or to a
@@ -81,7 +92,8 @@ func (s *State) replayIfKeyKnown(op *idempotentOp) bool {
 		return s.replayFromOperationReceipt(op, h)
 	}
 	p, r := s.records.At(h)
-	if bucketRef := r.First.Bucket; r.Kind != allocator.KindReserve && bucketRef != 0 && s.stock.at(bucketRef-1).policy.Deleted {
+	bucketRef := r.First.Bucket
+	if r.Kind != allocator.KindReserve && bucketRef != 0 && s.stock.at(bucketRef-1).policy.Deleted {
 		s.records.Disown(h)
 		return false
 	}
@@ -97,13 +109,13 @@ func (s *State) replayIfKeyKnown(op *idempotentOp) bool {
 // replayFromOperationReceipt is like replayIfKeyKnown for a key that has only a receipt. A receipt does not store
 // the result, so the replay shows the current state.
 func (s *State) replayFromOperationReceipt(op *idempotentOp, h records.Handle) bool {
-	d := s.records.DoneAt(h)
+	receipt := s.records.DoneAt(h)
 	switch {
-	case d == nil: // The key belongs to a sale.
-	case d.Bucket != 0 && s.stock.at(d.Bucket-1).policy.Deleted:
+	case receipt == nil: // The key belongs to a sale.
+	case receipt.Bucket != 0 && s.stock.at(receipt.Bucket-1).policy.Deleted:
 		s.records.DisownDone(h)
 		return false
-	case d.Kind == op.kind && d.Body == op.fingerprint:
+	case receipt.Kind == op.kind && receipt.Body == op.fingerprint:
 		s.result.Replayed = true
 		s.setResultFromCurrentState(op)
 		return true

@@ -79,12 +79,14 @@ func (s *persistentState) checkBuckets() error {
 			return err
 		}
 		if found, ok := s.stock.findIncarnation(b.sku(), b.policy.Born); !ok || found != bucketNo {
-			return invariantErrorf("SKU %s is in bucket %d, but the index points to bucket %d (found: %v)", b.sku(), bucketNo, found, ok)
+			return invariantErrorf("SKU %s is in bucket %d, but the index points to bucket %d (found: %v)",
+				b.sku(), bucketNo, found, ok)
 		}
 		if b.isAnchor != (allocator.Anchor(b.sku(), s.cfg.InUse) == s.cfg.Shard) {
 			return invariantErrorf("bucket for SKU %s: anchor flag is wrong (%v)", b.sku(), b.isAnchor)
 		}
-		if b.notInStock < 0 || !b.isAnchor && (b.notInStock > b.accounts[accountAvailable] || b.countCorrection|b.shippedElsewhere != 0) {
+		if b.notInStock < 0 ||
+			!b.isAnchor && (b.notInStock > b.accounts[accountAvailable] || b.countCorrection|b.shippedElsewhere != 0) {
 			return invariantErrorf("bucket for SKU %s: shortfall %d, counted %d, shipped from other shards %d, anchor %v",
 				b.sku(), b.notInStock, b.countCorrection, b.shippedElsewhere, b.isAnchor)
 		}
@@ -106,7 +108,8 @@ func (s *persistentState) checkBuckets() error {
 			flows, s.stock.flows.Len(), s.stock.byName.Len(), s.stock.buckets.Len())
 	}
 	if anchoredFlows != s.stock.numAnchoredFlows {
-		return invariantErrorf("count mismatch: flows of anchored buckets %d (expected %d)", s.stock.numAnchoredFlows, anchoredFlows)
+		return invariantErrorf("count mismatch: flows of anchored buckets %d (expected %d)",
+			s.stock.numAnchoredFlows, anchoredFlows)
 	}
 	return nil
 }
@@ -118,8 +121,10 @@ func (s *persistentState) checkFlows(bucketNo uint32, b *bucket) (numFlows int, 
 	peer := -1
 	for next := b.firstFlowRef; next != 0; numFlows++ {
 		f := s.stock.flows.At(next - 1)
-		if f.bucket != bucketNo || int(f.peer) <= peer || int(f.peer) >= s.cfg.Shards || min(f.sent-f.acked, f.acked, f.received) < 0 {
-			return numFlows, invariantErrorf("bucket for SKU %s: invalid flow with shard %d after shard %d: %+v", b.sku(), f.peer, peer, *f)
+		if f.bucket != bucketNo || int(f.peer) <= peer || int(f.peer) >= s.cfg.Shards ||
+			min(f.sent-f.acked, f.acked, f.received) < 0 {
+			return numFlows, invariantErrorf("bucket for SKU %s: invalid flow with shard %d after shard %d: %+v",
+				b.sku(), f.peer, peer, *f)
 		}
 		peer = int(f.peer)
 		next = f.nextRef
@@ -128,7 +133,8 @@ func (s *persistentState) checkFlows(bucketNo uint32, b *bucket) (numFlows int, 
 		received += f.received
 	}
 	if sent != b.sent || sent-acked != b.inTransit || received != b.received {
-		return numFlows, invariantErrorf("bucket for SKU %s: flows total %d sent, %d acknowledged and %d received, expected %d, %d and %d",
+		return numFlows, invariantErrorf(
+			"bucket for SKU %s: flows total %d sent, %d acknowledged and %d received, expected %d, %d and %d",
 			b.sku(), sent, acked, received, b.sent, b.sent-b.inTransit, b.received)
 	}
 	return numFlows, nil
@@ -151,7 +157,8 @@ func (s *persistentState) checkOutboxes() error {
 	}
 	for bucketNo, q := range transit {
 		if b := s.stock.at(uint32(bucketNo)); b.inTransit != q {
-			return invariantErrorf("bucket for SKU %s: %d units in transit, but the outboxes contain %d", b.sku(), b.inTransit, q)
+			return invariantErrorf("bucket for SKU %s: %d units in transit, but the outboxes contain %d",
+				b.sku(), b.inTransit, q)
 		}
 	}
 	if total != s.stock.inTransit {
@@ -178,7 +185,8 @@ func (sums *recordSums) addSoldLine(bucket, units uint32, sold allocator.Millis,
 	if m.Waits() {
 		sums.preorderUnshipped[bucket] += allocator.Quantity(units) - shipped
 		tooManyBackordered := allocator.Quantity(m.Backordered) > allocator.Quantity(units)-shipped
-		sums.hasInconsistentLine = sums.hasInconsistentLine || tooManyBackordered || sums.stock.at(bucket).backorderQueuesRef == 0
+		lacksQueues := sums.stock.at(bucket).backorderQueuesRef == 0
+		sums.hasInconsistentLine = sums.hasInconsistentLine || tooManyBackordered || lacksQueues
 	}
 	sums.backordered[bucket] += allocator.Quantity(m.Backordered)
 	sums.committed[bucket] += allocator.Quantity(units) - shipped
@@ -211,11 +219,14 @@ func (s *persistentState) checkBucketsAgainstRecords(sums *recordSums) error {
 	}
 	for bucketNo := range sums.reserved {
 		b := s.stock.at(uint32(bucketNo))
-		if b.accounts[accountReserved] != sums.reserved[bucketNo]+allocator.Quantity(b.setAsideUnits) || b.purgedCommitted < 0 ||
-			b.accounts[accountCommitted] != sums.committed[bucketNo]+b.purgedCommitted || b.shipped < sums.shipped[bucketNo]+b.purgedShipped {
+		if b.accounts[accountReserved] != sums.reserved[bucketNo]+allocator.Quantity(b.setAsideUnits) ||
+			b.purgedCommitted < 0 ||
+			b.accounts[accountCommitted] != sums.committed[bucketNo]+b.purgedCommitted ||
+			b.shipped < sums.shipped[bucketNo]+b.purgedShipped {
 			return invariantErrorf("bucket for SKU %s: reserved %d, committed %d (%d purged), shipped %d (%d purged), "+
 				"but the records total %d reserved, %d committed and %d shipped",
-				b.sku(), b.accounts[accountReserved], b.accounts[accountCommitted], b.purgedCommitted, b.shipped, b.purgedShipped,
+				b.sku(), b.accounts[accountReserved], b.accounts[accountCommitted], b.purgedCommitted,
+				b.shipped, b.purgedShipped,
 				sums.reserved[bucketNo], sums.committed[bucketNo], sums.shipped[bucketNo])
 		}
 	}
@@ -227,12 +238,14 @@ func (s *persistentState) checkBuyerCounters(sums *recordSums) error {
 	used, reset := 0, 0
 	buyers := s.buyerCounters.countSKUsByBuyer()
 	if s.buyerCounters.skuCountByBuyer != nil && len(buyers) != len(s.buyerCounters.skuCountByBuyer) {
-		return invariantErrorf("counted %d buyers with units, expected %d", len(buyers), len(s.buyerCounters.skuCountByBuyer))
+		return invariantErrorf("counted %d buyers with units, expected %d",
+			len(buyers), len(s.buyerCounters.skuCountByBuyer))
 	}
 	for index := range sums.buyerUnits {
 		e := s.buyerCounters.entries.At(uint32(index))
 		if s.buyerCounters.skuCountByBuyer != nil && buyers[e.buyer] != s.buyerCounters.skuCountByBuyer[e.buyer] {
-			return invariantErrorf("a buyer has units of %d SKUs, expected %d", buyers[e.buyer], s.buyerCounters.skuCountByBuyer[e.buyer])
+			return invariantErrorf("a buyer has units of %d SKUs, expected %d",
+				buyers[e.buyer], s.buyerCounters.skuCountByBuyer[e.buyer])
 		}
 		if e.purgedUnits < 0 || e.units != sums.buyerUnits[index]+e.purgedUnits {
 			return invariantErrorf("per-buyer counter %d is %d (%d purged), but the records total %d",
@@ -279,7 +292,8 @@ func (s *persistentState) checkBackorderQueues(sums *recordSums) error {
 		if int(b.backorderQueuesRef) > s.stock.backorderQueues.Len() {
 			return invariantErrorf("bucket for SKU %s: backlog %d does not exist", b.sku(), b.backorderQueuesRef)
 		}
-		if l := s.stock.backorderQueues.At(b.backorderQueuesRef - 1); l.bucket != bucketNo || l.preorderUnshipped != sums.preorderUnshipped[bucketNo] {
+		l := s.stock.backorderQueues.At(b.backorderQueuesRef - 1)
+		if l.bucket != bucketNo || l.preorderUnshipped != sums.preorderUnshipped[bucketNo] {
 			return invariantErrorf("bucket for SKU %s: its backlog names bucket %d and %d units, but the records total %d",
 				b.sku(), l.bucket, l.preorderUnshipped, sums.preorderUnshipped[bucketNo])
 		}
@@ -296,12 +310,14 @@ func (s *persistentState) checkWaitlists() error {
 	waiting, total := make([]uint32, s.stock.buckets.Len()), 0
 	listed := make(map[ticket]bool)
 	for at, l := range s.waitlists.lists {
-		if len(l.entries) == 0 || at > 0 && s.waitlists.lists[at-1].bucket >= l.bucket || !s.stock.at(l.bucket).hasWaitlist {
+		if len(l.entries) == 0 || at > 0 && s.waitlists.lists[at-1].bucket >= l.bucket ||
+			!s.stock.at(l.bucket).hasWaitlist {
 			return invariantErrorf("invalid waitlist %d in bucket %d", at, l.bucket)
 		}
 		for _, t := range l.entries {
 			if t.units < l.minUnits || t.homeShard == s.cfg.Shard && listed[t.ticket] {
-				return invariantErrorf("bucket %d: invalid waitlist entry %+v (smallest quantity %d)", l.bucket, t, l.minUnits)
+				return invariantErrorf("bucket %d: invalid waitlist entry %+v (smallest quantity %d)",
+					l.bucket, t, l.minUnits)
 			}
 			listed[t.ticket] = t.homeShard == s.cfg.Shard
 		}

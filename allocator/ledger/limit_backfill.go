@@ -27,8 +27,8 @@ type limitBackfill struct {
 	nextPage       uint64 // The next page to scan in the current phase.
 	endPage        uint64 // The first page of records that did not exist when the scan started.
 
-	// remainingRecordPages caches the numbers of the record pages from nextPage on. It is nil until they are listed, and
-	// is not part of a snapshot.
+	// remainingRecordPages caches the numbers of the record pages from nextPage on. It is nil until they are
+	// listed, and is not part of a snapshot.
 	remainingRecordPages []uint64
 }
 
@@ -70,7 +70,8 @@ func (s *State) advanceLimitBackfill() bool {
 			if len(backfill.pendingBuckets) == 0 {
 				return true
 			}
-			*backfill = limitBackfill{activeBuckets: backfill.pendingBuckets, endPage: (s.records.Last() + records.PerPage - 1) / records.PerPage}
+			endPage := (s.records.Last() + records.PerPage - 1) / records.PerPage
+			*backfill = limitBackfill{activeBuckets: backfill.pendingBuckets, endPage: endPage}
 		}
 		more := false
 		switch backfill.phase {
@@ -85,7 +86,9 @@ func (s *State) advanceLimitBackfill() bool {
 			continue
 		}
 		if backfill.phase == backfillPhaseCounters { // Deleted SKUs need only the first phase.
-			backfill.activeBuckets = slices.DeleteFunc(backfill.activeBuckets, func(bucketNo uint32) bool { return s.stock.at(bucketNo).policy.Deleted })
+			backfill.activeBuckets = slices.DeleteFunc(backfill.activeBuckets, func(bucketNo uint32) bool {
+				return s.stock.at(bucketNo).policy.Deleted
+			})
 		}
 		backfill.phase++
 		backfill.nextPage = 0
@@ -96,15 +99,16 @@ func (s *State) advanceLimitBackfill() bool {
 	return len(backfill.activeBuckets)+len(backfill.pendingBuckets) == 0
 }
 
-func (backfill *limitBackfill) includesBucket(bucket uint32) bool {
-	_, ok := slices.BinarySearch(backfill.activeBuckets, bucket)
+func (lb *limitBackfill) includesBucket(bucket uint32) bool {
+	_, ok := slices.BinarySearch(lb.activeBuckets, bucket)
 	return ok
 }
 
 // willVisitReceiptPage reports whether the current scan has yet to count a bucket's units in the given page of
 // receipts.
-func (backfill *limitBackfill) willVisitReceiptPage(bucket uint32, page uint64) bool {
-	return backfill.includesBucket(bucket) && (backfill.phase < backfillPhaseReceipts || backfill.phase == backfillPhaseReceipts && page >= backfill.nextPage)
+func (lb *limitBackfill) willVisitReceiptPage(bucket uint32, page uint64) bool {
+	return lb.includesBucket(bucket) &&
+		(lb.phase < backfillPhaseReceipts || lb.phase == backfillPhaseReceipts && page >= lb.nextPage)
 }
 
 // backfillClearCounterPage removes the purged units from one page of counters, because the next phase counts the
@@ -173,11 +177,13 @@ func (s *State) backfillRecordPage(backfill *limitBackfill) (more bool) {
 			continue
 		}
 		buyer := p.BuyerOf(r)
-		if r.Flags&records.FlagAway != 0 && !s.countsAllUnitsOfBuyer(&buyer) || s.belongsToOtherHome(&allocator.Key{}, &buyer) {
+		if r.Flags&records.FlagAway != 0 && !s.countsAllUnitsOfBuyer(&buyer) ||
+			s.belongsToOtherHome(&allocator.Key{}, &buyer) {
 			continue
 		}
 		for j := range int(r.Lines) {
-			if l := p.Line(r, j); s.buyerCounters.isActive(l.Purchase) || l.Units == 0 || !backfill.includesBucket(l.Bucket) {
+			if l := p.Line(r, j); s.buyerCounters.isActive(l.Purchase) || l.Units == 0 ||
+				!backfill.includesBucket(l.Bucket) {
 				continue
 			}
 			p = s.records.Edit(slot)
@@ -199,21 +205,22 @@ func (s *State) addToBuyerCounter(buyer *allocator.Buyer, bucket uint32, units a
 
 // addPurgedUnitsToBuyerCounter is like addToBuyerCounter for units of a sale that has only a receipt.
 func (s *State) addPurgedUnitsToBuyerCounter(buyer *allocator.Buyer, bucket uint32, units allocator.Quantity) {
-	s.buyerCounters.entries.Edit(s.addToBuyerCounter(buyer, bucket, units)-1, s.buyerCounters.epoch).purgedUnits += units
+	ref := s.addToBuyerCounter(buyer, bucket, units)
+	s.buyerCounters.entries.Edit(ref-1, s.buyerCounters.epoch).purgedUnits += units
 }
 
 // freeze returns a copy for a View.
-func (backfill *limitBackfill) freeze() limitBackfill {
-	frozen := *backfill
-	frozen.activeBuckets = slices.Clone(backfill.activeBuckets)
-	frozen.pendingBuckets = slices.Clone(backfill.pendingBuckets)
+func (lb *limitBackfill) freeze() limitBackfill {
+	frozen := *lb
+	frozen.activeBuckets = slices.Clone(lb.activeBuckets)
+	frozen.pendingBuckets = slices.Clone(lb.pendingBuckets)
 	frozen.remainingRecordPages = nil
 	return frozen
 }
 
-func (backfill *limitBackfill) writeTo(w *container.Writer, pagesThisTimestamp int) {
-	w.Words(uint64(pagesThisTimestamp), backfill.phase, backfill.nextPage, backfill.endPage)
-	for _, list := range [...][]uint32{backfill.activeBuckets, backfill.pendingBuckets} {
+func (lb *limitBackfill) writeTo(w *container.Writer, pagesThisTimestamp int) {
+	w.Words(uint64(pagesThisTimestamp), lb.phase, lb.nextPage, lb.endPage)
+	for _, list := range [...][]uint32{lb.activeBuckets, lb.pendingBuckets} {
 		w.Words(uint64(len(list)))
 		for _, bucketNo := range list {
 			w.Words(uint64(bucketNo))

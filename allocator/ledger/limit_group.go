@@ -23,7 +23,9 @@ func (s *stock) updateLimitGroups(bucketNo uint32, before, after *allocator.Poli
 		return
 	}
 	if inLimitGroup(before) {
-		members := slices.DeleteFunc(s.limitGroups[before.Group], func(member uint32) bool { return member == bucketNo })
+		members := slices.DeleteFunc(s.limitGroups[before.Group], func(member uint32) bool {
+			return member == bucketNo
+		})
 		s.limitGroups[before.Group] = members
 		if len(members) == 0 {
 			delete(s.limitGroups, before.Group)

@@ -89,7 +89,9 @@ func (h *modelReservation) firstBackorderedLine() (l allocator.Line, ok bool) {
 	return l, false
 }
 
-func (m *model) requestBackorderTicket(kind allocator.MessageKind, h *modelReservation, sku allocator.SKU, qty allocator.Quantity) {
+func (m *model) requestBackorderTicket(
+	kind allocator.MessageKind, h *modelReservation, sku allocator.SKU, qty allocator.Quantity,
+) {
 	switch b := m.buckets[h.modelSKU(sku)]; {
 	case qty == 0 || m.format5Since == 0 || b.Policy.Deleted:
 	case b.Anchor:

@@ -37,7 +37,9 @@ func (m *model) reserve(c *allocator.Reserve, id allocator.ReservationID) alloca
 	return allocator.Result{Reservation: h.asResult()}
 }
 
-func (m *model) newReservation(c *allocator.Reserve, id allocator.ReservationID, status allocator.Status, ttl allocator.Millis) *modelReservation {
+func (m *model) newReservation(
+	c *allocator.Reserve, id allocator.ReservationID, status allocator.Status, ttl allocator.Millis,
+) *modelReservation {
 	h := &modelReservation{
 		m:   m,
 		key: c.Key, buyer: c.Buyer, firstBuyer: c.Buyer, counted: map[allocator.SKU]bool{}, shipped: map[allocator.SKU]allocator.Quantity{},
@@ -127,7 +129,9 @@ func (m *model) validateTTL(v *rejectionSet, sku allocator.SKU, ttl allocator.Mi
 
 // validateBuyerLimit checks a line against the per-buyer limit. uncounted is the number of the buyer's units that
 // the counter does not include yet.
-func (m *model) validateBuyerLimit(v *rejectionSet, buyer allocator.Buyer, l allocator.Line, uncounted allocator.Quantity) {
+func (m *model) validateBuyerLimit(
+	v *rejectionSet, buyer allocator.Buyer, l allocator.Line, uncounted allocator.Quantity,
+) {
 	limit := m.buckets[l.SKU].Policy.MaxPerBuyer
 	if limit == 0 || buyer == (allocator.Buyer{}) {
 		return
@@ -170,7 +174,9 @@ func (m *model) countLine(h *modelReservation, l allocator.Line) {
 
 // selectUnits converts the lines of a confirm or return command to a quantity for each line of the reservation. No
 // lines means all units. A rejection names the first line that exceeds the reservation.
-func (h *modelReservation) selectUnits(lines []allocator.Line) (map[allocator.SKU]allocator.Quantity, *allocator.Result) {
+func (h *modelReservation) selectUnits(
+	lines []allocator.Line,
+) (map[allocator.SKU]allocator.Quantity, *allocator.Result) {
 	held := map[allocator.SKU]allocator.Quantity{}
 	for _, l := range h.Lines {
 		held[l.SKU] = l.Quantity
@@ -179,7 +185,9 @@ func (h *modelReservation) selectUnits(lines []allocator.Line) (map[allocator.SK
 }
 
 // selectUnitsFrom is like selectUnits, but selects only from the given units.
-func (h *modelReservation) selectUnitsFrom(held map[allocator.SKU]allocator.Quantity, lines []allocator.Line) (map[allocator.SKU]allocator.Quantity, *allocator.Result) {
+func (h *modelReservation) selectUnitsFrom(
+	held map[allocator.SKU]allocator.Quantity, lines []allocator.Line,
+) (map[allocator.SKU]allocator.Quantity, *allocator.Result) {
 	if len(lines) == 0 {
 		return held, nil
 	}
@@ -389,7 +397,9 @@ func (m *model) change(c *allocator.Change) allocator.Result {
 
 // validateChange fully validates the lines that grow. It validates the other lines only against the TTL and the
 // buyer.
-func (m *model) validateChange(h *modelReservation, c *allocator.Change, lines []allocator.Line, moves bool) allocator.Result {
+func (m *model) validateChange(
+	h *modelReservation, c *allocator.Change, lines []allocator.Line, moves bool,
+) allocator.Result {
 	v, buyer := m.newRejectionSet(c.Choice, lines, h.Lines), h.buyer
 	if moves {
 		buyer = c.Buyer

@@ -270,7 +270,9 @@ func (m *model) sendOldestMovement(b *modelBucket) {
 // validateBookInventory checks the book inventory that a count states. A value above all incoming units must be
 // rejected, and a value that was reached recently must be accepted. In between, the model follows the
 // implementation.
-func (m *model) validateBookInventory(b *modelBucket, c *allocator.Count, got allocator.Result) (r allocator.Result, refused bool) {
+func (m *model) validateBookInventory(
+	b *modelBucket, c *allocator.Count, got allocator.Result,
+) (r allocator.Result, refused bool) {
 	lately := b.stock().Booked
 	for _, change := range b.movements {
 		lately = max(lately, b.bookInventoryAt(change.second))

@@ -86,7 +86,9 @@ func (m *model) returnMovedUnitsToSource(b *modelBucket, msg allocator.Message) 
 	}
 }
 
-func (m *model) onMovedUnitsReceived(b *modelBucket, units allocator.Quantity, from allocator.SKU, backAt allocator.Millis) {
+func (m *model) onMovedUnitsReceived(
+	b *modelBucket, units allocator.Quantity, from allocator.SKU, backAt allocator.Millis,
+) {
 	m.recordStockMovement(b, units, 0, backAt == 0)
 	if backAt == 0 {
 		return

@@ -53,7 +53,9 @@ func (m *model) returnWindowExpired(h *modelReservation, got allocator.Result) b
 }
 
 // findSale finds a reservation by its record or its receipt. show adds the reservation to a result.
-func (m *model) findSale(id allocator.ReservationID) (h *modelReservation, show func(allocator.Result) allocator.Result) {
+func (m *model) findSale(
+	id allocator.ReservationID,
+) (h *modelReservation, show func(allocator.Result) allocator.Result) {
 	if h = m.findReservation(id); h != nil {
 		return h, func(r allocator.Result) allocator.Result { r.Reservation = h.asResult(); return r }
 	}
@@ -101,7 +103,9 @@ func (m *model) resultIfReceiptPurged(h *modelReservation, got allocator.Result)
 }
 
 // selectReturnedUnits returns the unshipped and the shipped units that a return takes from each line.
-func (h *modelReservation) selectReturnedUnits(c *allocator.Return) (unshipped, shipped map[allocator.SKU]allocator.Quantity, refusal *allocator.Result) {
+func (h *modelReservation) selectReturnedUnits(
+	c *allocator.Return,
+) (unshipped, shipped map[allocator.SKU]allocator.Quantity, refusal *allocator.Result) {
 	has := map[allocator.SKU]allocator.Quantity{}
 	for _, l := range h.Lines {
 		switch c.From {
@@ -133,7 +137,9 @@ func (h *modelReservation) selectReturnedUnits(c *allocator.Return) (unshipped, 
 }
 
 // returnSelectedUnits applies a return to the lines of a reservation.
-func (m *model) returnSelectedUnits(h *modelReservation, unshipped, shipped map[allocator.SKU]allocator.Quantity, c *allocator.Return) {
+func (m *model) returnSelectedUnits(
+	h *modelReservation, unshipped, shipped map[allocator.SKU]allocator.Quantity, c *allocator.Return,
+) {
 	for i, l := range h.Lines {
 		qty, left := unshipped[l.SKU]+shipped[l.SKU], l.Quantity-h.netShipped(l.SKU)-unshipped[l.SKU]
 		h.Lines[i].Quantity -= qty
@@ -156,7 +162,9 @@ func (m *model) returnSelectedUnits(h *modelReservation, unshipped, shipped map[
 }
 
 // restoreReturnedUnits makes returned units available again, or writes them off.
-func (m *model) restoreReturnedUnits(sku allocator.SKU, unshipped, shipped allocator.Quantity, writeOff bool, at allocator.Millis) {
+func (m *model) restoreReturnedUnits(
+	sku allocator.SKU, unshipped, shipped allocator.Quantity, writeOff bool, at allocator.Millis,
+) {
 	b := m.buckets[sku]
 	if writeOff {
 		b.markShipped(unshipped)

@@ -29,7 +29,9 @@ type allocationList []allocation
 // rangeForBucket returns the index range of a bucket's allocations. It uses a binary search, because thousands of
 // SKUs can have allocations.
 func (l allocationList) rangeForBucket(bucketNo uint32) (first, end int) {
-	first, _ = slices.BinarySearchFunc(l, bucketNo, func(l allocation, bucketNo uint32) int { return cmp.Compare(l.bucket, bucketNo) })
+	first, _ = slices.BinarySearchFunc(l, bucketNo, func(l allocation, bucketNo uint32) int {
+		return cmp.Compare(l.bucket, bucketNo)
+	})
 	end = first
 	for end < len(l) && l[end].bucket == bucketNo {
 		end++
@@ -161,7 +163,9 @@ func (s *State) returnMovedUnitsToSource(bucketNo uint32, m *allocator.Message) 
 }
 
 // onMovedUnitsReceived records at the anchor of the target SKU that units have arrived from another SKU.
-func (s *State) onMovedUnitsReceived(bucketNo uint32, units allocator.Quantity, from allocator.SKU, backAt allocator.Millis) {
+func (s *State) onMovedUnitsReceived(
+	bucketNo uint32, units allocator.Quantity, from allocator.SKU, backAt allocator.Millis,
+) {
 	s.recordStockMovement(allocator.EventMoved, bucketNo, units, 0, string(from))
 	if backAt == 0 {
 		s.capOverdueAllocations(bucketNo, units)

@@ -36,12 +36,12 @@ func (s *stock) editMovementLog(bucketNo uint32) *movementLog {
 	if b.movementLogRef == 0 {
 		b.movementLogRef = s.movementLogs.Grow(s.epoch) + 1
 	}
-	j := s.movementLogs.Edit(b.movementLogRef-1, s.epoch)
-	if j.epoch != s.epoch {
-		j.entries = slices.Clone(j.entries)
-		j.epoch = s.epoch
+	log := s.movementLogs.Edit(b.movementLogRef-1, s.epoch)
+	if log.epoch != s.epoch {
+		log.entries = slices.Clone(log.entries)
+		log.epoch = s.epoch
 	}
-	return j
+	return log
 }
 
 // movements returns the logged stock movements of a bucket, oldest first.
@@ -62,13 +62,13 @@ func firstMovementAfter(all []stockMovement, at allocator.Millis) int {
 }
 
 // add inserts a movement, or merges it into the entry with the same time.
-func (j *movementLog) add(at allocator.Millis, units allocator.Quantity) {
-	i := firstMovementAfter(j.entries, at)
-	if i > 0 && j.entries[i-1].at == at {
-		j.entries[i-1].units += units
+func (ml *movementLog) add(at allocator.Millis, units allocator.Quantity) {
+	i := firstMovementAfter(ml.entries, at)
+	if i > 0 && ml.entries[i-1].at == at {
+		ml.entries[i-1].units += units
 		return
 	}
-	j.entries = slices.Insert(j.entries, i, stockMovement{units, at})
+	ml.entries = slices.Insert(ml.entries, i, stockMovement{units, at})
 }
 
 // A movement log has one entry for each millisecond with a movement. These limits bound its memory and the work of
@@ -83,20 +83,20 @@ const (
 
 // appendToMovementLog adds a movement to the log of a bucket, and keeps the log within maxMovements.
 func (s *State) appendToMovementLog(bucketNo uint32, at allocator.Millis, units allocator.Quantity) {
-	j := s.stock.editMovementLog(bucketNo)
-	previousLen := len(j.entries)
-	j.add(at, units)
+	log := s.stock.editMovementLog(bucketNo)
+	previousLen := len(log.entries)
+	log.add(at, units)
 	// Unsent entries never expire, so merging may not shorten them. The next attempt then waits for more entries.
-	grown := len(j.entries) > previousLen
-	if grown && len(j.entries) >= maxMovements && len(j.entries)%numExactMovements == 0 && s.usesRules6() {
-		j.mergeOlderEntriesBySecond(s.stock.at(bucketNo).lastCountAt)
+	grown := len(log.entries) > previousLen
+	if grown && len(log.entries) >= maxMovements && len(log.entries)%numExactMovements == 0 && s.usesRules6() {
+		log.mergeOlderEntriesBySecond(s.stock.at(bucketNo).lastCountAt)
 	}
 }
 
-// mergeOlderEntriesBySecond merges the older entries of each second into the last of them. It never merges entries from both sides
-// of the last count, so that the same count still gives the same result.
-func (j *movementLog) mergeOlderEntriesBySecond(countedAt allocator.Millis) {
-	older, exact := j.entries[:len(j.entries)-numExactMovements], j.entries[len(j.entries)-numExactMovements:]
+// mergeOlderEntriesBySecond merges the older entries of each second into the last of them. It never merges entries
+// from both sides of the last count, so that the same count still gives the same result.
+func (ml *movementLog) mergeOlderEntriesBySecond(countedAt allocator.Millis) {
+	older, exact := ml.entries[:len(ml.entries)-numExactMovements], ml.entries[len(ml.entries)-numExactMovements:]
 	merged := older[:1]
 	for _, next := range older[1:] {
 		last := &merged[len(merged)-1]
@@ -109,7 +109,7 @@ func (j *movementLog) mergeOlderEntriesBySecond(countedAt allocator.Millis) {
 		last.units += next.units
 	}
 	merged = append(merged, exact...)
-	j.entries = merged
+	ml.entries = merged
 }
 
 // recordStockMovement emits the event for a change of a SKU's book inventory, and logs the change at the given time. A
@@ -145,11 +145,12 @@ func (s *persistentState) includedInLastCount(bucketNo uint32, at allocator.Mill
 
 // pruneMovementLog removes the movements of a SKU that are too old for any inventory count to need them.
 func (s *State) pruneMovementLog(bucketNo uint32) {
-	if old := firstMovementAfter(s.stock.movements(bucketNo), s.clock.now-allocator.CountableFor-1); old > 0 {
-		j := s.stock.editMovementLog(bucketNo)
-		j.entries = j.entries[old:]
-		if len(j.entries) == 0 {
-			j.entries = nil
+	numExpired := firstMovementAfter(s.stock.movements(bucketNo), s.clock.now-allocator.CountableFor-1)
+	if numExpired > 0 {
+		log := s.stock.editMovementLog(bucketNo)
+		log.entries = log.entries[numExpired:]
+		if len(log.entries) == 0 {
+			log.entries = nil
 		}
 	}
 }
@@ -185,8 +186,8 @@ func (s *persistentState) clampToSaleTime(sold, at allocator.Millis) allocator.M
 	return max(sold, at)
 }
 
-// effectiveTime returns the time of a count or movement. A time that is zero or in the future means log time. The rules of
-// format 5 round the result up to the end of its second.
+// effectiveTime returns the time of a count or movement. A time that is zero or in the future means log time. The
+// rules of format 5 round the result up to the end of its second.
 func (s *persistentState) effectiveTime(at allocator.Millis) allocator.Millis {
 	if at == 0 || at > s.clock.now {
 		at = s.clock.now
@@ -197,8 +198,8 @@ func (s *persistentState) effectiveTime(at allocator.Millis) allocator.Millis {
 	return min(at/1000*1000+999, allocator.MaxMoment)
 }
 
-// isOrderedByLogPosition reports whether a count or movement has no usable time of its own. It then happens after everything
-// that precedes it in the log, even within one millisecond.
+// isOrderedByLogPosition reports whether a count or movement has no usable time of its own. It then happens after
+// everything that precedes it in the log, even within one millisecond.
 func (s *persistentState) isOrderedByLogPosition(at allocator.Millis) bool {
 	return s.usesRules6() && (at == 0 || at > s.clock.now)
 }
@@ -240,8 +241,8 @@ func (s *persistentState) maxPastBookInventory(bucketNo uint32) allocator.Quanti
 	b := s.stock.at(bucketNo)
 	booked := b.bookInventory()
 	highest := max(booked, b.deposited, booked+b.shipped+max(0, b.shippedElsewhere))
-	for _, c := range slices.Backward(s.stock.movements(bucketNo)) {
-		booked -= c.units
+	for _, movement := range slices.Backward(s.stock.movements(bucketNo)) {
+		booked -= movement.units
 		highest = max(highest, booked)
 	}
 	return highest

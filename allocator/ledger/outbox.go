@@ -27,11 +27,11 @@ type outboxEntry struct {
 }
 
 // units returns the number of units that the message transfers, which is zero for a notification.
-func (l *outboxEntry) units() allocator.Quantity {
-	if l.kind.Word() {
+func (e *outboxEntry) units() allocator.Quantity {
+	if e.kind.Word() {
 		return 0
 	}
-	return l.quantity
+	return e.quantity
 }
 
 // outbox contains the messages to one shard that the shard has not acknowledged yet. They have the sequence numbers
@@ -60,21 +60,21 @@ func (o *outbox) at(seq uint64) outboxEntry {
 	return o.chunks[(seq-1)/outboxChunkSize-o.acked/outboxChunkSize][(seq-1)%outboxChunkSize]
 }
 
-func (o *outbox) push(l outboxEntry) {
+func (o *outbox) push(entry outboxEntry) {
 	at := int(o.sent/outboxChunkSize - o.acked/outboxChunkSize)
 	if at == len(o.chunks) {
 		o.chunks = append(o.chunks, new([outboxChunkSize]outboxEntry))
 	}
-	o.chunks[at][o.sent%outboxChunkSize] = l
+	o.chunks[at][o.sent%outboxChunkSize] = entry
 	o.sent++
 }
 
 // pop removes the first entry and returns it.
 func (o *outbox) pop() outboxEntry {
-	l := o.at(o.acked + 1)
+	entry := o.at(o.acked + 1)
 	o.acked++
 	if o.acked%outboxChunkSize == 0 {
 		o.chunks = o.chunks[1:]
 	}
-	return l
+	return entry
 }

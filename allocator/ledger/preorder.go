@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"cmp"
 	"slices"
 
 	"stockade/allocator"
@@ -94,7 +93,9 @@ func (s *State) markPreorderReadyIfFilled(sale *saleRef) {
 	}
 	for i, l := range sale.lines() {
 		m := s.editLineProgress(sale, i)
-		s.stock.editBackorderQueues(l.bucket).preorderUnshipped -= allocator.Quantity(*l.units) - s.stock.netShippedUnits(l.bucket, *l.units, sale.soldAt, *m)
+		queues := s.stock.editBackorderQueues(l.bucket)
+		shipped := s.stock.netShippedUnits(l.bucket, *l.units, sale.soldAt, *m)
+		queues.preorderUnshipped -= allocator.Quantity(*l.units) - shipped
 		m.Ready = max(s.clock.now, 1)
 	}
 	if sale.pageLastEnded != nil {
@@ -129,7 +130,8 @@ func (s *State) reducePreorderUnshipped(sale *saleRef, i int, units allocator.Qu
 func (s *State) emitPreorderReadyEvents() {
 	for _, id := range s.readyPreorders {
 		sale, _ := s.findSaleOrReject(id, true)
-		if sale.hasUnshippedUnits() && sale.firstBackorderedLine() < 0 { // An exchange may have added other backordered units.
+		// An exchange may have added other backordered units in the meantime.
+		if sale.hasUnshippedUnits() && sale.firstBackorderedLine() < 0 {
 			s.resetResult()
 			s.setSaleResult(sale)
 			s.emitResultAsEvent(allocator.EventReady)
@@ -147,62 +149,4 @@ func (s *persistentState) hasUnfilledPreorder(p *records.ReceiptPage) bool {
 		at, _ := p.Search(m.Place)
 		return !s.stock.at(p.LinesOf(&p.Receipts[at])[m.Line].Bucket).policy.Deleted
 	})
-}
-
-// backorderedLine identifies a reservation line that has backordered units.
-type backorderedLine struct {
-	seq       uint64
-	confirmed bool
-	soldAt    allocator.Millis // Meaningful only if confirmed is true.
-	bucket    uint32
-}
-
-// issueTicketsForLegacyBackorders gives tickets to all lines that were backordered before format 5 was enabled.
-// Older formats did not reduce a line's backordered units when stock arrived, so most of these tickets are served
-// at once.
-func (s *State) issueTicketsForLegacyBackorders() {
-	promised := make([]allocator.Quantity, s.stock.buckets.Len())
-	for _, l := range s.listBackorderedLines() {
-		sale, i := s.findLineForTicket(l.bucket, l.seq)
-		if !l.confirmed {
-			s.requestBackorderTicket(allocator.MessageHeldAhead, l.bucket, l.seq, sale.backorderedUnits(i))
-		} else if !sale.lineProgress.Of(sale.indexInPage, i).Waits() {
-			for j, line := range sale.lines() {
-				s.setLineBackordered(sale.lineProgress, sale.indexInPage, j, min(sale.backorderedUnits(j), allocator.Quantity(*line.units)-line.shipped))
-			}
-			s.createPreorder(sale)
-		}
-		promised[l.bucket] += sale.backorderedUnits(i)
-	}
-	for bucketNo, units := range promised {
-		if b := s.stock.at(uint32(bucketNo)); !b.isAnchor {
-			units += b.notInStock
-		}
-		s.adjustIssuedBackorders(uint32(bucketNo), units)
-	}
-}
-
-// listBackorderedLines returns all lines with backordered units, sorted by the time of their sale.
-func (s *persistentState) listBackorderedLines() (all []backorderedLine) {
-	for _, p := range s.records.All() {
-		for i := range p.Moves {
-			if m := p.Moves[i]; m.Backordered > 0 {
-				r := &p.Records[m.Place]
-				all = append(all, backorderedLine{p.Seq(int(m.Place)), r.Sold(), r.Ended, p.Line(r, int(m.Line)).Bucket})
-			}
-		}
-	}
-	for _, p := range s.records.Receipts.Pages {
-		for _, m := range p.Moves {
-			if m.Backordered > 0 {
-				at, _ := p.Search(m.Place)
-				r := &p.Receipts[at]
-				all = append(all, backorderedLine{p.Seq(r), true, p.EndedAt(r), p.LinesOf(r)[m.Line].Bucket})
-			}
-		}
-	}
-	slices.SortFunc(all, func(a, b backorderedLine) int {
-		return cmp.Or(cmp.Compare(a.soldAt, b.soldAt), cmp.Compare(a.seq, b.seq), cmp.Compare(a.bucket, b.bucket))
-	})
-	return all
 }

@@ -82,7 +82,8 @@ func (p *Preview) Reserve(s *State, now allocator.Millis) (prediction Outlook) {
 	if code == allocator.CodeSKUComposed {
 		prediction.Composed = lines[lineIndex].SKU.Clone()
 	}
-	if (prediction.Code == allocator.CodeOK || prediction.Code > allocator.CodeSaleNotOpen) && s.anySaleEnded(lines, now) {
+	if (prediction.Code == allocator.CodeOK || prediction.Code > allocator.CodeSaleNotOpen) &&
+		s.anySaleEnded(lines, now) {
 		prediction.Code = allocator.CodeSaleNotOpen
 	}
 	return prediction

@@ -1,10 +1,6 @@
 package ledger
 
-import (
-	"slices"
-
-	"stockade/allocator"
-)
+import "stockade/allocator"
 
 // Units stay sold after the record and the receipt of their sale are purged. They then exist only in totals per
 // bucket and per buyer. The same is true for sales from before format 4, which never had receipts. A command for
@@ -26,40 +22,6 @@ func (s *State) returnWithoutReceipt(cmd *allocator.Return) (final bool) {
 		return cmd.From == allocator.FromShipped
 	}
 	return s.returnUnitsSoldBeforeReceipts(cmd)
-}
-
-// returnUnitsSoldBeforeReceipts returns units that were sold before receipts were enabled, and reports whether the
-// outcome is final. It cannot check which reservation bought the units, only that the bucket has that many purged
-// sold units.
-func (s *State) returnUnitsSoldBeforeReceipts(cmd *allocator.Return) (final bool) {
-	lines := s.linePlanBuf[:len(cmd.Lines)]
-	for i, requested := range cmd.Lines {
-		available := allocator.Quantity(0)
-		bucketNo, known := s.stock.find(requested.SKU)
-		if known {
-			b := s.stock.at(bucketNo)
-			available = returnableUnits(cmd.From, b.purgedCommitted+b.purgedShipped, b.purgedShipped)
-		}
-		if requested.Quantity > available {
-			s.rejectExcessQuantity(requested, available)
-			return cmd.From == allocator.FromShipped
-		}
-		lines[i].bucket = bucketNo
-		lines[i].Quantity = requested.Quantity
-	}
-	for i := range lines {
-		l := &lines[i]
-		b := s.stock.edit(l.bucket)
-		// Shipped units are returned first, unless the command asks for unshipped units.
-		shipped := min(l.Quantity, returnableUnits(cmd.From, b.purgedShipped, b.purgedShipped))
-		b.purgedShipped -= shipped
-		b.purgedCommitted -= l.Quantity - shipped
-		s.buyerCounters.subtractPurgedUnits(&cmd.Buyer, l.bucket, l.Quantity)
-		s.recordReturnedUnits(l.bucket, l.Quantity-shipped, shipped, cmd.WriteOff, cmd.At)
-	}
-	s.result.Reservation = allocator.Reservation{ID: cmd.ID, Status: allocator.StatusConfirmed}
-	s.emitEventForPurgedSale(allocator.EventReturnedLate, cmd.ID, cmd.Lines)
-	return true
 }
 
 // shipWithoutReceipt ships units of a sale whose receipt has been purged, and reports whether the outcome is final.
@@ -92,29 +54,6 @@ func (s *State) shipWithoutReceipt(cmd *allocator.Ship) (final bool) {
 	s.result.Reservation = allocator.Reservation{ID: cmd.ID, Status: allocator.StatusConfirmed}
 	s.emitEventForPurgedSale(allocator.EventShippedLate, cmd.ID, cmd.Lines)
 	return true
-}
-
-// readOrResetBuyerCount sets the result to the units that count against a buyer's limit for a SKU and its limit
-// group. It also resets the counters if the command asks for that.
-func (s *State) readOrResetBuyerCount(cmd *allocator.CountBuyer) {
-	if s.belongsToOtherHome(&allocator.Key{}, &cmd.Buyer) {
-		s.result.Code = allocator.CodeMoved
-		return
-	}
-	buckets := s.stock.limitGroups[cmd.Group]
-	counted := allocator.Quantity(0)
-	// If this shard has no bucket of the SKU, it has never sold any of its units.
-	if bucketNo, known := s.stock.find(cmd.SKU); known && !slices.Contains(buckets, bucketNo) {
-		buckets = append([]uint32{bucketNo}, buckets...)
-	}
-	for _, bucketNo := range buckets {
-		counterRef := s.buyerCounters.find(&cmd.Buyer, bucketNo)
-		counted += s.buyerCounters.units(counterRef)
-		if cmd.Reset && counterRef != 0 {
-			s.buyerCounters.reset(counterRef)
-		}
-	}
-	s.result.Granted = counted
 }
 
 // recomputePurgedUnits derives the purged units of buckets and per-buyer counters after a snapshot was read. These

@@ -62,7 +62,9 @@ func (s *stock) reservationFromReceipt(p *records.ReceiptPage, shard allocator.S
 }
 
 // appendLineWithProgress adds a line to r, together with the line's shipped, returned and backordered units.
-func (s *stock) appendLineWithProgress(r *allocator.Reservation, bucket, units uint32, sold allocator.Millis, m records.Move) {
+func (s *stock) appendLineWithProgress(
+	r *allocator.Reservation, bucket, units uint32, sold allocator.Millis, m records.Move,
+) {
 	sku := s.buckets.At(bucket).sku().Clone()
 	r.Lines = append(r.Lines, allocator.Line{SKU: sku, Quantity: allocator.Quantity(units)})
 	r.Shipped = appendNonZeroLine(r.Shipped, sku, s.grossShippedUnits(bucket, units, sold, m))
@@ -288,20 +290,26 @@ func (s *persistentState) Outbox(to allocator.ShardID, after uint64, limit int) 
 }
 
 // buildMessage converts an outbox entry to the message that is delivered.
-func (s *persistentState) buildMessage(l outboxEntry) allocator.Message {
-	b := s.stock.at(l.bucket)
-	m := allocator.Message{Kind: l.kind, SKU: b.sku().Clone(), Quantity: l.quantity, Policy: b.policy, Ticket: l.ticket}
+func (s *persistentState) buildMessage(entry outboxEntry) allocator.Message {
+	b := s.stock.at(entry.bucket)
+	m := allocator.Message{
+		Kind:     entry.kind,
+		SKU:      b.sku().Clone(),
+		Quantity: entry.quantity,
+		Policy:   b.policy,
+		Ticket:   entry.ticket,
+	}
 	switch {
-	case l.kind == allocator.MessageMoved:
-		from := s.stock.at(uint32(l.ticket))
+	case entry.kind == allocator.MessageMoved:
+		from := s.stock.at(uint32(entry.ticket))
 		m.Ticket = uint64(from.policy.Born)
 		m.From = from.sku().Clone()
-		m.BackAt = allocator.Millis(l.ticket>>32) * allocator.BackAtUnit
-	case l.kind.Word():
+		m.BackAt = allocator.Millis(entry.ticket>>32) * allocator.BackAtUnit
+	case entry.kind.Word():
 		m.Policy = allocator.Policy{Born: b.policy.Born}
-	case l.kind == 0 && l.quantity > 0:
+	case entry.kind == 0 && entry.quantity > 0:
 		m.Kind = allocator.MessageUnits
-	case l.kind == 0:
+	case entry.kind == 0:
 		m.Kind = allocator.MessagePolicy
 	}
 	return m
@@ -345,7 +353,8 @@ func (s *persistentState) Stats() allocator.Stats {
 		Waiting:   s.stock.waitlistEntries,
 		Records:   all,
 		Receipts:  s.records.Receipts.Count(),
-		Bytes:     s.stock.estimateMemory() + s.records.Bytes() + s.buyerCounters.estimateMemory() + s.bulkJobs.estimateMemory(),
+		Bytes: s.stock.estimateMemory() + s.records.Bytes() +
+			s.buyerCounters.estimateMemory() + s.bulkJobs.estimateMemory(),
 		EndedBy:   s.records.EndedBy,
 		Retaken:   s.records.Retaken,
 		Transfers: s.stock.transfersSent,

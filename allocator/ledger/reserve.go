@@ -81,7 +81,9 @@ func (s *State) setNewReservationResult(cmd *allocator.Reserve, seq uint64, crea
 
 // validateLines returns the rejection with the highest precedence among all lines, and the index of the first line
 // that has it. It returns allocator.CodeOK if all lines are valid.
-func (s *persistentState) validateLines(cmd *allocator.Reserve, lines []linePlan) (firstCode allocator.Code, lineIndex int) {
+func (s *persistentState) validateLines(
+	cmd *allocator.Reserve, lines []linePlan,
+) (firstCode allocator.Code, lineIndex int) {
 	for i := range lines {
 		s.stock.sumOtherLinesInGroup(&lines[i], lines)
 		code := s.validateLine(cmd, &lines[i])
@@ -102,7 +104,8 @@ func (s *persistentState) validateLine(cmd *allocator.Reserve, line *linePlan) a
 	b := s.stock.at(line.bucket)
 	now := s.clock.now
 	switch {
-	case b.policy.RequireToken && line.oldQuantity == 0 && (!cmd.Token || cmd.KeyTime+maxTokenClockSkew < b.policy.Born):
+	case b.policy.RequireToken && line.oldQuantity == 0 &&
+		(!cmd.Token || cmd.KeyTime+maxTokenClockSkew < b.policy.Born):
 		return allocator.CodeTokenRequired
 	case b.policy.BuyerRequired && cmd.Buyer == (allocator.Buyer{}):
 		return allocator.CodeBuyerRequired
@@ -145,13 +148,15 @@ func (s *persistentState) exceedsBuyerLimit(line *linePlan, buyer *allocator.Buy
 		return false
 	}
 	line.counterRef = s.buyerCounters.find(buyer, line.bucket)
-	return s.unitsAlreadyCountedForLimit(line, buyer)+line.uncountedForBuyer+line.Quantity > b.policy.MaxPerBuyer || s.belongsToOtherHome(&allocator.Key{}, buyer)
+	total := s.unitsAlreadyCountedForLimit(line, buyer) + line.uncountedForBuyer + line.Quantity
+	return total > b.policy.MaxPerBuyer || s.belongsToOtherHome(&allocator.Key{}, buyer)
 }
 
 // unitsAlreadyCountedForLimit returns the units that count against a line's per-buyer limit, excluding the units
 // that the line itself takes. line.counterRef must be set.
 func (s *persistentState) unitsAlreadyCountedForLimit(line *linePlan, buyer *allocator.Buyer) allocator.Quantity {
-	return s.buyerCounters.units(line.counterRef) + s.buyerUnitsInRestOfGroup(buyer, line.bucket) + line.groupUnitsInOtherLines
+	return s.buyerCounters.units(line.counterRef) + s.buyerUnitsInRestOfGroup(buyer, line.bucket) +
+		line.groupUnitsInOtherLines
 }
 
 // rejectReserve sets the result to the rejection of a line, with the limit and quantities that explain it.
@@ -170,7 +175,8 @@ func (s *State) rejectReserve(code allocator.Code, cmd *allocator.Reserve, line 
 	case allocator.CodeBuyerLimitExceeded:
 		result.Limit, result.Requested = b.policy.MaxPerBuyer, line.Quantity
 		if !s.belongsToOtherHome(&allocator.Key{}, &cmd.Buyer) {
-			result.Available = max(0, result.Limit-s.unitsAlreadyCountedForLimit(line, &cmd.Buyer)-line.uncountedForBuyer)
+			counted := s.unitsAlreadyCountedForLimit(line, &cmd.Buyer)
+			result.Available = max(0, result.Limit-counted-line.uncountedForBuyer)
 		}
 	case allocator.CodeInsufficientStock:
 		result.Requested, result.Available = line.Quantity, b.accounts[accountAvailable]
@@ -218,11 +224,11 @@ func (s *State) createReservation(cmd *allocator.Reserve, probe *container.Probe
 	ttl := s.reservationTTL(cmd, lines)
 	h, page, r := s.addReservationRecord(cmd, probe, ttl, len(lines))
 	for i := range lines {
-		l := s.takeAvailableUnits(&lines[i], &cmd.Buyer, accountReserved)
+		recordLine := s.takeAvailableUnits(&lines[i], &cmd.Buyer, accountReserved)
 		if i == 0 {
-			r.First = l
+			r.First = recordLine
 		} else {
-			s.records.AddLine(page, l)
+			s.records.AddLine(page, recordLine)
 		}
 	}
 	s.records.Opened(h, page, s.clock.now+ttl)

@@ -78,8 +78,8 @@ func (s *State) replayReserveFromReceipt(cmd *allocator.Reserve, h records.Handl
 	s.setReplayCurrentStatus(allocator.StatusConfirmed)
 }
 
-// setReplayCurrentStatus adds the current status to a replay. A sale of which all units were returned counts as canceled, as it
-// does for a repeated Confirm: a client that sees "confirmed" would capture the payment.
+// setReplayCurrentStatus adds the current status to a replay. A sale of which all units were returned counts as
+// canceled, as it does for a repeated Confirm: a client that sees "confirmed" would capture the payment.
 func (s *State) setReplayCurrentStatus(status allocator.Status) {
 	replay := &s.result.Reservation
 	replay.StatusNow = status

@@ -37,7 +37,7 @@ func (s *persistentState) returnWindowExpired(ended allocator.Millis) bool {
 // purgeRecordPage purges a page of records. The sold units remain in receipts or, if receipts are not enabled, only
 // in the totals of their buckets.
 func (s *State) purgeRecordPage(slot uint32) {
-	p, receipts := s.records.Page(slot), s.records.Receipts.Keep != 0
+	p, receiptsEnabled := s.records.Page(slot), s.records.Receipts.Keep != 0
 	for i := range p.Count {
 		r := &p.Records[i]
 		if !r.Sold() {
@@ -45,7 +45,7 @@ func (s *State) purgeRecordPage(slot uint32) {
 		}
 		for j := range int(r.Lines) {
 			l := p.Line(r, j)
-			if !receipts {
+			if !receiptsEnabled {
 				s.stock.markCommittedAsPurged(l.Bucket, allocator.Quantity(l.Units))
 			}
 			if l.Purchase != 0 {
@@ -67,7 +67,8 @@ func (s *State) purgeReceiptPage(pageIndex int) {
 			unshipped := allocator.Quantity(l.Units) - s.stock.netShippedUnits(l.Bucket, l.Units, p.EndedAt(r), m)
 			s.stock.markCommittedAsPurged(l.Bucket, unshipped)
 			if m.Waits() {
-				s.stock.backorderQueues.Edit(s.stock.at(l.Bucket).backorderQueuesRef-1, s.stock.epoch).preorderUnshipped -= unshipped
+				queues := s.stock.backorderQueues.Edit(s.stock.at(l.Bucket).backorderQueuesRef-1, s.stock.epoch)
+				queues.preorderUnshipped -= unshipped
 			}
 		}
 	}

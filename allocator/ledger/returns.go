@@ -85,7 +85,8 @@ func (s *State) returnSelectedUnits(sale *saleRef, writeOff bool, at allocator.M
 		s.reducePreorderUnshipped(sale, i, released, false)
 		*l.units -= uint32(q)
 		if s.format5Since == 0 {
-			s.releaseBackorderedUnits(l.bucket, s.reduceLineBackordered(sale.lineProgress, sale.indexInPage, i, q, allocator.Quantity(*l.units)))
+			backordered := s.reduceLineBackordered(sale.lineProgress, sale.indexInPage, i, q, allocator.Quantity(*l.units))
+			s.releaseBackorderedUnits(l.bucket, backordered)
 		}
 		s.subtractReturnFromBuyerCounter(sale, l, q)
 		if s.records.Receipts.Keep != 0 {
@@ -99,8 +100,9 @@ func (s *State) returnSelectedUnits(sale *saleRef, writeOff bool, at allocator.M
 	s.markPreorderReadyIfFilled(sale)
 }
 
-// writeOffUnitsNotArrived returns how many units of a write-off have not arrived yet. They cannot be damaged or lost, so they are
-// released instead. The rules of format 5 write them off, which destroys units of the next restock.
+// writeOffUnitsNotArrived returns how many units of a write-off have not arrived yet. They cannot be damaged or
+// lost, so they are released instead. The rules of format 5 write them off, which destroys units of the next
+// restock.
 func (s *persistentState) writeOffUnitsNotArrived(sale *saleRef, line int, writeOff bool) allocator.Quantity {
 	if !writeOff || !s.usesRules6() {
 		return 0

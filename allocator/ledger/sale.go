@@ -24,7 +24,7 @@ type saleRef struct {
 	pageBaseTime          allocator.Millis
 	indexInPage           uint8
 	lineProgress          *records.Moves    // The shipped, returned and backordered units of all lines in the page.
-	pageLastEnded         *allocator.Millis // The latest start of a return window in the receipt's page. It is nil for a record.
+	pageLastEnded         *allocator.Millis // The latest return window start in a receipt's page, or nil.
 	numLines              int
 	lineBuf               [allocator.MaxLines]saleLine
 }
@@ -149,7 +149,8 @@ func (sale *saleRef) hasUnshippedUnits() bool {
 
 // orderFlags returns the flags that mark the sale as a pre-order or as exchanged. See records.Move.Order.
 func (sale *saleRef) orderFlags() uint8 {
-	if at, _ := sale.lineProgress.Search(sale.indexInPage, 0); at < len(*sale.lineProgress) && (*sale.lineProgress)[at].Place == sale.indexInPage {
+	at, _ := sale.lineProgress.Search(sale.indexInPage, 0)
+	if at < len(*sale.lineProgress) && (*sale.lineProgress)[at].Place == sale.indexInPage {
 		return (*sale.lineProgress)[at].Order
 	}
 	return 0
@@ -178,16 +179,17 @@ func (s *State) setSaleResult(sale *saleRef) {
 	reservation.Revision = sale.revision
 	reservation.Shipped = s.progressLineBufs[0][:0]
 	for i, l := range sale.lines() {
-		grossShipped := s.stock.grossShippedUnits(l.bucket, *l.units, sale.soldAt, sale.lineProgress.Of(sale.indexInPage, i))
+		progress := sale.lineProgress.Of(sale.indexInPage, i)
+		grossShipped := s.stock.grossShippedUnits(l.bucket, *l.units, sale.soldAt, progress)
 		reservation.Shipped = appendNonZeroLine(reservation.Shipped, lines[i].SKU, grossShipped)
 	}
 }
 
 // editLineProgress returns the shipped, returned and backordered units of a line for writing, and creates the entry
 // if needed. The pointer is valid until the next call.
-func (s *State) editLineProgress(sale *saleRef, line int) *records.Move {
+func (s *State) editLineProgress(sale *saleRef, lineIndex int) *records.Move {
 	before := len(*sale.lineProgress)
-	m := sale.lineProgress.Edit(sale.indexInPage, line)
+	m := sale.lineProgress.Edit(sale.indexInPage, lineIndex)
 	s.records.Receipts.Moves += len(*sale.lineProgress) - before
 	return m
 }

@@ -36,20 +36,20 @@ func (s *persistentState) OfKey(f allocator.OpenFilter) (found []allocator.Reser
 // SearchReservations returns up to limit reservations that match a filter, oldest first. It scans every page that
 // can contain a match, which takes a few milliseconds per hundred thousand reservations.
 func (v *View) Open(f allocator.OpenFilter, limit int) (found []allocator.Reservation) {
-	sold := v.records.Receipts.Pages
+	receiptPages := v.records.Receipts.Pages
 	// There can be millions of receipts, so they are searched only for a filter by buyer or for pre-orders.
 	if f.Buyer == (allocator.Buyer{}) && f.Preorders == 0 || !f.Sold && !f.Ended {
-		sold = nil
+		receiptPages = nil
 	}
-	receipts := func(before uint64) {
-		for ; len(sold) > 0 && sold[0].Number < before && len(found) < limit; sold = sold[1:] {
-			for at := range sold[0].Receipts {
-				found = v.stock.appendReceiptIfMatches(found, &f, v.cfg.Shard, sold[0], at)
+	searchReceiptsBefore := func(before uint64) {
+		for ; len(receiptPages) > 0 && receiptPages[0].Number < before && len(found) < limit; receiptPages = receiptPages[1:] {
+			for at := range receiptPages[0].Receipts {
+				found = v.stock.appendReceiptIfMatches(found, &f, v.cfg.Shard, receiptPages[0], at)
 			}
 		}
 	}
 	for _, p := range v.records.Sorted() {
-		receipts(p.Number)
+		searchReceiptsBefore(p.Number)
 		for at := 0; (p.Open > 0 || f.Sold || f.Ended) && p.Seq(p.Count-1) > f.After && at < p.Count; at++ {
 			found = v.stock.appendRecordIfMatches(found, &f, v.cfg.Shard, p, at)
 		}
@@ -57,7 +57,7 @@ func (v *View) Open(f allocator.OpenFilter, limit int) (found []allocator.Reserv
 			return found[:limit]
 		}
 	}
-	receipts(allocator.MaxSeq)
+	searchReceiptsBefore(allocator.MaxSeq)
 	return found[:min(len(found), limit)]
 }
 
@@ -117,14 +117,16 @@ func (s *stock) appendReceiptIfMatches(
 // units.
 type lineMatches struct{ hasSKU, hasUnshipped bool }
 
-func (filter *lineMatches) addLine(f *allocator.OpenFilter, s *stock, l records.ReceiptLine, sold allocator.Millis, m records.Move) {
-	filter.hasSKU = filter.hasSKU || f.SKU == "" || l.Units != 0 && s.at(l.Bucket).sku() == f.SKU
-	filter.hasUnshipped = filter.hasUnshipped || allocator.Quantity(l.Units) > s.netShippedUnits(l.Bucket, l.Units, sold, m)
+func (lm *lineMatches) addLine(
+	f *allocator.OpenFilter, s *stock, l records.ReceiptLine, sold allocator.Millis, m records.Move,
+) {
+	lm.hasSKU = lm.hasSKU || f.SKU == "" || l.Units != 0 && s.at(l.Bucket).sku() == f.SKU
+	lm.hasUnshipped = lm.hasUnshipped || allocator.Quantity(l.Units) > s.netShippedUnits(l.Bucket, l.Units, sold, m)
 }
 
 // satisfy reports whether the collected lines match the filter. A pre-order filter requires unshipped units.
-func (filter *lineMatches) satisfy(f *allocator.OpenFilter) bool {
-	return filter.hasSKU && (filter.hasUnshipped || f.Preorders == 0)
+func (lm *lineMatches) satisfy(f *allocator.OpenFilter) bool {
+	return lm.hasSKU && (lm.hasUnshipped || f.Preorders == 0)
 }
 
 // reservationFromRecord converts the record at an index of a page to a reservation that shares no memory with the

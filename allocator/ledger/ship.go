@@ -56,7 +56,8 @@ func (s *State) selectShippedUnits(sale *saleRef, requested []allocator.Line) bo
 	}
 	shippable := s.lineBuf[:sale.numLines]
 	coveredByCutoff := func(i int) bool {
-		return s.format5Since != 0 && s.stock.shippedByCutoff(sale.lineBuf[i].bucket, sale.soldAt, sale.lineProgress.Of(sale.indexInPage, i))
+		return s.format5Since != 0 &&
+			s.stock.shippedByCutoff(sale.lineBuf[i].bucket, sale.soldAt, sale.lineProgress.Of(sale.indexInPage, i))
 	}
 	for i, l := range sale.lines() {
 		shippable[i] = allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: allocator.Quantity(*l.units)}
@@ -117,9 +118,9 @@ func (s *State) reportShippedUnits(bucketNo uint32, at allocator.Millis) {
 // batches from crowding out other messages.
 const maxOutboxForBatches = MaxOutbox / 4
 
-// queueShipmentForAnchor adds a movement to those that the anchor has yet to receive. Once the anchor has acknowledged the previous
-// batch, it sends the pending movements as the next batch, one message per timestamp. The rules of format 5 send one
-// message per batch.
+// queueShipmentForAnchor adds a movement to those that the anchor has yet to receive. Once the anchor has
+// acknowledged the previous batch, it sends the pending movements as the next batch, one message per timestamp. The
+// rules of format 5 send one message per batch.
 func (s *State) queueShipmentForAnchor(bucketNo uint32, change allocator.Quantity, at allocator.Millis) {
 	if change != 0 {
 		s.appendToMovementLog(bucketNo, at, change)
@@ -129,13 +130,14 @@ func (s *State) queueShipmentForAnchor(bucketNo uint32, change allocator.Quantit
 	}
 	box := s.outboxToAnchor(s.stock.at(bucketNo))
 	for len(s.stock.movements(bucketNo)) > 0 {
-		j := s.stock.editMovementLog(bucketNo)
-		next := j.entries[0]
-		j.entries = j.entries[1:]
+		log := s.stock.editMovementLog(bucketNo)
+		next := log.entries[0]
+		log.entries = log.entries[1:]
 		if next.units == 0 {
 			continue
 		}
-		s.sendShipmentMessage(bucketNo, outboxEntry{kind: allocator.MessageLeft, bucket: bucketNo, quantity: next.units, ticket: uint64(next.at)})
+		entry := outboxEntry{kind: allocator.MessageLeft, bucket: bucketNo, quantity: next.units, ticket: uint64(next.at)}
+		s.sendShipmentMessage(bucketNo, entry)
 		if !s.usesRules6() || box.len() >= maxOutboxForBatches {
 			return
 		}
@@ -155,10 +157,10 @@ func (s *persistentState) shipmentBatchUnacknowledged(bucketNo uint32) bool {
 	return head.bucket == bucketNo && head.kind.Gone()
 }
 
-func (s *State) sendShipmentMessage(bucketNo uint32, l outboxEntry) {
+func (s *State) sendShipmentMessage(bucketNo uint32, entry outboxEntry) {
 	b := s.stock.edit(bucketNo)
 	b.shipmentReportInFlight = true
-	s.outboxToAnchor(b).push(l)
+	s.outboxToAnchor(b).push(entry)
 }
 
 // onShipmentMessage records at the anchor that another shard has shipped units. A negative change means that
@@ -170,7 +172,7 @@ func (s *State) onShipmentMessage(bucketNo uint32, change allocator.Quantity, at
 	}
 	b := s.stock.edit(bucketNo)
 	b.shippedElsewhere += change
-	if !s.usesRules6() { // A write-off sends the same message as a shipment. The sender's own flag tells them apart.
+	if !s.usesRules6() { // A write-off sends the same message as a shipment. The sender's own flag distinguishes them.
 		b.hasShipments = true
 	}
 	s.recordStockMovement(allocator.EventSKUShipped, bucketNo, -change, at, "")
@@ -198,8 +200,9 @@ func (s *State) shipUnitsSoldBefore(cmd *allocator.ShipSold) {
 	s.reportShippedUnits(bucketNo, s.clampToSaleTime(before, cmd.At))
 }
 
-// sweepUnshippedSales returns the number of unshipped units of a bucket that were sold before a time, without those whose
-// receipts were purged. It removes their sales from the sales index, so the caller must mark the units as shipped.
+// sweepUnshippedSales returns the number of unshipped units of a bucket that were sold before a time, without those
+// whose receipts were purged. It removes their sales from the sales index, so the caller must mark the units as
+// shipped.
 //
 // A pre-order counts as sold when its last unit arrives, and an exchanged line when it last grew.
 func (s *State) sweepUnshippedSales(bucketNo uint32, before allocator.Millis) allocator.Quantity {
@@ -209,7 +212,8 @@ func (s *State) sweepUnshippedSales(bucketNo uint32, before allocator.Millis) al
 		if max(line.Sold, line.Move.Ready) < before {
 			return false
 		}
-		remaining := allocator.Quantity(line.Units) - s.stock.netShippedUnits(bucketNo, line.Units, line.Sold, line.Move)
+		shipped := s.stock.netShippedUnits(bucketNo, line.Units, line.Sold, line.Move)
+		remaining := allocator.Quantity(line.Units) - shipped
 		if !line.Move.Waits() { // shippableUnits already excludes the units of waiting pre-orders.
 			units -= remaining
 		}

@@ -24,8 +24,9 @@ func (c *testShard) sellOne(sku allocator.SKU) allocator.ReservationID {
 	return id
 }
 
-// TestShipSoldIgnoresOtherSKUs ships 1,000 SKUs, as one round of a bulk change does, after another SKU has sold many
-// units. Each SKU has one sale before the cutoff and one after it. The later sale is ordinary, a pre-order, or an exchange.
+// TestShipSoldIgnoresOtherSKUs ships 1,000 SKUs, as one round of a bulk change does, after another SKU has sold
+// many units. Each SKU has one sale before the cutoff and one after it. The later sale is ordinary, a pre-order, or
+// an exchange.
 func TestShipSoldIgnoresOtherSKUs(t *testing.T) {
 	t.Parallel()
 	const skus, otherSales, cutoff = 1000, 20 * records.PerPage, 1010
@@ -83,8 +84,8 @@ func TestShipSoldIgnoresOtherSKUs(t *testing.T) {
 	}
 }
 
-// TestSalesIndexDropsPurgedSales checks that the index stays small for a SKU that is never shipped by time, even while a
-// pre-order keeps the oldest receipt.
+// TestSalesIndexDropsPurgedSales checks that the index stays small for a SKU that is never shipped by time, even
+// while a pre-order keeps the oldest receipt.
 func TestSalesIndexDropsPurgedSales(t *testing.T) {
 	t.Parallel()
 	c := newTestShard(t)

@@ -28,10 +28,10 @@ func (s *State) rejectWithSKU(code allocator.Code, sku allocator.SKU) {
 
 // rejectBelowReserved rejects a command that needs more available units than the bucket has. It lists the shortage,
 // because a transfer could bring the units.
-func (s *State) rejectBelowReserved(short allocator.Shortage) {
+func (s *State) rejectBelowReserved(shortage allocator.Shortage) {
 	s.result.Code = allocator.CodeBelowReserved
-	s.setRejectionDetails(short.SKU, short.Requested, short.Available)
-	s.result.Shortages = append(s.result.Shortages, short)
+	s.setRejectionDetails(shortage.SKU, shortage.Requested, shortage.Available)
+	s.result.Shortages = append(s.result.Shortages, shortage)
 }
 
 // putSKU creates a SKU or replaces its policy. A shard that is not the anchor rejects the command as "not found",
@@ -41,7 +41,8 @@ func (s *State) putSKU(cmd *allocator.PutSKU) {
 	switch {
 	case allocator.Anchor(cmd.SKU, s.cfg.InUse) != s.cfg.Shard, !exists && !cmd.HasOnHand && !cmd.Policy.Composed:
 		s.rejectWithSKU(allocator.CodeSKUNotFound, cmd.SKU)
-	case exists && cmd.IfNoneMatch, cmd.IfMatch != 0 && (!exists || s.stock.at(bucketNo).policy.PublicVersion() != cmd.IfMatch):
+	case exists && cmd.IfNoneMatch,
+		cmd.IfMatch != 0 && (!exists || s.stock.at(bucketNo).policy.PublicVersion() != cmd.IfMatch):
 		s.rejectWithSKU(allocator.CodePreconditionFailed, cmd.SKU)
 	case exists && cmd.HasOnHand:
 		s.rejectWithSKU(allocator.CodeSKUExists, cmd.SKU)
@@ -242,7 +243,8 @@ func (s *State) rejectIfNotEnoughInStock(bucketNo uint32, q allocator.Quantity) 
 	if q <= available-b.notInStock {
 		return false
 	}
-	s.rejectBelowReserved(allocator.Shortage{SKU: b.sku(), Requested: q + b.notInStock, Available: available, Known: true})
+	shortage := allocator.Shortage{SKU: b.sku(), Requested: q + b.notInStock, Available: available, Known: true}
+	s.rejectBelowReserved(shortage)
 	s.result.Requested, s.result.Available = q, max(0, available-b.notInStock)
 	return true
 }
@@ -253,7 +255,8 @@ func (s *State) adjust(cmd *allocator.Adjust) {
 		return
 	}
 	// An adjustment that the last count already included does not change the on-hand stock, so it needs no checks.
-	if !s.includedInLastCount(bucketNo, cmd.At) && (s.rejectIfExceedsMaxOnHand(bucketNo, cmd.Delta) || s.rejectIfNotEnoughInStock(bucketNo, -cmd.Delta)) {
+	if !s.includedInLastCount(bucketNo, cmd.At) &&
+		(s.rejectIfExceedsMaxOnHand(bucketNo, cmd.Delta) || s.rejectIfNotEnoughInStock(bucketNo, -cmd.Delta)) {
 		return
 	}
 	s.stock.adjust(bucketNo, cmd.Delta)

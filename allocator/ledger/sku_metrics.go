@@ -6,21 +6,6 @@ import (
 	"stockade/allocator"
 )
 
-// setPolicy replaces a bucket's policy and returns the bucket. It also updates the name index, the limit groups and
-// the list of watched SKUs.
-func (s *stock) setPolicy(bucketNo uint32, p allocator.Policy) *bucket {
-	b := s.edit(bucketNo)
-	before := b.indexHash()
-	s.updateLimitGroups(bucketNo, &b.policy, &p)
-	b.policy = p
-	if after := b.indexHash(); after != before {
-		s.byName.Remove(before, bucketNo)
-		s.byName.Insert(after, bucketNo)
-	}
-	s.updateWatchedList(bucketNo, p.Watch)
-	return b
-}
-
 // updateWatchedList adds a bucket to the sorted list of watched buckets, or removes it. The list is derived from
 // the policies, and is not part of a snapshot.
 func (s *stock) updateWatchedList(bucketNo uint32, watch bool) {

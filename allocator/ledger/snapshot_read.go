@@ -19,7 +19,10 @@ func Restore(r io.Reader) (*State, error) {
 	if in.Err != nil {
 		return nil, in.Err
 	}
-	parts := []func(*State){in.readBuckets, in.readFlows, in.readMetadata, in.readMovementLogs, in.readBuyerCounters, in.readOutboxes, in.readRecords}
+	parts := []func(*State){
+		in.readBuckets, in.readFlows, in.readMetadata, in.readMovementLogs,
+		in.readBuyerCounters, in.readOutboxes, in.readRecords,
+	}
 	if in.Version > 2 {
 		parts = append(parts, in.readLimitBackfill, in.readWaitlists, in.readAllocations, in.readBackorderQueues)
 	}
@@ -63,10 +66,10 @@ func (r snapshotReader) readScalars() *State {
 	}
 	c := Config{Shard: allocator.ShardID(r.UpTo(allocator.MaxShards, "shard"))}
 	shards := r.U64()
-	idle := shards >> 32
+	inactiveShards := shards >> 32
 	c.Shards = int(uint32(shards))
-	r.Check(c.Shards <= allocator.MaxShards && idle < uint64(c.Shards), "bad number of shards")
-	c.InUse = c.Shards - int(idle)
+	r.Check(c.Shards <= allocator.MaxShards && inactiveShards < uint64(c.Shards), "bad number of shards")
+	c.InUse = c.Shards - int(inactiveShards)
 	c.Retention = allocator.Millis(r.UpTo(uint64(allocator.MaxRetention), "retention"))
 	c.ExpiryPerStamp = int(r.UpTo(MaxExpiryPerStamp, "expiries per timestamp"))
 	r.Check(c == c.withDefaults(), "bad configuration")
@@ -186,7 +189,8 @@ func (r snapshotReader) readBucketV3Fields(b *bucket) {
 	b.alertQuietUntil = allocator.Millis(r.U64())
 	b.alertLevel = stockAlertLevel(r.U8())
 	b.hasShipments = r.Bits(1) != 0
-	r.Check(min(b.policy.BackorderLimit, b.pulledUnits, b.policy.LowAt) >= 0 && b.alertLevel < numAlertLevels, "bad bucket")
+	validQuantities := min(b.policy.BackorderLimit, b.pulledUnits, b.policy.LowAt) >= 0
+	r.Check(validQuantities && b.alertLevel < numAlertLevels, "bad bucket")
 }
 
 func (r snapshotReader) readFlows(s *State) {
@@ -290,7 +294,8 @@ func (r snapshotReader) readMessageKindAndTicket(entry *outboxEntry, numBuckets 
 			}
 		}
 		entry.bucket &^= v3KindBitShipped | v3KindBitBackordered | v3KindBitWaitlisted | v3KindBitOffer | v3KindBitMoved
-		if entry.kind == allocator.MessageWaits || entry.kind == allocator.MessageOffer || entry.kind == allocator.MessageMoved {
+		if entry.kind == allocator.MessageWaits || entry.kind == allocator.MessageOffer ||
+			entry.kind == allocator.MessageMoved {
 			entry.ticket = r.U64()
 		}
 	}
@@ -327,7 +332,11 @@ func (r snapshotReader) readWaitlists(s *State) {
 
 func (r snapshotReader) readAllocations(s *State) {
 	for n := r.UpTo(container.MaxIndexed, "loans"); n > 0 && r.Err == nil; n-- {
-		l := allocation{bucket: uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket")), dueAt: r.readTime("time"), units: r.readQuantity()}
+		l := allocation{
+			bucket: uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket")),
+			dueAt:  r.readTime("time"),
+			units:  r.readQuantity(),
+		}
 		l.sourceSKU = allocator.SKU(r.Bytes(int(r.UpTo(allocator.MaxSKULen, "SKU length"))))
 		sorted := len(s.allocations) == 0 || s.allocations[len(s.allocations)-1].bucket <= l.bucket
 		r.Check(sorted && l.units > 0 && allocator.ValidSKU(l.sourceSKU), "bad temporary allocation")
@@ -339,7 +348,8 @@ func (r snapshotReader) readAllocations(s *State) {
 
 func (r snapshotReader) readWaitlist(s *State) {
 	l := waitlist{bucket: uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket")), minUnits: 1<<32 - 1}
-	r.Check(len(s.waitlists.lists) == 0 || s.waitlists.lists[len(s.waitlists.lists)-1].bucket < l.bucket, "waitlists out of order")
+	sorted := len(s.waitlists.lists) == 0 || s.waitlists.lists[len(s.waitlists.lists)-1].bucket < l.bucket
+	r.Check(sorted, "waitlists out of order")
 	for n := r.UpTo(MaxWaiting*allocator.MaxShards, "waitlist length"); n > 0 && r.Err == nil; n-- {
 		t := waitlistEntry{ticket: r.readTicket(s)}
 		if r.Version > 3 {
@@ -359,10 +369,10 @@ func (r snapshotReader) readWaitlist(s *State) {
 }
 
 func (r snapshotReader) readTicket(s *State) ticket {
-	seq, rest := r.UpTo(allocator.MaxSeq, "sequence number"), r.U64()
-	validUnits := uint32(rest) != 0 && uint32(rest) <= allocator.MaxQuantity
-	r.Check(seq != 0 && validUnits && rest>>32 < uint64(s.cfg.Shards), "bad ticket")
-	return ticket{seq: seq, homeShard: allocator.ShardID(rest >> 32), units: uint32(rest)}
+	seq, homeAndUnits := r.UpTo(allocator.MaxSeq, "sequence number"), r.U64()
+	validUnits := uint32(homeAndUnits) != 0 && uint32(homeAndUnits) <= allocator.MaxQuantity
+	r.Check(seq != 0 && validUnits && homeAndUnits>>32 < uint64(s.cfg.Shards), "bad ticket")
+	return ticket{seq: seq, homeShard: allocator.ShardID(homeAndUnits >> 32), units: uint32(homeAndUnits)}
 }
 
 func (r snapshotReader) readBackorderQueues(s *State) {

@@ -27,31 +27,13 @@ const (
 
 // These are the encoded sizes of the fixed-size parts of a snapshot.
 const (
-	bucketBytes            = allocator.PolicyBytes + 8*(int(numAccounts)+5+2) + 4 + 4 + 1 + 1 // The name is not included.
+	bucketBytes            = allocator.PolicyBytes + 8*(int(numAccounts)+5+2) + 4 + 4 + 1 + 1 // Without the name.
 	flowBytes              = 8 + 8 + 8 + 4 + 4 + 2
 	buyerCounterBytes      = 16 + 8 + 4 + 4
 	bucketV3FieldBytes     = 12*8 + 2      // The bucket fields that version 3 added.
 	legacyOutboxEntryBytes = 8 + 4         // An outbox entry up to version 3.
 	bucketV4FieldBytes     = 2*8 + 3*4 + 1 // The bucket fields that version 4 added.
 )
-
-// Snapshot version 3 stores the kind of an outbox message in the high bits of its bucket number. A ticket follows the
-// waitlist messages and the messages of moves.
-const (
-	v3KindBitShipped = 1 << (31 - iota)
-	v3KindBitBackordered
-	v3KindBitWaitlisted
-	v3KindBitOffer
-	v3KindBitMoved
-)
-
-var v3MessageKindBits = [...]uint32{
-	allocator.MessageGone:        v3KindBitShipped,
-	allocator.MessageBackordered: v3KindBitBackordered,
-	allocator.MessageWaits:       v3KindBitWaitlisted,
-	allocator.MessageOffer:       v3KindBitOffer,
-	allocator.MessageMoved:       v3KindBitMoved,
-}
 
 // WriteTo writes a snapshot that Restore can read. It returns the number of bytes written and any error from out.
 func (v *View) WriteTo(out io.Writer) (int64, error) {
@@ -89,8 +71,9 @@ func (v *View) WriteTo(out io.Writer) (int64, error) {
 
 func (v *View) writeScalars(w *container.Writer) {
 	w.Words(snapshotMagic, w.Version)
-	idle := v.cfg.Shards - v.cfg.InUse // This is usually 0, which is the value that older releases expect.
-	w.Words(uint64(v.cfg.Shard), uint64(v.cfg.Shards)|uint64(idle)<<32, uint64(v.cfg.Retention), uint64(v.cfg.ExpiryPerStamp))
+	inactiveShards := v.cfg.Shards - v.cfg.InUse // This is usually 0, which is the value that older releases expect.
+	shardCounts := uint64(v.cfg.Shards) | uint64(inactiveShards)<<32
+	w.Words(uint64(v.cfg.Shard), shardCounts, uint64(v.cfg.Retention), uint64(v.cfg.ExpiryPerStamp))
 	w.Words(uint64(v.clock.now), uint64(v.clock.numExpired), uint64(v.clock.numPagesPurged))
 	w.Words(v.stateHash.hash, v.stateHash.numCommands, v.stateHash.hashWithExpiries)
 	for _, c := range v.stateHash.checkpoints {
@@ -116,7 +99,8 @@ func (v *View) writeStock(w *container.Writer) {
 			w.Words(
 				uint64(b.shipped), uint64(b.shippedReported), uint64(b.shippedElsewhere), uint64(b.purgedShipped),
 				uint64(b.shipmentCutoff), uint64(b.countCorrection), uint64(b.notInStock), uint64(b.policy.Born),
-				uint64(b.policy.BackorderLimit), uint64(b.pulledUnits), uint64(b.policy.LowAt), uint64(b.alertQuietUntil),
+				uint64(b.policy.BackorderLimit), uint64(b.pulledUnits), uint64(b.policy.LowAt),
+				uint64(b.alertQuietUntil),
 			)
 			w.Buf = append(w.Buf, byte(b.alertLevel))
 			w.Bits(b.hasShipments)
@@ -216,11 +200,11 @@ func (w *waitlists) writeTo(out *container.Writer) {
 func (t ticket) writeTo(w *container.Writer) { w.Words(t.seq, uint64(t.homeShard)<<32|uint64(t.units)) }
 
 func (v *View) writeBackorderQueues(w *container.Writer) {
-	behind := uint64(0)
+	deferredBit := uint64(0)
 	if v.hasDeferredTickets {
-		behind = 1
+		deferredBit = 1
 	}
-	w.Words(uint64(v.salesGeneration)<<1 | behind)
+	w.Words(uint64(v.salesGeneration)<<1 | deferredBit)
 	w.Words(uint64(v.clock.numTicketsServed), uint64(v.records.Receipts.Spared), uint64(v.stock.backorderQueues.Len()))
 	for index := range uint32(v.stock.backorderQueues.Len()) {
 		l := v.stock.backorderQueues.At(index)

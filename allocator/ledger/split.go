@@ -22,13 +22,14 @@ func (s *State) Split(shards int) {
 // belongsToOtherHome reports whether a split has assigned the new requests of a buyer, or of a key without a buyer,
 // to another shard.
 func (s *persistentState) belongsToOtherHome(key *allocator.Key, buyer *allocator.Buyer) bool {
-	return s.IsSplit() && allocator.Home(*key, *buyer, s.numHomeShards) != s.cfg.Shard && s.buyerCounters.skuCountByBuyer[*buyer] == 0
+	return s.IsSplit() && allocator.Home(*key, *buyer, s.numHomeShards) != s.cfg.Shard &&
+		s.buyerCounters.skuCountByBuyer[*buyer] == 0
 }
 
 // IsHomeFor reports whether this shard processes an encoded command, and returns the command's home shard. After a
 // split, a command that reserves, joins a waitlist or reads a buyer's count can belong to another shard. This shard
 // processes all other commands.
-func (s *persistentState) Decides(cmd []byte) (here bool, home allocator.ShardID) {
+func (s *persistentState) Decides(cmd []byte) (isHome bool, home allocator.ShardID) {
 	key, buyer, ok := allocator.Origin(cmd)
 	if !ok || !s.IsSplit() {
 		return true, s.cfg.Shard

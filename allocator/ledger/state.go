@@ -61,9 +61,11 @@ func (c Config) Validate() error {
 	case c.InUse < 0 || c.InUse > c.Shards:
 		return fmt.Errorf("%w: %d active shards is out of range for %d shards", ErrConfig, c.InUse, c.Shards)
 	case c.Retention < 0 || c.Retention > allocator.MaxRetention:
-		return fmt.Errorf("%w: retention period is %d ms, must be at most %d", ErrConfig, c.Retention, allocator.MaxRetention)
+		return fmt.Errorf("%w: retention period is %d ms, must be at most %d",
+			ErrConfig, c.Retention, allocator.MaxRetention)
 	case c.ExpiryPerStamp < 0 || c.ExpiryPerStamp > MaxExpiryPerStamp:
-		return fmt.Errorf("%w: %d expiries per timestamp, must be at most %d", ErrConfig, c.ExpiryPerStamp, MaxExpiryPerStamp)
+		return fmt.Errorf("%w: %d expiries per timestamp, must be at most %d",
+			ErrConfig, c.ExpiryPerStamp, MaxExpiryPerStamp)
 	}
 	return nil
 }
@@ -116,7 +118,7 @@ type State struct {
 	encodeBuf               []byte // Holds an encoded result that is being stored or emitted.
 	linePlanBuf             [allocator.MaxLines]linePlan
 	lineBuf                 [allocator.MaxLines]allocator.Line
-	progressLineBufs        [3][allocator.MaxLines]allocator.Line // The result's shipped, returned and backordered lines.
+	progressLineBufs        [3][allocator.MaxLines]allocator.Line // For shipped, returned and backordered lines.
 	currentSale             saleRef
 	changeLineBuf           [2 * allocator.MaxLines]changeLine
 	resolvedWaitlistEntries []records.Handle          // Entries that got an offer or were canceled, and need an event.
@@ -296,16 +298,16 @@ func (s *State) dispatch(c allocator.Command) error {
 	case *allocator.Extend:
 		s.extend(c)
 	case *allocator.Change:
-		op := idempotentOp{kind: allocator.KindChange, key: c.Key, fingerprint: c.Body, keyTime: c.KeyTime, reservationID: c.ID}
+		op := reservationOp(allocator.KindChange, c.ID, c.Key, c.Body, c.KeyTime)
 		return s.applyIdempotently(op, func() bool { return s.change(c) })
 	case *allocator.Exchange:
-		op := idempotentOp{kind: allocator.KindExchange, key: c.Key, fingerprint: c.Body, keyTime: c.KeyTime, reservationID: c.ID}
+		op := reservationOp(allocator.KindExchange, c.ID, c.Key, c.Body, c.KeyTime)
 		return s.applyIdempotently(op, func() bool { return s.exchange(c) })
 	case *allocator.Return:
-		op := idempotentOp{kind: allocator.KindReturn, key: c.Key, fingerprint: c.Body, keyTime: c.KeyTime, reservationID: c.ID}
+		op := reservationOp(allocator.KindReturn, c.ID, c.Key, c.Body, c.KeyTime)
 		return s.applyIdempotently(op, func() bool { return s.applyReturn(c) })
 	case *allocator.Ship:
-		op := idempotentOp{kind: allocator.KindShip, key: c.Key, fingerprint: c.Body, keyTime: c.KeyTime, reservationID: c.ID}
+		op := reservationOp(allocator.KindShip, c.ID, c.Key, c.Body, c.KeyTime)
 		return s.applyIdempotently(op, func() bool { return s.ship(c) })
 	case *allocator.PutSKU:
 		op := idempotentOp{kind: allocator.KindPutSKU, key: c.Key, fingerprint: c.Body, sku: c.SKU}

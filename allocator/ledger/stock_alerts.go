@@ -99,7 +99,9 @@ func (s *persistentState) Turned(
 	from, maxBuckets, maxResults int, now allocator.Millis,
 ) (lines []allocator.Line, next int) {
 	now = max(now, s.clock.now)
-	return s.scanAnchoredSKUs(from, maxBuckets, maxResults, func(b *bucket) bool { return b.alertDue(b.unsoldUnits(), now) })
+	return s.scanAnchoredSKUs(from, maxBuckets, maxResults, func(b *bucket) bool {
+		return b.alertDue(b.unsoldUnits(), now)
+	})
 }
 
 // PossiblyBackInStock is like PendingStockAlerts, but lists the SKUs that were last reported as low or sold out and

@@ -13,7 +13,8 @@ func (s *State) sealKey(c *allocator.SealKey) error {
 	case !seen && s.returnWindowExpired(c.Since):
 		s.result.Code = allocator.CodeKeyExpired
 	case s.DoneWith(c.Key) == 0:
-		return s.applyIdempotently(idempotentOp{kind: allocator.KindAdjust, key: c.Key, sku: c.SKU}, func() bool { return true })
+		op := idempotentOp{kind: allocator.KindAdjust, key: c.Key, sku: c.SKU}
+		return s.applyIdempotently(op, func() bool { return true })
 	case s.records.Page(handle.Slot) == nil: // Only a receipt is left, and it has no time.
 		s.result.Through = uint64(c.Since)
 	default:
@@ -25,8 +26,8 @@ func (s *State) sealKey(c *allocator.SealKey) error {
 	return nil
 }
 
-// rejectIfUndoIsStale rejects an Adjust that reverts a movement, if a later count or a new SKU of the same name has replaced
-// the stock that the movement changed. It reports whether it rejected the command.
+// rejectIfUndoIsStale rejects an Adjust that reverts a movement, if a later count or a new SKU of the same name has
+// replaced the stock that the movement changed. It reports whether it rejected the command.
 func (s *State) rejectIfUndoIsStale(bucketNo uint32, c *allocator.Adjust) bool {
 	b := s.stock.at(bucketNo)
 	switch {

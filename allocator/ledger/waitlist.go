@@ -29,8 +29,8 @@ const (
 	// MaxSetAsideQuantity is the largest waitlist entry for which units are set aside. Without the limit, one buyer
 	// could block the sale of a whole restock.
 	MaxGathered = 20
-	// immediateOfferWindow is the time after joining a waitlist in which an offer counts as immediate. It covers the transfers
-	// that an entry in another shard than the anchor needs.
+	// immediateOfferWindow is the time after joining a waitlist in which an offer counts as immediate. It covers
+	// the transfers that an entry in another shard than the anchor needs.
 	immediateOfferWindow = allocator.Millis(10_000)
 )
 
@@ -46,7 +46,7 @@ type waitlist struct {
 	minUnits         uint32 // No entry requests fewer units than this.
 	entries          []waitlistEntry
 	setsAsideUnits   bool             // The SKU is sold out, so incoming units are set aside for the first entry.
-	setAsideDeadline allocator.Millis // When the units that are set aside go to later entries, or zero if there are none.
+	setAsideDeadline allocator.Millis // When the set-aside units go to later entries, or zero.
 }
 
 // waitlistEntry is the ticket of one reservation on a waitlist.
@@ -67,26 +67,28 @@ type ticket struct {
 
 // find returns the index of a bucket's waitlist. If there is none, it returns the insertion point and false.
 func (w *waitlists) find(bucketNo uint32) (at int, ok bool) {
-	return slices.BinarySearchFunc(w.lists, bucketNo, func(l waitlist, bucketNo uint32) int { return cmp.Compare(l.bucket, bucketNo) })
+	return slices.BinarySearchFunc(w.lists, bucketNo, func(l waitlist, bucketNo uint32) int {
+		return cmp.Compare(l.bucket, bucketNo)
+	})
 }
 
 // addOrRemove appends an entry to a bucket's waitlist. An entry with zero units removes its reservation from the
 // waitlist instead. It reports whether the bucket has a waitlist afterwards.
-func (w *waitlists) addOrRemove(bucketNo uint32, t waitlistEntry) bool {
+func (w *waitlists) addOrRemove(bucketNo uint32, entry waitlistEntry) bool {
 	at, ok := w.find(bucketNo)
-	if t.units == 0 {
-		if i := w.position(bucketNo, t.seq, t.homeShard); i >= 0 {
+	if entry.units == 0 {
+		if i := w.position(bucketNo, entry.seq, entry.homeShard); i >= 0 {
 			all := w.lists[at].entries
 			return w.retainEntries(at, all[:i], all[i+1:])
 		}
 		return ok
 	}
 	if !ok {
-		w.lists = slices.Insert(w.lists, at, waitlist{bucket: bucketNo, minUnits: t.units})
+		w.lists = slices.Insert(w.lists, at, waitlist{bucket: bucketNo, minUnits: entry.units})
 	}
 	l := &w.lists[at]
-	l.entries = append(l.entries, t)
-	l.minUnits = min(l.minUnits, t.units)
+	l.entries = append(l.entries, entry)
+	l.minUnits = min(l.minUnits, entry.units)
 	return true
 }
 
@@ -96,7 +98,9 @@ func (w *waitlists) position(bucketNo uint32, seq uint64, home allocator.ShardID
 	if !ok {
 		return -1
 	}
-	return slices.IndexFunc(w.lists[at].entries, func(t waitlistEntry) bool { return t.seq == seq && t.homeShard == home })
+	return slices.IndexFunc(w.lists[at].entries, func(t waitlistEntry) bool {
+		return t.seq == seq && t.homeShard == home
+	})
 }
 
 // retainEntries replaces the entries of the waitlist at an index with first followed by rest, and deletes the
@@ -132,7 +136,9 @@ func (w *waitlists) scheduleIfFuture(now, at allocator.Millis) bool {
 
 // joinWaitlist puts a buyer on the waitlist of a SKU. code is the result of validating the command as a
 // reservation. Any rejection other than insufficient stock applies here too.
-func (s *State) joinWaitlist(cmd *allocator.Reserve, offerTTL allocator.Millis, probe *container.Probe, code allocator.Code) error {
+func (s *State) joinWaitlist(
+	cmd *allocator.Reserve, offerTTL allocator.Millis, probe *container.Probe, code allocator.Code,
+) error {
 	line := &s.linePlanBuf[0]
 	if code == allocator.CodeInsufficientStock {
 		code = allocator.CodeOK
@@ -180,7 +186,9 @@ func (s *persistentState) checkWaitlistCapacity(bucketNo uint32) allocator.Code 
 // updateWaitlistAtAnchor adds a reservation to the waitlist at the SKU's anchor, or removes it if units is zero. If
 // the outbox is full, the removal is not sent. The anchor then offers units to the ended entry, and this shard
 // sends them back.
-func (s *State) updateWaitlistAtAnchor(bucketNo uint32, seq uint64, units allocator.Quantity, blockedUntil allocator.Millis) {
+func (s *State) updateWaitlistAtAnchor(
+	bucketNo uint32, seq uint64, units allocator.Quantity, blockedUntil allocator.Millis,
+) {
 	b := s.stock.at(bucketNo)
 	if b.isAnchor {
 		s.waitlists.scheduleIfFuture(s.clock.now, blockedUntil)
@@ -281,49 +289,50 @@ func (s *State) serveWaitlist(bucketNo uint32) {
 		return
 	}
 	at, _ := s.waitlists.find(bucketNo)
-	l := &s.waitlists.lists[at]
+	list := &s.waitlists.lists[at]
 	var skipped []waitlistEntry
 	next := 0
 	minUnits := uint32(1<<32 - 1)
 	blocked := false
-	for ; next < len(l.entries); next++ {
-		if offerable := s.offerableUnits(bucketNo); offerable <= 0 || !l.setsAsideUnits && offerable < allocator.Quantity(l.minUnits) {
+	for ; next < len(list.entries); next++ {
+		offerable := s.offerableUnits(bucketNo)
+		if offerable <= 0 || !list.setsAsideUnits && offerable < allocator.Quantity(list.minUnits) {
 			break
 		}
-		t := l.entries[next]
-		blocked = s.clock.now < t.blockedUntil
+		entry := list.entries[next]
+		blocked = s.clock.now < entry.blockedUntil
 		if blocked {
 			break
 		}
-		units := allocator.Quantity(t.units)
-		if units <= s.offerableUnits(bucketNo) && s.sendWaitlistOffer(bucketNo, t.ticket, units) {
-			l.setAsideDeadline = 0
+		units := allocator.Quantity(entry.units)
+		if units <= s.offerableUnits(bucketNo) && s.sendWaitlistOffer(bucketNo, entry.ticket, units) {
+			list.setAsideDeadline = 0
 			continue
 		}
-		if units > s.offerableUnits(bucketNo) && units <= MaxGathered && l.setsAsideUnits {
-			s.setAsideForFirstEntry(bucketNo, l)
+		if units > s.offerableUnits(bucketNo) && units <= MaxGathered && list.setsAsideUnits {
+			s.setAsideForFirstEntry(bucketNo, list)
 		}
-		skipped = append(skipped, t)
-		minUnits = min(minUnits, t.units)
+		skipped = append(skipped, entry)
+		minUnits = min(minUnits, entry.units)
 	}
-	if next == len(l.entries) { // Otherwise, a later entry may request fewer units.
-		l.minUnits = minUnits
+	if next == len(list.entries) { // Otherwise, a later entry may request fewer units.
+		list.minUnits = minUnits
 	}
-	l.setsAsideUnits = s.format5Since != 0 && s.offerableUnits(bucketNo) == 0 || l.setsAsideUnits && blocked
+	list.setsAsideUnits = s.format5Since != 0 && s.offerableUnits(bucketNo) == 0 || list.setsAsideUnits && blocked
 	if s.stock.at(bucketNo).setAsideUnits == 0 {
-		l.setAsideDeadline = 0
+		list.setAsideDeadline = 0
 	}
 	if len(skipped) < next {
-		s.stock.edit(bucketNo).hasWaitlist = s.waitlists.retainEntries(at, skipped, l.entries[next:])
+		s.stock.edit(bucketNo).hasWaitlist = s.waitlists.retainEntries(at, skipped, list.entries[next:])
 	}
 }
 
 // setAsideForFirstEntry sets all available units of a SKU aside for the first entry of its waitlist, unless the
 // deadline for that has passed.
-func (s *State) setAsideForFirstEntry(bucketNo uint32, l *waitlist) {
-	l.setAsideDeadline = cmp.Or(l.setAsideDeadline, min(s.clock.now+MaxGather, allocator.MaxMoment))
-	l.setsAsideUnits = s.waitlists.scheduleIfFuture(s.clock.now, l.setAsideDeadline)
-	if l.setsAsideUnits {
+func (s *State) setAsideForFirstEntry(bucketNo uint32, list *waitlist) {
+	list.setAsideDeadline = cmp.Or(list.setAsideDeadline, min(s.clock.now+MaxGather, allocator.MaxMoment))
+	list.setsAsideUnits = s.waitlists.scheduleIfFuture(s.clock.now, list.setAsideDeadline)
+	if list.setsAsideUnits {
 		b := s.stock.edit(bucketNo)
 		s.waitlists.scheduleIfFuture(s.clock.now, b.policy.SaleEnds)
 		b.setAsideUnits = uint32(b.accounts[accountAvailable])
@@ -332,7 +341,7 @@ func (s *State) setAsideForFirstEntry(bucketNo uint32, l *waitlist) {
 }
 
 // releaseSetAsideUnits makes the units that were set aside for the waitlist available again. serveWaitlist then
-// decides anew where they go.
+// decides again where they go.
 func (s *State) releaseSetAsideUnits(bucketNo uint32) {
 	if kept := s.stock.at(bucketNo).setAsideUnits; kept > 0 {
 		s.stock.setAside(bucketNo, -allocator.Quantity(kept))
@@ -373,7 +382,8 @@ func (s *State) sendWaitlistOffer(bucketNo uint32, t ticket, units allocator.Qua
 		return false
 	}
 	if s.stock.at(bucketNo).backorderedPartOf(units) > 0 {
-		// All units of the offer count as backordered. The reservation's backorder ticket then gets those that are in stock.
+		// All units of the offer count as backordered. The reservation's backorder ticket then gets those that are
+		// in stock.
 		kind = allocator.MessageOfferAhead
 		s.adjustIssuedBackorders(bucketNo, units)
 	}

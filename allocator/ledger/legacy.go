@@ -1,0 +1,123 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+
+	"stockade/allocator"
+)
+
+// This file contains code that exists only for the data and the snapshots of older formats.
+
+// Snapshot version 3 stores the kind of an outbox message in the high bits of its bucket number. A ticket follows the
+// waitlist messages and the messages of moves.
+const (
+	v3KindBitShipped = 1 << (31 - iota)
+	v3KindBitBackordered
+	v3KindBitWaitlisted
+	v3KindBitOffer
+	v3KindBitMoved
+)
+
+// v3MessageKindBits maps each message kind to its bit in snapshot version 3.
+var v3MessageKindBits = [...]uint32{
+	allocator.MessageGone:        v3KindBitShipped,
+	allocator.MessageBackordered: v3KindBitBackordered,
+	allocator.MessageWaits:       v3KindBitWaitlisted,
+	allocator.MessageOffer:       v3KindBitOffer,
+	allocator.MessageMoved:       v3KindBitMoved,
+}
+
+// returnUnitsSoldBeforeReceipts returns units that were sold before receipts were enabled, and reports whether the
+// outcome is final. It cannot check which reservation bought the units, only that the bucket has that many purged
+// sold units.
+func (s *State) returnUnitsSoldBeforeReceipts(cmd *allocator.Return) (final bool) {
+	lines := s.linePlanBuf[:len(cmd.Lines)]
+	for i, requested := range cmd.Lines {
+		available := allocator.Quantity(0)
+		bucketNo, known := s.stock.find(requested.SKU)
+		if known {
+			b := s.stock.at(bucketNo)
+			available = returnableUnits(cmd.From, b.purgedCommitted+b.purgedShipped, b.purgedShipped)
+		}
+		if requested.Quantity > available {
+			s.rejectExcessQuantity(requested, available)
+			return cmd.From == allocator.FromShipped
+		}
+		lines[i].bucket = bucketNo
+		lines[i].Quantity = requested.Quantity
+	}
+	for i := range lines {
+		l := &lines[i]
+		b := s.stock.edit(l.bucket)
+		// Shipped units are returned first, unless the command asks for unshipped units.
+		shipped := min(l.Quantity, returnableUnits(cmd.From, b.purgedShipped, b.purgedShipped))
+		b.purgedShipped -= shipped
+		b.purgedCommitted -= l.Quantity - shipped
+		s.buyerCounters.subtractPurgedUnits(&cmd.Buyer, l.bucket, l.Quantity)
+		s.recordReturnedUnits(l.bucket, l.Quantity-shipped, shipped, cmd.WriteOff, cmd.At)
+	}
+	s.result.Reservation = allocator.Reservation{ID: cmd.ID, Status: allocator.StatusConfirmed}
+	s.emitEventForPurgedSale(allocator.EventReturnedLate, cmd.ID, cmd.Lines)
+	return true
+}
+
+// backorderedLine identifies a reservation line that has backordered units.
+type backorderedLine struct {
+	seq       uint64
+	confirmed bool
+	soldAt    allocator.Millis // Meaningful only if confirmed is true.
+	bucket    uint32
+}
+
+// issueTicketsForLegacyBackorders gives tickets to all lines that were backordered before format 5 was enabled.
+// Older formats did not reduce a line's backordered units when stock arrived, so most of these tickets are served
+// at once.
+func (s *State) issueTicketsForLegacyBackorders() {
+	promised := make([]allocator.Quantity, s.stock.buckets.Len())
+	for _, l := range s.listBackorderedLines() {
+		sale, i := s.findLineForTicket(l.bucket, l.seq)
+		if !l.confirmed {
+			s.requestBackorderTicket(allocator.MessageHeldAhead, l.bucket, l.seq, sale.backorderedUnits(i))
+		} else if !sale.lineProgress.Of(sale.indexInPage, i).Waits() {
+			for j, line := range sale.lines() {
+				unshipped := allocator.Quantity(*line.units) - line.shipped
+				s.setLineBackordered(sale.lineProgress, sale.indexInPage, j, min(sale.backorderedUnits(j), unshipped))
+			}
+			s.createPreorder(sale)
+		}
+		promised[l.bucket] += sale.backorderedUnits(i)
+	}
+	for bucketNo, units := range promised {
+		if b := s.stock.at(uint32(bucketNo)); !b.isAnchor {
+			units += b.notInStock
+		}
+		s.adjustIssuedBackorders(uint32(bucketNo), units)
+	}
+}
+
+// listBackorderedLines returns all lines with backordered units, sorted by the time of their sale.
+func (s *persistentState) listBackorderedLines() (all []backorderedLine) {
+	for _, p := range s.records.All() {
+		for i := range p.Moves {
+			if m := p.Moves[i]; m.Backordered > 0 {
+				r := &p.Records[m.Place]
+				bucketNo := p.Line(r, int(m.Line)).Bucket
+				all = append(all, backorderedLine{p.Seq(int(m.Place)), r.Sold(), r.Ended, bucketNo})
+			}
+		}
+	}
+	for _, p := range s.records.Receipts.Pages {
+		for _, m := range p.Moves {
+			if m.Backordered > 0 {
+				at, _ := p.Search(m.Place)
+				r := &p.Receipts[at]
+				all = append(all, backorderedLine{p.Seq(r), true, p.EndedAt(r), p.LinesOf(r)[m.Line].Bucket})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b backorderedLine) int {
+		return cmp.Or(cmp.Compare(a.soldAt, b.soldAt), cmp.Compare(a.seq, b.seq), cmp.Compare(a.bucket, b.bucket))
+	})
+	return all
+}
