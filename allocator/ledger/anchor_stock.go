@@ -52,14 +52,15 @@ func (s *persistentState) messageKindsForFreedUnits() transferMessageKinds {
 func (s *State) sendSurplusToAnchor(bucketNo uint32, kinds transferMessageKinds) {
 	b := s.stock.at(bucketNo)
 	surplus := b.accounts[accountAvailable] - b.pulledUnits
-	if surplus > 0 && s.keepsStockAtAnchor(b) && !s.outboxToAnchor(b).full() {
+	if surplus > 0 && s.keepsStockAtAnchor(b) && !s.outboxToAnchor(b).isFull() {
 		s.sendUnits(bucketNo, allocator.Anchor(b.sku(), s.cfg.InUse), surplus, kinds)
 	}
 }
 
 // onUnsoldUnitsReceived runs after a bucket has received a message with units or a policy. Any available units are
-// then known to be unsold rather than just freed. A non-anchor shard forwards its surplus to the anchor. The anchor
-// stops setting units aside for the waitlist, because the SKU is not sold out.
+// then known to be unsold rather than just freed. A non-anchor shard forwards its surplus to the anchor. If the
+// anchor has received unsold units, the SKU is not sold out, so the anchor stops setting units aside for the
+// waitlist.
 func (s *State) onUnsoldUnitsReceived(bucketNo uint32, m *allocator.Message) {
 	b := s.stock.at(bucketNo)
 	if !b.isAnchor {

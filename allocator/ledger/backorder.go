@@ -140,7 +140,7 @@ func (s *persistentState) backorderedAfterReduction(
 // returns how many of the released units were backordered.
 func (s *State) reduceLineBackordered(
 	progress *records.Moves, indexInPage uint8, line int, reduction, remaining allocator.Quantity,
-) (backordered allocator.Quantity) {
+) allocator.Quantity {
 	if backordered := allocator.Quantity(progress.Of(indexInPage, line).Backordered); backordered > 0 {
 		stillBackordered := s.backorderedAfterReduction(backordered, reduction, remaining)
 		return s.setLineBackordered(progress, indexInPage, line, stillBackordered)

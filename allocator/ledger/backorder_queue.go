@@ -76,7 +76,7 @@ func (s *State) requestBackorderTicket(
 	case units == 0 || s.format5Since == 0 || b.policy.Deleted:
 	case b.isAnchor:
 		s.enqueueBackorderTicket(kind, bucketNo, ticket{seq: seq, units: uint32(units), homeShard: s.cfg.Shard})
-	case kind == allocator.MessageSoldAhead || !s.outboxToAnchor(b).halfFull():
+	case kind == allocator.MessageSoldAhead || !s.outboxToAnchor(b).isHalfFull():
 		s.outboxToAnchor(b).push(outboxEntry{kind: kind, bucket: bucketNo, quantity: units, ticket: seq})
 	}
 }
@@ -105,7 +105,7 @@ func (s *State) serveBackorderTickets(bucketNo uint32) {
 			q = &queues.reserved
 		}
 		t := q.tickets[0]
-		if s.clock.numTicketsServed == maxTicketsPerTimestamp || s.outboxes[t.homeShard].halfFull() {
+		if s.clock.numTicketsServed == maxTicketsPerTimestamp || s.outboxes[t.homeShard].isHalfFull() {
 			s.hasDeferredTickets = true
 			return
 		}

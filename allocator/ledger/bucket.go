@@ -32,31 +32,33 @@ type bucket struct {
 	policy    allocator.Policy
 	accounts  [numAccounts]allocator.Quantity
 	deposited allocator.Quantity // The initial stock plus all restocks.
-	// The sum of adjustments, moves, counts and notInStock. It can be negative.
+	// adjusted is the net change from adjustments, moves, inventory counts and the backorder limit. It can be
+	// negative.
 	adjusted        allocator.Quantity
 	received        allocator.Quantity // The total received from other shards.
 	sent            allocator.Quantity // The total sent to other shards.
 	inTransit       allocator.Quantity // The part of sent that is still in outboxes.
 	purgedCommitted allocator.Quantity // The committed units whose sales have neither a record nor a receipt.
 
-	// The following fields track shipments. Shipped units are net of returns. See ship.go.
-	shipped                allocator.Quantity // The units that this shard has shipped or written off.
-	shippedReported        allocator.Quantity // The part of shipped that was reported to the anchor.
-	shippedElsewhere       allocator.Quantity // Anchor only: the shipped units that other shards have reported.
-	purgedShipped          allocator.Quantity // The units that were shipped after their sale's receipt was purged.
-	shipmentCutoff         allocator.Millis   // All units that were sold before this time count as shipped.
-	hasShipments           bool               // A client has reported a shipment of this SKU.
+	// Shipped units are net of returns. See ship.go.
+	shipped          allocator.Quantity // The units that this shard has shipped or written off.
+	shippedReported  allocator.Quantity // The part of shipped that was reported to the anchor.
+	shippedElsewhere allocator.Quantity // Anchor only: the shipped units that other shards have reported.
+	purgedShipped    allocator.Quantity // The units that were shipped after their sale's receipt was purged.
+	shipmentCutoff   allocator.Millis   // All units that were sold before this time count as shipped.
+	hasShipments     bool               // A client has reported a shipment of this SKU.
+
 	countCorrection        allocator.Quantity // Anchor only: on-hand stock minus book inventory. It can be negative.
 	lastCountAt            allocator.Millis   // Anchor only: the time of the last inventory count that stated its time.
 	notInStock             allocator.Quantity // Available, reserved or sold units not in stock. See backorder.go.
 	issuedBackorders       allocator.Quantity // Anchor only: the not-in-stock units issued to reservations and shards.
-	alertQuietUntil        allocator.Millis   // No alert reports a higher level before this time. See stock_alerts.go.
+	alertQuietUntil        allocator.Millis   // No alert reports an improvement before this time.
 	alertLevel             stockAlertLevel    // Anchor only: the level that the last stock alert reported.
 	shipmentReportInFlight bool               // The outbox contains a shipment message for the anchor.
 
 	hasWaitlist     bool   // Anchor only: the SKU has a waitlist.
 	waitlistEntries uint32 // The number of waitlist entries whose home is this shard.
-	// Anchor only: reserved-account units that wait for the first waitlist entry.
+	// Anchor only: the units in the reserved account that are set aside for the first waitlist entry.
 	setAsideUnits uint32
 
 	// pulledUnits is the number of available units that a non-anchor shard has requested. They stay here even if the
@@ -152,8 +154,8 @@ type stock struct {
 	unitsSent       allocator.Quantity           // The total units in those transfers.
 	metadataBytes   int64                        // The size of all metadata.
 	lastFoundBucket uint32                       // The cache of findCached.
-	touched         []uint32                     // The buckets changed since checkTouched.
-	watched         []uint32                     // The buckets of watched SKUs, sorted.
+	touchedBuckets  []uint32                     // The buckets changed since checkTouched.
+	watchedBuckets  []uint32                     // The buckets of watched SKUs, sorted.
 	limitGroups     map[allocator.Group][]uint32 // The buckets of each limit group, sorted.
 	deletedMaxima   deletedSKUMaxima             // Covers only the SKUs anchored here.
 	unitChanges     unitChanges                  // The changes of the current log entry.
@@ -233,8 +235,8 @@ func (s *stock) at(bucketNo uint32) *bucket { return s.buckets.At(bucketNo) }
 
 // edit returns a bucket for writing, and records it for checkTouched.
 func (s *stock) edit(bucketNo uint32) *bucket {
-	if n := len(s.touched); n == 0 || s.touched[n-1] != bucketNo {
-		s.touched = append(s.touched, bucketNo)
+	if n := len(s.touchedBuckets); n == 0 || s.touchedBuckets[n-1] != bucketNo {
+		s.touchedBuckets = append(s.touchedBuckets, bucketNo)
 	}
 	return s.buckets.Edit(bucketNo, s.epoch)
 }
@@ -251,14 +253,14 @@ func (s *stock) createBucket(sku allocator.SKU, anchor bool, now allocator.Milli
 	return bucketNo
 }
 
-// move moves q units from one account to another; a negative q moves them back.
-func (s *stock) move(bucketNo uint32, from, to account, q allocator.Quantity) {
-	s.moveUnrecorded(bucketNo, from, to, q)
-	s.recordMove(bucketNo, from, to, q)
+// moveBetweenAccounts moves q units from one account of a bucket to another. A negative q moves them back.
+func (s *stock) moveBetweenAccounts(bucketNo uint32, from, to account, q allocator.Quantity) {
+	s.moveWithoutRecording(bucketNo, from, to, q)
+	s.recordAccountChange(bucketNo, from, to, q)
 }
 
-// moveUnrecorded is like move, but leaves it to the caller to record the change for sales reports.
-func (s *stock) moveUnrecorded(bucketNo uint32, from, to account, q allocator.Quantity) {
+// moveWithoutRecording is like moveBetweenAccounts, but the caller must record the change for sales reports.
+func (s *stock) moveWithoutRecording(bucketNo uint32, from, to account, q allocator.Quantity) {
 	b := s.edit(bucketNo)
 	b.accounts[from] -= q
 	b.accounts[to] += q
@@ -285,7 +287,7 @@ func (s *stock) returnSoldUnits(bucketNo uint32, unshipped, shipped allocator.Qu
 		s.markShipped(bucketNo, accountCommitted, unshipped)
 		return
 	}
-	s.move(bucketNo, accountCommitted, accountAvailable, unshipped)
+	s.moveBetweenAccounts(bucketNo, accountCommitted, accountAvailable, unshipped)
 	s.markShipped(bucketNo, accountAvailable, -shipped)
 }
 
@@ -303,6 +305,7 @@ func (s *stock) deposit(bucketNo uint32, q allocator.Quantity) {
 	s.addAvailable(bucketNo, q)
 }
 
+// adjust changes the available units by delta, and counts the change as an adjustment.
 func (s *stock) adjust(bucketNo uint32, delta allocator.Quantity) {
 	s.edit(bucketNo).adjusted += delta
 	s.addAvailable(bucketNo, delta)
@@ -390,12 +393,12 @@ func (s *stock) setMetadata(bucketNo uint32, text []byte) {
 
 // checkTouched checks the invariant of every bucket that has changed.
 func (s *stock) checkTouched() error {
-	for _, bucketNo := range s.touched {
+	for _, bucketNo := range s.touchedBuckets {
 		if err := s.at(bucketNo).checkInvariant(); err != nil {
 			return err
 		}
 	}
-	s.touched = s.touched[:0]
+	s.touchedBuckets = s.touchedBuckets[:0]
 	return nil
 }
 
@@ -409,12 +412,12 @@ func (s *stock) estimateMemory() int64 {
 		queuesSize      = 80
 		ticketSize      = 16
 	)
-	backlogs := int64(s.backorderQueues.Cap()) * queuesSize
+	queueBytes := int64(s.backorderQueues.Cap()) * queuesSize
 	for i := range uint32(s.backorderQueues.Len()) {
 		l := s.backorderQueues.At(i)
-		backlogs += int64(len(l.confirmed.tickets)+len(l.reserved.tickets)) * ticketSize
+		queueBytes += int64(len(l.confirmed.tickets)+len(l.reserved.tickets)) * ticketSize
 	}
-	return backlogs + int64(s.buckets.Cap())*bucketSize + int64(s.flows.Cap())*flowSize +
+	return queueBytes + int64(s.buckets.Cap())*bucketSize + int64(s.flows.Cap())*flowSize +
 		int64(s.metadata.Cap())*sliceSize + int64(s.movementLogs.Cap())*movementLogSize +
 		s.metadataBytes + s.byName.Bytes()
 }

@@ -28,7 +28,7 @@ type bulkJob struct {
 	bytes   int                   // The entries' share of allocator.BulkJobBudget.
 }
 
-// readBulkJobs stores the bulk jobs of the cluster. Jobs are evicted and purged in the order of their creation. An
+// bulkJobs stores the bulk jobs of the cluster. Jobs are evicted and purged in the order of their creation. An
 // evicted job loses its entries but keeps its ID, so that it is not mistaken for a new job.
 type bulkJobs struct {
 	all        []*bulkJob // The oldest job is first.
@@ -105,8 +105,8 @@ func (j *bulkJobs) purgeExpired(now allocator.Millis) {
 // estimateMemory returns the approximate number of bytes that the jobs use.
 func (j *bulkJobs) estimateMemory() int64 { return int64(j.bytes + len(j.all)*bulkJobOverhead) }
 
-// appendBulkEntry applies an AppendBulkEntry. Each eviction frees at least bulkEntryOverhead bytes, so the length of
-// the entry bounds the work.
+// appendBulkEntry applies an allocator.AppendBulkEntry. Each eviction frees at least bulkEntryOverhead bytes, so
+// the length of the entry bounds the work.
 func (s *State) appendBulkEntry(c *allocator.AppendBulkEntry) {
 	jobs := &s.bulkJobs
 	position, known := jobs.find(c.Job)

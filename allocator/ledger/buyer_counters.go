@@ -33,8 +33,8 @@ type buyerCounters struct {
 
 func newBuyerCounters() buyerCounters { return buyerCounters{byBuyerAndBucket: container.NewIndex()} }
 
-func (p *buyerCounters) freeze() buyerCounters {
-	return buyerCounters{entries: p.entries.Freeze(), firstFreeRef: p.firstFreeRef}
+func (c *buyerCounters) freeze() buyerCounters {
+	return buyerCounters{entries: c.entries.Freeze(), firstFreeRef: c.firstFreeRef}
 }
 
 func hashBuyerAndBucket(buyer *allocator.Buyer, bucket uint32) uint64 {
@@ -42,71 +42,71 @@ func hashBuyerAndBucket(buyer *allocator.Buyer, bucket uint32) uint64 {
 }
 
 // find returns the reference of the counter for a buyer and a bucket, or 0 if there is none.
-func (p *buyerCounters) find(buyer *allocator.Buyer, bucket uint32) uint32 {
-	probe := p.byBuyerAndBucket.Probe(hashBuyerAndBucket(buyer, bucket))
+func (c *buyerCounters) find(buyer *allocator.Buyer, bucket uint32) uint32 {
+	probe := c.byBuyerAndBucket.Probe(hashBuyerAndBucket(buyer, bucket))
 	for index, ok := probe.Next(); ok; index, ok = probe.Next() {
-		if e := p.entries.At(index); e.bucket == bucket && e.buyer == *buyer {
+		if e := c.entries.At(index); e.bucket == bucket && e.buyer == *buyer {
 			return index + 1
 		}
 	}
 	return 0
 }
 
-func (p *buyerCounters) units(ref uint32) allocator.Quantity {
+func (c *buyerCounters) units(ref uint32) allocator.Quantity {
 	if ref == 0 {
 		return 0
 	}
-	return p.entries.At(ref - 1).units
+	return c.entries.At(ref - 1).units
 }
 
 // isActive reports whether ref refers to a counter that has not been reset.
-func (p *buyerCounters) isActive(ref uint32) bool {
-	return ref != 0 && p.entries.At(ref-1).buyer != (allocator.Buyer{})
+func (c *buyerCounters) isActive(ref uint32) bool {
+	return ref != 0 && c.entries.At(ref-1).buyer != (allocator.Buyer{})
 }
 
 // add adds units to a counter and returns its reference. It creates the counter if ref is 0.
-func (p *buyerCounters) add(ref uint32, buyer *allocator.Buyer, bucket uint32, q allocator.Quantity) uint32 {
+func (c *buyerCounters) add(ref uint32, buyer *allocator.Buyer, bucket uint32, q allocator.Quantity) uint32 {
 	if ref == 0 {
-		ref = p.createCounter(buyer, bucket)
+		ref = c.createCounter(buyer, bucket)
 	}
-	p.entries.Edit(ref-1, p.epoch).units += q
+	c.entries.Edit(ref-1, c.epoch).units += q
 	return ref
 }
 
-func (p *buyerCounters) createCounter(buyer *allocator.Buyer, bucket uint32) uint32 {
-	index := p.firstFreeRef - 1
-	if p.firstFreeRef == 0 {
-		index = p.entries.Grow(p.epoch)
+func (c *buyerCounters) createCounter(buyer *allocator.Buyer, bucket uint32) uint32 {
+	index := c.firstFreeRef - 1
+	if c.firstFreeRef == 0 {
+		index = c.entries.Grow(c.epoch)
 	} else {
-		p.firstFreeRef = p.entries.At(index).nextFreeRef
+		c.firstFreeRef = c.entries.At(index).nextFreeRef
 	}
-	*p.entries.Edit(index, p.epoch) = buyerCounter{buyer: *buyer, bucket: bucket}
-	p.byBuyerAndBucket.Insert(hashBuyerAndBucket(buyer, bucket), index)
-	p.adjustSKUCount(buyer, 1)
+	*c.entries.Edit(index, c.epoch) = buyerCounter{buyer: *buyer, bucket: bucket}
+	c.byBuyerAndBucket.Insert(hashBuyerAndBucket(buyer, bucket), index)
+	c.adjustSKUCount(buyer, 1)
 	return index + 1
 }
 
 // subtract removes units from a counter, and frees the counter if it reaches zero.
-func (p *buyerCounters) subtract(ref uint32, q allocator.Quantity) {
-	e := p.entries.Edit(ref-1, p.epoch)
+func (c *buyerCounters) subtract(ref uint32, q allocator.Quantity) {
+	e := c.entries.Edit(ref-1, c.epoch)
 	e.units -= q
 	if e.units > 0 {
 		return
 	}
 	if e.buyer != (allocator.Buyer{}) {
-		p.byBuyerAndBucket.Remove(hashBuyerAndBucket(&e.buyer, e.bucket), ref-1)
-		p.adjustSKUCount(&e.buyer, ^uint32(0))
+		c.byBuyerAndBucket.Remove(hashBuyerAndBucket(&e.buyer, e.bucket), ref-1)
+		c.adjustSKUCount(&e.buyer, ^uint32(0))
 	}
-	*e = buyerCounter{nextFreeRef: p.firstFreeRef}
-	p.firstFreeRef = ref
+	*e = buyerCounter{nextFreeRef: c.firstFreeRef}
+	c.firstFreeRef = ref
 }
 
 // markPurged records that q units of a counter no longer have a record. If the counter was reset, it removes the
 // units instead.
-func (p *buyerCounters) markPurged(ref uint32, q allocator.Quantity) {
-	e := p.entries.Edit(ref-1, p.epoch)
+func (c *buyerCounters) markPurged(ref uint32, q allocator.Quantity) {
+	e := c.entries.Edit(ref-1, c.epoch)
 	if e.buyer == (allocator.Buyer{}) {
-		p.subtract(ref, q)
+		c.subtract(ref, q)
 		return
 	}
 	e.purgedUnits += q
@@ -114,33 +114,33 @@ func (p *buyerCounters) markPurged(ref uint32, q allocator.Quantity) {
 
 // subtractPurgedUnits removes up to q purged units from a buyer's counter, for the return of a sale that has no
 // record.
-func (p *buyerCounters) subtractPurgedUnits(buyer *allocator.Buyer, bucket uint32, q allocator.Quantity) {
-	ref := p.find(buyer, bucket)
+func (c *buyerCounters) subtractPurgedUnits(buyer *allocator.Buyer, bucket uint32, q allocator.Quantity) {
+	ref := c.find(buyer, bucket)
 	if ref == 0 {
 		return
 	}
-	e := p.entries.Edit(ref-1, p.epoch)
+	e := c.entries.Edit(ref-1, c.epoch)
 	q = min(q, e.purgedUnits)
 	e.purgedUnits -= q
-	p.subtract(ref, q)
+	c.subtract(ref, q)
 }
 
 // reset restarts a buyer's count at zero. Records may still refer to the old counter, so the counter stays until
 // they are purged, but find no longer returns it.
-func (p *buyerCounters) reset(ref uint32) {
-	e := p.entries.Edit(ref-1, p.epoch)
-	p.byBuyerAndBucket.Remove(hashBuyerAndBucket(&e.buyer, e.bucket), ref-1)
-	p.adjustSKUCount(&e.buyer, ^uint32(0))
+func (c *buyerCounters) reset(ref uint32) {
+	e := c.entries.Edit(ref-1, c.epoch)
+	c.byBuyerAndBucket.Remove(hashBuyerAndBucket(&e.buyer, e.bucket), ref-1)
+	c.adjustSKUCount(&e.buyer, ^uint32(0))
 	q := e.purgedUnits
 	e.buyer = allocator.Buyer{}
 	e.purgedUnits = 0
-	p.subtract(ref, q)
+	c.subtract(ref, q)
 }
 
 // estimateMemory returns the approximate number of bytes that the counters use.
-func (p *buyerCounters) estimateMemory() int64 {
+func (c *buyerCounters) estimateMemory() int64 {
 	const entryBytes = 40
-	return int64(p.entries.Cap())*entryBytes + p.byBuyerAndBucket.Bytes()
+	return int64(c.entries.Cap())*entryBytes + c.byBuyerAndBucket.Bytes()
 }
 
 // readOrResetBuyerCount sets the result to the units that count against a buyer's limit for a SKU and its limit

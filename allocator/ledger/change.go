@@ -124,7 +124,7 @@ func (s *State) planChange(p *records.Page, r *records.Record, at int, cmd *allo
 		l.Quantity = max(0, line.Quantity-l.oldQuantity)
 		l.requireInStock = cmd.InStock>>n&1 != 0
 	}
-	slices.SortFunc(plan.lines, func(line, b changeLine) int { return cmp.Compare(line.SKU, b.SKU) })
+	slices.SortFunc(plan.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
 	return plan
 }
 
@@ -281,7 +281,7 @@ func (s *State) reserveAdditionalUnits(l *changeLine, buyer *allocator.Buyer, se
 	backordered := s.issueBackorderedUnits(l.bucket, l.Quantity)
 	l.backordered += backordered
 	s.requestBackorderTicket(allocator.MessageHeldAhead, l.bucket, seq, backordered)
-	s.stock.move(l.bucket, accountAvailable, accountReserved, l.Quantity)
+	s.stock.moveBetweenAccounts(l.bucket, accountAvailable, accountReserved, l.Quantity)
 	l.recordLine.Bucket = l.bucket
 	counterRef := s.countGrownLineForBuyer(buyer, l.recordLine, l.Quantity)
 	l.recordLine.Units = uint32(l.newQuantity)

@@ -65,7 +65,7 @@ func (s *State) setReservationResult(h records.Handle) {
 	}
 }
 
-// drawPartOfReservation returns the lines of a record. The result uses s.lineBuf, so the next call overwrites it.
+// linesOf returns the lines of a record. The result uses s.lineBuf, so the next call overwrites it.
 func (s *State) linesOf(p *records.Page, r *records.Record) []allocator.Line {
 	lines := s.lineBuf[:r.Lines]
 	for i := range lines {
@@ -182,7 +182,7 @@ func (s *State) confirm(cmd *allocator.Confirm) {
 	for i := range lines {
 		l := page.Line(r, i)
 		sold := lines[i].Quantity
-		s.stock.move(l.Bucket, accountReserved, accountCommitted, sold)
+		s.stock.moveBetweenAccounts(l.Bucket, accountReserved, accountCommitted, sold)
 		s.releaseLineUnits(l, accountReserved, allocator.Quantity(l.Units)-sold, sold)
 		backordered := s.reduceLineBackordered(&page.Moves, uint8(h.At), i, allocator.Quantity(l.Units)-sold, sold)
 		s.releaseBackorderedUnits(l.Bucket, backordered)
@@ -246,16 +246,16 @@ func (s *State) endReservation(h records.Handle, status allocator.Status) {
 	s.setReservationResult(h)
 }
 
-// releaseLineUnits makes q units of a line available again, and subtracts them from the per-buyer counter. rest is
-// the number of the line's units that still count for the buyer.
-func (s *State) releaseLineUnits(l *records.Held, from account, q, rest allocator.Quantity) {
+// releaseLineUnits makes q units of a line available again, and subtracts them from the per-buyer counter.
+// remaining is the number of the line's units that still count for the buyer.
+func (s *State) releaseLineUnits(l *records.Held, from account, q, remaining allocator.Quantity) {
 	if q != 0 {
-		s.stock.move(l.Bucket, from, accountAvailable, q)
+		s.stock.moveBetweenAccounts(l.Bucket, from, accountAvailable, q)
 		if l.Purchase != 0 {
 			s.buyerCounters.subtract(l.Purchase, q)
 		}
 	}
-	if rest == 0 {
+	if remaining == 0 {
 		l.Purchase = 0
 	}
 }

@@ -87,10 +87,10 @@ func (s *State) computeCountCorrection(
 	case cmd.At != 0:
 		booked = s.bookInventoryAt(bucketNo, at)
 	case s.format5Since != 0:
-		if most := s.maxPastBookInventory(bucketNo); booked > most {
+		if limit := s.maxPastBookInventory(bucketNo); booked > limit {
 			s.result.Code = allocator.CodeBookedTooHigh
 			s.setRejectionDetails(cmd.SKU, booked, 0)
-			s.result.Limit = most
+			s.result.Limit = limit
 			return 0, false
 		}
 	}
@@ -140,10 +140,10 @@ func (s *State) reconcileBucket(bucketNo uint32) {
 	s.serveWaitlist(bucketNo)
 	s.serveBackorderTickets(bucketNo)
 	b = s.stock.at(bucketNo)
-	short := b.deficitBeyondBackorderLimit() > 0 ||
+	anchorNeedsStock := b.deficitBeyondBackorderLimit() > 0 ||
 		s.numHomeShards > 1 && (b.hasWaitlist || s.stock.hasBackorderTickets(b) || s.shortfall(b) > 0)
-	if b.policy.Short != short && !s.anyOutboxFull() {
-		s.setPolicyShortFlag(bucketNo, short)
+	if b.policy.Short != anchorNeedsStock && !s.anyOutboxFull() {
+		s.setAnchorNeedsStock(bucketNo, anchorNeedsStock)
 	}
 }
 
@@ -163,7 +163,7 @@ func (s *State) reconcileNonAnchorBucket(bucketNo uint32) {
 // reconcileTouchedBuckets reconciles the buckets that the current command has changed. It skips ordinary SKUs,
 // which have no shortfall, backorders or waitlist and are not deleted.
 func (s *State) reconcileTouchedBuckets() {
-	for _, bucketNo := range s.stock.touched {
+	for _, bucketNo := range s.stock.touchedBuckets {
 		b := s.stock.at(bucketNo)
 		if b.policy.Short || b.policy.Deleted || b.notInStock != 0 || b.policy.BackorderLimit != 0 ||
 			b.hasWaitlist || b.setAsideUnits != 0 || b.backorderQueuesRef != 0 {

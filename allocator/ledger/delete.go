@@ -23,7 +23,7 @@ type deletedSKUMaxima struct {
 
 // deleteSKU deletes a SKU whose sale is paused or has ended.
 func (s *State) deleteSKU(cmd *allocator.DeleteSKU) {
-	bucketNo, ok := s.findAnchoredOrReject(cmd.SKU)
+	bucketNo, ok := s.findAnchoredSKUOrReject(cmd.SKU)
 	if !ok {
 		return
 	}

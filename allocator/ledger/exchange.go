@@ -89,7 +89,7 @@ func (s *State) planExchange(sale *saleRef, cmd *allocator.Exchange) (plan chang
 		l.Quantity = line.Quantity
 		l.requireInStock = cmd.InStock>>n&1 != 0
 	}
-	slices.SortFunc(plan.lines, func(line, b changeLine) int { return cmp.Compare(line.SKU, b.SKU) })
+	slices.SortFunc(plan.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
 	return plan
 }
 
@@ -161,7 +161,7 @@ func (s *State) sellAdditionalUnits(sale *saleRef, plan *changePlan) *saleRef {
 		m.Ready = max(s.clock.now, 1)
 		m.Shipped = uint32(l.shipped) + m.Back
 		m.Backordered += uint32(backordered)
-		s.stock.move(l.bucket, accountAvailable, accountCommitted, added)
+		s.stock.moveBetweenAccounts(l.bucket, accountAvailable, accountCommitted, added)
 		s.requestBackorderTicket(allocator.MessageSoldAhead, l.bucket, sale.id.Seq, backordered)
 		s.countAddedSaleUnitsForBuyer(sale, l, added)
 		*l.units += uint32(added)

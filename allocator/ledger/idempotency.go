@@ -57,9 +57,9 @@ func (s *State) applyIdempotently(op idempotentOp, apply func() (final bool)) er
 }
 
 // finalizeResult reports whether the current result is final. A rejection for missing units is not final, because a
-// transfer may bring them. If the leader has attached the cluster-wide stock of a missing SKU in left, no transfer
-// can help. finalizeResult then removes the shortages from the result, which makes it final. A rejection for a full
-// outbox is never final.
+// transfer may bring them. If the leader has attached the cluster-wide stock of a missing SKU in clusterAvailable,
+// no transfer can help. finalizeResult then removes the shortages from the result, which makes it final. A
+// rejection for a full outbox is never final.
 func (s *State) finalizeResult(clusterAvailable allocator.Left) bool {
 	result := &s.result
 	at := slices.IndexFunc(result.Shortages, func(shortage allocator.Shortage) bool {
@@ -128,20 +128,20 @@ func (s *State) replayFromOperationReceipt(op *idempotentOp, h records.Handle) b
 // no such operation, or if the SKU was deleted.
 func (s *persistentState) DoneWith(key allocator.Key) allocator.Fingerprint {
 	h, _, seen := s.records.Find(&key)
-	var bucket uint32
-	var body allocator.Fingerprint
+	var bucketRef uint32
+	var fingerprint allocator.Fingerprint
 	if seen && s.records.Page(h.Slot) != nil {
 		_, r := s.records.At(h)
-		bucket, body = r.First.Bucket, r.Body
+		bucketRef, fingerprint = r.First.Bucket, r.Body
 	} else if seen {
-		if d := s.records.DoneAt(h); d != nil {
-			bucket, body = d.Bucket, d.Body
+		if receipt := s.records.DoneAt(h); receipt != nil {
+			bucketRef, fingerprint = receipt.Bucket, receipt.Body
 		}
 	}
-	if bucket == 0 || s.stock.at(bucket-1).policy.Deleted {
+	if bucketRef == 0 || s.stock.at(bucketRef-1).policy.Deleted {
 		return 0
 	}
-	return body
+	return fingerprint
 }
 
 // setResultFromCurrentState adds the current state of the operation's SKU or reservation to the result.
@@ -154,8 +154,8 @@ func (s *State) setResultFromCurrentState(op *idempotentOp) {
 		}
 		return
 	}
-	if t := s.saleFromReceipt(op.reservationID); t != nil {
-		s.setSaleResult(t)
+	if sale := s.saleFromReceipt(op.reservationID); sale != nil {
+		s.setSaleResult(sale)
 	} else if h, _, _, ok := s.findReservationOrReject(op.reservationID); ok {
 		s.setReservationResult(h)
 	} else { // The sale's receipt was purged before the receipt of this later operation.

@@ -180,15 +180,15 @@ func (sums *recordSums) addReceipts(receipts *records.Receipts) {
 }
 
 // addSoldLine adds one line of a sale to the sums.
-func (sums *recordSums) addSoldLine(bucket, units uint32, sold allocator.Millis, m records.Move) {
-	shipped := sums.stock.netShippedUnits(bucket, units, sold, m)
-	if m.Waits() {
+func (sums *recordSums) addSoldLine(bucket, units uint32, soldAt allocator.Millis, progress records.Move) {
+	shipped := sums.stock.netShippedUnits(bucket, units, soldAt, progress)
+	if progress.Waits() {
 		sums.preorderUnshipped[bucket] += allocator.Quantity(units) - shipped
-		tooManyBackordered := allocator.Quantity(m.Backordered) > allocator.Quantity(units)-shipped
+		tooManyBackordered := allocator.Quantity(progress.Backordered) > allocator.Quantity(units)-shipped
 		lacksQueues := sums.stock.at(bucket).backorderQueuesRef == 0
 		sums.hasInconsistentLine = sums.hasInconsistentLine || tooManyBackordered || lacksQueues
 	}
-	sums.backordered[bucket] += allocator.Quantity(m.Backordered)
+	sums.backordered[bucket] += allocator.Quantity(progress.Backordered)
 	sums.committed[bucket] += allocator.Quantity(units) - shipped
 	sums.shipped[bucket] += shipped
 	sums.hasInconsistentLine = sums.hasInconsistentLine || shipped > allocator.Quantity(units) || shipped < 0
@@ -277,7 +277,7 @@ func (s *persistentState) checkBuyerCounters(sums *recordSums) error {
 // checkBackorderQueues verifies that the backorder totals match the records. If an anchor has never transferred a
 // SKU, its own reservations must account for all issued backorders.
 func (s *persistentState) checkBackorderQueues(sums *recordSums) error {
-	backlogs := 0
+	numQueues := 0
 	for bucketNo := range uint32(s.stock.buckets.Len()) {
 		b := s.stock.at(bucketNo)
 		sellsAlone := s.format5Since != 0 && b.isAnchor && b.firstFlowRef == 0 && !b.policy.Deleted
@@ -288,7 +288,7 @@ func (s *persistentState) checkBackorderQueues(sums *recordSums) error {
 		if b.backorderQueuesRef == 0 {
 			continue
 		}
-		backlogs++
+		numQueues++
 		if int(b.backorderQueuesRef) > s.stock.backorderQueues.Len() {
 			return invariantErrorf("bucket for SKU %s: backlog %d does not exist", b.sku(), b.backorderQueuesRef)
 		}
@@ -298,8 +298,8 @@ func (s *persistentState) checkBackorderQueues(sums *recordSums) error {
 				b.sku(), l.bucket, l.preorderUnshipped, sums.preorderUnshipped[bucketNo])
 		}
 	}
-	if backlogs != s.stock.backorderQueues.Len() {
-		return invariantErrorf("counted %d backlogs, expected %d", backlogs, s.stock.backorderQueues.Len())
+	if numQueues != s.stock.backorderQueues.Len() {
+		return invariantErrorf("counted %d backlogs, expected %d", numQueues, s.stock.backorderQueues.Len())
 	}
 	return nil
 }

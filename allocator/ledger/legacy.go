@@ -34,14 +34,14 @@ var v3MessageKindBits = [...]uint32{
 func (s *State) returnUnitsSoldBeforeReceipts(cmd *allocator.Return) (final bool) {
 	lines := s.linePlanBuf[:len(cmd.Lines)]
 	for i, requested := range cmd.Lines {
-		available := allocator.Quantity(0)
+		returnable := allocator.Quantity(0)
 		bucketNo, known := s.stock.find(requested.SKU)
 		if known {
 			b := s.stock.at(bucketNo)
-			available = returnableUnits(cmd.From, b.purgedCommitted+b.purgedShipped, b.purgedShipped)
+			returnable = returnableUnits(cmd.From, b.purgedCommitted+b.purgedShipped, b.purgedShipped)
 		}
-		if requested.Quantity > available {
-			s.rejectExcessQuantity(requested, available)
+		if requested.Quantity > returnable {
+			s.rejectExcessQuantity(requested, returnable)
 			return cmd.From == allocator.FromShipped
 		}
 		lines[i].bucket = bucketNo
@@ -74,7 +74,7 @@ type backorderedLine struct {
 // Older formats did not reduce a line's backordered units when stock arrived, so most of these tickets are served
 // at once.
 func (s *State) issueTicketsForLegacyBackorders() {
-	promised := make([]allocator.Quantity, s.stock.buckets.Len())
+	issued := make([]allocator.Quantity, s.stock.buckets.Len())
 	for _, l := range s.listBackorderedLines() {
 		sale, i := s.findLineForTicket(l.bucket, l.seq)
 		if !l.confirmed {
@@ -86,9 +86,9 @@ func (s *State) issueTicketsForLegacyBackorders() {
 			}
 			s.createPreorder(sale)
 		}
-		promised[l.bucket] += sale.backorderedUnits(i)
+		issued[l.bucket] += sale.backorderedUnits(i)
 	}
-	for bucketNo, units := range promised {
+	for bucketNo, units := range issued {
 		if b := s.stock.at(uint32(bucketNo)); !b.isAnchor {
 			units += b.notInStock
 		}

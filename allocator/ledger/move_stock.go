@@ -124,7 +124,7 @@ func (s *State) resolveMoveTarget(cmd *allocator.MoveStock) (bucketNo uint32, ok
 		s.rejectWithSKU(allocator.CodeSKUNotFound, cmd.To)
 	case s.stock.at(bucketNo).policy.Composed:
 		s.rejectWithSKU(allocator.CodeSKUComposed, cmd.To)
-	case s.outboxes[anchor].full():
+	case s.outboxes[anchor].isFull():
 		s.rejectWithSKU(allocator.CodeOutboxFull, cmd.To)
 	default:
 		return bucketNo, true

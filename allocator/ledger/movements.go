@@ -179,11 +179,11 @@ func (s *State) pruneIdleData() {
 // clampToSaleTime returns the time to record for a shipment or return of units that were sold at the given time.
 // Zero means now. The rules of format 5 raise an earlier time to that of the sale. Later rules accept it, because a
 // shipment can leave before its order is confirmed.
-func (s *persistentState) clampToSaleTime(sold, at allocator.Millis) allocator.Millis {
+func (s *persistentState) clampToSaleTime(soldAt, at allocator.Millis) allocator.Millis {
 	if at == 0 || s.usesRules6() {
 		return at
 	}
-	return max(sold, at)
+	return max(soldAt, at)
 }
 
 // effectiveTime returns the time of a count or movement. A time that is zero or in the future means log time. The

@@ -44,11 +44,11 @@ type outbox struct {
 
 func (o *outbox) len() int { return int(o.sent - o.acked) }
 
-func (o *outbox) full() bool { return o.len() >= MaxOutbox }
+func (o *outbox) isFull() bool { return o.len() >= MaxOutbox }
 
-// halfFull reports whether the outbox has reached half of its limit. Messages that can wait are then deferred, to
+// isHalfFull reports whether the outbox has reached half of its limit. Messages that can wait are then deferred, to
 // leave room for transfers and policies.
-func (o *outbox) halfFull() bool { return o.len() >= MaxOutbox/2 }
+func (o *outbox) isHalfFull() bool { return o.len() >= MaxOutbox/2 }
 
 // outboxToAnchor returns the outbox for the anchor shard of a bucket's SKU.
 func (s *persistentState) outboxToAnchor(b *bucket) *outbox {

@@ -33,12 +33,12 @@ func (s *State) shipWithoutReceipt(cmd *allocator.Ship) (final bool) {
 		return false
 	}
 	for _, requested := range cmd.Lines {
-		available := allocator.Quantity(0)
+		shippable := allocator.Quantity(0)
 		if bucketNo, known := s.stock.find(requested.SKU); known {
-			available = s.stock.at(bucketNo).purgedCommitted
+			shippable = s.stock.at(bucketNo).purgedCommitted
 		}
-		if requested.Quantity > available {
-			s.rejectExcessQuantity(requested, available)
+		if requested.Quantity > shippable {
+			s.rejectExcessQuantity(requested, shippable)
 			return false
 		}
 	}
@@ -64,8 +64,8 @@ func (s *State) recomputePurgedUnits() {
 		b := s.stock.buckets.Edit(uint32(bucketNo), s.stock.epoch)
 		b.purgedCommitted = b.accounts[accountCommitted] - sold
 	}
-	for bucketNo, units := range sums.buyerUnits {
-		if e := s.buyerCounters.entries.Edit(uint32(bucketNo), s.buyerCounters.epoch); e.buyer != (allocator.Buyer{}) {
+	for index, units := range sums.buyerUnits {
+		if e := s.buyerCounters.entries.Edit(uint32(index), s.buyerCounters.epoch); e.buyer != (allocator.Buyer{}) {
 			e.purgedUnits = e.units - units
 		}
 	}

@@ -38,15 +38,15 @@ func (s *persistentState) Sale(id allocator.ReservationID) (allocator.Reservatio
 
 // reservationFromReceipt converts the receipt at an index of a page to a reservation that shares no memory with the
 // state.
-func (s *stock) reservationFromReceipt(p *records.ReceiptPage, shard allocator.ShardID, at int) allocator.Reservation {
-	r := &p.Receipts[at]
-	sold := p.EndedAt(r)
+func (s *stock) reservationFromReceipt(p *records.ReceiptPage, shard allocator.ShardID, index int) allocator.Reservation {
+	r := &p.Receipts[index]
+	soldAt := p.EndedAt(r)
 	res := allocator.Reservation{
 		ID:       allocator.ReservationID{Shard: shard, Seq: p.Seq(r)},
 		Status:   allocator.StatusConfirmed,
 		Created:  p.CreatedAt(r),
-		Expires:  sold,
-		Ended:    sold,
+		Expires:  soldAt,
+		Ended:    soldAt,
 		Revision: uint64(r.Revision),
 		Ready:    p.Moves.ReadyAt(r.Place),
 	}
@@ -56,47 +56,47 @@ func (s *stock) reservationFromReceipt(p *records.ReceiptPage, shard allocator.S
 		if !m.Waits() {
 			m.Backordered = 0
 		}
-		s.appendLineWithProgress(&res, l.Bucket, l.Units, sold, m)
+		s.appendLineWithProgress(&res, l.Bucket, l.Units, soldAt, m)
 	}
 	return res
 }
 
 // appendLineWithProgress adds a line to r, together with the line's shipped, returned and backordered units.
 func (s *stock) appendLineWithProgress(
-	r *allocator.Reservation, bucket, units uint32, sold allocator.Millis, m records.Move,
+	r *allocator.Reservation, bucketNo, units uint32, soldAt allocator.Millis, progress records.Move,
 ) {
-	sku := s.buckets.At(bucket).sku().Clone()
+	sku := s.buckets.At(bucketNo).sku().Clone()
 	r.Lines = append(r.Lines, allocator.Line{SKU: sku, Quantity: allocator.Quantity(units)})
-	r.Shipped = appendNonZeroLine(r.Shipped, sku, s.grossShippedUnits(bucket, units, sold, m))
-	r.Returned = appendNonZeroLine(r.Returned, sku, m.Returned)
-	r.Backordered = appendNonZeroLine(r.Backordered, sku, m.Backordered)
+	r.Shipped = appendNonZeroLine(r.Shipped, sku, s.grossShippedUnits(bucketNo, units, soldAt, progress))
+	r.Returned = appendNonZeroLine(r.Returned, sku, progress.Returned)
+	r.Backordered = appendNonZeroLine(r.Backordered, sku, progress.Backordered)
 }
 
 // OriginalReservation returns the reservation that was created with the idempotency key of an encoded reserve
 // command. The reservation has its current lines and its original expiry. For a sale without a record, it returns
 // the contents of the receipt. It returns false if the key created no reservation.
-func (s *persistentState) FirstOf(cmd []byte) (first allocator.Reservation, ok bool) {
+func (s *persistentState) FirstOf(cmd []byte) (original allocator.Reservation, ok bool) {
 	key, ok := allocator.ReserveKey(cmd)
 	if !ok {
-		return first, false
+		return original, false
 	}
 	h, _, ok := s.records.Find(&key)
 	if !ok {
-		return first, false
+		return original, false
 	}
 	if s.records.Page(h.Slot) == nil {
-		for _, first = range s.OfKey(allocator.OpenFilter{Key: key, Sold: true}) {
-			return first, true
+		for _, original = range s.OfKey(allocator.OpenFilter{Key: key, Sold: true}) {
+			return original, true
 		}
-		return first, false
+		return original, false
 	}
 	p, r := s.records.At(h)
 	if r.Kind != allocator.KindReserve {
-		return first, false
+		return original, false
 	}
-	first = s.stock.reservationFromRecord(p, allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.At)}, h.At)
-	first.Expires = first.Created + allocator.Millis(r.TTL)
-	return first, true
+	original = s.stock.reservationFromRecord(p, allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.At)}, h.At)
+	original.Expires = original.Created + allocator.Millis(r.TTL)
+	return original, true
 }
 
 // SKUs lists the SKUs of which this shard has a bucket, the oldest bucket first.
@@ -161,12 +161,12 @@ func (s *persistentState) Knows(sku allocator.SKU) bool {
 
 // ShipmentState reports whether this shard has shippable units of a SKU, and whether a client has ever reported a
 // shipment of the SKU.
-func (s *persistentState) Sales(sku allocator.SKU) (known allocator.Sales) {
+func (s *persistentState) Sales(sku allocator.SKU) (state allocator.Sales) {
 	if bucketNo, ok := s.stock.find(sku); ok {
 		b := s.stock.at(bucketNo)
-		known = allocator.Sales{Unshipped: s.stock.shippableUnits(b) > 0, Shipping: b.hasShipments}
+		state = allocator.Sales{Unshipped: s.stock.shippableUnits(b) > 0, Shipping: b.hasShipments}
 	}
-	return known
+	return state
 }
 
 // Available returns the available units of a SKU in this shard.
@@ -181,18 +181,20 @@ func (s *persistentState) Available(sku allocator.SKU) allocator.Quantity {
 // LevelFingerprint summarizes a SKU's stock level in one shard. Equal fingerprints mean that the level has not
 // changed.
 type LevelMark struct {
-	shards    int
-	known     bool
-	version   uint64 // The policy version.
-	accounts  [numAccounts]allocator.Quantity
-	stocked   allocator.Quantity
-	sent      allocator.Quantity
-	inTransit allocator.Quantity
-	received  allocator.Quantity
+	shards        int
+	hasBucket     bool
+	policyVersion uint64 // The policy version.
+	accounts      [numAccounts]allocator.Quantity
+	netInflow     allocator.Quantity
+	sent          allocator.Quantity
+	inTransit     allocator.Quantity
+	received      allocator.Quantity
 }
 
 // SamePolicy reports whether both fingerprints have the same policy version.
-func (m LevelMark) SamePolicy(o LevelMark) bool { return m.known == o.known && m.version == o.version }
+func (m LevelMark) SamePolicy(o LevelMark) bool {
+	return m.hasBucket == o.hasBucket && m.policyVersion == o.policyVersion
+}
 
 // LevelFingerprint returns the fingerprint of a SKU's level. It is much cheaper than Level, so callers use it to
 // detect changes.
@@ -203,8 +205,8 @@ func (s *persistentState) LevelMark(sku allocator.SKU) LevelMark {
 	}
 	b := s.stock.at(bucketNo)
 	return LevelMark{
-		shards: s.numHomeShards, known: true, version: b.policy.Version, accounts: b.accounts,
-		stocked: b.deposited + b.adjusted - b.shipped, sent: b.sent, inTransit: b.inTransit, received: b.received,
+		shards: s.numHomeShards, hasBucket: true, policyVersion: b.policy.Version, accounts: b.accounts,
+		netInflow: b.deposited + b.adjusted - b.shipped, sent: b.sent, inTransit: b.inTransit, received: b.received,
 	}
 }
 

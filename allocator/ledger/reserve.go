@@ -140,9 +140,9 @@ func (s *persistentState) codeForUnknownSKU(sku allocator.SKU) allocator.Code {
 	return allocator.CodeSKUUnknown
 }
 
-// exceedsBuyerLimit reports whether a line would exceed its buyer's limit. That is always the case if a split has
-// moved the buyer's counters to another shard. As a side effect, it stores the reference of the buyer's counter in
-// line.
+// exceedsBuyerLimit reports whether a line would exceed its buyer's limit. It also returns true if a split has
+// assigned the buyer to another home shard, which then enforces the limit. As a side effect, it stores the
+// reference of the buyer's counter in line.
 func (s *persistentState) exceedsBuyerLimit(line *linePlan, buyer *allocator.Buyer, b *bucket) bool {
 	if b.policy.MaxPerBuyer == 0 || *buyer == (allocator.Buyer{}) {
 		return false
@@ -286,7 +286,7 @@ func (s *persistentState) reservationTTL(cmd *allocator.Reserve, lines []linePla
 // record stores it.
 func (s *State) takeAvailableUnits(line *linePlan, buyer *allocator.Buyer, to account) records.Held {
 	line.backordered = s.issueBackorderedUnits(line.bucket, line.Quantity)
-	s.stock.move(line.bucket, accountAvailable, to, line.Quantity)
+	s.stock.moveBetweenAccounts(line.bucket, accountAvailable, to, line.Quantity)
 	return s.buildAndCountRecordLine(line, buyer)
 }
 
@@ -300,19 +300,19 @@ func (s *State) buildAndCountRecordLine(line *linePlan, buyer *allocator.Buyer) 
 	return l
 }
 
-func defaultTTL(line *allocator.Policy) allocator.Millis {
-	if line.DefaultTTL == 0 {
+func defaultTTL(policy *allocator.Policy) allocator.Millis {
+	if policy.DefaultTTL == 0 {
 		return allocator.DefaultTTL
 	}
-	return line.DefaultTTL
+	return policy.DefaultTTL
 }
 
 // maxTTL returns the longest TTL with which units of a SKU can be reserved.
-func maxTTL(line *allocator.Policy) allocator.Millis {
-	return min(maxExtensionTTL(line), cmp.Or(line.MaxHold, allocator.MaxTTL))
+func maxTTL(policy *allocator.Policy) allocator.Millis {
+	return min(maxExtensionTTL(policy), cmp.Or(policy.MaxHold, allocator.MaxTTL))
 }
 
 // maxExtensionTTL returns the longest TTL that an extension can request. See extendExpiry.
-func maxExtensionTTL(line *allocator.Policy) allocator.Millis {
-	return cmp.Or(line.MaxTTL, allocator.MaxTTL)
+func maxExtensionTTL(policy *allocator.Policy) allocator.Millis {
+	return cmp.Or(policy.MaxTTL, allocator.MaxTTL)
 }

@@ -30,8 +30,8 @@ func (s *State) ensureReceiptsEnabled() {
 func (s *persistentState) ReturnsFor() allocator.Millis { return s.records.Receipts.Keep }
 
 // returnWindowExpired reports whether a return window that started at the given time has ended.
-func (s *persistentState) returnWindowExpired(ended allocator.Millis) bool {
-	return s.records.Receipts.Keep != 0 && ended+s.records.Receipts.Keep < s.clock.now
+func (s *persistentState) returnWindowExpired(windowStart allocator.Millis) bool {
+	return s.records.Receipts.Keep != 0 && windowStart+s.records.Receipts.Keep < s.clock.now
 }
 
 // purgeRecordPage purges a page of records. The sold units remain in receipts or, if receipts are not enabled, only
@@ -63,10 +63,10 @@ func (s *State) purgeReceiptPage(pageIndex int) {
 	for i := range p.Receipts {
 		for j, l := range p.LinesOf(&p.Receipts[i]) {
 			r := &p.Receipts[i]
-			m := p.Moves.Of(r.Place, j)
-			unshipped := allocator.Quantity(l.Units) - s.stock.netShippedUnits(l.Bucket, l.Units, p.EndedAt(r), m)
+			progress := p.Moves.Of(r.Place, j)
+			unshipped := allocator.Quantity(l.Units) - s.stock.netShippedUnits(l.Bucket, l.Units, p.EndedAt(r), progress)
 			s.stock.markCommittedAsPurged(l.Bucket, unshipped)
-			if m.Waits() {
+			if progress.Waits() {
 				queues := s.stock.backorderQueues.Edit(s.stock.at(l.Bucket).backorderQueuesRef-1, s.stock.epoch)
 				queues.preorderUnshipped -= unshipped
 			}

@@ -17,7 +17,8 @@ func (s *State) applyReturn(cmd *allocator.Return) (final bool) {
 	}
 	if !s.selectReturnedUnits(sale, cmd) {
 		s.setSaleResult(sale)
-		// This rejection is final, or a delayed duplicate would return the units once they have shipped.
+		// A rejected return of shipped units is final. Otherwise, a delayed duplicate could return the units once
+		// they have shipped.
 		return cmd.From == allocator.FromShipped
 	}
 	s.returnSelectedUnits(sale, cmd.WriteOff, s.clampToSaleTime(sale.soldAt, cmd.At))
@@ -80,7 +81,7 @@ func (s *State) returnSelectedUnits(sale *saleRef, writeOff bool, at allocator.M
 		if q == 0 {
 			continue
 		}
-		released := s.writeOffUnitsNotArrived(sale, i, writeOff)
+		released := s.unarrivedUnitsInWriteOff(sale, i, writeOff)
 		s.reducePreorderUnshipped(sale, i, l.selectedUnshipped-released, writeOff)
 		s.reducePreorderUnshipped(sale, i, released, false)
 		*l.units -= uint32(q)
@@ -100,10 +101,10 @@ func (s *State) returnSelectedUnits(sale *saleRef, writeOff bool, at allocator.M
 	s.markPreorderReadyIfFilled(sale)
 }
 
-// writeOffUnitsNotArrived returns how many units of a write-off have not arrived yet. They cannot be damaged or
+// unarrivedUnitsInWriteOff returns how many units of a write-off have not arrived yet. They cannot be damaged or
 // lost, so they are released instead. The rules of format 5 write them off, which destroys units of the next
 // restock.
-func (s *persistentState) writeOffUnitsNotArrived(sale *saleRef, line int, writeOff bool) allocator.Quantity {
+func (s *persistentState) unarrivedUnitsInWriteOff(sale *saleRef, line int, writeOff bool) allocator.Quantity {
 	if !writeOff || !s.usesRules6() {
 		return 0
 	}

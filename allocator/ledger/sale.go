@@ -53,7 +53,8 @@ func (s *State) findSaleOrReject(id allocator.ReservationID, allowReceipt bool) 
 		}
 		if r.Status != allocator.StatusConfirmed {
 			s.rejectWithReservation(allocator.CodeReservationNotConfirmed, h)
-			// The rejection is final, because a delayed duplicate could arrive after the confirmation.
+			// The rejection is final, because a delayed duplicate could arrive after the confirmation. From format
+			// 5 on, applyIdempotently nevertheless does not store it for a return or a shipment.
 			return nil, true
 		}
 		sale = s.saleFromRecord(id, h)

@@ -42,10 +42,11 @@ func (v *View) Open(f allocator.OpenFilter, limit int) (found []allocator.Reserv
 		receiptPages = nil
 	}
 	searchReceiptsBefore := func(before uint64) {
-		for ; len(receiptPages) > 0 && receiptPages[0].Number < before && len(found) < limit; receiptPages = receiptPages[1:] {
+		for len(receiptPages) > 0 && receiptPages[0].Number < before && len(found) < limit {
 			for at := range receiptPages[0].Receipts {
 				found = v.stock.appendReceiptIfMatches(found, &f, v.cfg.Shard, receiptPages[0], at)
 			}
+			receiptPages = receiptPages[1:]
 		}
 	}
 	for _, p := range v.records.Sorted() {
@@ -118,10 +119,10 @@ func (s *stock) appendReceiptIfMatches(
 type lineMatches struct{ hasSKU, hasUnshipped bool }
 
 func (lm *lineMatches) addLine(
-	f *allocator.OpenFilter, s *stock, l records.ReceiptLine, sold allocator.Millis, m records.Move,
+	f *allocator.OpenFilter, s *stock, l records.ReceiptLine, soldAt allocator.Millis, progress records.Move,
 ) {
 	lm.hasSKU = lm.hasSKU || f.SKU == "" || l.Units != 0 && s.at(l.Bucket).sku() == f.SKU
-	lm.hasUnshipped = lm.hasUnshipped || allocator.Quantity(l.Units) > s.netShippedUnits(l.Bucket, l.Units, sold, m)
+	lm.hasUnshipped = lm.hasUnshipped || allocator.Quantity(l.Units) > s.netShippedUnits(l.Bucket, l.Units, soldAt, progress)
 }
 
 // satisfy reports whether the collected lines match the filter. A pre-order filter requires unshipped units.
@@ -131,8 +132,8 @@ func (lm *lineMatches) satisfy(f *allocator.OpenFilter) bool {
 
 // reservationFromRecord converts the record at an index of a page to a reservation that shares no memory with the
 // state.
-func (s *stock) reservationFromRecord(p *records.Page, id allocator.ReservationID, at int) allocator.Reservation {
-	r := &p.Records[at]
+func (s *stock) reservationFromRecord(p *records.Page, id allocator.ReservationID, index int) allocator.Reservation {
+	r := &p.Records[index]
 	buyerID, reference := p.TextsOf(r)
 	res := allocator.Reservation{
 		ID:        id,
@@ -141,18 +142,18 @@ func (s *stock) reservationFromRecord(p *records.Page, id allocator.ReservationI
 		BuyerID:   strings.Clone(buyerID),
 		Reference: strings.Clone(reference),
 		Created:   p.Created(r),
-		Expires:   p.Expires(at),
+		Expires:   p.Expires(index),
 		Ended:     r.Ended,
 		Revision:  p.Revision(r),
-		Ready:     p.Moves.ReadyAt(uint8(at)),
+		Ready:     p.Moves.ReadyAt(uint8(index)),
 	}
-	sold := r.Ended
+	soldAt := r.Ended
 	if r.Status != allocator.StatusConfirmed {
-		sold = allocator.MaxMoment // No shipment cutoff applies to an unconfirmed reservation.
+		soldAt = allocator.MaxMoment // No shipment cutoff applies to an unconfirmed reservation.
 	}
 	for i := range int(r.Lines) {
 		l := p.Line(r, i)
-		s.appendLineWithProgress(&res, l.Bucket, l.Units, sold, p.Moves.Of(uint8(at), i))
+		s.appendLineWithProgress(&res, l.Bucket, l.Units, soldAt, p.Moves.Of(uint8(index), i))
 	}
 	return res
 }

@@ -224,20 +224,20 @@ func (s *State) sweepUnshippedSales(bucketNo uint32, before allocator.Millis) al
 
 // netShippedUnits returns the units of a sold line that were shipped and not returned. That is all units if the
 // shipment cutoff covers the line, and otherwise the units that were reported for its reservation.
-func (s *stock) netShippedUnits(bucket, units uint32, sold allocator.Millis, m records.Move) allocator.Quantity {
-	if s.shippedByCutoff(bucket, sold, m) {
+func (s *stock) netShippedUnits(bucketNo, units uint32, soldAt allocator.Millis, progress records.Move) allocator.Quantity {
+	if s.shippedByCutoff(bucketNo, soldAt, progress) {
 		return allocator.Quantity(units)
 	}
-	return allocator.Quantity(m.Shipped) - allocator.Quantity(m.Back)
+	return allocator.Quantity(progress.Shipped) - allocator.Quantity(progress.Back)
 }
 
 // shippedByCutoff reports whether a line counts as shipped because it was sold before the bucket's shipment cutoff.
-func (s *stock) shippedByCutoff(bucket uint32, sold allocator.Millis, m records.Move) bool {
-	return m.All || max(sold, m.Ready) < s.at(bucket).shipmentCutoff
+func (s *stock) shippedByCutoff(bucketNo uint32, soldAt allocator.Millis, progress records.Move) bool {
+	return progress.All || max(soldAt, progress.Ready) < s.at(bucketNo).shipmentCutoff
 }
 
 // grossShippedUnits returns the units of a sold line that were ever shipped, including those that were returned
 // afterwards.
-func (s *stock) grossShippedUnits(bucket, units uint32, sold allocator.Millis, m records.Move) uint32 {
-	return uint32(s.netShippedUnits(bucket, units, sold, m)) + m.Back
+func (s *stock) grossShippedUnits(bucketNo, units uint32, soldAt allocator.Millis, progress records.Move) uint32 {
+	return uint32(s.netShippedUnits(bucketNo, units, soldAt, progress)) + progress.Back
 }

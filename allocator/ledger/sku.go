@@ -2,9 +2,9 @@ package ledger
 
 import "stockade/allocator"
 
-// findAnchoredOrReject returns the bucket of a SKU that this shard anchors. If there is none, it sets a rejection
+// findAnchoredSKUOrReject returns the bucket of a SKU that this shard anchors. If there is none, it sets a rejection
 // and returns false.
-func (s *State) findAnchoredOrReject(sku allocator.SKU) (bucketNo uint32, ok bool) {
+func (s *State) findAnchoredSKUOrReject(sku allocator.SKU) (bucketNo uint32, ok bool) {
 	if bucketNo, ok = s.stock.find(sku); ok && s.stock.at(bucketNo).isAnchor {
 		return bucketNo, true
 	}
@@ -12,9 +12,9 @@ func (s *State) findAnchoredOrReject(sku allocator.SKU) (bucketNo uint32, ok boo
 	return 0, false
 }
 
-// findStockedSKUOrReject is like findAnchoredOrReject, but also rejects a bundle, which has no stock of its own.
+// findStockedSKUOrReject is like findAnchoredSKUOrReject, but also rejects a bundle, which has no stock of its own.
 func (s *State) findStockedSKUOrReject(sku allocator.SKU) (bucketNo uint32, ok bool) {
-	if bucketNo, ok = s.findAnchoredOrReject(sku); ok && s.stock.at(bucketNo).policy.Composed {
+	if bucketNo, ok = s.findAnchoredSKUOrReject(sku); ok && s.stock.at(bucketNo).policy.Composed {
 		s.rejectWithSKU(allocator.CodeSKUComposed, sku)
 		return 0, false
 	}
@@ -81,7 +81,7 @@ func (s *State) createSKU(cmd *allocator.PutSKU) {
 		s.publishPolicy(bucketNo, policy)
 	}
 	s.stock.deposit(bucketNo, cmd.OnHand)
-	s.stock.move(bucketNo, accountAvailable, accountSafety, safety)
+	s.stock.moveBetweenAccounts(bucketNo, accountAvailable, accountSafety, safety)
 	s.stock.setMetadata(bucketNo, cmd.Metadata)
 	if policy.BackorderLimit|policy.LowAt != 0 {
 		s.ensureReceiptsEnabled()
@@ -113,7 +113,7 @@ func (s *State) replacePolicy(bucketNo uint32, cmd *allocator.PutSKU) {
 	policy.Deleted = false
 	policy.Born = b.policy.Born
 	policy.InternalChanges = b.policy.InternalChanges
-	s.stock.move(bucketNo, accountAvailable, accountSafety, safetyIncrease)
+	s.stock.moveBetweenAccounts(bucketNo, accountAvailable, accountSafety, safetyIncrease)
 	s.stock.setMetadata(bucketNo, cmd.Metadata)
 	s.publishPolicyAndSetResult(bucketNo, policy)
 	s.emitSKUEvent(allocator.EventSKUChanged, bucketNo, 0, "")
@@ -125,7 +125,7 @@ func (s *State) replacePolicy(bucketNo uint32, cmd *allocator.PutSKU) {
 }
 
 func (s *State) setPaused(cmd *allocator.SetPaused) {
-	bucketNo, ok := s.findAnchoredOrReject(cmd.SKU)
+	bucketNo, ok := s.findAnchoredSKUOrReject(cmd.SKU)
 	if !ok {
 		return
 	}
@@ -155,7 +155,7 @@ func (s *State) setPaused(cmd *allocator.SetPaused) {
 // them.
 func (s *persistentState) anyOutboxFull() bool {
 	for i := range s.outboxes[:s.numHomeShards] {
-		if s.outboxes[i].full() {
+		if s.outboxes[i].isFull() {
 			return true
 		}
 	}
@@ -174,12 +174,12 @@ func (s *State) setVersionResult(bucketNo uint32) {
 	s.result.Version, s.result.InternalChanges = policy.Version, policy.InternalChanges
 }
 
-// setPolicyShortFlag changes allocator.Policy.Short and replicates the change. From format 6 on, clients cannot see
+// setAnchorNeedsStock changes allocator.Policy.Short and replicates the change. From format 6 on, clients cannot see
 // the change: it does not affect the public version or the update time, and it emits no event.
-func (s *State) setPolicyShortFlag(bucketNo uint32, short bool) {
+func (s *State) setAnchorNeedsStock(bucketNo uint32, needsStock bool) {
 	policy := s.stock.at(bucketNo).policy
 	policy.Version++
-	policy.Short = short
+	policy.Short = needsStock
 	if !s.usesRules6() {
 		s.publishPolicy(bucketNo, policy)
 		s.emitSKUEvent(allocator.EventSKUChanged, bucketNo, 0, "")
@@ -193,9 +193,9 @@ func (s *State) setPolicyShortFlag(bucketNo uint32, short bool) {
 // publishPolicy stores a new policy version and sends it to every other active shard. Shards without a bucket get
 // it too, because a transfer that creates the bucket may be on its way.
 func (s *State) publishPolicy(bucketNo uint32, policy allocator.Policy) {
-	before := s.stock.at(bucketNo).policy.MaxPerBuyer
+	oldLimit := s.stock.at(bucketNo).policy.MaxPerBuyer
 	s.stock.setPolicy(bucketNo, policy).updated = s.clock.now
-	s.scheduleLimitBackfill(bucketNo, before)
+	s.scheduleLimitBackfill(bucketNo, oldLimit)
 	s.sendPolicyToActiveShards(bucketNo)
 }
 
@@ -219,6 +219,8 @@ func (s *State) restock(cmd *allocator.Restock) {
 	s.recordStockMovement(allocator.EventRestocked, bucketNo, cmd.Quantity, cmd.At, cmd.Reference)
 }
 
+// rejectIfExceedsMaxOnHand rejects the command if q more units would raise the on-hand stock above
+// allocator.MaxOnHand, and reports whether it did.
 func (s *State) rejectIfExceedsMaxOnHand(bucketNo uint32, q allocator.Quantity) bool {
 	b := s.stock.at(bucketNo)
 	if q <= allocator.MaxOnHand-b.onHand() {

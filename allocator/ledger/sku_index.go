@@ -68,7 +68,7 @@ type Listed struct {
 }
 
 // SKUs iterates in name order over the SKUs that this shard anchors. It selects the names that start with prefix
-// and sort after after. The index must have been extended to this view.
+// and are greater than the argument after. The index must have been extended to this view.
 func (v *View) SKUs(names Names, prefix string, after allocator.SKU) iter.Seq[Listed] {
 	return func(yield func(Listed) bool) {
 		start := v.searchByName(names.sortedBuckets, max(after, allocator.SKU(prefix)))

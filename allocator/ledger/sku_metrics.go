@@ -9,19 +9,19 @@ import (
 // updateWatchedList adds a bucket to the sorted list of watched buckets, or removes it. The list is derived from
 // the policies, and is not part of a snapshot.
 func (s *stock) updateWatchedList(bucketNo uint32, watch bool) {
-	i, found := slices.BinarySearch(s.watched, bucketNo)
+	i, found := slices.BinarySearch(s.watchedBuckets, bucketNo)
 	switch {
 	case watch && !found:
-		s.watched = slices.Insert(s.watched, i, bucketNo)
+		s.watchedBuckets = slices.Insert(s.watchedBuckets, i, bucketNo)
 	case !watch && found:
-		s.watched = slices.Delete(s.watched, i, i+1)
+		s.watchedBuckets = slices.Delete(s.watchedBuckets, i, i+1)
 	}
 }
 
 // WatchedSKUs returns the stock levels of up to limit SKUs that have their own metric series and a bucket in this
 // shard, oldest bucket first.
 func (s *persistentState) Watched(limit int) []allocator.Watched {
-	numbers := s.stock.watched
+	numbers := s.stock.watchedBuckets
 	all := make([]allocator.Watched, min(len(numbers), limit))
 	for i := range all {
 		b := s.stock.at(numbers[i])

@@ -267,16 +267,16 @@ func (r snapshotReader) readOutboxes(s *State) {
 		r.Check(acked <= sent && sent-acked <= container.MaxIndexed, "outbox too long")
 		box.acked, box.sent = acked, acked
 		for box.sent < sent && r.Err == nil {
-			l := outboxEntry{quantity: r.readQuantity(), bucket: r.U32()}
+			entry := outboxEntry{quantity: r.readQuantity(), bucket: r.U32()}
 			if r.Version > 2 {
-				r.readMessageKindAndTicket(&l, s.stock.buckets.Len())
+				r.readMessageKindAndTicket(&entry, s.stock.buckets.Len())
 			}
-			validQuantity := l.quantity >= 0 || l.kind.Gone() || l.kind == allocator.MessagePromised
-			r.Check(int(l.bucket) < s.stock.buckets.Len() && validQuantity, "bad message")
-			if l.kind.Gone() && r.Err == nil {
-				s.stock.buckets.Edit(l.bucket, s.stock.epoch).shipmentReportInFlight = true
+			validQuantity := entry.quantity >= 0 || entry.kind.Gone() || entry.kind == allocator.MessagePromised
+			r.Check(int(entry.bucket) < s.stock.buckets.Len() && validQuantity, "bad message")
+			if entry.kind.Gone() && r.Err == nil {
+				s.stock.buckets.Edit(entry.bucket, s.stock.epoch).shipmentReportInFlight = true
 			}
-			box.push(l)
+			box.push(entry)
 		}
 	}
 }

@@ -121,13 +121,13 @@ func (v *View) writeStock(w *container.Writer) {
 		}
 	}
 	w.Words(uint64(v.stock.flows.Len()))
-	for bucketNo := range uint32(v.stock.flows.Len()) {
+	for index := range uint32(v.stock.flows.Len()) {
 		w.Room(flowBytes)
-		w.Buf = v.stock.flows.At(bucketNo).appendTo(w.Buf)
+		w.Buf = v.stock.flows.At(index).appendTo(w.Buf)
 	}
 	w.Words(uint64(v.stock.metadata.Len()))
-	for bucketNo := range uint32(v.stock.metadata.Len()) {
-		text := *v.stock.metadata.At(bucketNo)
+	for index := range uint32(v.stock.metadata.Len()) {
+		text := *v.stock.metadata.At(index)
 		w.Words(uint64(len(text)))
 		w.Bytes(text)
 	}
@@ -165,16 +165,16 @@ func (v *View) writeOutboxes(w *container.Writer) {
 		box := &v.outboxes[to]
 		w.Words(box.acked, box.sent)
 		for seq := box.acked + 1; seq <= box.sent; seq++ {
-			l := box.at(seq)
+			entry := box.at(seq)
 			if w.Version > 3 {
-				w.Words(uint64(l.quantity), uint64(l.kind)<<32|uint64(l.bucket), l.ticket)
+				w.Words(uint64(entry.quantity), uint64(entry.kind)<<32|uint64(entry.bucket), entry.ticket)
 				continue
 			}
 			w.Room(legacyOutboxEntryBytes)
-			w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(l.quantity))
-			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, l.bucket|v3MessageKindBits[l.kind])
-			if l.ticket != 0 || l.kind == allocator.MessageMoved {
-				w.Words(l.ticket)
+			w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(entry.quantity))
+			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, entry.bucket|v3MessageKindBits[entry.kind])
+			if entry.ticket != 0 || entry.kind == allocator.MessageMoved {
+				w.Words(entry.ticket)
 			}
 		}
 	}

@@ -51,10 +51,10 @@ func (s *persistentState) KnowsKey(cmd []byte) bool {
 }
 
 // countSKUsByBuyer returns the number of SKUs of which each buyer has units.
-func (p *buyerCounters) countSKUsByBuyer() map[allocator.Buyer]uint32 {
+func (c *buyerCounters) countSKUsByBuyer() map[allocator.Buyer]uint32 {
 	buyers := make(map[allocator.Buyer]uint32)
-	for index := range uint32(p.entries.Len()) {
-		if e := p.entries.At(index); e.buyer != (allocator.Buyer{}) && e.units != 0 {
+	for index := range uint32(c.entries.Len()) {
+		if e := c.entries.At(index); e.buyer != (allocator.Buyer{}) && e.units != 0 {
 			buyers[e.buyer]++
 		}
 	}
@@ -63,12 +63,12 @@ func (p *buyerCounters) countSKUsByBuyer() map[allocator.Buyer]uint32 {
 
 // adjustSKUCount adds delta to the number of SKUs of which a buyer has units. delta is 1, or ^uint32(0) to subtract
 // one.
-func (p *buyerCounters) adjustSKUCount(buyer *allocator.Buyer, delta uint32) {
-	if p.skuCountByBuyer == nil {
+func (c *buyerCounters) adjustSKUCount(buyer *allocator.Buyer, delta uint32) {
+	if c.skuCountByBuyer == nil {
 		return
 	}
-	p.skuCountByBuyer[*buyer] += delta
-	if p.skuCountByBuyer[*buyer] == 0 {
-		delete(p.skuCountByBuyer, *buyer)
+	c.skuCountByBuyer[*buyer] += delta
+	if c.skuCountByBuyer[*buyer] == 0 {
+		delete(c.skuCountByBuyer, *buyer)
 	}
 }

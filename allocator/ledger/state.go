@@ -198,20 +198,20 @@ func (s *State) setEpoch(epoch uint64) {
 // Begin also does the work that is due. Overdue reservations expire in the order of expiry time and ID, at most
 // Config.ExpiriesPerTimestamp per timestamp, even if several batches have that timestamp. Pages whose retention
 // period has ended are then purged. If Begin returns an error, the replica must stop.
-func (s *State) Begin(stamp allocator.Millis) error {
+func (s *State) Begin(timestamp allocator.Millis) error {
 	if s.fatalErr != nil {
 		return s.fatalErr
 	}
-	if stamp > allocator.MaxMoment {
-		return s.fail(fmt.Errorf("%w: %d", ErrStamp, stamp))
+	if timestamp > allocator.MaxMoment {
+		return s.fail(fmt.Errorf("%w: %d", ErrStamp, timestamp))
 	}
 	s.resetEvents()
-	if stamp > s.clock.now {
-		s.clock = logClock{now: stamp}
+	if timestamp > s.clock.now {
+		s.clock = logClock{now: timestamp}
 		s.pruneIdleData()
-		s.bulkJobs.purgeExpired(stamp)
+		s.bulkJobs.purgeExpired(timestamp)
 		if s.usesRules6() {
-			s.records.CloseOldPage(stamp)
+			s.records.CloseOldPage(timestamp)
 		}
 		if err := s.serveDeferredTickets(); err != nil {
 			return s.fail(err)

@@ -9,8 +9,8 @@ import "stockade/allocator"
 // leader. The anchor's state does not include the units of other shards. Its leader therefore asks those shards,
 // and proposes an allocator.NoteSupply when the level has changed.
 //
-// If returns and sales alternate, a SKU can sell out many times per minute. A higher level is therefore reported
-// only after a quiet period since the last alert, or after a restock.
+// If returns and sales alternate, a SKU can sell out many times per minute. An improvement of the level is
+// therefore reported only after a quiet period since the last alert, or after a restock.
 
 // stockAlertLevel classifies how many units of a SKU are left to sell. A greater value means fewer units.
 type stockAlertLevel uint8
@@ -23,7 +23,7 @@ const (
 	numAlertLevels
 )
 
-// alertQuietPeriod is how long after a stock alert no other alert reports a higher level.
+// alertQuietPeriod is how long after a stock alert no other alert reports an improvement.
 const alertQuietPeriod allocator.Millis = 60_000
 
 // alertLevelFor returns the alert level of a SKU with the given number of unsold units.
@@ -42,8 +42,8 @@ func (b *bucket) unsoldUnits() allocator.Quantity {
 	return b.accounts[accountAvailable] + b.accounts[accountReserved]
 }
 
-// alertDue reports whether the alert level must change now, given the SKU's number of unsold units.
-func (b *bucket) alertDue(unsold allocator.Quantity, now allocator.Millis) bool {
+// isAlertDue reports whether the alert level must change now, given the SKU's number of unsold units.
+func (b *bucket) isAlertDue(unsold allocator.Quantity, now allocator.Millis) bool {
 	next := alertLevelFor(&b.policy, unsold)
 	return next > b.alertLevel || next < b.alertLevel && now >= b.alertQuietUntil
 }
@@ -65,14 +65,14 @@ func (s *State) initAlertLevels() {
 
 // updateStockAlertLevel stores a SKU's new alert level and emits the events for the change.
 func (s *State) updateStockAlertLevel(cmd *allocator.NoteSupply) {
-	bucketNo, ok := s.findAnchoredOrReject(cmd.SKU)
+	bucketNo, ok := s.findAnchoredSKUOrReject(cmd.SKU)
 	if !ok {
 		return
 	}
 	s.ensureReceiptsEnabled()
 	b := s.stock.at(bucketNo)
 	unsold := max(cmd.Left, b.unsoldUnits()) // Units may have arrived since the leader asked the other shards.
-	if !b.alertDue(unsold, s.clock.now) {
+	if !b.isAlertDue(unsold, s.clock.now) {
 		return
 	}
 	oldLevel, newLevel := b.alertLevel, alertLevelFor(&b.policy, unsold)
@@ -100,7 +100,7 @@ func (s *persistentState) Turned(
 ) (lines []allocator.Line, next int) {
 	now = max(now, s.clock.now)
 	return s.scanAnchoredSKUs(from, maxBuckets, maxResults, func(b *bucket) bool {
-		return b.alertDue(b.unsoldUnits(), now)
+		return b.isAlertDue(b.unsoldUnits(), now)
 	})
 }
 
@@ -144,5 +144,5 @@ func (s *persistentState) scanAnchoredSKUs(
 // units of all shards together.
 func (s *persistentState) Turns(sku allocator.SKU, unsold allocator.Quantity, now allocator.Millis) bool {
 	bucketNo, ok := s.stock.find(sku)
-	return ok && s.stock.at(bucketNo).alertDue(unsold, max(now, s.clock.now))
+	return ok && s.stock.at(bucketNo).isAlertDue(unsold, max(now, s.clock.now))
 }

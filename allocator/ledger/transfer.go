@@ -19,7 +19,7 @@ func (s *State) transferOut(cmd *allocator.TransferOut) {
 		return
 	}
 	box := &s.outboxes[cmd.To]
-	if box.full() {
+	if box.isFull() {
 		s.rejectWithSKU(allocator.CodeOutboxFull, cmd.SKU)
 		return
 	}
@@ -137,9 +137,9 @@ func (s *State) receiveNotification(from allocator.ShardID, m *allocator.Message
 // adoptPolicyIfNewer stores a policy from another shard if its version is higher. It has no effect at the anchor.
 func (s *State) adoptPolicyIfNewer(bucketNo uint32, policy allocator.Policy) {
 	if b := s.stock.at(bucketNo); !b.isAnchor && policy.Version > b.policy.Version {
-		before := b.policy.MaxPerBuyer
+		oldLimit := b.policy.MaxPerBuyer
 		s.stock.setPolicy(bucketNo, policy).updated = s.clock.now
-		s.scheduleLimitBackfill(bucketNo, before)
+		s.scheduleLimitBackfill(bucketNo, oldLimit)
 	}
 }
 
@@ -151,12 +151,12 @@ func (s *State) transferAck(cmd *allocator.TransferAck) {
 	}
 	box := &s.outboxes[cmd.To]
 	for through := min(cmd.Through, box.sent); box.acked < through; {
-		switch l := box.pop(); {
-		case l.kind.Gone():
-			s.stock.edit(l.bucket).shipmentReportInFlight = false
-			s.reportShippedUnits(l.bucket, 0)
-		case l.units() > 0:
-			s.stock.acknowledgeTransfer(l.bucket, cmd.To, l.quantity)
+		switch entry := box.pop(); {
+		case entry.kind.Gone():
+			s.stock.edit(entry.bucket).shipmentReportInFlight = false
+			s.reportShippedUnits(entry.bucket, 0)
+		case entry.units() > 0:
+			s.stock.acknowledgeTransfer(entry.bucket, cmd.To, entry.quantity)
 		}
 	}
 	s.result.Through = box.acked

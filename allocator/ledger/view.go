@@ -30,8 +30,8 @@ func (s *State) Freeze() *View {
 		hasDeferredTickets: s.hasDeferredTickets,
 		salesGeneration:    s.salesGeneration,
 	}
-	// Before format 5, the time stops mattering after one retention period, because all such keys are then too old
-	// anyway.
+	// Before format 5, keysUncertainUntil stops mattering after one retention period, because all keys from before
+	// that time are then too old anyway.
 	if s.format5Since != 0 || s.keysUncertainUntil+s.cfg.Retention >= s.clock.now {
 		v.keysUncertainUntil = s.keysUncertainUntil
 	}

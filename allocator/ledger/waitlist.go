@@ -79,7 +79,7 @@ func (w *waitlists) addOrRemove(bucketNo uint32, entry waitlistEntry) bool {
 	if entry.units == 0 {
 		if i := w.position(bucketNo, entry.seq, entry.homeShard); i >= 0 {
 			all := w.lists[at].entries
-			return w.retainEntries(at, all[:i], all[i+1:])
+			return w.replaceEntries(at, all[:i], all[i+1:])
 		}
 		return ok
 	}
@@ -103,9 +103,9 @@ func (w *waitlists) position(bucketNo uint32, seq uint64, home allocator.ShardID
 	})
 }
 
-// retainEntries replaces the entries of the waitlist at an index with first followed by rest, and deletes the
+// replaceEntries replaces the entries of the waitlist at an index with first followed by rest, and deletes the
 // waitlist if it is empty. It reports whether any entries remain.
-func (w *waitlists) retainEntries(at int, first, rest []waitlistEntry) bool {
+func (w *waitlists) replaceEntries(at int, first, rest []waitlistEntry) bool {
 	l := &w.lists[at]
 	l.entries = rest
 	if len(first) > 0 {
@@ -177,7 +177,7 @@ func (s *persistentState) checkWaitlistCapacity(bucketNo uint32) allocator.Code 
 	if int(b.waitlistEntries) >= max(1, MaxWaiting/s.cfg.initialHomeShards()) {
 		return allocator.CodeWaitlistFull
 	}
-	if !b.isAnchor && s.outboxToAnchor(b).full() {
+	if !b.isAnchor && s.outboxToAnchor(b).isFull() {
 		return allocator.CodeOutboxFull
 	}
 	return allocator.CodeOK
@@ -196,7 +196,7 @@ func (s *State) updateWaitlistAtAnchor(
 		s.stock.edit(bucketNo).hasWaitlist = s.waitlists.addOrRemove(bucketNo, entry)
 		return
 	}
-	if box := s.outboxToAnchor(b); !box.full() {
+	if box := s.outboxToAnchor(b); !box.isFull() {
 		box.push(outboxEntry{kind: allocator.MessageWaits, bucket: bucketNo, quantity: units, ticket: seq})
 	}
 }
@@ -232,7 +232,7 @@ func (s *State) applyWaitlistOffer(bucketNo uint32, seq uint64, units allocator.
 		return
 	}
 	backordered := s.issueBackorderedUnits(bucketNo, units)
-	s.stock.move(bucketNo, accountAvailable, accountReserved, units)
+	s.stock.moveBetweenAccounts(bucketNo, accountAvailable, accountReserved, units)
 	s.stock.adjustWaitlistCount(bucketNo, -1)
 	p := s.records.Edit(h.Slot)
 	r := &p.Records[h.At]
@@ -323,7 +323,7 @@ func (s *State) serveWaitlist(bucketNo uint32) {
 		list.setAsideDeadline = 0
 	}
 	if len(skipped) < next {
-		s.stock.edit(bucketNo).hasWaitlist = s.waitlists.retainEntries(at, skipped, list.entries[next:])
+		s.stock.edit(bucketNo).hasWaitlist = s.waitlists.replaceEntries(at, skipped, list.entries[next:])
 	}
 }
 
@@ -343,8 +343,8 @@ func (s *State) setAsideForFirstEntry(bucketNo uint32, list *waitlist) {
 // releaseSetAsideUnits makes the units that were set aside for the waitlist available again. serveWaitlist then
 // decides again where they go.
 func (s *State) releaseSetAsideUnits(bucketNo uint32) {
-	if kept := s.stock.at(bucketNo).setAsideUnits; kept > 0 {
-		s.stock.setAside(bucketNo, -allocator.Quantity(kept))
+	if units := s.stock.at(bucketNo).setAsideUnits; units > 0 {
+		s.stock.setAside(bucketNo, -allocator.Quantity(units))
 		s.stock.edit(bucketNo).setAsideUnits = 0
 	}
 }
@@ -378,7 +378,7 @@ func (s *State) sendWaitlistOffer(bucketNo uint32, t ticket, units allocator.Qua
 		return true
 	}
 	box, kind := &s.outboxes[t.homeShard], allocator.MessageOffer
-	if box.full() {
+	if box.isFull() {
 		return false
 	}
 	if s.stock.at(bucketNo).backorderedPartOf(units) > 0 {
@@ -418,7 +418,7 @@ func (s *State) closeWaitlist(bucketNo uint32) {
 		return
 	}
 	all := s.waitlists.lists[at].entries
-	s.stock.edit(bucketNo).hasWaitlist = s.waitlists.retainEntries(at, nil, nil)
+	s.stock.edit(bucketNo).hasWaitlist = s.waitlists.replaceEntries(at, nil, nil)
 	for _, t := range all {
 		s.sendWaitlistOffer(bucketNo, t.ticket, 0)
 	}
