@@ -15,13 +15,13 @@ type Config struct {
 	Shard allocator.ShardID
 	// Shards is the number of shards in the cluster, from 1 to allocator.MaxShards.
 	Shards int
-	// AnchorShards is the number of shards that anchor SKUs, starting with shard 0. Zero means all shards. Only these
+	// InUse is the number of shards that anchor SKUs, starting with shard 0. Zero means all shards. Only these
 	// shards are active until a split activates the others.
 	InUse int
 	// Retention is how long the record of an ended reservation is kept for retries. Zero means
 	// allocator.DefaultRetention.
 	Retention allocator.Millis
-	// ExpiriesPerTimestamp is the maximum number of reservations that expire at one timestamp. Zero means
+	// ExpiryPerStamp is the maximum number of reservations that expire at one timestamp. Zero means
 	// DefaultExpiriesPerTimestamp.
 	ExpiryPerStamp int
 }
@@ -30,7 +30,7 @@ const (
 	// DefaultExpiriesPerTimestamp limits the expiry work before a batch to about a millisecond, which still allows
 	// four million expiries per second.
 	DefaultExpiryPerStamp = 4096
-	// MaxExpiriesPerTimestamp is the highest valid Config.ExpiriesPerTimestamp. It keeps the expiry work before a
+	// MaxExpiriesPerTimestamp is the highest valid Config.ExpiryPerStamp. It keeps the expiry work before a
 	// batch under half a second.
 	MaxExpiryPerStamp = 1 << 20
 	// maxPagePurgesPerTimestamp limits the pages that are purged at one timestamp. The pages hold twice as many
@@ -71,7 +71,7 @@ func (c Config) Validate() error {
 }
 
 // CompatibleWith reports whether a state with one configuration can replace a state with the other. Only
-// AnchorShards may differ, because restoring a backup can change it.
+// InUse may differ, because restoring a backup can change it.
 func (c Config) Fits(o Config) bool {
 	c.InUse = o.InUse
 	return c == o
@@ -91,7 +91,7 @@ func (c Config) withDefaults() Config {
 }
 
 // initialHomeShards returns the number of shards that process reservations when this shard becomes active. For an
-// anchor shard, that is AnchorShards. Any other shard becomes active only through a split, which activates all
+// anchor shard, that is InUse. Any other shard becomes active only through a split, which activates all
 // shards.
 func (c Config) initialHomeShards() int {
 	if int(c.Shard) < c.InUse {
@@ -196,7 +196,7 @@ func (s *State) setEpoch(epoch uint64) {
 // counts as the current one.
 //
 // Begin also does the work that is due. Overdue reservations expire in the order of expiry time and ID, at most
-// Config.ExpiriesPerTimestamp per timestamp, even if several batches have that timestamp. Pages whose retention
+// Config.ExpiryPerStamp per timestamp, even if several batches have that timestamp. Pages whose retention
 // period has ended are then purged. If Begin returns an error, the replica must stop.
 func (s *State) Begin(timestamp allocator.Millis) error {
 	if s.fatalErr != nil {
